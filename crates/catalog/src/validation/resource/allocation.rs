@@ -1,8 +1,10 @@
 //! Allocation result of a ResourceClaim.
 
-use super::lists::list;
-use super::names::{label, pool, uid};
-use super::requests::{ITEMS_MAX, configuration, reference, references};
+use super::lists::validate_slice;
+use super::names::{validate_label, validate_pool_name, validate_uid};
+use super::requests::{
+    ITEMS_MAX, validate_device_configuration, validate_request_name_ref, validate_request_name_refs,
+};
 use crate::validation::pod::{csi_driver, node_selector};
 use pintle_meta::{Value, names};
 use pintle_schema::Lookup;
@@ -16,28 +18,34 @@ const BINDING_MAX: usize = 4;
 /// Upstream: resource.validateAllocationResult, resource.validateDeviceAllocationResult
 /// Upstream: resource.validateDeviceRequestAllocationResult, resource.validateDeviceAllocationConfiguration
 /// Upstream: resource.validateAllocationConfigSource
-pub(super) fn allocation(allocation: &FieldValue<'_>, devices: &Value, errors: &mut ErrorList) {
-    list(&allocation.get("devices.results"), ITEMS_MAX, errors, |one, errors| {
-        reference(&one.get("request"), devices, errors);
-        csi_driver(&one.get("driver"), errors);
-        pool(&one.get("pool"), errors);
-        label(&one.get("device"), errors);
-        binding(one, errors);
-        if one.get("shareID").is_set() {
-            uid(&one.get("shareID"), errors);
+pub(super) fn validate_allocation_result(
+    allocation: &FieldValue<'_>,
+    devices: &Value,
+    errors: &mut ErrorList,
+) {
+    validate_slice(&allocation.get("devices.results"), ITEMS_MAX, errors, |result, errors| {
+        validate_request_name_ref(&result.get("request"), devices, errors);
+        csi_driver(&result.get("driver"), errors);
+        validate_pool_name(&result.get("pool"), errors);
+        validate_label(&result.get("device"), errors);
+        validate_device_binding_parameters(result, errors);
+        if result.get("shareID").is_set() {
+            validate_uid(&result.get("shareID"), errors);
         }
     });
+
     // Configuration of the claim and of its device class.
-    list(&allocation.get("devices.config"), 2 * ITEMS_MAX, errors, |one, errors| {
-        let source = one.get("source");
+    validate_slice(&allocation.get("devices.config"), 2 * ITEMS_MAX, errors, |config, errors| {
+        let source = config.get("source");
         match source.text() {
             "FromClaim" | "FromClass" => {}
             "" => errors.push(source.required("")),
             _ => errors.push(source.not_supported(&["FromClaim", "FromClass"])),
         }
-        references(&one.get("requests"), devices, errors);
-        configuration(one, errors);
+        validate_request_name_refs(&config.get("requests"), devices, errors);
+        validate_device_configuration(config, errors);
     });
+
     if allocation.get("nodeSelector").is_set() {
         node_selector(&allocation.get("nodeSelector"), false, errors);
     }
@@ -46,26 +54,34 @@ pub(super) fn allocation(allocation: &FieldValue<'_>, devices: &Value, errors: &
 /// Binding conditions and binding failure conditions: both or none.
 ///
 /// Upstream: resource.validateDeviceBindingParameters
-pub(super) fn binding(device: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_device_binding_parameters(device: &FieldValue<'_>, errors: &mut ErrorList) {
     let conditions = device.get("bindingConditions");
     let failures = device.get("bindingFailureConditions");
-    for all in [&conditions, &failures] {
-        list(all, BINDING_MAX, errors, |one, errors| {
-            errors.extend(one.each_invalid(names::qualified_name(one.text())));
+
+    for list in [&conditions, &failures] {
+        validate_slice(list, BINDING_MAX, errors, |condition, errors| {
+            errors.extend(condition.each_invalid(names::qualified_name(condition.text())));
         });
     }
-    let mut wanted = Lookup::new();
-    let mut unwanted = Lookup::new();
-    for (one, value) in conditions.items().zip(conditions.list()) {
-        errors.extend((!wanted.add(value.as_str().unwrap_or_default())).then(|| one.duplicate()));
-    }
-    for (one, value) in failures.items().zip(failures.list()) {
-        let name = value.as_str().unwrap_or_default();
-        errors.extend((!unwanted.add(name)).then(|| one.duplicate()));
-        if wanted.has(name) {
-            errors.push(one.invalid("bindingFailureConditions must not overlap with bindingConditions"));
+
+    let mut condition_names = Lookup::new();
+    let mut failure_names = Lookup::new();
+    for (condition, value) in conditions.items().zip(conditions.list()) {
+        if !condition_names.add(value.as_str().unwrap_or_default()) {
+            errors.push(condition.duplicate());
         }
     }
+    for (condition, value) in failures.items().zip(failures.list()) {
+        let name = value.as_str().unwrap_or_default();
+        if !failure_names.add(name) {
+            errors.push(condition.duplicate());
+        }
+        if condition_names.has(name) {
+            errors
+                .push(condition.invalid("bindingFailureConditions must not overlap with bindingConditions"));
+        }
+    }
+
     if conditions.is_empty() && !failures.is_empty() {
         errors.push(conditions.invalid("bindingConditions are required to use bindingFailureConditions"));
     }

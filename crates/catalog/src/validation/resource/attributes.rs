@@ -14,10 +14,10 @@ const LISTS: [&str; 4] = ["bools", "ints", "strings", "versions"];
 /// Exactly one value, or one list of values.
 ///
 /// Upstream: resource.validateDeviceAttribute
-pub(super) fn attribute(attribute: &FieldValue<'_>, errors: &mut ErrorList) {
-    text(&attribute.get("string"), errors);
+pub(super) fn validate_device_attribute(attribute: &FieldValue<'_>, errors: &mut ErrorList) {
+    validate_string_value(&attribute.get("string"), errors);
     if attribute.get("version").is_set() {
-        version(&attribute.get("version"), errors);
+        validate_version_value(&attribute.get("version"), errors);
     }
 
     for name in LISTS {
@@ -26,8 +26,8 @@ pub(super) fn attribute(attribute: &FieldValue<'_>, errors: &mut ErrorList) {
             errors.push(list.invalid("must not be empty if specified"));
         }
         match name {
-            "strings" => list.items().for_each(|item| text(&item, errors)),
-            "versions" => list.items().for_each(|item| version(&item, errors)),
+            "strings" => list.items().for_each(|item| validate_string_value(&item, errors)),
+            "versions" => list.items().for_each(|item| validate_version_value(&item, errors)),
             _ => {}
         }
     }
@@ -42,27 +42,27 @@ pub(super) fn attribute(attribute: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Upstream: resource.validateDeviceAttributeStringValue
-fn text(text: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_string_value(text: &FieldValue<'_>, errors: &mut ErrorList) {
     if text.byte_len() > TEXT_MAX {
         errors.push(text.too_long(TEXT_MAX));
     }
 }
 
 /// Upstream: resource.validateDeviceAttributeVersionValue
-fn version(version: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_version_value(version: &FieldValue<'_>, errors: &mut ErrorList) {
     if semver::Version::parse(version.text()).is_err() {
         errors.push(version.invalid("must be a string compatible with semver.org spec 2.0.0"));
     }
-    text(version, errors);
+    validate_string_value(version, errors);
 }
 
 /// Number of values in all attributes of a device.
 ///
 /// See upstream: resource.numEntriesDeviceAttribute
 pub(super) fn count_values(device: &Value) -> usize {
-    let listed =
+    let count_list_items =
         |attribute: &Value| LISTS.iter().map(|list| attribute.items_at(&[list]).len()).sum::<usize>();
-    attributes_of(device).map(|attribute| listed(attribute).max(1)).sum()
+    attributes_of(device).map(|attribute| count_list_items(attribute).max(1)).sum()
 }
 
 /// Whether an attribute of the device is a list.

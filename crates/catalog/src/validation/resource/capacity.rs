@@ -5,22 +5,28 @@ use pintle_schema::validation::{ErrorList, FieldValue, quantity};
 
 const VALUES_MAX: usize = 10;
 
-/// A request policy needs a `shared` device.
+/// A request policy needs a device that allows multiple allocations.
 ///
 /// Upstream: resource.validateMultiAllocatableDeviceCapacity, resource.validateSingleAllocatableDeviceCapacity
 /// Upstream: resource.validateRequestPolicy
-pub(super) fn capacity(capacity: &FieldValue<'_>, shared: bool, errors: &mut ErrorList) {
+pub(super) fn validate_device_capacity(
+    capacity: &FieldValue<'_>,
+    allow_multiple_allocations: bool,
+    errors: &mut ErrorList,
+) {
     let policy = capacity.get("requestPolicy");
     if !policy.is_set() {
         return;
     }
-    if !shared {
-        return errors.push(policy.forbidden("allowMultipleAllocations must be true"));
+    if !allow_multiple_allocations {
+        errors.push(policy.forbidden("allowMultipleAllocations must be true"));
+        return;
     }
+
     let values = policy.get("validValues");
     let range = policy.get("validRange");
     let default = policy.get("default");
-    let all = quantity(&capacity.get("value"));
+    let capacity_value = quantity(&capacity.get("value"));
     match (!values.is_empty(), range.is_set()) {
         (true, true) => errors.push(policy.forbidden(
             "exactly one policy can be specified, cannot specify \"validValues\" and \"validRange\" at the same time",
@@ -31,46 +37,56 @@ pub(super) fn capacity(capacity: &FieldValue<'_>, shared: bool, errors: &mut Err
         (false, true) if !default.is_set() => {
             errors.push(default.required("required when validRange is defined"));
         }
-        (true, false) => valid_values(&values, &default, &all, errors),
-        (false, true) => valid_range(&range, &default, &all, errors),
+        (true, false) => validate_request_policy_values(&values, &default, &capacity_value, errors),
+        (false, true) => validate_request_policy_range(&range, &default, &capacity_value, errors),
         (false, false) => {}
     }
 }
 
 /// Upstream: resource.validateRequestPolicyValidValues, resource.validateValidRequestValues
-fn valid_values(values: &FieldValue<'_>, default: &FieldValue<'_>, all: &Quantity, errors: &mut ErrorList) {
+fn validate_request_policy_values(
+    values: &FieldValue<'_>,
+    default: &FieldValue<'_>,
+    capacity_value: &Quantity,
+    errors: &mut ErrorList,
+) {
     let amounts: Vec<Quantity> = values.items().map(|value| quantity(&value)).collect();
     for (index, pair) in amounts.windows(2).enumerate() {
         if pair[0] > pair[1] {
             errors.push(values.item(index + 1).invalid("values must be sorted in ascending order"));
         }
     }
+
     let are_too_many = values.len() > VALUES_MAX;
     if are_too_many {
         errors.push(values.too_many(VALUES_MAX));
     } else {
-        each_option(values, &amounts, all, errors);
+        validate_options(values, &amounts, capacity_value, errors);
     }
+
     if are_too_many || !amounts.contains(&quantity(default)) {
-        errors.push(
-            values
-                .with_value(default.value())
-                .invalid("default value is not valid according to the requestPolicy"),
-        );
+        let detail = "default value is not valid according to the requestPolicy";
+        errors.push(values.with_value(default.value()).invalid(detail));
     }
 }
 
-fn each_option(values: &FieldValue<'_>, amounts: &[Quantity], all: &Quantity, errors: &mut ErrorList) {
+fn validate_options(
+    values: &FieldValue<'_>,
+    amounts: &[Quantity],
+    capacity_value: &Quantity,
+    errors: &mut ErrorList,
+) {
     for (value, amount) in values.items().zip(amounts) {
-        if amount > all {
-            errors.push(value.invalid(format!("option is larger than capacity value: {all}")));
+        if amount > capacity_value {
+            errors.push(value.invalid(format!("option is larger than capacity value: {capacity_value}")));
         }
     }
+
     // kube-apiserver compares integers here.
     for (index, amount) in amounts.iter().enumerate() {
-        if amounts[..index].iter().any(|before| before.value() == amount.value()) {
-            let shown = Value::from(amount.value().to_string());
-            errors.push(values.item(index).with_value(&shown).duplicate());
+        if amounts[..index].iter().any(|earlier| earlier.value() == amount.value()) {
+            let duplicate = Value::from(amount.value().to_string());
+            errors.push(values.item(index).with_value(&duplicate).duplicate());
         }
     }
 }
@@ -78,47 +94,64 @@ fn each_option(values: &FieldValue<'_>, amounts: &[Quantity], all: &Quantity, er
 /// Values from `min` to `max` in steps.
 ///
 /// Upstream: resource.validateRequestPolicyRange, resource.validateRequestPolicyRangeStep
-fn valid_range(range: &FieldValue<'_>, default: &FieldValue<'_>, all: &Quantity, errors: &mut ErrorList) {
+fn validate_request_policy_range(
+    range: &FieldValue<'_>,
+    default: &FieldValue<'_>,
+    capacity_value: &Quantity,
+    errors: &mut ErrorList,
+) {
     let min = range.get("min");
     let max = range.get("max");
     let step = range.get("step");
     if !min.is_set() {
-        return errors.push(min.required("required when validRange is defined"));
+        errors.push(min.required("required when validRange is defined"));
+        return;
     }
-    let [least, most, usual, step_by] = [&min, &max, default, &step].map(quantity);
-    if least > *all {
-        errors.push(min.invalid(format!("min is larger than capacity value: {all}")));
+
+    let [min_value, max_value, default_value, step_value] = [&min, &max, default, &step].map(quantity);
+    if min_value > *capacity_value {
+        errors.push(min.invalid(format!("min is larger than capacity value: {capacity_value}")));
     }
-    if usual < least {
-        errors.push(min.with_value(default.value()).invalid(format!("default is less than min: {least}")));
+    if default_value < min_value {
+        errors
+            .push(min.with_value(default.value()).invalid(format!("default is less than min: {min_value}")));
     }
+
     if max.is_set() {
-        if least > most {
-            errors.push(max.with_value(min.value()).invalid(format!("min is larger than max: {most}")));
+        if min_value > max_value {
+            errors.push(max.with_value(min.value()).invalid(format!("min is larger than max: {max_value}")));
         }
-        if most > *all {
-            errors.push(max.invalid(format!("max is larger than capacity value: {all}")));
+        if max_value > *capacity_value {
+            errors.push(max.invalid(format!("max is larger than capacity value: {capacity_value}")));
         }
-        if usual > most {
-            errors.push(max.with_value(default.value()).invalid(format!("default is more than max: {most}")));
+        if default_value > max_value {
+            errors.push(
+                max.with_value(default.value()).invalid(format!("default is more than max: {max_value}")),
+            );
         }
     }
+
     if !step.is_set() {
         return;
     }
-    if step_by.value() <= 0 {
-        return errors.push(step.invalid("must be greater than zero"));
+    if step_value.value() <= 0 {
+        errors.push(step.invalid("must be greater than zero"));
+        return;
     }
-    let mut first = least.clone();
-    first.add(&step_by);
-    if first > *all {
-        errors.push(step.invalid(format!("one step {first} is larger than capacity value: {all}")));
+
+    let mut first_step = min_value.clone();
+    first_step.add(&step_value);
+    if first_step > *capacity_value {
+        errors.push(
+            step.invalid(format!("one step {first_step} is larger than capacity value: {capacity_value}")),
+        );
     }
-    for reached in [default, &max].into_iter().filter(|field| field.is_set()) {
-        let amount = quantity(reached);
-        if amount.value().wrapping_sub(least.value()) % step_by.value() != 0 {
-            let detail = format!("value is not a multiple of a given step ({step_by}) from ({least})");
-            errors.push(step.with_value(reached.value()).invalid(detail));
+
+    for bound in [default, &max].into_iter().filter(|field| field.is_set()) {
+        let amount = quantity(bound);
+        if amount.value().wrapping_sub(min_value.value()) % step_value.value() != 0 {
+            let detail = format!("value is not a multiple of a given step ({step_value}) from ({min_value})");
+            errors.push(step.with_value(bound.value()).invalid(detail));
         }
     }
 }

@@ -1,12 +1,12 @@
 //! Device of a ResourceSlice.
 
-use super::allocation::binding;
-use super::attributes::{attribute, count_values};
-use super::capacity::capacity;
-use super::lists::{list, map, set};
-use super::names::{label, label_key, qualified};
-use super::resource_slice::COUNTERS_MAX;
-use super::taints::taint;
+use super::allocation::validate_device_binding_parameters;
+use super::attributes::{count_values, validate_device_attribute};
+use super::capacity::validate_device_capacity;
+use super::lists::{validate_map, validate_set, validate_slice};
+use super::names::{validate_label, validate_qualified_name};
+use super::resource_slice::validate_named_counters;
+use super::taints::validate_device_taint;
 use crate::validation::pod::{is_native, node_selector};
 use pintle_meta::{Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue, quantity};
@@ -18,11 +18,16 @@ const VALUES_MAX: usize = 48;
 const TAINTS_MAX: usize = 16;
 const CONSUMPTIONS_MAX: usize = 2;
 
-/// `chooses`: each device of the slice has its own node selection.
+/// `per_device_node_selection`: each device of the slice has its own node selection.
 ///
 /// Upstream: resource.validateDevice
-pub(super) fn device(device: &FieldValue<'_>, chooses: bool, errors: &mut ErrorList) {
-    label(&device.get("name"), errors);
+pub(super) fn validate_device(
+    device: &FieldValue<'_>,
+    per_device_node_selection: bool,
+    errors: &mut ErrorList,
+) {
+    validate_label(&device.get("name"), errors);
+
     let attributes = device.get("attributes");
     let capacities = device.get("capacity");
     let members = attributes.len() + capacities.len();
@@ -30,27 +35,43 @@ pub(super) fn device(device: &FieldValue<'_>, chooses: bool, errors: &mut ErrorL
         let detail = format!("the total number of attributes and capacities must not exceed {MEMBERS_MAX}");
         errors.push(device.with_value(&Value::Int(members as i64)).invalid(detail));
     }
+
     let values = count_values(device.value());
     if values > VALUES_MAX {
         let detail = format!("the total number of attribute values must not exceed {VALUES_MAX}");
         errors.push(device.with_value(&Value::Int(values as i64)).invalid(detail));
     }
-    let shared = device.get("allowMultipleAllocations").flag();
-    map(&attributes, usize::MAX, errors, qualified, attribute);
-    map(&capacities, usize::MAX, errors, qualified, |one, errors| capacity(one, shared, errors));
-    list(&device.get("taints"), TAINTS_MAX, errors, taint);
-    set(&device.get("consumesCounters"), CONSUMPTIONS_MAX, errors, counter_set, consumption);
-    node_selection(device, chooses, errors);
-    binding(device, errors);
+
+    let allow_multiple_allocations = device.get("allowMultipleAllocations").flag();
+    validate_map(&attributes, usize::MAX, errors, validate_qualified_name, validate_device_attribute);
+    validate_map(&capacities, usize::MAX, errors, validate_qualified_name, |capacity, errors| {
+        validate_device_capacity(capacity, allow_multiple_allocations, errors)
+    });
+    validate_slice(&device.get("taints"), TAINTS_MAX, errors, validate_device_taint);
+    validate_set(
+        &device.get("consumesCounters"),
+        CONSUMPTIONS_MAX,
+        errors,
+        counter_set,
+        validate_counter_consumption,
+    );
+
+    validate_device_node_selection(device, per_device_node_selection, errors);
+    validate_device_binding_parameters(device, errors);
     for (name, mapping) in device.get("nodeAllocatableResourceMappings").entries() {
-        node_resource(name, &mapping, &capacities, errors);
+        validate_node_resource_mapping(name, &mapping, &capacities, errors);
     }
 }
 
 /// How much of a resource of the node the device consumes.
 ///
 /// Upstream: resource.validateNodeAllocatableResourceMappings
-fn node_resource(name: &str, mapping: &FieldValue<'_>, capacities: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_node_resource_mapping(
+    name: &str,
+    mapping: &FieldValue<'_>,
+    capacities: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
     if !is_native(name) {
         errors.push(mapping.with_value(&name.into()).invalid("must be a node allocatable resource name"));
     }
@@ -72,23 +93,17 @@ fn counter_set(consumption: &Value) -> &str {
 }
 
 /// Upstream: resource.validateDeviceCounterConsumption
-fn consumption(consumption: &FieldValue<'_>, errors: &mut ErrorList) {
-    let set = consumption.get("counterSet");
-    let counters = consumption.get("counters");
-    if set.is_empty() {
-        errors.push(set.required(""));
-    } else {
-        label(&set, errors);
-    }
-    if counters.is_empty() {
-        errors.push(counters.required(""));
-    }
-    map(&counters, COUNTERS_MAX, errors, label_key, |_, _| {});
+fn validate_counter_consumption(consumption: &FieldValue<'_>, errors: &mut ErrorList) {
+    validate_named_counters(&consumption.get("counterSet"), &consumption.get("counters"), errors);
 }
 
-fn node_selection(device: &FieldValue<'_>, chooses: bool, errors: &mut ErrorList) {
-    if chooses {
-        nodes(device, "must not be empty", false, errors);
+fn validate_device_node_selection(
+    device: &FieldValue<'_>,
+    per_device_node_selection: bool,
+    errors: &mut ErrorList,
+) {
+    if per_device_node_selection {
+        validate_node_selection(device, "must not be empty", false, errors);
     } else if ["nodeName", "nodeSelector", "allNodes"].iter().any(|member| device.get(member).is_set()) {
         errors.push(device.with_value(&Value::Null).invalid(
             "`nodeName`, `nodeSelector` and `allNodes` can only be set if `perDeviceNodeSelection` is set to true in the ResourceSlice spec",
@@ -99,32 +114,35 @@ fn node_selection(device: &FieldValue<'_>, chooses: bool, errors: &mut ErrorList
 /// Exactly one field that selects the nodes of a slice or device. Returns whether the slice leaves this to its devices.
 ///
 /// Upstream: resource.validateNodeName
-pub(super) fn nodes(
+pub(super) fn validate_node_selection(
     holder: &FieldValue<'_>,
-    when_empty: &str,
-    of_slice: bool,
+    empty_name_detail: &str,
+    is_slice: bool,
     errors: &mut ErrorList,
 ) -> bool {
     let mut selections = Vec::new();
     let name = holder.get("nodeName");
     let selector = holder.get("nodeSelector");
+
     if name.is_set() && name.is_empty() {
-        errors.push(name.invalid(when_empty));
+        errors.push(name.invalid(empty_name_detail));
     } else if name.is_set() {
         selections.push("`nodeName`");
         errors.extend(name.each_invalid(names::dns1123_subdomain(name.text())));
     }
+
     if selector.is_set() {
         selections.push("`nodeSelector`");
         node_selector(&selector, false, errors);
         let terms = selector.get("nodeSelectorTerms");
-        if of_slice && terms.len() != 1 {
+        if is_slice && terms.len() != 1 {
             errors.push(terms.invalid("must have exactly one node selector term"));
         }
     }
+
     let flags: &[(&str, &str)] =
         &[("allNodes", "`allNodes`"), ("perDeviceNodeSelection", "`perDeviceNodeSelection`")];
-    for (member, quoted) in &flags[..if of_slice { 2 } else { 1 }] {
+    for (member, quoted) in &flags[..if is_slice { 2 } else { 1 }] {
         let flag = holder.get(member);
         if flag.flag() {
             selections.push(quoted);
@@ -132,20 +150,21 @@ pub(super) fn nodes(
             errors.push(flag.invalid("must be either unset or set to true"));
         }
     }
-    let one = match of_slice {
-        true => "exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required",
-        false => {
-            "exactly one of `nodeName`, `nodeSelector`, or `allNodes` is required when `perDeviceNodeSelection` is set to true in the ResourceSlice spec"
-        }
+
+    let detail = if is_slice {
+        "exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required"
+    } else {
+        "exactly one of `nodeName`, `nodeSelector`, or `allNodes` is required when `perDeviceNodeSelection` is set to true in the ResourceSlice spec"
     };
     match selections.len() {
-        0 => errors.push(holder.required(one)),
+        0 => errors.push(holder.required(detail)),
         1 => {}
         _ => {
-            let more = if of_slice { ", but multiple fields are set" } else { "" };
-            let shown = Value::from(format!("{{{}}}", selections.join(", ")));
-            errors.push(holder.with_value(&shown).invalid(format!("{one}{more}")));
+            let suffix = if is_slice { ", but multiple fields are set" } else { "" };
+            let set_fields = Value::from(format!("{{{}}}", selections.join(", ")));
+            errors.push(holder.with_value(&set_fields).invalid(format!("{detail}{suffix}")));
         }
     }
-    of_slice && holder.get("perDeviceNodeSelection").flag()
+
+    is_slice && holder.get("perDeviceNodeSelection").flag()
 }

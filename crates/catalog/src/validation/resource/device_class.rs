@@ -1,8 +1,8 @@
 //! DeviceClass.
 
-use super::lists::list;
-use super::requests::{ITEMS_MAX, configuration};
-use super::selectors::selectors;
+use super::lists::validate_slice;
+use super::requests::{ITEMS_MAX, validate_device_configuration};
+use super::selectors::validate_selectors;
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::pod::is_extended;
 use pintle_schema::validation::{
@@ -17,7 +17,7 @@ impl Validation for DeviceClass {
     /// Upstream: resource.ValidateDeviceClass, resource.validateDeviceClass
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata_with_generated_name(object, ctx, errors);
-        class(&object.get("spec"), ctx.gates, errors);
+        validate_device_class_spec(&object.get("spec"), ctx.gates, errors);
     }
 
     /// Upstream: resource.ValidateDeviceClassUpdate
@@ -36,17 +36,18 @@ impl Validation for DeviceClass {
         if object.get("spec.selectors").is_equal(&old.get("spec.selectors")) {
             gates = gates.with(Gate::DRAConsumableCapacity, true).with(Gate::DRAListTypeAttributes, true);
         }
-        class(&object.get("spec"), gates, errors);
+        validate_device_class_spec(&object.get("spec"), gates, errors);
     }
 }
 
 /// Upstream: resource.validateDeviceClassSpec, resource.validateDeviceClassConfiguration
-fn class(spec: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
-    selectors(&spec.get("selectors"), gates, errors);
-    list(&spec.get("config"), ITEMS_MAX, errors, configuration);
-    let extended = spec.get("extendedResourceName");
-    if extended.is_set() && !is_extended(extended.text()) {
-        errors.push(extended.invalid("must be a valid extended resource name"));
+fn validate_device_class_spec(spec: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
+    validate_selectors(&spec.get("selectors"), gates, errors);
+    validate_slice(&spec.get("config"), ITEMS_MAX, errors, validate_device_configuration);
+
+    let extended_resource_name = spec.get("extendedResourceName");
+    if extended_resource_name.is_set() && !is_extended(extended_resource_name.text()) {
+        errors.push(extended_resource_name.invalid("must be a valid extended resource name"));
     }
 }
 
@@ -77,6 +78,7 @@ mod tests {
         let kind = "resource.k8s.io/v1/DeviceClass";
         let class =
             r#"{"spec":{"selectors":[{"cel":{"expression":"device.attributes['a'].b.includes(1)"}}]}}"#;
+
         assert_eq!(update_errors(kind, class, class), [""; 0]);
         assert_eq!(update_errors(kind, "{}", class).len(), 1);
     }

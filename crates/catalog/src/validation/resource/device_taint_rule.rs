@@ -1,6 +1,6 @@
 //! DeviceTaintRule.
 
-use super::names::{label, pool};
+use super::names::{validate_label, validate_pool_name};
 use super::taints;
 use crate::validation::pod::csi_driver;
 use pintle_schema::validation::{
@@ -17,8 +17,8 @@ impl Validation for DeviceTaintRule {
     /// Upstream: resource.ValidateDeviceTaintRule
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        selector(&object.get("spec.deviceSelector"), errors);
-        taints::taint(&object.get("spec.taint"), errors);
+        validate_device_taint_selector(&object.get("spec.deviceSelector"), errors);
+        taints::validate_device_taint(&object.get("spec.taint"), errors);
     }
 
     /// Upstream: resource.ValidateDeviceTaintRuleUpdate, resource.ValidateDeviceTaintRuleStatusUpdate
@@ -31,33 +31,33 @@ impl Validation for DeviceTaintRule {
     ) {
         metadata_update(object, old, errors);
         if ctx.subresource == "status" {
-            let all = object.get("status.conditions");
-            conditions(&all, errors);
-            if all.len() > CONDITIONS_MAX {
-                errors.push(all.too_many(CONDITIONS_MAX));
+            let condition_list = object.get("status.conditions");
+            conditions(&condition_list, errors);
+            if condition_list.len() > CONDITIONS_MAX {
+                errors.push(condition_list.too_many(CONDITIONS_MAX));
             }
             return;
         }
 
-        selector(&object.get("spec.deviceSelector"), errors);
-        taints::key_and_value(&object.get("spec.taint"), errors);
+        validate_device_taint_selector(&object.get("spec.deviceSelector"), errors);
+        taints::validate_key_and_value(&object.get("spec.taint"), errors);
         // A newer server may have stored an effect that this one does not know.
         let effect = object.get("spec.taint.effect");
         if effect.text() != old.get("spec.taint.effect").text() {
-            taints::effect(&effect, errors);
+            taints::validate_effect(&effect, errors);
         }
     }
 }
 
 /// Upstream: resource.validateDeviceTaintSelector
-fn selector(selector: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_device_taint_selector(selector: &FieldValue<'_>, errors: &mut ErrorList) {
     if selector.get("driver").is_set() {
         csi_driver(&selector.get("driver"), errors);
     }
     if selector.get("pool").is_set() {
-        pool(&selector.get("pool"), errors);
+        validate_pool_name(&selector.get("pool"), errors);
     }
     if selector.get("device").is_set() {
-        label(&selector.get("device"), errors);
+        validate_label(&selector.get("device"), errors);
     }
 }

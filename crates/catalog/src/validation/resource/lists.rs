@@ -4,36 +4,37 @@ use pintle_meta::Value;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
-/// At most `max` items, which `each` validates.
+/// At most `max` items, which `validate_item` validates. Returns whether the list is short enough.
 ///
 /// Upstream: resource.validateSlice, resource.validateItems
-pub(super) fn list(
+pub(super) fn validate_slice(
     list: &FieldValue<'_>,
     max: usize,
     errors: &mut ErrorList,
-    mut each: impl FnMut(&FieldValue<'_>, &mut ErrorList),
+    mut validate_item: impl FnMut(&FieldValue<'_>, &mut ErrorList),
 ) -> bool {
     if list.len() > max {
         errors.push(list.too_many(max));
         return false;
     }
-    list.items().for_each(|item| each(&item, errors));
+    list.items().for_each(|item| validate_item(&item, errors));
     true
 }
 
-/// [`list`] with items that are unique by `key`.
+/// [`validate_slice`] with items that are unique by `key`.
 ///
 /// Upstream: resource.validateSet
-pub(super) fn set(
+pub(super) fn validate_set(
     list: &FieldValue<'_>,
     max: usize,
     errors: &mut ErrorList,
     key: fn(&Value) -> &str,
-    each: impl FnMut(&FieldValue<'_>, &mut ErrorList),
+    validate_item: impl FnMut(&FieldValue<'_>, &mut ErrorList),
 ) {
-    if !self::list(list, max, errors, each) {
+    if !validate_slice(list, max, errors, validate_item) {
         return;
     }
+
     let mut seen = Lookup::new();
     for (item, value) in list.items().zip(list.list()) {
         if !seen.add(key(value)) {
@@ -52,21 +53,23 @@ pub(super) fn by_itself(item: &Value) -> &str {
     item.as_str().unwrap_or_default()
 }
 
-/// At most `max` entries, whose keys `name` validates.
+/// At most `max` entries, whose keys `validate_key` validates.
 ///
 /// Upstream: resource.validateMap
-pub(super) fn map(
+pub(super) fn validate_map(
     map: &FieldValue<'_>,
     max: usize,
     errors: &mut ErrorList,
-    name: fn(&FieldValue<'_>, &str, &mut ErrorList),
-    mut each: impl FnMut(&FieldValue<'_>, &mut ErrorList),
+    validate_key: fn(&FieldValue<'_>, &str, &mut ErrorList),
+    mut validate_value: impl FnMut(&FieldValue<'_>, &mut ErrorList),
 ) {
     if map.len() > max {
-        return errors.push(map.too_many(max));
+        errors.push(map.too_many(max));
+        return;
     }
+
     for (key, value) in map.entries() {
-        name(map, key, errors);
-        each(&value, errors);
+        validate_key(map, key, errors);
+        validate_value(&value, errors);
     }
 }

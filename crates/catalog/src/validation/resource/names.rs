@@ -9,17 +9,17 @@ use pintle_schema::validation::{ErrorList, FieldValue};
 const ID_MAX: usize = 32;
 
 /// DNS label.
-pub(super) fn label(field: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_label(field: &FieldValue<'_>, errors: &mut ErrorList) {
     errors.extend(field.each_invalid(names::dns1123_label(field.text())));
 }
 
 /// Map key that is a DNS label.
-pub(super) fn label_key(map: &FieldValue<'_>, key: &str, errors: &mut ErrorList) {
-    label(&map.with_value(&Value::from(key)), errors);
+pub(super) fn validate_label_key(map: &FieldValue<'_>, key: &str, errors: &mut ErrorList) {
+    validate_label(&map.with_value(&Value::from(key)), errors);
 }
 
 /// Required DNS subdomain.
-pub(super) fn subdomain(field: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_subdomain(field: &FieldValue<'_>, errors: &mut ErrorList) {
     if field.is_empty() {
         errors.push(field.required(""));
     } else {
@@ -30,10 +30,12 @@ pub(super) fn subdomain(field: &FieldValue<'_>, errors: &mut ErrorList) {
 /// Pool name: DNS subdomains between slashes.
 ///
 /// Upstream: resource.validatePoolName
-pub(super) fn pool(field: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_pool_name(field: &FieldValue<'_>, errors: &mut ErrorList) {
     if field.is_empty() {
-        return errors.push(field.required(""));
+        errors.push(field.required(""));
+        return;
     }
+
     if field.byte_len() > names::SUBDOMAIN_MAX {
         errors.push(field.too_long(names::SUBDOMAIN_MAX));
     }
@@ -45,37 +47,42 @@ pub(super) fn pool(field: &FieldValue<'_>, errors: &mut ErrorList) {
 /// Key of an attribute or capacity: `model` or `gpu.example.com/model`.
 ///
 /// Upstream: resource.validateQualifiedName
-pub(super) fn qualified(field: &FieldValue<'_>, name: &str, errors: &mut ErrorList) {
-    let empty = Value::from("");
-    let Some((domain, id)) = name.split_once('/') else { return identifier(field, name, errors) };
+pub(super) fn validate_qualified_name(field: &FieldValue<'_>, name: &str, errors: &mut ErrorList) {
+    let Some((domain, id)) = name.split_once('/') else {
+        validate_c_identifier(field, name, errors);
+        return;
+    };
     if id.contains('/') {
         // kube-apiserver accepts names with several slashes.
         return;
     }
+
+    let empty = Value::from("");
     if domain.is_empty() {
         errors.push(field.with_value(&empty).invalid("the domain must not be empty"));
     } else {
         csi_driver(&field.with_value(&Value::from(domain)), errors);
     }
+
     if id.is_empty() {
         errors.push(field.with_value(&empty).invalid("the name must not be empty"));
     } else {
-        identifier(field, id, errors);
+        validate_c_identifier(field, id, errors);
     }
 }
 
 /// Qualified name with a domain.
 ///
 /// Upstream: resource.validateFullyQualifiedName
-pub(super) fn fully_qualified(field: &FieldValue<'_>, errors: &mut ErrorList) {
-    qualified(field, field.text(), errors);
+pub(super) fn validate_fully_qualified_name(field: &FieldValue<'_>, errors: &mut ErrorList) {
+    validate_qualified_name(field, field.text(), errors);
     if !field.text().contains('/') {
         errors.push(field.invalid("a fully qualified name must be a domain and a name separated by a slash"));
     }
 }
 
 /// Upstream: resource.validateCIdentifier
-fn identifier(field: &FieldValue<'_>, id: &str, errors: &mut ErrorList) {
+fn validate_c_identifier(field: &FieldValue<'_>, id: &str, errors: &mut ErrorList) {
     if id.len() > ID_MAX {
         errors.push(field.too_long(ID_MAX));
     }
@@ -85,10 +92,10 @@ fn identifier(field: &FieldValue<'_>, id: &str, errors: &mut ErrorList) {
 /// UID in the canonical form of RFC 4122.
 ///
 /// Upstream: resource.validateUID
-pub(super) fn uid(field: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_uid(field: &FieldValue<'_>, errors: &mut ErrorList) {
     let text = field.text();
-    if let Err(why) = parse_uid(text) {
-        errors.push(field.invalid(format!("error validating uid: {why}")));
+    if let Err(message) = parse_uid(text) {
+        errors.push(field.invalid(format!("error validating uid: {message}")));
     } else if text.len() != UID_LENGTH || text.bytes().any(|byte| byte.is_ascii_uppercase()) {
         errors.push(field.invalid(
             "uid must be in RFC 4122 normalized form, `xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx` with lowercase hexadecimal characters",
@@ -102,6 +109,7 @@ const UID_LENGTH: usize = 36;
 fn parse_uid(text: &str) -> Result<(), String> {
     const FORMAT: &str = "invalid UUID format";
     const PREFIX: &[u8] = b"urn:uuid:";
+
     let bytes = text.as_bytes();
     let dashed = match bytes.len() {
         UID_LENGTH => bytes,
@@ -115,11 +123,12 @@ fn parse_uid(text: &str) -> Result<(), String> {
         }
         length => return Err(format!("invalid UUID length: {length}")),
     };
-    let fits = |(at, byte): (usize, &u8)| match at {
+
+    let is_valid_at = |(index, byte): (usize, &u8)| match index {
         8 | 13 | 18 | 23 => *byte == b'-',
         _ => byte.is_ascii_hexdigit(),
     };
-    if dashed.iter().enumerate().all(fits) { Ok(()) } else { Err(FORMAT.to_owned()) }
+    if dashed.iter().enumerate().all(is_valid_at) { Ok(()) } else { Err(FORMAT.to_owned()) }
 }
 
 #[cfg(test)]
@@ -129,22 +138,23 @@ mod tests {
     #[test]
     fn parses_uids_like_go() {
         const UID: &str = "0b1d6a4c-6b5e-4a8e-9d43-0f1f6f2d8c11";
-        for fine in [
+        for valid in [
             UID.to_owned(),
             UID.to_uppercase(),
             format!("{{{UID}}}"),
             format!("URN:uuid:{UID}"),
             UID.replace('-', ""),
         ] {
-            assert_eq!(parse_uid(&fine), Ok(()), "{fine}");
+            assert_eq!(parse_uid(&valid), Ok(()), "{valid}");
         }
-        for (bad, why) in [
+
+        for (invalid, message) in [
             (String::new(), "invalid UUID length: 0"),
             ("x".to_owned(), "invalid UUID length: 1"),
             (UID.replace('-', "_"), "invalid UUID format"),
             (format!("urn:abcd:{UID}"), "invalid urn prefix: \"urn:abcd:\""),
         ] {
-            assert_eq!(parse_uid(&bad), Err(why.to_owned()), "{bad}");
+            assert_eq!(parse_uid(&invalid), Err(message.to_owned()), "{invalid}");
         }
     }
 }

@@ -1,9 +1,9 @@
 //! Device requests, constraints and configuration of a claim.
 
-use super::lists::{by_itself, by_name, list, set};
-use super::names::{fully_qualified, label, subdomain};
-use super::selectors::selectors;
-use super::taints::toleration;
+use super::lists::{by_itself, by_name, validate_set, validate_slice};
+use super::names::{validate_fully_qualified_name, validate_label, validate_subdomain};
+use super::selectors::validate_selectors;
+use super::taints::validate_device_toleration;
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::pod::csi_driver;
 use pintle_meta::Value;
@@ -19,20 +19,23 @@ pub(super) const TEXT_MAX: usize = 10 * 1024;
 /// `devices` of a claim's spec.
 ///
 /// Upstream: resource.validateDeviceClaim, resource.validateDeviceClaimConfiguration
-pub(super) fn devices(devices: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
-    set(&devices.get("requests"), ITEMS_MAX, errors, by_name, |one, errors| request(one, gates, errors));
-    list(&devices.get("constraints"), ITEMS_MAX, errors, |one, errors| {
-        constraint(one, devices.value(), gates, errors)
+pub(super) fn validate_device_claim(devices: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
+    validate_set(&devices.get("requests"), ITEMS_MAX, errors, by_name, |request, errors| {
+        validate_device_request(request, gates, errors)
     });
-    list(&devices.get("config"), ITEMS_MAX, errors, |one, errors| {
-        references(&one.get("requests"), devices.value(), errors);
-        configuration(one, errors);
+    validate_slice(&devices.get("constraints"), ITEMS_MAX, errors, |constraint, errors| {
+        validate_device_constraint(constraint, devices.value(), gates, errors)
+    });
+    validate_slice(&devices.get("config"), ITEMS_MAX, errors, |config, errors| {
+        validate_request_name_refs(&config.get("requests"), devices.value(), errors);
+        validate_device_configuration(config, errors);
     });
 }
 
 /// Upstream: resource.validateDeviceRequest, resource.validateDeviceSubRequest
-fn request(request: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
-    label(&request.get("name"), errors);
+fn validate_device_request(request: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
+    validate_label(&request.get("name"), errors);
+
     let exactly = request.get("exactly");
     let alternatives = request.get("firstAvailable");
     match (exactly.is_set(), !alternatives.is_empty()) {
@@ -42,20 +45,23 @@ fn request(request: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList
         (true, true) => errors.push(request.with_value(&Value::Null).invalid(
             "exactly one of `exactly` or `firstAvailable` is required, but multiple fields are set",
         )),
-        (true, false) => exact_request(&exactly, gates, errors),
-        (false, true) => set(&alternatives, ALTERNATIVES_MAX, errors, by_name, |one, errors| {
-            label(&one.get("name"), errors);
-            exact_request(one, gates, errors);
-        }),
+        (true, false) => validate_exact_device_request(&exactly, gates, errors),
+        (false, true) => {
+            validate_set(&alternatives, ALTERNATIVES_MAX, errors, by_name, |subrequest, errors| {
+                validate_label(&subrequest.get("name"), errors);
+                validate_exact_device_request(subrequest, gates, errors);
+            })
+        }
     }
 }
 
 /// Upstream: resource.validateExactDeviceRequest, resource.validateDeviceAllocationMode
-fn exact_request(wanted: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
-    subdomain(&wanted.get("deviceClassName"), errors);
-    selectors(&wanted.get("selectors"), gates, errors);
-    let mode = wanted.get("allocationMode");
-    let count = wanted.get("count");
+fn validate_exact_device_request(request: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
+    validate_subdomain(&request.get("deviceClassName"), errors);
+    validate_selectors(&request.get("selectors"), gates, errors);
+
+    let mode = request.get("allocationMode");
+    let count = request.get("count");
     match mode.text() {
         "All" if count.int() != 0 => {
             errors.push(count.invalid("must not be specified when allocationMode is 'All'"));
@@ -64,20 +70,27 @@ fn exact_request(wanted: &FieldValue<'_>, gates: FeatureGates, errors: &mut Erro
         "All" | "ExactCount" => {}
         _ => errors.push(mode.not_supported(&["All", "ExactCount"])),
     }
-    wanted.get("tolerations").items().for_each(|one| toleration(&one, errors));
+
+    request.get("tolerations").items().for_each(|toleration| validate_device_toleration(&toleration, errors));
 }
 
 /// Upstream: resource.validateDeviceConstraint
-fn constraint(constraint: &FieldValue<'_>, devices: &Value, gates: FeatureGates, errors: &mut ErrorList) {
-    references(&constraint.get("requests"), devices, errors);
-    let same = constraint.get("matchAttribute");
-    let other = constraint.get("distinctAttribute");
-    if same.is_set() {
-        fully_qualified(&same, errors);
-    } else if other.is_set() {
-        fully_qualified(&other, errors);
+fn validate_device_constraint(
+    constraint: &FieldValue<'_>,
+    devices: &Value,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
+    validate_request_name_refs(&constraint.get("requests"), devices, errors);
+
+    let match_attribute = constraint.get("matchAttribute");
+    let distinct_attribute = constraint.get("distinctAttribute");
+    if match_attribute.is_set() {
+        validate_fully_qualified_name(&match_attribute, errors);
+    } else if distinct_attribute.is_set() {
+        validate_fully_qualified_name(&distinct_attribute, errors);
     } else if !gates.is_enabled(Gate::DRAConsumableCapacity) {
-        errors.push(same.required(""));
+        errors.push(match_attribute.required(""));
     } else {
         errors.push(constraint.required(
             "exactly one of \"matchAttribute\" or \"distinctAttribute\" is required, but multiple fields are set",
@@ -86,27 +99,34 @@ fn constraint(constraint: &FieldValue<'_>, devices: &Value, gates: FeatureGates,
 }
 
 /// References to requests of the claim.
-pub(super) fn references(list: &FieldValue<'_>, devices: &Value, errors: &mut ErrorList) {
-    set(list, ITEMS_MAX, errors, by_itself, |name, errors| reference(name, devices, errors));
+pub(super) fn validate_request_name_refs(list: &FieldValue<'_>, devices: &Value, errors: &mut ErrorList) {
+    validate_set(list, ITEMS_MAX, errors, by_itself, |name, errors| {
+        validate_request_name_ref(name, devices, errors)
+    });
 }
 
 /// Name of a request, or of a request and a subrequest: `gpu`, `gpu/small`. Requests beyond the maximum are not
 /// searched: the claim is rejected anyway.
 ///
 /// Upstream: resource.validateRequestNameRef
-pub(super) fn reference(name: &FieldValue<'_>, devices: &Value, errors: &mut ErrorList) {
+pub(super) fn validate_request_name_ref(name: &FieldValue<'_>, devices: &Value, errors: &mut ErrorList) {
     const NOT_FOUND: &str = "must be the name of a request in the claim or the name of a request and a subrequest separated by '/'";
+
     let parts: Vec<&str> = name.text().split('/').collect();
     if parts.len() > 2 {
-        return errors.push(name.invalid(NOT_FOUND));
+        errors.push(name.invalid(NOT_FOUND));
+        return;
     }
-    parts.iter().for_each(|part| label(&name.with_value(&Value::from(*part)), errors));
-    let named = |list: Option<&Value>, name: &str| {
+    parts.iter().for_each(|part| validate_label(&name.with_value(&Value::from(*part)), errors));
+
+    let find_by_name = |list: Option<&Value>, name: &str| {
         list.and_then(Value::as_list)?.iter().take(ITEMS_MAX).find(|item| by_name(item) == name).cloned()
     };
-    let request = named(devices.get("requests"), parts[0]);
+    let request = find_by_name(devices.get("requests"), parts[0]);
     let found = match parts.get(1) {
-        Some(sub) => request.and_then(|request| named(request.get("firstAvailable"), sub)),
+        Some(subrequest) => {
+            request.and_then(|request| find_by_name(request.get("firstAvailable"), subrequest))
+        }
         None => request,
     };
     if found.is_none() {
@@ -117,17 +137,18 @@ pub(super) fn reference(name: &FieldValue<'_>, devices: &Value, errors: &mut Err
 /// Opaque configuration for a driver.
 ///
 /// Upstream: resource.validateDeviceConfiguration, resource.validateOpaqueConfiguration
-pub(super) fn configuration(holder: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_device_configuration(holder: &FieldValue<'_>, errors: &mut ErrorList) {
     let opaque = holder.get("opaque");
     if !opaque.is_set() {
-        return errors.push(opaque.required(""));
+        errors.push(opaque.required(""));
+        return;
     }
     csi_driver(&opaque.get("driver"), errors);
-    parameters(&opaque.get("parameters"), errors);
+    validate_raw_extension(&opaque.get("parameters"), errors);
 }
 
 /// JSON object of limited size.
-pub(super) fn parameters(field: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_raw_extension(field: &FieldValue<'_>, errors: &mut ErrorList) {
     let json = raw::bytes(field.value());
     let omitted = Value::from("<value omitted>");
 

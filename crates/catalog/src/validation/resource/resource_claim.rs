@@ -1,7 +1,7 @@
 //! ResourceClaim and ResourceClaimTemplate. Their specs are immutable.
 
-use super::claim_status::status_change;
-use super::requests::devices;
+use super::claim_status::validate_claim_status_update;
+use super::requests::validate_device_claim;
 use crate::validation::pod::template_metadata;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata, metadata_update,
@@ -15,7 +15,7 @@ impl Validation for ResourceClaim {
     /// Upstream: resource.ValidateResourceClaim, resource.validateResourceClaimSpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        devices(&object.get("spec.devices"), ctx.gates, errors);
+        validate_device_claim(&object.get("spec.devices"), ctx.gates, errors);
     }
 
     /// Upstream: resource.ValidateResourceClaimUpdate, resource.ValidateResourceClaimStatusUpdate
@@ -28,8 +28,10 @@ impl Validation for ResourceClaim {
     ) {
         if ctx.subresource == "status" {
             metadata_update(object, old, errors);
-            return status_change(object, old, errors);
+            validate_claim_status_update(object, old, errors);
+            return;
         }
+
         metadata(object, ctx, errors);
         metadata_update(object, old, errors);
         immutable(&object.get("spec"), &old.get("spec"), errors);
@@ -45,7 +47,7 @@ impl Validation for ResourceClaimTemplate {
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
         template_metadata(&object.get("spec.metadata"), errors);
-        devices(&object.get("spec.spec.devices"), ctx.gates, errors);
+        validate_device_claim(&object.get("spec.spec.devices"), ctx.gates, errors);
     }
 
     /// Upstream: resource.ValidateResourceClaimTemplateUpdate
@@ -67,12 +69,12 @@ mod tests {
     use crate::validation::testing::{check_create, check_update};
 
     const KIND: &str = "resource.k8s.io/v1/ResourceClaim";
-    const FINE: &str =
+    const VALID: &str =
         r#"{"spec":{"devices":{"requests":[{"name":"r","exactly":{"deviceClassName":"c"}}]}}}"#;
 
     #[test]
     fn validates_requests_and_references() {
-        check_create(KIND, FINE, &[]);
+        check_create(KIND, VALID, &[]);
         check_create(
             KIND,
             r#"{"spec":{"devices":{"requests":[{"name":"r"},{"name":"s","firstAvailable":[{"name":"a","deviceClassName":"c","allocationMode":"All"}]},
@@ -92,14 +94,16 @@ mod tests {
 
     #[test]
     fn allocation_is_immutable_and_can_be_reserved() {
-        let with = |status: &str| FINE.replace(r#"{"spec""#, &format!(r#"{{"status":{status},"spec""#));
+        let with_status =
+            |status: &str| VALID.replace(r#"{"spec""#, &format!(r#"{{"status":{status},"spec""#));
         let allocated = r#"{"allocation":{"devices":{"results":[{"request":"r","driver":"d","pool":"p","device":"x"}]}}}"#;
-        check_update(KIND, "status", FINE, &with(allocated), &[]);
+
+        check_update(KIND, "status", VALID, &with_status(allocated), &[]);
         check_update(
             KIND,
             "status",
-            FINE,
-            &with(r#"{"reservedFor":[{"resource":"pods","name":"","uid":"1"}]}"#),
+            VALID,
+            &with_status(r#"{"reservedFor":[{"resource":"pods","name":"","uid":"1"}]}"#),
             &[
                 "status.reservedFor[0].name: Required value",
                 "status.reservedFor: Forbidden: may not be specified when `allocated` is not set",
@@ -108,8 +112,8 @@ mod tests {
         check_update(
             KIND,
             "status",
-            FINE,
-            &with(&allocated.replace("\"x\"", "\"X\"").replace("\"r\"", "\"q\"")),
+            VALID,
+            &with_status(&allocated.replace("\"x\"", "\"X\"").replace("\"r\"", "\"q\"")),
             &[
                 r#"status.allocation.devices.results[0].request: Invalid value: "q": must be the name of a request in the claim or the name of a request and a subrequest separated by '/'"#,
                 r#"status.allocation.devices.results[0].device: Invalid value: "X": a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with an alphanumeric character (e.g. 'my-name',  or '123-abc', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?')"#,
@@ -124,6 +128,7 @@ mod tests {
                 r#"{{"spec":{{"spec":{{"devices":{{"requests":[{{"name":"{name}","exactly":{{"deviceClassName":"c"}}}}]}}}}}}}}"#
             )
         };
+
         let errors = crate::validation::testing::update_errors(
             "resource.k8s.io/v1/ResourceClaimTemplate",
             &template("r"),

@@ -21,9 +21,9 @@ impl Validation for ResourcePoolStatusRequest {
     /// Upstream: resource.ValidateResourcePoolStatusRequest
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        required_name(&object.get("spec.driver"), driver_name, errors);
+        required_name(&object.get("spec.driver"), driver_name_errors, errors);
         if object.get("spec.poolName").is_set() {
-            pool_name(&object.get("spec.poolName"), errors);
+            validate_pool_name(&object.get("spec.poolName"), errors);
         }
 
         let limit = object.get("spec.limit");
@@ -42,23 +42,24 @@ impl Validation for ResourcePoolStatusRequest {
     ) {
         metadata_update(object, old, errors);
         if ctx.subresource != "status" {
-            return unchanged(&object.get("spec"), &old.get("spec"), errors);
+            unchanged(&object.get("spec"), &old.get("spec"), errors);
+            return;
         }
 
-        let new = object.get("status");
-        let before = old.get("status");
-        if before.is_set() {
-            immutable(&new, &before, errors);
+        let status = object.get("status");
+        let old_status = old.get("status");
+        if old_status.is_set() {
+            immutable(&status, &old_status, errors);
         } else {
-            conditions(&new.get("conditions"), errors);
+            conditions(&status.get("conditions"), errors);
         }
-        if new.is_set() && !(before.is_set() && new.is_equal(&before)) {
-            status(&new, errors);
+        if status.is_set() && !(old_status.is_set() && status.is_equal(&old_status)) {
+            validate_status(&status, errors);
         }
     }
 }
 
-fn status(status: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_status(status: &FieldValue<'_>, errors: &mut ErrorList) {
     let count = status.get("poolCount");
     if !count.is_set() {
         errors.push(count.required(""));
@@ -67,7 +68,7 @@ fn status(status: &FieldValue<'_>, errors: &mut ErrorList) {
 
     let pools = status.get("pools");
     if fits(&pools, POOLS_MAX, errors) {
-        pools.items().for_each(|item| pool(&item, errors));
+        pools.items().for_each(|pool| validate_pool_status(&pool, errors));
     }
 
     let conditions = status.get("conditions");
@@ -76,14 +77,14 @@ fn status(status: &FieldValue<'_>, errors: &mut ErrorList) {
     }
 }
 
-fn pool(pool: &FieldValue<'_>, errors: &mut ErrorList) {
-    required_name(&pool.get("driver"), driver_name, errors);
+fn validate_pool_status(pool: &FieldValue<'_>, errors: &mut ErrorList) {
+    required_name(&pool.get("driver"), driver_name_errors, errors);
 
     let name = pool.get("poolName");
     if name.is_empty() {
         errors.push(name.required(""));
     } else {
-        pool_name(&name, errors);
+        validate_pool_name(&name, errors);
     }
 
     let generation = pool.get("generation");
@@ -107,7 +108,7 @@ fn pool(pool: &FieldValue<'_>, errors: &mut ErrorList) {
 /// DNS subdomain in any case.
 ///
 /// See upstream: content.IsDNS1123SubdomainCaseless
-fn driver_name(name: &str) -> Vec<String> {
+fn driver_name_errors(name: &str) -> Vec<String> {
     let any_case = |message: String| {
         message
             .replace("a lowercase RFC 1123", "an RFC 1123")
@@ -120,21 +121,21 @@ fn driver_name(name: &str) -> Vec<String> {
 /// DNS subdomains that slashes separate.
 ///
 /// See upstream: validate.ResourcePoolName
-fn pool_name(name: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_pool_name(name: &FieldValue<'_>, errors: &mut ErrorList) {
     if name.byte_len() > names::SUBDOMAIN_MAX {
         errors.push(name.too_long(names::SUBDOMAIN_MAX));
     }
 
-    for (at, segment) in name.text().split('/').enumerate() {
+    for (index, segment) in name.text().split('/').enumerate() {
         if errors.is_full() {
             return;
         }
         if segment.is_empty() {
-            errors.push(name.invalid(format!("segment {at}: must not be empty")));
+            errors.push(name.invalid(format!("segment {index}: must not be empty")));
             continue;
         }
         for message in names::dns1123_subdomain(segment) {
-            errors.push(name.with_value(&segment.into()).invalid(format!("segment {at}: {message}")));
+            errors.push(name.with_value(&segment.into()).invalid(format!("segment {index}: {message}")));
         }
     }
 }

@@ -1,9 +1,9 @@
 //! ResourceSlice.
 
 use super::attributes::has_lists;
-use super::device::{device, nodes};
-use super::lists::{by_name, map, set};
-use super::names::{label, label_key, pool};
+use super::device::{validate_device, validate_node_selection};
+use super::lists::{by_name, validate_map, validate_set};
+use super::names::{validate_label, validate_label_key, validate_pool_name};
 use crate::validation::pod::csi_driver;
 use pintle_meta::Value;
 use pintle_schema::validation::{
@@ -13,10 +13,10 @@ use pintle_schema::validation::{
 /// Devices of a slice.
 const DEVICES_MAX: usize = 128;
 /// Devices of a slice if one of them has taints or lists of values, or consumes counters.
-const RICH_DEVICES_MAX: usize = 64;
+const ADVANCED_DEVICES_MAX: usize = 64;
 const COUNTER_SETS_MAX: usize = 8;
 /// Counters of a set, or that a device consumes from it.
-pub(super) const COUNTERS_MAX: usize = 32;
+const COUNTERS_MAX: usize = 32;
 
 /// resource.k8s.io ResourceSlice.
 #[derive(Debug)]
@@ -26,7 +26,7 @@ impl Validation for ResourceSlice {
     /// Upstream: resource.ValidateResourceSlice
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        slice(&object.get("spec"), None, errors);
+        validate_resource_slice_spec(&object.get("spec"), None, errors);
     }
 
     /// Upstream: resource.ValidateResourceSliceUpdate
@@ -38,39 +38,47 @@ impl Validation for ResourceSlice {
         errors: &mut ErrorList,
     ) {
         metadata_update(object, old, errors);
-        slice(&object.get("spec"), Some(&old.get("spec")), errors);
+        validate_resource_slice_spec(&object.get("spec"), Some(&old.get("spec")), errors);
     }
 }
 
 /// Upstream: resource.validateResourceSliceSpec
-fn slice(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
+fn validate_resource_slice_spec(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
     csi_driver(&spec.get("driver"), errors);
-    resource_pool(&spec.get("pool"), errors);
-    for member in ["pool.name", "driver", "nodeName"] {
-        if let Some(old) = old {
+    validate_resource_pool(&spec.get("pool"), errors);
+    if let Some(old) = old {
+        for member in ["pool.name", "driver", "nodeName"] {
             immutable(&spec.get(member), &old.get(member), errors);
         }
     }
-    let each = nodes(spec, "must be either unset or set to a non-empty string", true, errors);
-    let shared = spec.get("sharedCounters");
-    let offered = spec.get("devices");
-    if shared.is_set() && offered.is_set() {
+
+    let per_device_node_selection =
+        validate_node_selection(spec, "must be either unset or set to a non-empty string", true, errors);
+
+    let shared_counters = spec.get("sharedCounters");
+    let devices = spec.get("devices");
+    if shared_counters.is_set() && devices.is_set() {
         let detail = "only one of `sharedCounters` or `devices` is allowed";
         errors.push(spec.with_value(&Value::from("")).invalid(detail));
     }
-    let rich = |device: &Value| {
+
+    let has_advanced_features = |device: &Value| {
         ["taints", "consumesCounters"].iter().any(|member| device.get(member).is_some()) || has_lists(device)
     };
-    let max = if offered.list().iter().any(rich) { RICH_DEVICES_MAX } else { DEVICES_MAX };
-    set(&offered, max, errors, by_name, |one, errors| device(one, each, errors));
-    set(&shared, COUNTER_SETS_MAX, errors, by_name, counters);
+    let max =
+        if devices.list().iter().any(has_advanced_features) { ADVANCED_DEVICES_MAX } else { DEVICES_MAX };
+    validate_set(&devices, max, errors, by_name, |device, errors| {
+        validate_device(device, per_device_node_selection, errors)
+    });
+    validate_set(&shared_counters, COUNTER_SETS_MAX, errors, by_name, validate_counter_set);
 }
 
 /// Upstream: resource.validateResourcePool
-fn resource_pool(field: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_resource_pool(field: &FieldValue<'_>, errors: &mut ErrorList) {
     let count = field.get("resourceSliceCount");
     let generation = field.get("generation");
-    pool(&field.get("name"), errors);
+    validate_pool_name(&field.get("name"), errors);
+
     if count.int() <= 0 {
         errors.push(count.invalid("must be greater than zero"));
     }
@@ -80,18 +88,26 @@ fn resource_pool(field: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Upstream: resource.validateCounterSet
-fn counters(set: &FieldValue<'_>, errors: &mut ErrorList) {
-    let name = set.get("name");
-    let counters = set.get("counters");
+fn validate_counter_set(set: &FieldValue<'_>, errors: &mut ErrorList) {
+    validate_named_counters(&set.get("name"), &set.get("counters"), errors);
+}
+
+/// Name of a counter set, and the counters that it has or that a device consumes from it.
+pub(super) fn validate_named_counters(
+    name: &FieldValue<'_>,
+    counters: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
     if name.is_empty() {
         errors.push(name.required(""));
     } else {
-        label(&name, errors);
+        validate_label(name, errors);
     }
+
     if counters.is_empty() {
         errors.push(counters.required(""));
     }
-    map(&counters, COUNTERS_MAX, errors, label_key, |_, _| {});
+    validate_map(counters, COUNTERS_MAX, errors, validate_label_key, |_, _| {});
 }
 
 #[cfg(test)]
@@ -100,23 +116,25 @@ mod tests {
 
     const KIND: &str = "resource.k8s.io/v1/ResourceSlice";
 
-    fn with(members: &str) -> String {
+    fn slice_with(members: &str) -> String {
         format!(r#"{{"spec":{{"driver":"d","pool":{{"name":"p","resourceSliceCount":1}}{members}}}}}"#)
     }
 
     #[test]
     fn exactly_one_node_selection() {
-        check_create(KIND, &with(r#","nodeName":"n""#), &[]);
+        check_create(KIND, &slice_with(r#","nodeName":"n""#), &[]);
         check_create(
             KIND,
-            &with(r#","nodeName":"n","allNodes":true"#),
+            &slice_with(r#","nodeName":"n","allNodes":true"#),
             &[
                 r#"spec: Invalid value: "{`nodeName`, `allNodes`}": exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required, but multiple fields are set"#,
             ],
         );
         check_create(
             KIND,
-            &with(r#","perDeviceNodeSelection":true,"devices":[{"name":"a"},{"name":"b","allNodes":true}]"#),
+            &slice_with(
+                r#","perDeviceNodeSelection":true,"devices":[{"name":"a"},{"name":"b","allNodes":true}]"#,
+            ),
             &[
                 "spec.devices[0]: Required value: exactly one of `nodeName`, `nodeSelector`, or `allNodes` is required when `perDeviceNodeSelection` is set to true in the ResourceSlice spec",
             ],
@@ -127,7 +145,7 @@ mod tests {
     fn validates_devices() {
         check_create(
             KIND,
-            &with(
+            &slice_with(
                 r#","allNodes":true,"devices":[{"name":"a","nodeName":"n","taints":[{"key":"k"}],"consumesCounters":[{"counterSet":"s"}],
                     "attributes":{"a/b":{},"c":{"version":"1","int":1}},
                     "capacity":{"m":{"value":"1Gi","requestPolicy":{"default":"1Gi"}}},"bindingConditions":["x"]}]"#,
@@ -145,7 +163,7 @@ mod tests {
         );
         check_create(
             KIND,
-            &with(
+            &slice_with(
                 r#","allNodes":true,"devices":[{"name":"a","allowMultipleAllocations":true,
                     "capacity":{"m":{"value":"2Gi","requestPolicy":{"default":"1Gi","validValues":["1Gi","1Gi"]}}}}]"#,
             ),
@@ -156,11 +174,12 @@ mod tests {
     #[test]
     fn slice_has_counters_or_devices() {
         let counters = r#""sharedCounters":[{"name":"c","counters":{"x":{"value":"1"}}}]"#;
-        check_create(KIND, &with(&format!(r#","allNodes":true,{counters}"#)), &[]);
+        check_create(KIND, &slice_with(&format!(r#","allNodes":true,{counters}"#)), &[]);
+
         for other in ["[]", r#"[{"name":"a"}]"#] {
             check_create(
                 KIND,
-                &with(&format!(r#","allNodes":true,{counters},"devices":{other}"#)),
+                &slice_with(&format!(r#","allNodes":true,{counters},"devices":{other}"#)),
                 &[r#"spec: Invalid value: "": only one of `sharedCounters` or `devices` is allowed"#],
             );
         }
@@ -171,8 +190,8 @@ mod tests {
         check_update(
             KIND,
             "",
-            &with(r#","nodeName":"n""#),
-            &with(r#","nodeName":"m""#),
+            &slice_with(r#","nodeName":"n""#),
+            &slice_with(r#","nodeName":"m""#),
             &[r#"spec.nodeName: Invalid value: "m": field is immutable"#],
         );
     }

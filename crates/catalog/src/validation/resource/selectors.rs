@@ -1,6 +1,6 @@
 //! Selectors of devices: CEL expressions on the variable `device`.
 
-use super::lists::list;
+use super::lists::validate_slice;
 use super::requests::{ITEMS_MAX, TEXT_MAX};
 use crate::feature_gates::{FeatureGates, Gate};
 use pintle_cel::{Environment, Fields, ObjectType, SizeEstimate, SizeOf, Type};
@@ -14,8 +14,8 @@ use std::sync::Arc;
 const COST_MAX: u64 = 1_000_000;
 
 /// Upstream: resource.validateSelectorSlice, resource.validateSelector, resource.validateCELSelector
-pub(super) fn selectors(selectors: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
-    list(selectors, ITEMS_MAX, errors, |selector, errors| {
+pub(super) fn validate_selectors(selectors: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
+    validate_slice(selectors, ITEMS_MAX, errors, |selector, errors| {
         let cel = selector.get("cel");
         let expression = cel.get("expression");
         if !cel.is_set() {
@@ -23,19 +23,28 @@ pub(super) fn selectors(selectors: &FieldValue<'_>, gates: FeatureGates, errors:
         } else if expression.byte_len() > TEXT_MAX {
             errors.push(expression.too_long(TEXT_MAX));
         } else {
-            compile(&expression, Device { gates }, errors);
+            validate_cel_selector(&expression, Device { gates }, errors);
         }
     });
 }
 
 /// See upstream: dynamic-resource-allocation/cel.compiler.CompileCELExpression
-fn compile(expression: &FieldValue<'_>, device: Device, errors: &mut ErrorList) {
+fn validate_cel_selector(expression: &FieldValue<'_>, device: Device, errors: &mut ErrorList) {
     let program = match device.environment().compile(expression.text()) {
         Ok(program) => program,
-        Err(error) => return errors.push(expression.invalid(format!("compilation failed: {error}"))),
+        Err(error) => {
+            errors.push(expression.invalid(format!("compilation failed: {error}")));
+            return;
+        }
     };
-    // An attribute can be a boolean.
-    if !matches!((program.ty(), device.has_lists()), (Type::Bool | Type::Any, _) | (Type::Dyn, true)) {
+
+    // The type of an attribute is not known yet, and it may be a boolean.
+    let may_be_bool = match program.ty() {
+        Type::Bool | Type::Any => true,
+        Type::Dyn => device.has_lists(),
+        _ => false,
+    };
+    if !may_be_bool {
         let detail = format!("must evaluate to bool or the unknown type, not {}", program.ty());
         errors.push(expression.invalid(detail));
     } else if program.estimate_cost(&device).max > COST_MAX {
@@ -82,6 +91,7 @@ impl Fields for Device {
 impl SizeOf for Device {
     fn size_of(&self, path: &[Str]) -> Option<SizeEstimate> {
         let path: Vec<&str> = path.iter().map(Str::as_str).collect();
+        // Upstream's limits: 63 bytes of a driver or domain, 32 entries or bytes of a name, 64 bytes of a value.
         let max = match path[..] {
             ["device", "driver" | "attributes" | "capacity", "@keys"] => 63,
             ["device", "driver"] => 63,
@@ -120,6 +130,7 @@ mod tests {
         ] {
             check(valid, None);
         }
+
         check(
             "device.name == 'a'",
             Some(
@@ -131,6 +142,7 @@ mod tests {
             "device.driver",
             Some("Invalid value: \"device.driver\": must evaluate to bool or the unknown type, not string"),
         );
+
         let loops = ["a", "b", "c", "d"].map(|name| format!("device.attributes.all({name}, ")).concat();
         check(&format!("{loops}a + b + c == d))))"), Some("Forbidden: too complex, exceeds cost limit"));
     }

@@ -8,13 +8,13 @@ const EFFECTS: [&str; 3] = ["NoExecute", "NoSchedule", "None"];
 /// A taint.
 ///
 /// Upstream: resource.validateDeviceTaint
-pub(super) fn taint(taint: &FieldValue<'_>, errors: &mut ErrorList) {
-    key_and_value(taint, errors);
-    effect(&taint.get("effect"), errors);
+pub(super) fn validate_device_taint(taint: &FieldValue<'_>, errors: &mut ErrorList) {
+    validate_key_and_value(taint, errors);
+    validate_effect(&taint.get("effect"), errors);
 }
 
 /// Key and value of a taint.
-pub(super) fn key_and_value(taint: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_key_and_value(taint: &FieldValue<'_>, errors: &mut ErrorList) {
     let key = taint.get("key");
     let value = taint.get("value");
     errors.extend(key.each_invalid(names::qualified_name(key.text())));
@@ -22,7 +22,7 @@ pub(super) fn key_and_value(taint: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Effect of a taint.
-pub(super) fn effect(effect: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_effect(effect: &FieldValue<'_>, errors: &mut ErrorList) {
     if effect.is_empty() {
         errors.push(effect.required(""));
     } else if !EFFECTS.contains(&effect.text()) {
@@ -33,14 +33,16 @@ pub(super) fn effect(effect: &FieldValue<'_>, errors: &mut ErrorList) {
 /// An empty key matches all taints.
 ///
 /// Upstream: resource.validateDeviceToleration
-pub(super) fn toleration(toleration: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_device_toleration(toleration: &FieldValue<'_>, errors: &mut ErrorList) {
     let key = toleration.get("key");
     let operator = toleration.get("operator");
     let value = toleration.get("value");
     let effect = toleration.get("effect");
+
     if !key.is_empty() {
         errors.extend(key.each_invalid(names::qualified_name(key.text())));
     }
+
     match operator.text() {
         "Exists" if !value.is_empty() => errors.push(value.invalid("must be empty for operator `Exists`")),
         "Exists" => {}
@@ -48,6 +50,7 @@ pub(super) fn toleration(toleration: &FieldValue<'_>, errors: &mut ErrorList) {
         "" => errors.push(operator.required("")),
         _ => errors.push(operator.not_supported(&["Equal", "Exists"])),
     }
+
     if !effect.is_empty() && !EFFECTS.contains(&effect.text()) {
         errors.push(effect.not_supported(&EFFECTS));
     }

@@ -19,7 +19,7 @@ impl Validation for CsiDriver {
     /// Upstream: storage.ValidateCSIDriver
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        spec(&object.get("spec"), errors);
+        validate_csi_driver_spec(&object.get("spec"), errors);
     }
 
     /// Upstream: storage.ValidateCSIDriverUpdate
@@ -31,23 +31,29 @@ impl Validation for CsiDriver {
         errors: &mut ErrorList,
     ) {
         metadata_update(object, old, errors);
-        let new = object.get("spec");
-        let old = old.get("spec");
-        spec(&new, errors);
-        // kube-apiserver reports this name.
-        let attach = new.error_path("attachedRequired");
-        immutable(&attach.with_value(new.get("attachRequired").value()), &old.get("attachRequired"), errors);
-        immutable(&new.get("volumeLifecycleModes"), &old.get("volumeLifecycleModes"), errors);
+        let spec = object.get("spec");
+        let old_spec = old.get("spec");
+        validate_csi_driver_spec(&spec, errors);
+
+        // kube-apiserver misspells the name in its errors.
+        let attach = spec.error_path("attachedRequired");
+        immutable(
+            &attach.with_value(spec.get("attachRequired").value()),
+            &old_spec.get("attachRequired"),
+            errors,
+        );
+        immutable(&spec.get("volumeLifecycleModes"), &old_spec.get("volumeLifecycleModes"), errors);
     }
 
     /// Without `serviceAccountTokenInSecrets`, tokens are in volume attributes, which drivers may log.
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
         let spec = object.get("spec");
         let requests = spec.get("tokenRequests");
-        let is_known = old.is_some_and(|old| old.get("spec.tokenRequests").value() == requests.value());
-        if requests.is_empty() || is_known || spec.get("serviceAccountTokenInSecrets").is_set() {
+        let is_unchanged = old.is_some_and(|old| old.get("spec.tokenRequests").value() == requests.value());
+        if requests.is_empty() || is_unchanged || spec.get("serviceAccountTokenInSecrets").is_set() {
             return Vec::new();
         }
+
         let text = "spec.serviceAccountTokenInSecrets is unset; if supported by this CSI driver, set to true to \
                     prevent possible logging of tokens in volume attributes";
         vec![text.to_owned()]
@@ -58,33 +64,39 @@ impl Validation for CsiDriver {
 /// Upstream: storage.validateStorageCapacity, storage.validateFSGroupPolicy, storage.validateVolumeLifecycleModes
 /// Upstream: storage.validateSELinuxMount, storage.validateNodeAllocatableUpdatePeriodSeconds
 /// Upstream: storage.validateServiceAccountTokenInSecrets
-fn spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
-    for (member, called) in [
+fn validate_csi_driver_spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+    for (member, reported_name) in [
         ("attachRequired", "attachedRequired"),
         ("podInfoOnMount", "podInfoOnMount"),
         ("storageCapacity", "storageCapacity"),
     ] {
         if !spec.get(member).is_set() {
-            errors.push(spec.error_path(called).required(""));
+            errors.push(spec.error_path(reported_name).required(""));
         }
     }
+
     let policy = spec.get("fsGroupPolicy");
     if policy.is_set() && !matches!(policy.text(), "ReadWriteOnceWithFSType" | "File" | "None") {
         errors.push(policy.not_supported(&["File", "None", "ReadWriteOnceWithFSType"]));
     }
+
     let requests = spec.get("tokenRequests");
-    token_requests(&requests, errors);
+    validate_token_requests(&requests, errors);
+
     let modes = spec.get("volumeLifecycleModes");
     for mode in modes.items().filter(|mode| !matches!(mode.text(), "Persistent" | "Ephemeral")) {
         errors.push(modes.with_value(mode.value()).not_supported(&["Persistent", "Ephemeral"]));
     }
+
     if !spec.get("seLinuxMount").is_set() {
         errors.push(spec.get("seLinuxMount").required(""));
     }
+
     let period = spec.get("nodeAllocatableUpdatePeriodSeconds");
     if period.is_set() && period.int() < UPDATE_PERIOD_MIN {
         errors.push(period.invalid("must be greater than or equal to 10 seconds"));
     }
+
     let in_secrets = spec.get("serviceAccountTokenInSecrets");
     if in_secrets.is_set() && requests.is_empty() {
         let detail = "serviceAccountTokenInSecrets is set but no tokenRequests are specified";
@@ -95,20 +107,21 @@ fn spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
 /// Token requests with unique audiences.
 ///
 /// Upstream: storage.validateTokenRequests
-fn token_requests(requests: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_token_requests(requests: &FieldValue<'_>, errors: &mut ErrorList) {
     let mut seen = Lookup::new();
     for (request, value) in requests.items().zip(requests.list()) {
         let audience = request.get("audience");
-        let seconds = request.get("expirationSeconds");
+        let expiration_seconds = request.get("expirationSeconds");
         if !seen.add(value.text_at(&["audience"])) {
             errors.push(audience.duplicate());
             continue;
         }
-        if seconds.is_set() && seconds.int() < EXPIRATION_MIN {
-            errors.push(seconds.invalid("may not specify a duration less than 10 minutes"));
+
+        if expiration_seconds.is_set() && expiration_seconds.int() < EXPIRATION_MIN {
+            errors.push(expiration_seconds.invalid("may not specify a duration less than 10 minutes"));
         }
-        if seconds.int() > EXPIRATION_MAX {
-            errors.push(seconds.invalid("may not specify a duration larger than 2^32 seconds"));
+        if expiration_seconds.int() > EXPIRATION_MAX {
+            errors.push(expiration_seconds.invalid("may not specify a duration larger than 2^32 seconds"));
         }
     }
 }

@@ -18,10 +18,12 @@ impl Validation for CsiNode {
     /// Upstream: storage.ValidateCSINode, storage.validateCSINodeSpec, storage.validateCSINodeDrivers
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
+
         let drivers = object.get("spec.drivers");
         let mut seen = Lookup::new();
         for (driver, value) in drivers.items().zip(drivers.list()) {
-            node_driver(&driver, !seen.add(name(value)), errors);
+            let is_duplicate = !seen.add(driver_name(value));
+            validate_csi_node_driver(&driver, is_duplicate, errors);
         }
     }
 
@@ -34,44 +36,51 @@ impl Validation for CsiNode {
         errors: &mut ErrorList,
     ) {
         self.validate(object, ctx, errors);
+
         let drivers = object.get("spec.drivers");
-        let before = old.get("spec.drivers");
-        let places = Lookup::last(drivers.list().iter().map(name));
-        for was in before.list() {
-            let Some(at) = places.get(name(was)) else { continue };
-            let driver = drivers.item(at);
-            let fixed = without_allocatable(driver.value());
-            if !driver.with_value(&fixed).is_equal(&driver.with_value(&without_allocatable(was))) {
-                let error = driver.with_value(&fixed).invalid("field is immutable");
+        let old_drivers = old.get("spec.drivers");
+        let indexes = Lookup::last(drivers.list().iter().map(driver_name));
+        for old_driver in old_drivers.list() {
+            let Some(index) = indexes.get(driver_name(old_driver)) else { continue };
+            let driver = drivers.item(index);
+            let immutable_part = without_allocatable(driver.value());
+            if !driver
+                .with_value(&immutable_part)
+                .is_equal(&driver.with_value(&without_allocatable(old_driver)))
+            {
+                let error = driver.with_value(&immutable_part).invalid("field is immutable");
                 errors.push(FieldError { path: drivers.path(), ..error });
             }
         }
     }
 }
 
-fn name(driver: &Value) -> &str {
+fn driver_name(driver: &Value) -> &str {
     driver.text_at(&["name"])
 }
 
-/// `is_known`: an earlier driver has the same name.
+/// `is_duplicate`: an earlier driver has the same name.
 ///
 /// Upstream: storage.validateCSINodeDriver, storage.validateCSINodeDriverNodeID
 /// Upstream: storage.validateCSINodeDriverAllocatable
-fn node_driver(driver: &FieldValue<'_>, is_known: bool, errors: &mut ErrorList) {
+fn validate_csi_node_driver(driver: &FieldValue<'_>, is_duplicate: bool, errors: &mut ErrorList) {
     let name = driver.get("name");
-    let id = driver.get("nodeID");
+    let node_id = driver.get("nodeID");
     let keys = driver.get("topologyKeys");
+
     csi_driver(&name, errors);
-    if id.text().is_empty() {
-        errors.push(id.required(""));
+    if node_id.text().is_empty() {
+        errors.push(node_id.required(""));
     }
-    if id.byte_len() > NODE_ID_MAX {
-        errors.push(id.invalid(format!("must be {NODE_ID_MAX} characters or less")));
+    if node_id.byte_len() > NODE_ID_MAX {
+        errors.push(node_id.invalid(format!("must be {NODE_ID_MAX} characters or less")));
     }
+
     non_negative(&driver.get("allocatable.count"), errors);
-    if is_known {
+    if is_duplicate {
         errors.push(name.duplicate());
     }
+
     let mut seen = Lookup::new();
     for key in keys.items() {
         // kube-apiserver reports the driver, not the key.
@@ -117,8 +126,9 @@ mod tests {
     #[test]
     fn only_allocatable_can_change() {
         let old = r#"{"spec":{"drivers":[{"name":"d","nodeID":"n","allocatable":{"count":1}}]}}"#;
-        let more = r#"{"spec":{"drivers":[{"name":"e","nodeID":"m"},{"name":"d","nodeID":"n","allocatable":{"count":2}}]}}"#;
-        check_update(KIND, "", old, more, &[]);
+        let extended = r#"{"spec":{"drivers":[{"name":"e","nodeID":"m"},{"name":"d","nodeID":"n","allocatable":{"count":2}}]}}"#;
+        check_update(KIND, "", old, extended, &[]);
+
         let no_keys = r#"{"spec":{"drivers":[{"name":"d","nodeID":"n","topologyKeys":[]}]}}"#;
         check_update(KIND, "", old, no_keys, &[]);
         check_update(

@@ -15,7 +15,7 @@ pub(super) struct CsiStorageCapacity;
 impl Validation for CsiStorageCapacity {
     /// Upstream: storage.ValidateCSIStorageCapacity
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        check(object, ctx, false, errors);
+        validate_csi_storage_capacity(object, ctx, false, errors);
     }
 
     /// Upstream: storage.ValidateCSIStorageCapacityUpdate
@@ -26,7 +26,7 @@ impl Validation for CsiStorageCapacity {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        check(object, ctx, selectors::is_invalid(&old.get("nodeTopology")), errors);
+        validate_csi_storage_capacity(object, ctx, selectors::is_invalid(&old.get("nodeTopology")), errors);
         metadata_update(object, old, errors);
         immutable(&object.get("nodeTopology"), &old.get("nodeTopology"), errors);
         immutable(&object.get("storageClassName"), &old.get("storageClassName"), errors);
@@ -37,11 +37,18 @@ impl Validation for CsiStorageCapacity {
     }
 }
 
-fn check(object: &FieldValue<'_>, ctx: &ValidationContext<'_>, lenient: bool, errors: &mut ErrorList) {
+fn validate_csi_storage_capacity(
+    object: &FieldValue<'_>,
+    ctx: &ValidationContext<'_>,
+    allow_invalid_label_values: bool,
+    errors: &mut ErrorList,
+) {
     metadata(object, ctx, errors);
-    label_selector(&object.get("nodeTopology"), lenient, errors);
+    label_selector(&object.get("nodeTopology"), allow_invalid_label_values, errors);
+
     let class = object.get("storageClassName");
     errors.extend(class.each_invalid(names::dns1123_subdomain(class.text())));
+
     let capacity = object.get("capacity");
     if capacity.is_set() {
         non_negative_quantity(&capacity, errors);

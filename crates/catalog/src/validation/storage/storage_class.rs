@@ -1,7 +1,7 @@
-//! StorageClass. Only `allowedTopologies` and mount options can change.
+//! StorageClass. Its provisioner, parameters, reclaim policy and binding mode are immutable.
 
-use super::parameters::{parameters, provisioner};
-use super::topology::topologies;
+use super::parameters::{validate_parameters, validate_provisioner};
+use super::topology::validate_allowed_topologies;
 use crate::validation::node_labels::deprecation;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata, metadata_update,
@@ -15,19 +15,22 @@ impl Validation for StorageClass {
     /// Upstream: storage.ValidateStorageClass, storage.validateReclaimPolicy, storage.validateVolumeBindingMode
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        provisioner(&object.get("provisioner"), errors);
-        parameters(&object.get("parameters"), errors);
+        validate_provisioner(&object.get("provisioner"), errors);
+        validate_parameters(&object.get("parameters"), errors);
+
         let policy = object.get("reclaimPolicy");
         let mode = object.get("volumeBindingMode");
         if !matches!(policy.text(), "" | "Delete" | "Retain") {
             errors.push(policy.not_supported(&["Delete", "Retain"]));
         }
+
         if !mode.is_set() {
             errors.push(mode.required(""));
         } else if !matches!(mode.text(), "Immediate" | "WaitForFirstConsumer") {
             errors.push(mode.not_supported(&["Immediate", "WaitForFirstConsumer"]));
         }
-        topologies(&object.get("allowedTopologies"), errors);
+
+        validate_allowed_topologies(&object.get("allowedTopologies"), errors);
     }
 
     /// Upstream: storage.ValidateStorageClassUpdate
@@ -50,7 +53,9 @@ impl Validation for StorageClass {
         for term in object.get("allowedTopologies").items() {
             for expression in term.get("matchLabelExpressions").items() {
                 let key = expression.get("key");
-                warnings.extend(deprecation(key.text()).map(|text| format!("{}: {text}", key.path())));
+                if let Some(text) = deprecation(key.text()) {
+                    warnings.push(format!("{}: {text}", key.path()));
+                }
             }
         }
         warnings
@@ -66,13 +71,14 @@ mod tests {
     #[test]
     fn rejects_unknown_enums_and_duplicate_topologies() {
         let term = r#"{"matchLabelExpressions":[{"key":"z","values":["a","b"]}]}"#;
-        let turned = r#"{"matchLabelExpressions":[{"key":"z","values":["b","a"]}]}"#;
+        let reordered = r#"{"matchLabelExpressions":[{"key":"z","values":["b","a"]}]}"#;
+
         check_create(KIND, &format!(r#"{{"provisioner":"A.b/C","allowedTopologies":[{term}]}}"#), &[]);
         check_create(
             KIND,
             &format!(
                 r#"{{"provisioner":"","parameters":{{"":"x"}},"reclaimPolicy":"Recycle","volumeBindingMode":"Odd",
-                    "allowedTopologies":[{term},{turned},{{"matchLabelExpressions":[{{"key":"a"}},{{"key":"a","values":["x","x"]}}]}}]}}"#
+                    "allowedTopologies":[{term},{reordered},{{"matchLabelExpressions":[{{"key":"a"}},{{"key":"a","values":["x","x"]}}]}}]}}"#
             ),
             &[
                 "provisioner: Required value",

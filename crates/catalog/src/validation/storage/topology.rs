@@ -9,27 +9,28 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 const DUPLICATES_MAX: usize = 10;
 
 /// Requirements of a term without their order: values by key.
-type Meaning<'v> = BTreeMap<&'v str, BTreeSet<&'v str>>;
+type Requirements<'v> = BTreeMap<&'v str, BTreeSet<&'v str>>;
 
 /// Unique terms.
 ///
 /// Upstream: storage.validateAllowedTopologies, core.ValidateTopologySelectorTerm
-pub(super) fn topologies(terms: &FieldValue<'_>, errors: &mut ErrorList) {
-    let mut seen: HashMap<Meaning<'_>, usize> = HashMap::new();
+pub(super) fn validate_allowed_topologies(terms: &FieldValue<'_>, errors: &mut ErrorList) {
+    let mut seen: HashMap<Requirements<'_>, usize> = HashMap::new();
     for (term, value) in terms.items().zip(terms.list()) {
         let expressions = term.get("matchLabelExpressions");
-        expression_errors(&expressions, errors);
-        let before = seen.entry(meaning(value)).or_default();
+        validate_label_requirements(&expressions, errors);
+
+        let occurrences = seen.entry(requirements(value)).or_default();
         // kube-apiserver also compares with one empty term for each term of the list.
-        let same = *before + if expressions.is_empty() { terms.len() } else { 0 };
-        *before += 1;
+        let duplicates = *occurrences + if expressions.is_empty() { terms.len() } else { 0 };
+        *occurrences += 1;
         let duplicate = || expressions.with_value(&"".into()).duplicate();
-        errors.extend(std::iter::repeat_with(duplicate).take(same.min(DUPLICATES_MAX)));
+        errors.extend(std::iter::repeat_with(duplicate).take(duplicates.min(DUPLICATES_MAX)));
     }
 }
 
 /// Upstream: core.validateTopologySelectorLabelRequirement
-fn expression_errors(expressions: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_label_requirements(expressions: &FieldValue<'_>, errors: &mut ErrorList) {
     let mut keys = Lookup::new();
     for (expression, value) in expressions.items().zip(expressions.list()) {
         let key = expression.get("key");
@@ -37,12 +38,14 @@ fn expression_errors(expressions: &FieldValue<'_>, errors: &mut ErrorList) {
         if values.is_empty() {
             errors.push(values.required(""));
         }
+
         let mut seen = Lookup::new();
         for value in values.items() {
             if !seen.add(value.text()) {
                 errors.push(value.duplicate());
             }
         }
+
         errors.extend(key.each_invalid(names::qualified_name(key.text())));
         if !keys.add(value.text_at(&["key"])) {
             errors.push(key.duplicate());
@@ -50,12 +53,9 @@ fn expression_errors(expressions: &FieldValue<'_>, errors: &mut ErrorList) {
     }
 }
 
-fn meaning(term: &Value) -> Meaning<'_> {
-    let expressions = items(term, "matchLabelExpressions").iter();
-    let values = |expression| items(expression, "values").iter().filter_map(Value::as_str).collect();
-    expressions.map(|expression| (expression.text_at(&["key"]), values(expression))).collect()
-}
-
-fn items<'v>(holder: &'v Value, member: &str) -> &'v [Value] {
-    holder.get(member).and_then(Value::as_list).map_or(&[], |list| list)
+fn requirements(term: &Value) -> Requirements<'_> {
+    let expressions = term.items_at(&["matchLabelExpressions"]).iter();
+    expressions
+        .map(|expression| (expression.text_at(&["key"]), expression.texts_at(&["values"]).collect()))
+        .collect()
 }

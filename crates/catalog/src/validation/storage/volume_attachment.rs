@@ -18,15 +18,18 @@ impl Validation for VolumeAttachment {
     /// Upstream: storage.ValidateVolumeAttachment, storage.validateVolumeAttachmentSpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
+
         let spec = object.get("spec");
         csi_driver(&spec.get("attacher"), errors);
-        source(&spec.get("source"), errors);
-        let node = spec.get("nodeName");
-        errors.extend(node.each_invalid(names::dns1123_subdomain(node.text())));
-        status(&object.get("status"), errors);
-        let volume = spec.get("source.persistentVolumeName");
-        if volume.is_set() {
-            errors.extend(volume.each_invalid(names::dns1123_subdomain(volume.text())));
+        validate_volume_attachment_source(&spec.get("source"), errors);
+        let node_name = spec.get("nodeName");
+        errors.extend(node_name.each_invalid(names::dns1123_subdomain(node_name.text())));
+
+        validate_volume_attachment_status(&object.get("status"), errors);
+
+        let volume_name = spec.get("source.persistentVolumeName");
+        if volume_name.is_set() {
+            errors.extend(volume_name.each_invalid(names::dns1123_subdomain(volume_name.text())));
         }
     }
 
@@ -46,13 +49,13 @@ impl Validation for VolumeAttachment {
 }
 
 /// Upstream: storage.validateVolumeAttachmentSource
-fn source(source: &FieldValue<'_>, errors: &mut ErrorList) {
-    const ONE: &str = "must specify exactly one of inlineVolumeSpec and persistentVolumeName";
+fn validate_volume_attachment_source(source: &FieldValue<'_>, errors: &mut ErrorList) {
+    const EXACTLY_ONE: &str = "must specify exactly one of inlineVolumeSpec and persistentVolumeName";
     let inline = source.get("inlineVolumeSpec");
     let name = source.get("persistentVolumeName");
     match (inline.is_set(), name.is_set()) {
-        (false, false) => errors.push(source.required(ONE)),
-        (true, true) => errors.push(source.forbidden(ONE)),
+        (false, false) => errors.push(source.required(EXACTLY_ONE)),
+        (true, true) => errors.push(source.forbidden(EXACTLY_ONE)),
         (false, true) if name.text().is_empty() => {
             errors.push(name.required("must specify non empty persistentVolumeName"));
         }
@@ -62,11 +65,13 @@ fn source(source: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Upstream: storage.validateVolumeAttachmentStatus, storage.validateAttachmentMetadata, storage.validateVolumeError
-fn status(status: &FieldValue<'_>, errors: &mut ErrorList) {
-    let details = status.get("attachmentMetadata");
-    if details.entries().map(|(key, value)| key.len() + value.byte_len()).sum::<usize>() > METADATA_MAX {
-        errors.push(details.too_long(METADATA_MAX));
+fn validate_volume_attachment_status(status: &FieldValue<'_>, errors: &mut ErrorList) {
+    let attachment_metadata = status.get("attachmentMetadata");
+    let size: usize = attachment_metadata.entries().map(|(key, value)| key.len() + value.byte_len()).sum();
+    if size > METADATA_MAX {
+        errors.push(attachment_metadata.too_long(METADATA_MAX));
     }
+
     for member in ["attachError", "detachError"] {
         let error = status.get(member);
         let message = error.get("message");
@@ -85,22 +90,22 @@ mod tests {
     use crate::validation::testing::{check_create, check_update};
 
     const KIND: &str = "storage.k8s.io/v1/VolumeAttachment";
-    const GOOD: &str =
+    const VALID: &str =
         r#"{"spec":{"attacher":"D.example.com","nodeName":"n","source":{"persistentVolumeName":"v"}}}"#;
 
     #[test]
     fn source_is_exactly_one_volume() {
-        check_create(KIND, GOOD, &[]);
-        let one = "must specify exactly one of inlineVolumeSpec and persistentVolumeName";
+        check_create(KIND, VALID, &[]);
+        let detail = "must specify exactly one of inlineVolumeSpec and persistentVolumeName";
         check_create(
             KIND,
             r#"{"spec":{"attacher":"","nodeName":"n","source":{}}}"#,
-            &["spec.attacher: Required value", &format!("spec.source: Required value: {one}")],
+            &["spec.attacher: Required value", &format!("spec.source: Required value: {detail}")],
         );
         check_create(
             KIND,
             r#"{"spec":{"attacher":"a","nodeName":"n","source":{"persistentVolumeName":"v","inlineVolumeSpec":{}}}}"#,
-            &[&format!("spec.source: Forbidden: {one}")],
+            &[&format!("spec.source: Forbidden: {detail}")],
         );
     }
 
@@ -124,10 +129,11 @@ mod tests {
                 "status":{{"attached":false,"attachError":{{"message":"{}","errorCode":-1}}}}}}"#,
             "m".repeat(1025)
         );
+
         let errors = [
             "status.attachError.message: Too long: may not be more than 1024 bytes",
             "status.attachError.errorCode: Invalid value: -1: must be between 0 and 2147483647, inclusive",
         ];
-        check_update(KIND, "status", GOOD, &long, &errors);
+        check_update(KIND, "status", VALID, &long, &errors);
     }
 }

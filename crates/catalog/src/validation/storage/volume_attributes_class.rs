@@ -1,6 +1,6 @@
 //! VolumeAttributesClass. Its driver and parameters are immutable.
 
-use super::parameters::{parameters, provisioner};
+use super::parameters::{validate_parameters, validate_provisioner};
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update,
 };
@@ -13,11 +13,12 @@ impl Validation for VolumeAttributesClass {
     /// Upstream: storage.ValidateVolumeAttributesClass
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        provisioner(&object.get("driverName"), errors);
-        let given = object.get("parameters");
-        parameters(&given, errors);
-        if given.is_empty() {
-            errors.push(given.required("must contain at least one key/value pair"));
+        validate_provisioner(&object.get("driverName"), errors);
+
+        let parameters = object.get("parameters");
+        validate_parameters(&parameters, errors);
+        if parameters.is_empty() {
+            errors.push(parameters.required("must contain at least one key/value pair"));
         }
     }
 
@@ -48,8 +49,8 @@ mod tests {
 
     #[test]
     fn driver_and_parameters_are_required_and_immutable() {
-        let good = r#"{"driverName":"d.example.com","parameters":{"iops":"5"}}"#;
-        check_create(KIND, good, &[]);
+        let valid = r#"{"driverName":"d.example.com","parameters":{"iops":"5"}}"#;
+        check_create(KIND, valid, &[]);
         check_create(
             KIND,
             "{}",
@@ -58,21 +59,23 @@ mod tests {
                 "parameters: Required value: must contain at least one key/value pair",
             ],
         );
+
         check_update(
             KIND,
             "",
-            good,
+            valid,
             r#"{"driverName":"e","parameters":{"iops":"6"}}"#,
             &[
                 "driverName: Forbidden: updates to driverName are forbidden.",
                 "parameters: Forbidden: updates to parameters are forbidden.",
             ],
         );
+
         // The new value itself is validated once, after this check.
         check_update(
             KIND,
             "",
-            good,
+            valid,
             r#"{"driverName":"","parameters":{"iops":"5"}}"#,
             &["driverName: Forbidden: updates to driverName are forbidden.", "driverName: Required value"],
         );

@@ -1,6 +1,6 @@
 //! StorageVersionMigration.
 
-use pintle_meta::{Value, names};
+use pintle_meta::names;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, conditions, immutable, metadata, metadata_update,
 };
@@ -13,15 +13,16 @@ impl Validation for StorageVersionMigration {
     /// Upstream: storagemigration.ValidateStorageVersionMigration
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
+
         let resource = object.get("spec.resource.resource");
         let group = object.get("spec.resource.group");
         if resource.text().is_empty() {
             errors.push(resource.required("resource is required to be set"));
         } else {
-            joined_errors(&resource, &names::dns1035_label(resource.text()), errors);
+            report_joined(&resource, &names::dns1035_label(resource.text()), errors);
         }
         if !group.text().is_empty() {
-            joined_errors(&group, &names::dns1123_subdomain(group.text()), errors);
+            report_joined(&group, &names::dns1123_subdomain(group.text()), errors);
         }
     }
 
@@ -36,9 +37,10 @@ impl Validation for StorageVersionMigration {
     ) {
         if ctx.subresource == "status" {
             metadata_update(object, old, errors);
-            status(&object.get("status"), &old.get("status"), errors);
+            validate_status_update(&object.get("status"), &old.get("status"), errors);
             return;
         }
+
         self.validate(object, ctx, errors);
         metadata_update(object, old, errors);
         immutable(&object.get("spec"), &old.get("spec"), errors);
@@ -46,38 +48,45 @@ impl Validation for StorageVersionMigration {
 }
 
 /// One error with all messages.
-fn joined_errors(field: &FieldValue<'_>, messages: &[String], errors: &mut ErrorList) {
+fn report_joined(field: &FieldValue<'_>, messages: &[String], errors: &mut ErrorList) {
     if !messages.is_empty() {
         errors.push(field.invalid(messages.join(",")));
     }
 }
 
-fn status(status: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_status_update(status: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
     let version = status.get("resourceVersion");
-    let before = old.get("resourceVersion");
-    let list = status.get("conditions");
+    let old_version = old.get("resourceVersion");
+    let condition_list = status.get("conditions");
+
     let text = version.text();
     if !text.is_empty() && (text.starts_with('0') || !text.bytes().all(|byte| byte.is_ascii_digit())) {
         errors.push(version.invalid(format!("resource version is not well formed: {text}")));
     }
-    conditions(&list, errors);
-    if !before.text().is_empty() {
-        immutable(&version, &before, errors);
+
+    conditions(&condition_list, errors);
+    if !old_version.text().is_empty() {
+        immutable(&version, &old_version, errors);
     }
-    if holds(status, "Succeeded") && holds(status, "Failed") {
-        errors.push(list.invalid("Both success and failed conditions cannot be true at the same time"));
+
+    if is_condition_true(status, "Succeeded") && is_condition_true(status, "Failed") {
+        errors.push(
+            condition_list.invalid("Both success and failed conditions cannot be true at the same time"),
+        );
     }
-    for (ty, called) in [("Succeeded", "Success"), ("Failed", "Failed")] {
-        if holds(old, ty) && !holds(status, ty) {
-            errors.push(list.invalid(format!("{called} condition cannot be set to false once it is true")));
+    for (ty, label) in [("Succeeded", "Success"), ("Failed", "Failed")] {
+        if is_condition_true(old, ty) && !is_condition_true(status, ty) {
+            errors.push(
+                condition_list.invalid(format!("{label} condition cannot be set to false once it is true")),
+            );
         }
     }
 }
 
 /// Whether the first condition of this type is true.
-fn holds(status: &FieldValue<'_>, ty: &str) -> bool {
-    let conditions = status.value().get("conditions").and_then(Value::as_list);
-    let found = conditions.and_then(|list| list.iter().find(|condition| condition.text_at(&["type"]) == ty));
+fn is_condition_true(status: &FieldValue<'_>, ty: &str) -> bool {
+    let conditions = status.value().items_at(&["conditions"]);
+    let found = conditions.iter().find(|condition| condition.text_at(&["type"]) == ty);
     found.is_some_and(|condition| condition.text_at(&["status"]) == "True")
 }
 
@@ -89,18 +98,20 @@ mod tests {
 
     #[test]
     fn resource_is_required_and_immutable() {
-        let of = |resource: &str| format!(r#"{{"spec":{{"resource":{{"resource":"{resource}"}}}}}}"#);
-        check_create(KIND, &of("pods"), &[]);
+        let of_resource =
+            |resource: &str| format!(r#"{{"spec":{{"resource":{{"resource":"{resource}"}}}}}}"#);
+
+        check_create(KIND, &of_resource("pods"), &[]);
         check_create(
             KIND,
-            &of(""),
+            &of_resource(""),
             &["spec.resource.resource: Required value: resource is required to be set"],
         );
         check_update(
             KIND,
             "",
-            &of("pods"),
-            &of("nodes"),
+            &of_resource("pods"),
+            &of_resource("nodes"),
             &[
                 "spec: Invalid value: {\"Resource\":{\"group\":\"\",\"resource\":\"nodes\"}}: field is immutable",
             ],
@@ -115,6 +126,7 @@ mod tests {
             )
         };
         check_update(KIND, "status", "{}", &ended("Failed", "5"), &[]);
+
         check_update(
             KIND,
             "status",
