@@ -5,7 +5,7 @@ use pintle_meta::{Object, Value};
 use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, metadata};
 
 /// Annotation that v1beta3 used for `nominalConcurrencyShares: 0`.
-const PRESERVED_ZERO: &str = "flowcontrol.k8s.io/preserve-zero-concurrency-shares";
+const PRESERVED_ZERO: &str = "flowcontrol.k8s.io/v1beta3-preserve-zero-concurrency-shares";
 /// The only priority level of type Exempt.
 const EXEMPT: &str = "exempt";
 
@@ -136,9 +136,9 @@ mod tests {
         );
         check_create(
             KIND,
-            r#"{"metadata":{"name":"a","annotations":{"flowcontrol.k8s.io/preserve-zero-concurrency-shares":""}},"spec":{"type":"Exempt","exempt":{"lendablePercent":101},"limited":{"limitResponse":{"type":"Reject"}}}}"#,
+            r#"{"metadata":{"name":"a","annotations":{"flowcontrol.k8s.io/v1beta3-preserve-zero-concurrency-shares":""}},"spec":{"type":"Exempt","exempt":{"lendablePercent":101},"limited":{"limitResponse":{"type":"Reject"}}}}"#,
             &[
-                "metadata.annotations: Forbidden: annotation 'flowcontrol.k8s.io/preserve-zero-concurrency-shares' is forbidden",
+                "metadata.annotations: Forbidden: annotation 'flowcontrol.k8s.io/v1beta3-preserve-zero-concurrency-shares' is forbidden",
                 "spec.type: Invalid value: \"Exempt\": must be 'Exempt' if and only if `name` is 'exempt'",
                 "spec.limited: Forbidden: must be nil if the type is not Limited",
                 "spec.exempt.lendablePercent: Invalid value: 101: must be between 0 and 100, inclusive",
