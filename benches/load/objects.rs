@@ -59,7 +59,7 @@ impl Encoding {
         let schema = schema(document.api_version(), document.kind())?;
         let bad = |error: &dyn std::error::Error| Failure::Server(error.to_string());
         let normal = decode::value(document.clone(), &schema).map_err(|error| bad(&error))?;
-        protobuf::enveloped(&schema, &normal.value).map_err(|error| bad(&error))
+        protobuf::encode_with_envelope(&schema, &normal.value).map_err(|error| bad(&error))
     }
 
     /// Decodes a response.

@@ -38,7 +38,7 @@ impl Disk {
         Disk {
             log: self.log.after_exit(),
             snapshots: self.snapshots.after_exit(),
-            volume: self.volume.left_behind(None),
+            volume: self.volume.after_crash(None),
             ..self.same()
         }
     }
@@ -50,7 +50,7 @@ impl Disk {
         Disk {
             log: self.log.after_power_loss(&mut keeps),
             snapshots: self.snapshots.after_power_loss(&mut keeps),
-            volume: self.volume.left_behind(Some(&mut keeps)),
+            volume: self.volume.after_crash(Some(&mut keeps)),
             ..self.same()
         }
     }

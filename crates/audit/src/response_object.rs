@@ -120,7 +120,7 @@ mod tests {
         for (encoding, body) in [
             (Encoding::Json, pintle_meta::value::to_pretty_json(&list).into()),
             (Encoding::Yaml, yaml::emit(&list).into()),
-            (Encoding::Protobuf, protobuf::enveloped(&ty, &list).unwrap()),
+            (Encoding::Protobuf, protobuf::encode_with_envelope(&ty, &list).unwrap()),
         ] {
             assert_eq!(encoding.to_json(&body, false).unwrap(), LIST, "{encoding:?}");
 

@@ -4,24 +4,24 @@ use pintle_meta::{Map, Quantity, Str, Value};
 use std::collections::BTreeMap;
 
 /// Quantities by resource.
-pub type Amounts = BTreeMap<Str, Quantity>;
+pub type ResourceList = BTreeMap<Str, Quantity>;
 
 /// Effective requests or limits (`list`) of a pod spec: the sum of its containers and sidecars, or the maximum that an
 /// init container needs together with the sidecars before it, whichever is higher.
-pub fn effective(spec: &Value, list: &str) -> Amounts {
+pub fn effective(spec: &Value, list: &str) -> ResourceList {
     aggregate(spec, |container| quantities(&container["resources"][list]))
 }
 
 /// Like [`effective`], with the amounts of each container from `amounts_of`.
-pub(crate) fn aggregate(spec: &Value, amounts_of: impl Fn(&Value) -> Amounts) -> Amounts {
-    let mut total = Amounts::new();
+pub(crate) fn aggregate(spec: &Value, amounts_of: impl Fn(&Value) -> ResourceList) -> ResourceList {
+    let mut total = ResourceList::new();
     for container in spec.items_at(&["containers"]) {
         add_resource_list(&mut total, &amounts_of(container));
     }
 
     // Init containers start one after the other, and sidecars keep running beside all that start later.
-    let mut sidecars = Amounts::new();
-    let mut init_max = Amounts::new();
+    let mut sidecars = ResourceList::new();
+    let mut init_max = ResourceList::new();
     for container in spec.items_at(&["initContainers"]) {
         let mut amounts = amounts_of(container);
         if container.text_at(&["restartPolicy"]) == "Always" {
@@ -39,14 +39,14 @@ pub(crate) fn aggregate(spec: &Value, amounts_of: impl Fn(&Value) -> Amounts) ->
 }
 
 /// Quantities of a list of resources, such as `requests`.
-pub fn quantities(list: &Value) -> Amounts {
+pub fn quantities(list: &Value) -> ResourceList {
     let members = list.as_map();
     let read = |(name, value): (&Str, &Value)| Some((name.clone(), Quantity::from_value(value).ok()?));
     members.into_iter().flat_map(Map::iter).filter_map(read).collect()
 }
 
 /// Adds `new_list` to `list`.
-pub(crate) fn add_resource_list(list: &mut Amounts, new_list: &Amounts) {
+pub(crate) fn add_resource_list(list: &mut ResourceList, new_list: &ResourceList) {
     for (name, quantity) in new_list {
         if let Some(sum) = list.get_mut(name) {
             sum.add(quantity);
@@ -57,7 +57,7 @@ pub(crate) fn add_resource_list(list: &mut Amounts, new_list: &Amounts) {
 }
 
 /// Raises `list` to `new_list` where that is higher.
-pub(crate) fn max_resource_list(list: &mut Amounts, new_list: &Amounts) {
+pub(crate) fn max_resource_list(list: &mut ResourceList, new_list: &ResourceList) {
     for (name, quantity) in new_list {
         if list.get(name).is_none_or(|current| quantity > current) {
             list.insert(name.clone(), quantity.clone());

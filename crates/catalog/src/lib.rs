@@ -37,7 +37,7 @@ pub mod validation;
 pub use bootstrap::{BootstrapObject, bootstrap};
 pub use configuration::configuration;
 pub use document_type::document_type;
-pub use openapi::{Described, Descriptions, described, descriptions};
+pub use openapi::{Descriptions, OpenApiTypes, descriptions, openapi_types};
 pub use quality_of_service::quality_of_service;
 
 use aws_lc_rs::digest;
@@ -103,7 +103,7 @@ impl Catalog {
     }
 
     /// Whether kube-apiserver can decode this kind, even if it does not serve it.
-    pub fn understands(&self, kind: &GroupVersionKind) -> bool {
+    pub fn can_decode(&self, kind: &GroupVersionKind) -> bool {
         self.kinds.contains_key(kind) || self.outdated.contains(kind)
     }
 }

@@ -31,7 +31,7 @@ pub(crate) static CREATION_DESCRIPTION: LazyLock<Str> =
 
 /// Built-in types with their OpenAPI data.
 #[derive(Debug)]
-pub struct Described {
+pub struct OpenApiTypes {
     descriptions: Descriptions,
     kinds: HashMap<Str, Vec<GroupVersionKind>>,
     unions: HashMap<&'static str, Vec<Value>>,
@@ -59,7 +59,7 @@ impl Catalog {
 }
 
 /// OpenAPI data of the built-in types. Takes a few milliseconds.
-pub fn described() -> Described {
+pub fn openapi_types() -> OpenApiTypes {
     let mut kinds: HashMap<Str, Vec<GroupVersionKind>> = HashMap::new();
     for (kind, ty) in &catalog().kinds {
         kinds.entry(ty.openapi_name.clone()).or_default().push(kind.clone());
@@ -79,7 +79,7 @@ pub fn described() -> Described {
         unions.entry(definition).or_default().push(union(words));
     }
 
-    Described { descriptions: descriptions(), kinds, unions, enum_values: enum_values() }
+    OpenApiTypes { descriptions: descriptions(), kinds, unions, enum_values: enum_values() }
 }
 
 fn enum_values() -> HashMap<&'static str, HashMap<&'static str, &'static str>> {
@@ -134,7 +134,7 @@ impl Descriptions {
     }
 }
 
-impl Types for Described {
+impl Types for OpenApiTypes {
     fn definition(&self, name: &str) -> Option<&Arc<Struct>> {
         catalog().definition(name)
     }
@@ -215,7 +215,7 @@ mod tests {
 
     #[test]
     fn types_of_alpha_versions_have_their_unions() {
-        let types = described();
+        let types = openapi_types();
         for name in ["PodGroupSchedulingPolicy", "PodGroupTemplateReference"] {
             let definition = format!("io.k8s.api.scheduling.v1alpha2.{name}");
             assert!(types.definition(&definition).is_some() && types.unions(&definition).is_some(), "{name}");

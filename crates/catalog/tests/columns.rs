@@ -99,7 +99,7 @@ fn line(column: &Column) -> String {
         Cell::Labels(path) => ("labels:", path),
         Cell::Selector(path) => ("selector:", path),
         Cell::Computed => ("code", &Vec::new()),
-        Cell::Found(_) => panic!("only columns of custom resources have a JSON path: {column:?}"),
+        Cell::JsonPath(_) => panic!("only columns of custom resources have a JSON path: {column:?}"),
     };
     let path: String = path.iter().map(|member| format!(".{member}")).collect();
     let Column { name, ty, format, priority, .. } = column;

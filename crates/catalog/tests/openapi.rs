@@ -1,7 +1,7 @@
 //! Compares the OpenAPI documents of the built-in kinds with the published ones, except descriptions.
 #![allow(clippy::unwrap_used, reason = "a test without its facts fails")]
 
-use pintle_catalog::{catalog, described};
+use pintle_catalog::{catalog, openapi_types};
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Str, Value};
 use pintle_schema::openapi::proto::{self, Form};
@@ -12,7 +12,7 @@ use std::path::Path;
 #[test]
 fn v3_documents_match_published_ones() {
     let Some(directory) = pintle_skip::external_data("kubernetes/openapi-v3") else { return };
-    let types = described();
+    let types = openapi_types();
     let api = Api { resources: catalog().resources(), types: &types, version: "1.36" };
     let names = v3_names(&api);
     let mut problems = Vec::new();
@@ -39,7 +39,7 @@ fn v3_documents_match_published_ones() {
 #[test]
 fn v2_document_matches_published_one() {
     let Some(file) = pintle_skip::external_data("kubernetes/openapi-v2.json") else { return };
-    let types = described();
+    let types = openapi_types();
     let api = Api { resources: catalog().resources(), types: &types, version: "1.36" };
     let wanted = parse(&std::fs::read(file).unwrap()).unwrap();
     let made = v2_document(&api);
@@ -51,7 +51,7 @@ fn v2_document_matches_published_one() {
 
 #[test]
 fn protobuf_documents_equal_json() {
-    let types = described();
+    let types = openapi_types();
     let api = Api { resources: catalog().resources(), types: &types, version: "1.36" };
     let mut problems = Vec::new();
     let mut check = |form: Form, name: &str, bytes: &[u8], document: &Value| {
@@ -147,7 +147,7 @@ fn text(value: &Value) -> String {
 #[test]
 fn descriptions_of_enums_explain_the_values_that_published_ones_explain() {
     let Some(file) = pintle_skip::external_data("kubernetes/openapi-v2.json") else { return };
-    let types = described();
+    let types = openapi_types();
     let made = v2_document(&Api { resources: catalog().resources(), types: &types, version: "1.36" });
     let wanted = parse(&std::fs::read(file).unwrap()).unwrap();
 

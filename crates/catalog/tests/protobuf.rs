@@ -35,13 +35,13 @@ fn fixtures_round_trip() {
         // Raw JSON keeps its white space, and only the JSON file is indented.
         let compact = to_json(&parse(json).unwrap());
         let wanted = decode::json(&compact, schema).unwrap().value;
-        let written = protobuf::enveloped(schema, &wanted).unwrap();
+        let written = protobuf::encode_with_envelope(schema, &wanted).unwrap();
         match read(schema, protobuf) {
             Ok(made) if to_json(&made) != to_json(&wanted) => {
                 let found = shared::differences(&made, &wanted);
                 problems.push(format!("{name}: reads differently: {found:?}"));
             }
-            Ok(made) => assert_eq!(protobuf::enveloped(schema, &made).unwrap(), written, "{name}"),
+            Ok(made) => assert_eq!(protobuf::encode_with_envelope(schema, &made).unwrap(), written, "{name}"),
             Err(error) => problems.push(format!("{name}: {error}")),
         }
         if written == *protobuf {
@@ -72,7 +72,7 @@ fn stored_objects_round_trip() {
             problems
                 .push(format!("{name}: not in canonical form: {:?}", shared::differences(&object, &again)));
         }
-        let written = protobuf::enveloped(schema, &object).unwrap();
+        let written = protobuf::encode_with_envelope(schema, &object).unwrap();
         let excused = OTHER_BYTES.iter().any(|(part, _)| name.contains(part));
         if written != bytes && excused {
             others += 1;
@@ -156,7 +156,7 @@ fn damaged_messages_do_not_panic() {
             match read(&schema, &damaged) {
                 Ok(object) => {
                     read_all_the_same += 1;
-                    let written = protobuf::enveloped(&schema, &object).unwrap();
+                    let written = protobuf::encode_with_envelope(&schema, &object).unwrap();
                     assert!(written.len() < damaged.len() * 4 + 4096);
                 }
                 Err(_) => rejected += 1,

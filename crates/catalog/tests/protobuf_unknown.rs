@@ -6,7 +6,7 @@ use pintle_catalog::catalog;
 use pintle_meta::{GroupVersion, Value, value::parse};
 use pintle_schema::form::{self, StoredAs};
 use pintle_schema::protobuf::wire::{FieldContent, Fields, ReverseWriter};
-use pintle_schema::protobuf::{Envelope, has_unknown, seal};
+use pintle_schema::protobuf::{Envelope, has_unknown, write_envelope};
 use pintle_schema::resource::Storage;
 use pintle_schema::{Struct, decode, protobuf};
 
@@ -62,7 +62,7 @@ fn newer(json: &str) -> Bytes {
     let bytes = stored(json);
     let envelope = Envelope::read(&bytes).unwrap();
     let out = ReverseWriter::with_capacity(4096);
-    seal("v1", "Pod", out, |out| planted(&storage().schema, envelope.raw, "pod", out)).unwrap()
+    write_envelope("v1", "Pod", out, |out| planted(&storage().schema, envelope.raw, "pod", out)).unwrap()
 }
 
 /// Contents of the unknown fields in the message and below.
@@ -158,6 +158,6 @@ fn known_fields_need_no_copy() {
     // Field numbers of another version can have another meaning.
     let bytes = newer(POD);
     let raw = Envelope::read(&bytes).unwrap().raw;
-    let other = seal("v2", "Pod", ReverseWriter::default(), |out| out.bytes(raw)).unwrap();
+    let other = write_envelope("v2", "Pod", ReverseWriter::default(), |out| out.bytes(raw)).unwrap();
     assert_eq!(form::keep_unknown(storage(), &other, now.clone()).unwrap(), now);
 }

@@ -67,7 +67,7 @@ fn compare_all(stored: &[u8], tally: &mut Tally) {
     for path in paths.iter().step_by(step) {
         let mut without = object.clone();
         remove(&mut without, path);
-        let stored = protobuf::enveloped(&version.schema, &without).unwrap();
+        let stored = protobuf::encode_with_envelope(&version.schema, &without).unwrap();
         compare(resource, version, &stored, &format!("{kind} without {}", path.join(".")), tally);
     }
 }
@@ -103,10 +103,12 @@ fn compare_write(resource: &Resource, version: &Version, stored: &[u8], what: &s
     }
     tally.written += 1;
 
-    let written = protobuf::enveloped(&version.schema, &object).unwrap();
+    let written = protobuf::encode_with_envelope(&version.schema, &object).unwrap();
     let mut served = form::serve(resource, resource.storage.as_ref().unwrap(), version, object.clone(), 77);
     resource.strategy.hide_fields(&mut served);
-    if serve::with_revision(version, &written, 77) != protobuf::enveloped(&version.schema, &served).ok() {
+    if serve::with_revision(version, &written, 77)
+        != protobuf::encode_with_envelope(&version.schema, &served).ok()
+    {
         tally.problems.push(format!("{what}: protobuf response to a write"));
     }
 
@@ -150,7 +152,7 @@ fn repeated_reads_escape_texts_at_any_position() {
     for special in ["", "<", r#"\""#, "\u{e9}", r"\u2028", r"\n"] {
         for length in (0..70).chain([200, 5000]) {
             let pod = stored_pod(&format!("{}{special}", "x".repeat(length)));
-            let mut bytes = protobuf::enveloped(&version.schema, &pod).unwrap().to_vec();
+            let mut bytes = protobuf::encode_with_envelope(&version.schema, &pod).unwrap().to_vec();
             // Another spelling of the same quantity.
             let canonical = bytes.windows(4).position(|text| text == b"\x0a\x021k").unwrap();
             bytes[canonical + 2..canonical + 4].copy_from_slice(b"01");
@@ -171,7 +173,7 @@ fn repeated_reads_escape_texts_at_any_position() {
 fn damaged_messages_are_decoded_or_served_alike() {
     let pods = resource("pods");
     let version = &pods.versions[0];
-    let stored = protobuf::enveloped(&version.schema, &stored_pod("note")).unwrap();
+    let stored = protobuf::encode_with_envelope(&version.schema, &stored_pod("note")).unwrap();
     for position in 0..stored.len() {
         for flipped in [0x01, 0x02, 0x08, 0x10, 0x80] {
             let mut bytes = stored.to_vec();
@@ -194,10 +196,11 @@ fn protobuf_has_the_bytes_of_the_encoder_for_any_length_of_the_metadata() {
     let pods = resource("pods");
     let version = &pods.versions[0];
     for length in (0..40).chain(8140..8180) {
-        let bytes = protobuf::enveloped(&version.schema, &stored_pod(&"x".repeat(length))).unwrap();
+        let bytes =
+            protobuf::encode_with_envelope(&version.schema, &stored_pod(&"x".repeat(length))).unwrap();
         let decoded =
             form::from_stored(pods, pods.storage.as_ref().unwrap(), version, &bytes, 123_456).unwrap();
-        let encoded = protobuf::enveloped(&version.schema, &decoded).unwrap();
+        let encoded = protobuf::encode_with_envelope(&version.schema, &decoded).unwrap();
         assert_eq!(serve::protobuf(pods, version, &bytes, 123_456), Some(encoded));
     }
 }

@@ -97,7 +97,7 @@ fn other_kinds_and_versions_are_errors() {
         let stored = Value::from([("kind", kind.into()), ("apiVersion", api_version.into())]);
         let wanted = format!("no kind {kind:?} is registered for version {api_version:?} of this resource");
 
-        for bytes in [to_json(&stored), protobuf::enveloped(schema, &stored).unwrap().to_vec()] {
+        for bytes in [to_json(&stored), protobuf::encode_with_envelope(schema, &stored).unwrap().to_vec()] {
             assert_eq!(read(deployments, &bytes).unwrap_err().to_string(), wanted);
             assert_eq!(serve::protobuf(deployments, &deployments.versions[0], &bytes, 1), None);
         }
@@ -147,7 +147,8 @@ fn read_in_both_encodings(stored: &Value) -> Value {
     let decoded = decode::value(stored.clone(), schema).unwrap();
     assert_eq!(decoded.strict, Vec::<String>::new(), "{kind}");
 
-    let from_protobuf = read(resource, &protobuf::enveloped(schema, &decoded.value).unwrap()).unwrap();
+    let from_protobuf =
+        read(resource, &protobuf::encode_with_envelope(schema, &decoded.value).unwrap()).unwrap();
     assert_eq!(shared::differences(&from_protobuf, &served), Vec::<String>::new(), "{kind}");
     served
 }

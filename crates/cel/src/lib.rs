@@ -31,7 +31,7 @@ pub use environment::Environment;
 pub use eval::{EvalError, Variables, try_within};
 pub use program::{CALL_COST_MAX, INSTANTIATION_FAILED, Program, Usage};
 pub use reserved::is_reserved;
-pub use source::{CompileError, Position, Problem};
+pub use source::{CompileError, Issue, Position};
 pub use types::{Fields, ObjectType, Type};
 pub use value::{
     Attributes, Authorize, Authorizer, Decision, DeclaredKind, DeclaredObject, DeclaredType, Extension, Key,

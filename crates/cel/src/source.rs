@@ -14,7 +14,7 @@ pub struct Position(pub(crate) u32);
 
 /// Error at a position in an expression. Errors that concern the whole expression have none.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Problem {
+pub struct Issue {
     /// Position, if there is one.
     pub position: Option<Position>,
     /// Message.
@@ -25,21 +25,21 @@ pub struct Problem {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct CompileError {
     text: Arc<str>,
-    problems: Vec<Problem>,
+    issues: Vec<Issue>,
     truncated: usize,
 }
 
 impl CompileError {
-    pub(crate) fn new(text: &str, mut problems: Vec<Problem>) -> CompileError {
-        problems.sort_by_key(|problem| problem.position);
-        let truncated = problems.len().saturating_sub(ERRORS_MAX);
-        problems.truncate(ERRORS_MAX);
-        CompileError { text: text.into(), problems, truncated }
+    pub(crate) fn new(text: &str, mut issues: Vec<Issue>) -> CompileError {
+        issues.sort_by_key(|issue| issue.position);
+        let truncated = issues.len().saturating_sub(ERRORS_MAX);
+        issues.truncate(ERRORS_MAX);
+        CompileError { text: text.into(), issues, truncated }
     }
 
     /// The errors.
-    pub fn problems(&self) -> &[Problem] {
-        &self.problems
+    pub fn issues(&self) -> &[Issue] {
+        &self.issues
     }
 
     /// Line from 1 and column from 0 of a position.
@@ -48,15 +48,15 @@ impl CompileError {
         before.fold((1, 0), |(line, column), c| if c == '\n' { (line + 1, 0) } else { (line, column + 1) })
     }
 
-    fn write(&self, problem: &Problem, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Some(position) = problem.position else {
-            return write!(f, "ERROR: <input>:-1:0: {}", problem.message);
+    fn write(&self, issue: &Issue, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Some(position) = issue.position else {
+            return write!(f, "ERROR: <input>:-1:0: {}", issue.message);
         };
 
         let (line, column) = self.line_and_column(position);
         // cel-go finds no column in an empty text.
         let display_column = if self.text.is_empty() { 0 } else { column + 1 };
-        write!(f, "ERROR: <input>:{line}:{display_column}: {}", problem.message)?;
+        write!(f, "ERROR: <input>:{line}:{display_column}: {}", issue.message)?;
 
         let Some(snippet) = self.text.split('\n').nth(line - 1) else { return Ok(()) };
         if self.text.is_empty() || snippet.len() > SNIPPET_MAX {
@@ -75,11 +75,11 @@ impl CompileError {
 
 impl fmt::Display for CompileError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (index, problem) in self.problems.iter().enumerate() {
+        for (index, issue) in self.issues.iter().enumerate() {
             if index > 0 {
                 f.write_char('\n')?;
             }
-            self.write(problem, f)?;
+            self.write(issue, f)?;
         }
 
         if self.truncated > 0 {
@@ -95,13 +95,13 @@ mod tests {
 
     #[test]
     fn errors_show_their_line_with_a_caret() {
-        let problem = |position, message: &str| Problem { position, message: message.to_owned() };
+        let issue = |position, message: &str| Issue { position, message: message.to_owned() };
         let error = CompileError::new(
             "1 +\n\t'é' == y",
             vec![
-                problem(Some(Position(12)), "second"),
-                problem(None, "whole"),
-                problem(Some(Position(6)), "first"),
+                issue(Some(Position(12)), "second"),
+                issue(None, "whole"),
+                issue(Some(Position(6)), "first"),
             ],
         );
 

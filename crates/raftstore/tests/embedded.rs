@@ -42,7 +42,7 @@ fn options(directory: &Path) -> Options {
         members: BTreeMap::from([("one".to_owned(), vec!["http://localhost:2380".to_owned()])]),
         existing: false,
         token: "test".to_owned(),
-        settings: RaftTimeouts {
+        timeouts: RaftTimeouts {
             heartbeat: Duration::from_millis(100),
             election: Duration::from_millis(500),
         },

@@ -98,7 +98,7 @@ fn options(index: usize, members: usize) -> Options {
         members: (0..members).map(member).collect::<BTreeMap<_, _>>(),
         existing: false,
         token: "test".to_owned(),
-        settings: crate::in_process_timeouts(members),
+        timeouts: crate::in_process_timeouts(members),
         limits: pintle_storage::Limits::default(),
         bounds: ResourceLimits { reserve_bytes: 0, ..ResourceLimits::default() },
         since_epoch: || Duration::from_secs(1_000_000_000),
@@ -194,7 +194,7 @@ async fn a_member_with_a_damaged_installed_snapshot_fetches_another() {
     let victim = (leader + 1) % 3;
     snapshot(&nodes[victim]).await;
     let ids: Vec<u64> = nodes.iter().map(|node| node.identity().member).collect();
-    let before = memories[victim].volume.left_behind(None);
+    let before = memories[victim].volume.after_crash(None);
     // While it is down, the others purge the log entries that it would need.
     for other in (0..3).filter(|other| *other != victim) {
         transport.cut(ids[victim], ids[other]);
@@ -275,7 +275,7 @@ async fn a_member_without_its_log_does_not_start() {
     let without = |log: bool, snapshots: bool, volume: bool, has_log: bool| Memory {
         log: if log { fresh.log.after_exit() } else { memory.log.clone() },
         snapshots: if snapshots { fresh.snapshots.after_exit() } else { memory.snapshots.clone() },
-        volume: if volume { MemoryVolume::new() } else { memory.volume.left_behind(None) },
+        volume: if volume { MemoryVolume::new() } else { memory.volume.after_crash(None) },
         identity: Arc::clone(&memory.identity),
         has_log: Arc::new(AtomicBool::new(has_log)),
     };

@@ -44,7 +44,7 @@ impl Cluster {
             members: (0..self.size).map(member).collect::<BTreeMap<_, _>>(),
             existing: false,
             token: "test".to_owned(),
-            settings: crate::in_process_timeouts(self.size),
+            timeouts: crate::in_process_timeouts(self.size),
             limits: pintle_storage::Limits::default(),
             bounds: ResourceLimits { reserve_bytes: 0, ..ResourceLimits::default() },
             since_epoch: || Duration::from_secs(1_000_000_000),

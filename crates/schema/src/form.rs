@@ -381,7 +381,7 @@ pub fn to_stored(resource: &Resource, storage: &Storage, version: &Version, mut 
 /// [`TooDeep`] for protobuf.
 pub fn stored_bytes(storage: &Storage, object: &Value, form: StoredAs) -> Result<Bytes, TooDeep> {
     if form == StoredAs::Protobuf && !storage.keeps_empty {
-        return protobuf::enveloped(&storage.schema, object);
+        return protobuf::encode_with_envelope(&storage.schema, object);
     }
     let mut bytes = to_json(object);
     bytes.push(b'\n');
@@ -406,7 +406,7 @@ pub fn keep_unknown(storage: &Storage, before: &[u8], updated: Bytes) -> Result<
     }
 
     let out = ReverseWriter::with_capacity(before.raw.len() + after.raw.len());
-    let kept = protobuf::seal(&after.api_version, &after.kind, out, |out| {
+    let kept = protobuf::write_envelope(&after.api_version, &after.kind, out, |out| {
         protobuf::put_with_unknown(&storage.schema, before.raw, after.raw, out);
     });
     Ok(kept?)
@@ -440,7 +440,7 @@ pub(crate) fn without_empty(ty: &Struct, object: &Map) -> Option<Map> {
     let kept = object.replaced(|name, value| {
         let (_, field) = ty.field(name)?;
         has_unprinted |= is_unprinted(field, value);
-        if is_empty_collection(field, value) || decode::special::is_given_zero_time(field, value) {
+        if is_empty_collection(field, value) || decode::special::is_explicit_zero_time(field, value) {
             Some(Value::Null)
         } else {
             without_empty_below(&field.ty, value)

@@ -241,7 +241,7 @@ pub enum Cell {
     /// A label selector in its text form.
     Selector(Vec<Str>),
     /// First value at a JSONPath, in the type of the column; null if there is none.
-    Found(JsonPath),
+    JsonPath(JsonPath),
     /// Computed by [`crate::Strategy::table_cells`]. Cells beyond the columns follow at the end of the row.
     Computed,
 }
@@ -299,7 +299,7 @@ pub enum NameRule {
     /// Anything that is valid in a URL path.
     PathSegment,
     /// Custom rule in the validation of the kind.
-    Own,
+    Custom,
 }
 
 /// Default propagation policy of deletes.

@@ -79,7 +79,7 @@ pub struct Replicas<'a> {
     /// Where in this version of the object.
     pub path: &'a [Str],
     /// Group and version of the Scale.
-    pub shown_version: String,
+    pub scale_api_version: String,
 }
 
 impl Replicas<'_> {
@@ -104,7 +104,7 @@ impl Replicas<'_> {
         };
 
         let field = field_at(path);
-        if field.is_within(&manager_set.fields) { Some(field) } else { None }
+        if field.is_subset(&manager_set.fields) { Some(field) } else { None }
     }
 
     fn in_scale() -> FieldSet {
@@ -119,7 +119,7 @@ fn field_at(path: &[Str]) -> FieldSet {
 }
 
 /// Managed fields of a Scale: the managers of the object's replicas. (managedfields.ScaleHandler)
-pub fn owners_shown(replicas: &Replicas<'_>, owners: ManagedFields) -> ManagedFields {
+pub fn managers_to_subresource(replicas: &Replicas<'_>, owners: ManagedFields) -> ManagedFields {
     let scale_fields = owners
         .0
         .into_iter()
@@ -127,7 +127,7 @@ pub fn owners_shown(replicas: &Replicas<'_>, owners: ManagedFields) -> ManagedFi
             replicas.knows(&manager_set.api_version) && replicas.owned_by(manager_set).is_some()
         })
         .map(|(manager, manager_set)| {
-            let api_version = Str::from(replicas.shown_version.as_str());
+            let api_version = Str::from(replicas.scale_api_version.as_str());
             (manager, ManagedSet { fields: Replicas::in_scale(), api_version, time: manager_set.time })
         });
     ManagedFields(scale_fields.collect())
@@ -135,7 +135,7 @@ pub fn owners_shown(replicas: &Replicas<'_>, owners: ManagedFields) -> ManagedFi
 
 /// Managed fields of the object after an update of its Scale to `scale_fields`: previous managers of the replicas lose
 /// them, and new ones get an entry without a time. (managedfields.ScaleHandler)
-pub fn owners_of_object(
+pub fn managers_to_parent(
     replicas: &Replicas<'_>,
     parent_fields: ManagedFields,
     mut scale_fields: ManagedFields,
@@ -161,7 +161,7 @@ pub fn owners_of_object(
     let new_managers = scale_fields
         .0
         .into_iter()
-        .filter(|(_, manager_set)| replicas_of_scale.is_within(&manager_set.fields));
+        .filter(|(_, manager_set)| replicas_of_scale.is_subset(&manager_set.fields));
     updated.0.extend(new_managers.map(|(manager, _)| {
         let api_version = Str::from(replicas.version.group_version().to_string());
         (manager, ManagedSet { fields: field_at(replicas.path), api_version, time: Str::new() })

@@ -4,7 +4,7 @@ use pintle_meta::{GroupVersionKind, Str, Value};
 use pintle_schema::openapi::{Api, Types, v2_document, v3_document, v3_names};
 use pintle_schema::resource::{Access, Names, Scope, StrategyFlags, Subresource, Verb, Verbs, Version, View};
 use pintle_schema::types::{Field, Struct, Type};
-use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext, metadata};
+use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext, validate_object_meta};
 use pintle_schema::{DefaultStrategy, MetadataValidation, Resource, Strategy, Validation};
 use std::sync::Arc;
 
@@ -179,7 +179,7 @@ struct Maximum {
 
 impl Validation for Maximum {
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         let field = object.get(&self.name);
         if field.int() > self.value {
             errors.push(field.invalid(format!("should be less than or equal to {}", self.value)));

@@ -69,7 +69,7 @@ impl Caches {
 
     /// Fits all caches into `bytes`. The largest ones shrink first. Until the next call, each may grow into what is
     /// left.
-    pub fn share(&self, bytes: usize) {
+    pub fn set_total_limit(&self, bytes: usize) {
         let caches = self.all();
         let sizes = caches.iter().map(|cache| cache.size().bytes).collect();
 

@@ -323,11 +323,11 @@ mod tests {
         };
         assert_eq!(fill(), [10, 1000, 1000]);
 
-        caches.share(410);
+        caches.set_total_limit(410);
         assert_eq!(caches.sizes(), [("numbers", CacheSize { entries: 410, bytes: 410 })]);
         assert_eq!(fill(), [10, 200, 200]);
 
-        caches.share(100_000);
+        caches.set_total_limit(100_000);
         assert_eq!(fill(), [10, 1000, 1000]);
 
         drop(maps);

@@ -78,7 +78,7 @@ pub(crate) fn opened(bytes: &[u8]) -> Value {
 /// Encodes a document in an envelope.
 pub(crate) fn enveloped(document: &Value) -> Vec<u8> {
     let document = normal(document);
-    protobuf::enveloped(&schema_of(&document), &document).unwrap().to_vec()
+    protobuf::encode_with_envelope(&schema_of(&document), &document).unwrap().to_vec()
 }
 
 fn normal(document: &Value) -> Value {

@@ -161,5 +161,5 @@ fn in_protobuf(text: &str) -> Vec<u8> {
     let kind = object.group_version_kind().unwrap();
     let mut versions = catalog().resources().iter().flat_map(|resource| resource.removed_versions());
     let schema = &versions.find(|removed| removed.kind == kind).unwrap().schema;
-    protobuf::enveloped(schema, &decode::value(object, schema).unwrap().value).unwrap().to_vec()
+    protobuf::encode_with_envelope(schema, &decode::value(object, schema).unwrap().value).unwrap().to_vec()
 }

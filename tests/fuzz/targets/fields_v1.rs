@@ -23,7 +23,7 @@ fuzz_target!(|bytes: &[u8]| {
     assert_eq!(again, set);
     assert_eq!(set.clone().union(set.clone()), set);
     assert_eq!(set.intersection(&set), set);
-    assert!(set.clone().difference(&set).is_empty() && set.is_within(&set));
+    assert!(set.clone().difference(&set).is_empty() && set.is_subset(&set));
     let mut paths = FieldSet::new();
     set.each_path(&mut |path| paths.insert(path));
     assert_eq!(paths, set);

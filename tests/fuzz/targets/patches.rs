@@ -7,7 +7,7 @@ mod chance;
 
 use libfuzzer_sys::fuzz_target;
 use pintle_schema::decode;
-use pintle_schema::patch::strict::{Shape, findings};
+use pintle_schema::patch::strict::{Shape, strict_errors};
 use pintle_schema::patch::{json, merge, strategic};
 
 fuzz_target!(|bytes: &[u8]| {
@@ -18,7 +18,7 @@ fuzz_target!(|bytes: &[u8]| {
         strategic::parse(patch).and_then(|patch| strategic::apply(&live, &patch, kind.schema())),
     ];
     for shape in [Shape::Operations, Shape::Members] {
-        assert!(findings(patch, shape).len() <= 1000);
+        assert!(strict_errors(patch, shape).len() <= 1000);
     }
     for document in outcomes.into_iter().flatten() {
         for decoded in

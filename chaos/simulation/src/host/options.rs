@@ -50,7 +50,7 @@ impl Flags {
     }
 
     /// Options with limits so small that every run exceeds them. `scale` multiplies those in bytes.
-    pub(crate) fn options(&self, address: Address, settings: RaftTimeouts, scale: u64) -> Options {
+    pub(crate) fn options(&self, address: Address, timeouts: RaftTimeouts, scale: u64) -> Options {
         let factor = scale as usize;
         let store = store::MemoryLimits {
             recent_bytes: 6000 * factor,
@@ -73,7 +73,7 @@ impl Flags {
             log_bytes: 8000 * scale,
             reserve_bytes: 1,
             quota_bytes: 0,
-            compare_every: Some(Duration::from_secs(10)),
+            compare_interval: Some(Duration::from_secs(10)),
             lease_checkpoint_interval: Duration::from_millis(400),
             max_cluster_version: None,
         };
@@ -84,7 +84,7 @@ impl Flags {
             members: self.peer_urls(),
             existing: self.existing,
             token: self.token.clone(),
-            settings,
+            timeouts,
             limits: Limits::default(),
             bounds,
             since_epoch: wall_time,

@@ -103,7 +103,7 @@ fn end(error: &Error) -> End {
 }
 
 async fn over_etcd_api(node: Node, opening: Opening, outlet: StreamSender<Result<Update, End>>) {
-    let options = etcd_api::Options { progress_every: opening.progress_interval };
+    let options = etcd_api::Options { progress_interval: opening.progress_interval };
     let mut client = WatchClient::new(etcd_api::routes(node.clone(), options));
     let Ok(responses) = client.watch(requests(&opening)).await else {
         outlet.send(Err(End::Lost)).await;

@@ -68,7 +68,7 @@ impl Reinvocation {
     /// Upstream: fieldmanager.managedFieldsValidatingAdmissionController
     pub(crate) fn restore_invalid_managed_fields(&self, request: &AdmissionRequest<'_>, object: &mut Value) {
         if object.meta_list("managedFields").is_empty()
-            || matches!(ManagedFields::requested_by(object), RequestedFields::These(_))
+            || matches!(ManagedFields::requested_by(object), RequestedFields::Entries(_))
         {
             return;
         }

@@ -61,6 +61,6 @@ fn age() -> Option<Column> {
 }
 
 fn column(name: &str, ty: &str, path: &str, description: Str) -> Option<Column> {
-    let cell = Cell::Found(JsonPath::parse(path).ok()?);
+    let cell = Cell::JsonPath(JsonPath::parse(path).ok()?);
     Some(Column { name: name.into(), ty: ty.into(), format: Str::new(), description, priority: 0, cell })
 }

@@ -32,7 +32,7 @@ use strategy::CustomStrategy;
 use validation::{CustomValidation, ScaleRules};
 
 /// Finalizer that keeps a CRD until its objects are deleted.
-pub const CLEANUP: &str = "customresourcecleanup.apiextensions.k8s.io";
+pub const CLEANUP_FINALIZER: &str = "customresourcecleanup.apiextensions.k8s.io";
 /// Reason why no objects of a CRD that is being deleted can be created.
 pub const CREATE_FORBIDDEN: &str = "create not allowed while custom resource definition is terminating";
 

@@ -1,6 +1,6 @@
 //! OpenAPI definitions of custom resources. Schemas are read when a document is made.
 
-use crate::{Described, described};
+use crate::{OpenApiTypes, openapi_types};
 use pintle_meta::value::to_json;
 use pintle_meta::{GroupVersionKind, Str, Value};
 use pintle_schema::openapi::{CustomKind, Types};
@@ -16,7 +16,7 @@ const TYPE_META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions";
 /// Built-in types, and those of custom resources.
 #[derive(Debug)]
 pub struct WithCustom<'a> {
-    built_in: Described,
+    built_in: OpenApiTypes,
     /// Versions by the names of their definitions.
     objects: HashMap<Str, (&'a Resource, &'a Version)>,
     lists: HashMap<String, (&'a Resource, &'a Version)>,
@@ -36,7 +36,7 @@ impl<'a> WithCustom<'a> {
             }
         }
 
-        WithCustom { built_in: described(), objects, lists }
+        WithCustom { built_in: openapi_types(), objects, lists }
     }
 
     fn kind(&self, resource: &'a Resource, version: &'a Version) -> CustomKind<'_> {

@@ -9,8 +9,8 @@ use pintle_schema::patch::strategic::go_map_text;
 use pintle_schema::structural::{Scope, validate_embedded_metadata, validate_lists, validate_values};
 use pintle_schema::types::OpenSchema;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, ValidationContext, metadata_update_with_any_finalizer,
-    metadata_with_any_finalizer, nesting,
+    ErrorList, FieldValue, ValidationContext, nesting, validate_object_meta_update_with_any_finalizer,
+    validate_object_meta_with_any_finalizer,
 };
 use std::collections::BTreeSet;
 
@@ -152,7 +152,7 @@ impl Validation for CustomValidation {
         }
 
         let errors_before = errors.len();
-        metadata_with_any_finalizer(object, ctx, errors);
+        validate_object_meta_with_any_finalizer(object, ctx, errors);
         self.validate_by_schema(object.value(), None, Scope::Object, errors_before, errors);
     }
 
@@ -169,7 +169,7 @@ impl Validation for CustomValidation {
         }
 
         let errors_before = errors.len();
-        metadata_update_with_any_finalizer(object, old, errors);
+        validate_object_meta_update_with_any_finalizer(object, old, errors);
 
         let scope = if ctx.subresource == "status" { Scope::Status } else { Scope::Object };
         self.validate_by_schema(object.value(), Some(old.value()), scope, errors_before, errors);

@@ -36,7 +36,7 @@ impl ColumnDescriptions {
                 | Cell::Len(path)
                 | Cell::Labels(path)
                 | Cell::Selector(path) => self.of_field(schema, path),
-                Cell::Computed | Cell::Found(_) => self.of_computed(kind, &column.name),
+                Cell::Computed | Cell::JsonPath(_) => self.of_computed(kind, &column.name),
             };
             column.description = description.unwrap_or_default().into();
         }

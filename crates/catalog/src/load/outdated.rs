@@ -21,7 +21,7 @@ mod tests {
 
     #[test]
     fn understands_removed_kinds() {
-        for (group, version, kind, understood) in [
+        for (group, version, kind, is_decodable) in [
             ("extensions", "v1beta1", "Deployment", true),
             ("apps", "v1beta2", "Deployment", true),
             ("apps", "v1", "Deployment", true),
@@ -30,7 +30,7 @@ mod tests {
             ("apps", "v1beta1", "ReplicaSet", false),
         ] {
             let kind = GroupVersionKind::new(group, version, kind);
-            assert_eq!(catalog().understands(&kind), understood, "{kind}");
+            assert_eq!(catalog().can_decode(&kind), is_decodable, "{kind}");
         }
     }
 }

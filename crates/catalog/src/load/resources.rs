@@ -246,7 +246,7 @@ fn strategy_flags(text: &str) -> StrategyFlags {
             ("generation", rule) => flags.generation = generation(rule),
             ("name", "path-segment") => flags.name = NameRule::PathSegment,
             ("name", "label") => flags.name = NameRule::Label,
-            ("name", _) => flags.name = NameRule::Own,
+            ("name", _) => flags.name = NameRule::Custom,
             ("orphan", _) => flags.propagation = Propagation::Orphan,
             ("no-gc", _) => flags.propagation = Propagation::Unsupported,
             ("expires", _) => flags.expires = true,

@@ -2,7 +2,7 @@
 
 use super::scope::Scope;
 use super::{Evaluator, EvaluatorKind, pods};
-use crate::amounts::{Amounts, add_resource_list, quantities};
+use crate::amounts::{ResourceList, add_resource_list, quantities};
 use pintle_meta::{GroupResource, Object, Str, Value};
 
 /// Create or update of an object.
@@ -51,7 +51,7 @@ impl Change {
         &self,
         quotas: &[&Value],
         limited: &[LimitedResource],
-    ) -> Result<Vec<(usize, Amounts)>, ChargeError> {
+    ) -> Result<Vec<(usize, ResourceList)>, ChargeError> {
         let mut interesting_quotas = Vec::new();
         for (index, quota) in quotas.iter().enumerate() {
             if let Some(limits) = self.limits(quota).map_err(ChargeError::Forbidden)? {
@@ -99,7 +99,7 @@ impl Change {
     }
 
     /// Limits of a quota for this object; `None` if it does not count the object.
-    fn limits(&self, quota: &Value) -> Result<Option<Amounts>, String> {
+    fn limits(&self, quota: &Value) -> Result<Option<ResourceList>, String> {
         let mut limits = quantities(&quota["status"]["hard"]);
         limits.retain(|name, _| self.evaluator.measures(name));
         if limits.is_empty() || !self.evaluator.is_in_scopes(quota, &self.object) {
@@ -123,7 +123,7 @@ impl Change {
     }
 
     /// Amounts by which `usage` exceeds that of `old`.
-    fn increase(&self, usage: &Amounts, old: Option<&Value>) -> Amounts {
+    fn increase(&self, usage: &ResourceList, old: Option<&Value>) -> ResourceList {
         let old_usage = old.map(|old| self.evaluator.usage(old, self.now_unix_seconds)).unwrap_or_default();
 
         let mut increase = usage.clone();
@@ -136,7 +136,12 @@ impl Change {
         increase
     }
 
-    fn add(&self, quota: &Value, limits: &Amounts, requested: Amounts) -> Result<Amounts, String> {
+    fn add(
+        &self,
+        quota: &Value,
+        limits: &ResourceList,
+        requested: ResourceList,
+    ) -> Result<ResourceList, String> {
         let old_used = quantities(&quota["status"]["used"]);
         let mut used = old_used.clone();
         add_resource_list(&mut used, &requested);
@@ -147,7 +152,7 @@ impl Change {
             return Ok(used);
         }
 
-        let pretty_print = |amounts: &Amounts| {
+        let pretty_print = |amounts: &ResourceList| {
             let texts = exceeded.iter().filter_map(|name| Some(format!("{name}={}", amounts.get(*name)?)));
             texts.collect::<Vec<_>>().join(",")
         };
@@ -164,7 +169,7 @@ impl Change {
     fn check_coverage(
         &self,
         quotas: &[&Value],
-        usage: &Amounts,
+        usage: &ResourceList,
         is_covered: impl Fn(&Str) -> bool,
         limited: &[LimitedResource],
     ) -> Result<(), ChargeError> {

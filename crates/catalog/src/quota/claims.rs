@@ -2,7 +2,7 @@
 
 use super::count;
 use super::scope::Scope;
-use crate::amounts::Amounts;
+use crate::amounts::ResourceList;
 use pintle_meta::quantity::Scale;
 use pintle_meta::{Quantity, Value};
 
@@ -13,10 +13,10 @@ pub(super) fn measures_volumes(name: &str) -> bool {
     matches!(resource, "persistentvolumeclaims" | "requests.storage")
 }
 
-pub(super) fn volume_usage(claim: &Value) -> Amounts {
+pub(super) fn volume_usage(claim: &Value) -> ResourceList {
     let read = |path: &[&str]| Quantity::from_value(claim.at(path)?).ok();
 
-    let mut usage = Amounts::from([("persistentvolumeclaims".into(), count(1))]);
+    let mut usage = ResourceList::from([("persistentvolumeclaims".into(), count(1))]);
     if let Some(requested) = read(&["spec", "resources", "requests", "storage"]) {
         // After a failed expansion the request may be less than what the volume has.
         let allocated = read(&["status", "allocatedResources", "storage"]);

@@ -4,7 +4,7 @@
 //! Upstream: core.claimEvaluator
 
 use super::{count, pods};
-use crate::amounts::{Amounts, add_resource_list, max_resource_list};
+use crate::amounts::{ResourceList, add_resource_list, max_resource_list};
 use crate::feature_gates::{FeatureGates, Gate};
 use pintle_meta::{Object, Str, Value};
 use std::collections::BTreeMap;
@@ -24,7 +24,7 @@ pub struct ExtendedResources {
     /// `extendedResourceName` by device class; empty for a class without one.
     names: BTreeMap<Str, Str>,
     /// Usage of pods, which a quota has counted already, by the [`exemption_key`] of their claim.
-    counted: BTreeMap<[Str; 3], Amounts>,
+    counted: BTreeMap<[Str; 3], ResourceList>,
     gates: FeatureGates,
 }
 
@@ -84,16 +84,16 @@ impl ExtendedResources {
     }
 
     /// What a claim uses, besides its count.
-    pub(super) fn usage(&self, claim: &Value) -> Amounts {
-        let mut usage = Amounts::new();
-        let mut extended = Amounts::new();
+    pub(super) fn usage(&self, claim: &Value) -> ResourceList {
+        let mut usage = ResourceList::new();
+        let mut extended = ResourceList::new();
         for (class, devices) in devices_by_class(claim) {
             extended.insert(format!("requests.{IMPLICIT_PREFIX}{class}").into(), devices.clone());
             if let Some(name) = self.names.get(&class).filter(|name| !name.is_empty()) {
                 // Several classes may have one name.
                 add_resource_list(
                     &mut extended,
-                    &Amounts::from([(format!("requests.{name}").into(), devices.clone())]),
+                    &ResourceList::from([(format!("requests.{name}").into(), devices.clone())]),
                 );
             }
             usage.insert(format!("{class}{CLASS_SUFFIX}").into(), devices);
@@ -116,8 +116,8 @@ impl ExtendedResources {
     }
 }
 
-fn devices_by_class(claim: &Value) -> Amounts {
-    let mut sum = Amounts::new();
+fn devices_by_class(claim: &Value) -> ResourceList {
+    let mut sum = ResourceList::new();
     for request in claim.items_at(&["spec", "devices", "requests"]) {
         // In v1beta1, the fields of `exactly` are in the request itself.
         let is_flat = !request.text_at(&["deviceClassName"]).is_empty();
@@ -125,14 +125,14 @@ fn devices_by_class(claim: &Value) -> Amounts {
 
         // Any of the alternatives may be chosen.
         let alternatives = request.items_at(&["firstAvailable"]).iter().chain(exactly);
-        let mut max_devices = Amounts::new();
+        let mut max_devices = ResourceList::new();
         for requested in alternatives.filter(|requested| !requested.is_null()) {
             let devices = match requested.text_at(&["allocationMode"]) {
                 "All" => DEVICES_MAX,
                 _ => requested["count"].as_int().unwrap_or_default(),
             };
             let class = requested.text_at(&["deviceClassName"]);
-            max_resource_list(&mut max_devices, &Amounts::from([(class.into(), count(devices))]));
+            max_resource_list(&mut max_devices, &ResourceList::from([(class.into(), count(devices))]));
         }
         add_resource_list(&mut sum, &max_devices);
     }

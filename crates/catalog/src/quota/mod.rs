@@ -14,7 +14,7 @@ mod tests;
 pub use charge::{Change, ChargeError, LimitedResource};
 pub use devices::ExtendedResources;
 
-use crate::amounts::{Amounts, add_resource_list};
+use crate::amounts::{ResourceList, add_resource_list};
 use crate::feature_gates::{FeatureGates, Gate};
 use pintle_meta::quantity::Format;
 use pintle_meta::{GroupResource, Quantity, Str, Value};
@@ -103,13 +103,13 @@ impl Evaluator {
     }
 
     /// What an object uses at this time.
-    pub fn usage(&self, object: &Value, now_unix_seconds: i64) -> Amounts {
+    pub fn usage(&self, object: &Value, now_unix_seconds: i64) -> ResourceList {
         let mut usage = match self.kind {
             EvaluatorKind::Pods => pods::usage(object, now_unix_seconds, self.gates),
             EvaluatorKind::Services => services::usage(object),
             EvaluatorKind::VolumeClaims => claims::volume_usage(object),
             EvaluatorKind::DeviceClaims => self.extended.usage(object),
-            EvaluatorKind::CountOnly => Amounts::new(),
+            EvaluatorKind::CountOnly => ResourceList::new(),
         };
 
         usage.insert(format!("count/{}", self.resource).into(), count(1));
@@ -120,7 +120,7 @@ impl Evaluator {
     }
 
     /// Adds the usage of an object to those names of `used` that exist, if it is within the scopes of the quota.
-    pub fn add_usage(&self, quota: &Value, object: &Value, now_unix_seconds: i64, used: &mut Amounts) {
+    pub fn add_usage(&self, quota: &Value, object: &Value, now_unix_seconds: i64, used: &mut ResourceList) {
         if self.is_in_scopes(quota, object) {
             let mut usage = self.usage(object, now_unix_seconds);
             usage.retain(|name, _| used.contains_key(name));
@@ -156,6 +156,6 @@ pub fn count(number: i64) -> Quantity {
 }
 
 /// Amounts as the members of `status.used`.
-pub fn to_document(amounts: &Amounts) -> Value {
+pub fn to_document(amounts: &ResourceList) -> Value {
     Value::Map(amounts.iter().map(|(name, quantity)| (Str::clone(name), quantity.to_value())).collect())
 }

@@ -3,7 +3,7 @@
 use super::count;
 use super::devices::IMPLICIT_PREFIX;
 use super::scope::Scope;
-use crate::amounts::{Amounts, add_resource_list, aggregate, max_resource_list, quantities};
+use crate::amounts::{ResourceList, add_resource_list, aggregate, max_resource_list, quantities};
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::quality_of_service::quality_of_service;
 use pintle_meta::time::Time;
@@ -33,9 +33,9 @@ fn is_extended_resource_name_for_quota(name: &str) -> bool {
 }
 
 /// Upstream: core.PodUsageFunc
-pub(super) fn usage(pod: &Value, now_unix_seconds: i64, gates: FeatureGates) -> Amounts {
+pub(super) fn usage(pod: &Value, now_unix_seconds: i64, gates: FeatureGates) -> ResourceList {
     if has_ended(pod, now_unix_seconds) {
-        return Amounts::new();
+        return ResourceList::new();
     }
 
     let mut requests = effective(pod, "requests", gates);
@@ -67,7 +67,7 @@ fn has_ended(pod: &Value, now_unix_seconds: i64) -> bool {
 /// Resources at the level of the pod count as its spec has them, whatever its status says.
 ///
 /// Upstream: resource.PodRequests, resource.PodLimits
-fn effective(pod: &Value, list: &str, gates: FeatureGates) -> Amounts {
+fn effective(pod: &Value, list: &str, gates: FeatureGates) -> ResourceList {
     let spec = &pod["spec"];
     let status = &pod["status"];
     let conditions = status.items_at(&["conditions"]);
@@ -89,7 +89,7 @@ fn effective(pod: &Value, list: &str, gates: FeatureGates) -> Amounts {
         let desired = quantities(&container["resources"][list]);
         let Some(status) = statuses.get(container.text_at(&["name"])) else { return desired };
 
-        let mut amounts = if is_infeasible { Amounts::new() } else { desired };
+        let mut amounts = if is_infeasible { ResourceList::new() } else { desired };
         max_resource_list(&mut amounts, &quantities(&status["resources"][list]));
         if list == "requests" {
             max_resource_list(&mut amounts, &quantities(&status["allocatedResources"]));
@@ -109,8 +109,8 @@ fn is_pod_level(name: &str) -> bool {
 }
 
 /// Upstream: core.podComputeUsageHelper
-fn pod_compute_usage(requests: Amounts, limits: Amounts) -> Amounts {
-    let mut usage = Amounts::new();
+fn pod_compute_usage(requests: ResourceList, limits: ResourceList) -> ResourceList {
+    let mut usage = ResourceList::new();
     for (name, quantity) in requests {
         if is_standard(&name) || is_extended_resource_name_for_quota(&name) {
             usage.insert(format!("requests.{name}").into(), quantity.clone());
@@ -126,7 +126,7 @@ fn pod_compute_usage(requests: Amounts, limits: Amounts) -> Amounts {
 }
 
 /// Error for containers that lack a value for a limited resource. Upstream: core.podEvaluator.Constraints
-pub(super) fn unspecified(pod: &Value, limited: &Amounts, gates: FeatureGates) -> Option<String> {
+pub(super) fn unspecified(pod: &Value, limited: &ResourceList, gates: FeatureGates) -> Option<String> {
     let spec = &pod["spec"];
     let pod_level = ["requests", "limits"].into_iter().filter_map(|list| spec["resources"][list].as_map());
     let has_pod_level = pod_level.flat_map(|amounts| amounts.keys()).any(|name| is_pod_level(name));

@@ -1,12 +1,12 @@
 //! Usage of Services. Upstream: core.serviceEvaluator
 
 use super::count;
-use crate::amounts::Amounts;
+use crate::amounts::ResourceList;
 use pintle_meta::Value;
 
 pub(super) const NAMES: [&str; 2] = ["services.loadbalancers", "services.nodeports"];
 
-pub(super) fn usage(service: &Value) -> Amounts {
+pub(super) fn usage(service: &Value) -> ResourceList {
     let ty = service.text_at(&["spec", "type"]);
     let ports = service.items_at(&["spec", "ports"]);
     let node_ports = match ty {

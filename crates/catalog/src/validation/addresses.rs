@@ -11,7 +11,7 @@ use std::net::IpAddr;
 /// Returns whether this one is.
 ///
 /// Upstream: core.IsValidIPForLegacyField
-pub(in crate::validation) fn legacy_ip(
+pub(in crate::validation) fn validate_legacy_ip(
     address: &FieldValue<'_>,
     valid_old_ips: &Lookup<&str>,
     gates: FeatureGates,
@@ -20,10 +20,10 @@ pub(in crate::validation) fn legacy_ip(
     report_unless_ratcheted(address, legacy_ip_errors(address.text(), gates), valid_old_ips, errors)
 }
 
-/// CIDR by the rules of [`legacy_ip`].
+/// CIDR by the rules of [`validate_legacy_ip`].
 ///
 /// Upstream: core.IsValidCIDRForLegacyField
-pub(in crate::validation) fn legacy_cidr(
+pub(in crate::validation) fn validate_legacy_cidr(
     cidr: &FieldValue<'_>,
     valid_old_cidrs: &Lookup<&str>,
     gates: FeatureGates,
@@ -69,7 +69,7 @@ pub(in crate::validation) fn ip_warning(address: &FieldValue<'_>) -> Option<Stri
 }
 
 /// [`ip_warning`] for the addresses of the load balancer in the status of a Service or an Ingress.
-pub(in crate::validation) fn balancer_warnings(object: &FieldValue<'_>) -> Vec<String> {
+pub(in crate::validation) fn load_balancer_warnings(object: &FieldValue<'_>) -> Vec<String> {
     let ingresses = object.get("status.loadBalancer.ingress");
     // kube-apiserver reports the item, not its `ip`.
     ingresses.items().filter_map(|ingress| ip_warning(&ingress.with_value(&ingress.value()["ip"]))).collect()
@@ -84,7 +84,7 @@ pub(in crate::validation) fn cidr_warnings(cidr: &FieldValue<'_>) -> Vec<String>
 /// IP address of an endpoint: not unspecified, loopback or link-local.
 ///
 /// Upstream: core.ValidateEndpointIP
-pub(in crate::validation) fn endpoint_ip(address: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(in crate::validation) fn validate_endpoint_ip(address: &FieldValue<'_>, errors: &mut ErrorList) {
     let text = address.text();
     let Some(ip) = parse_ip(text).map(|ip| ip.to_canonical()) else {
         errors.push(address.invalid("must be a valid IP address"));

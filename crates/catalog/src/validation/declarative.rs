@@ -6,7 +6,7 @@ use pintle_meta::{FieldError, Value};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Exactly one of `members` is set.
-pub(super) fn one_member(union: &FieldValue<'_>, members: &[&str], errors: &mut ErrorList) {
+pub(super) fn validate_union(union: &FieldValue<'_>, members: &[&str], errors: &mut ErrorList) {
     let set_members: Vec<&str> =
         members.iter().filter(|member| union.get(member).is_set()).copied().collect();
     let detail = |quantifier: &str| {
@@ -34,7 +34,7 @@ pub(super) fn required_name(name: &FieldValue<'_>, rule: fn(&str) -> Vec<String>
 }
 
 /// Immutable value.
-pub(super) fn unchanged(value: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_immutable(value: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
     if !value.is_equal(old) {
         errors.push(FieldError::invalid(value.path(), &Value::Null, "field is immutable"));
     }
@@ -48,21 +48,21 @@ pub(super) fn optional_name(name: &FieldValue<'_>, rule: fn(&str) -> Vec<String>
 }
 
 /// Optional number of at least `min`.
-pub(super) fn at_least(number: &FieldValue<'_>, min: i64, errors: &mut ErrorList) {
+pub(super) fn validate_minimum(number: &FieldValue<'_>, min: i64, errors: &mut ErrorList) {
     if number.is_set() && number.int() < min {
         errors.push(number.invalid(format!("must be greater than or equal to {min}")));
     }
 }
 
 /// Optional number of at most `max`.
-pub(super) fn at_most(number: &FieldValue<'_>, max: i64, errors: &mut ErrorList) {
+pub(super) fn validate_maximum(number: &FieldValue<'_>, max: i64, errors: &mut ErrorList) {
     if number.is_set() && number.int() > max {
         errors.push(number.invalid(format!("must be less than or equal to {max}")));
     }
 }
 
 /// List of at most `max` items. Returns whether it is one: the items of a longer list are not validated.
-pub(super) fn fits(list: &FieldValue<'_>, max: usize, errors: &mut ErrorList) -> bool {
+pub(super) fn validate_max_items(list: &FieldValue<'_>, max: usize, errors: &mut ErrorList) -> bool {
     if list.len() > max {
         errors.push(list.too_many(max));
     }

@@ -36,7 +36,7 @@ mod webhook;
 pub use addresses::is_endpoint_ip;
 pub use admissionregistration::STATIC_SUFFIX;
 pub use certificates::parse_certificate_request;
-pub(crate) use core::cluster_ips;
+pub(crate) use core::validate_service_cluster_ips_related_fields;
 pub(crate) use pod::uses_restart_rules;
 
 use pintle_schema::{MetadataValidation, Validation};

@@ -10,7 +10,11 @@ use pintle_schema::validation::{ErrorList, FieldValue};
 pub(super) const REVIEW_VERSIONS: [&str; 2] = ["v1", "v1beta1"];
 
 /// Versions of reviews that a webhook accepts.
-pub(super) fn review_versions(versions: &FieldValue<'_>, requires_known: bool, errors: &mut ErrorList) {
+pub(super) fn validate_review_versions(
+    versions: &FieldValue<'_>,
+    requires_known: bool,
+    errors: &mut ErrorList,
+) {
     let mut seen = Lookup::new();
     for (version, value) in versions.items().zip(versions.list()) {
         if seen.add(value.as_str().unwrap_or_default()) {
@@ -32,7 +36,7 @@ pub(super) fn has_known_review(versions: &Value) -> bool {
 }
 
 /// Client configuration: exactly one of `url` and `service`.
-pub(super) fn client_config(config: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_client_config(config: &FieldValue<'_>, errors: &mut ErrorList) {
     let url = config.get("url");
     let service = config.get("service");
     match (url.is_set(), service.is_set()) {

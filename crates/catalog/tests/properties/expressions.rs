@@ -287,7 +287,7 @@ pub(crate) fn check(text: &str) {
         Ok(program) => program,
         Err(error) => {
             assert!(
-                !error.problems().is_empty() && error.to_string().starts_with("ERROR: <input>:"),
+                !error.issues().is_empty() && error.to_string().starts_with("ERROR: <input>:"),
                 "{text}: {error}"
             );
             return;

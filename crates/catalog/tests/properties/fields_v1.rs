@@ -66,13 +66,13 @@ proptest! {
         let union = a.clone().union(b.clone());
         prop_assert_eq!(&union, &b.clone().union(a.clone()));
         prop_assert_eq!(a.intersection(&b), b.intersection(&a));
-        prop_assert!(a.is_within(&union) && b.is_within(&union));
-        prop_assert!(a.intersection(&b).is_within(&a));
+        prop_assert!(a.is_subset(&union) && b.is_subset(&union));
+        prop_assert!(a.intersection(&b).is_subset(&a));
         let only_a = a.clone().difference(&b);
         prop_assert!(only_a.intersection(&b).is_empty());
         prop_assert_eq!(only_a.union(a.intersection(&b)), a.clone());
         prop_assert_eq!(union.clone().difference(&a).union(a.clone()), union);
-        prop_assert!(a.clone().without_below(&b).is_within(&a.difference(&b)));
+        prop_assert!(a.clone().recursive_difference(&b).is_subset(&a.difference(&b)));
     }
 
     #[test]

@@ -40,7 +40,7 @@ pub(crate) fn set_but_not_owned(
     cannot_change: &FieldSet,
 ) -> Vec<String> {
     let set = pintle_schema::managed_fields::fields_of(schema, sent);
-    let set = set.difference(&FieldSet::of_names(UNOWNED)).without_below(cannot_change);
+    let set = set.difference(&FieldSet::of_names(UNOWNED)).recursive_difference(cannot_change);
     let untouched = pintle_schema::decode::zero(schema);
     let mut missing = Vec::new();
     set.each_path(&mut |path| {

@@ -6,7 +6,7 @@
 
 use super::Checked;
 use crate::ast::{Ast, ExprId, ExprKind, Literal};
-use crate::source::Problem;
+use crate::source::Issue;
 use crate::types::Type;
 use pintle_meta::{Str, regexp};
 use std::collections::HashMap;
@@ -37,11 +37,11 @@ impl Patterns {
     }
 }
 
-pub(super) fn check(checked: &Checked) -> Vec<Problem> {
-    let mut problems = Vec::new();
+pub(super) fn check(checked: &Checked) -> Vec<Issue> {
+    let mut issues = Vec::new();
     let ast = &checked.ast;
     let mut report = |id: ExprId, message: String| {
-        problems.push(Problem { position: Some(ast.position(id)), message });
+        issues.push(Issue { position: Some(ast.position(id)), message });
     };
 
     for id in ast.ids() {
@@ -73,7 +73,7 @@ pub(super) fn check(checked: &Checked) -> Vec<Problem> {
     }
 
     check_homogeneous_aggregates(checked, ast.root, &mut report);
-    problems
+    issues
 }
 
 /// Reports lists and maps whose elements differ in their types. Arguments of `format` may.

@@ -9,7 +9,7 @@ pub(crate) use literals::Patterns;
 use crate::ast::{Ast, Call, Comprehension, Element, Entry, ExprId, ExprKind, Field, Literal, operator};
 use crate::declarations::{Function, Overload};
 use crate::environment::{Environment, is_mixed_comparison};
-use crate::source::{CompileError, Problem};
+use crate::source::{CompileError, Issue};
 use crate::types::{ObjectType, Type};
 use constants::Constants;
 use pintle_meta::Str;
@@ -84,23 +84,23 @@ pub(crate) fn check(text: &str, ast: Ast, environment: &Environment) -> Result<C
         substitutions: Substitutions::new(ast.len()),
         locals: Vec::new(),
         variables: 0,
-        problems: Vec::new(),
+        issues: Vec::new(),
         ast: &ast,
     };
     let root = ast.root;
     checker.check_expr(root);
 
-    let Checker { types, references, substitutions, problems, .. } = checker;
+    let Checker { types, references, substitutions, issues, .. } = checker;
     let types =
         types.into_iter().map(|ty| ty.map_or(Type::Dyn, |ty| substitutions.substitute(&ty, true))).collect();
     if substitutions.is_exhausted() {
         let message = TOO_LARGE.to_owned();
-        return Err(CompileError::new(text, vec![Problem { position: None, message }]));
+        return Err(CompileError::new(text, vec![Issue { position: None, message }]));
     }
 
     let options = environment.options;
-    if !problems.is_empty() && !options.unchecked {
-        return Err(CompileError::new(text, problems));
+    if !issues.is_empty() && !options.unchecked {
+        return Err(CompileError::new(text, issues));
     }
 
     let patterns = Patterns::new(&ast);
@@ -108,8 +108,8 @@ pub(crate) fn check(text: &str, ast: Ast, environment: &Environment) -> Result<C
     checked.constants = Constants::new(&checked);
 
     let checks_literals = options.checks_literals && !options.unchecked;
-    let problems = if checks_literals { literals::check(&checked) } else { Vec::new() };
-    if problems.is_empty() { Ok(checked) } else { Err(CompileError::new(text, problems)) }
+    let issues = if checks_literals { literals::check(&checked) } else { Vec::new() };
+    if issues.is_empty() { Ok(checked) } else { Err(CompileError::new(text, issues)) }
 }
 
 struct Checker<'a> {
@@ -122,7 +122,7 @@ struct Checker<'a> {
     locals: Vec<(Str, Type)>,
     /// Number of type variables.
     variables: usize,
-    problems: Vec<Problem>,
+    issues: Vec<Issue>,
 }
 
 impl<'a> Checker<'a> {
@@ -160,7 +160,7 @@ impl<'a> Checker<'a> {
     }
 
     fn report(&mut self, id: ExprId, message: String) {
-        self.problems.push(Problem { position: Some(self.ast.position(id)), message });
+        self.issues.push(Issue { position: Some(self.ast.position(id)), message });
     }
 
     fn undeclared_reference(&mut self, id: ExprId, name: &str) -> Type {
@@ -437,7 +437,7 @@ impl<'a> Checker<'a> {
             let value = if field.optional { self.optional_value(field.value, value) } else { value };
             let Some(field_type) = object.fields.field(&field.name) else {
                 let message = format!("undefined field '{}'", field.name);
-                self.problems.push(Problem { position: Some(field.position), message });
+                self.issues.push(Issue { position: Some(field.position), message });
                 continue;
             };
 
@@ -446,7 +446,7 @@ impl<'a> Checker<'a> {
                     "expected type of field '{}' is '{field_type}' but provided type is '{value}'",
                     field.name
                 );
-                self.problems.push(Problem { position: Some(field.position), message });
+                self.issues.push(Issue { position: Some(field.position), message });
             }
         }
 

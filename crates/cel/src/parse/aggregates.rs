@@ -145,7 +145,7 @@ impl Parser<'_> {
         if let Some(question) = question
             && !self.options.optional_syntax
         {
-            self.problem(Position(question.start), "unsupported syntax '?'");
+            self.report_error(Position(question.start), "unsupported syntax '?'");
         }
     }
 }

@@ -15,7 +15,7 @@ pub(crate) use macros::Macros;
 pub(crate) use recovery::Limits;
 
 use crate::ast::{Ast, ExprId, ExprKind};
-use crate::source::{CompileError, Position, Problem};
+use crate::source::{CompileError, Issue, Position};
 use recovery::{Rule, Stop, Tokens};
 use token::{Kind, Token, TokenSet};
 
@@ -61,7 +61,7 @@ pub(crate) fn parse(text: &str, options: &ParseOptions) -> Result<Ast, CompileEr
     if length > options.limits.length {
         let limit = options.limits.length;
         let message = format!("expression code point size exceeds limit: size: {length}, limit {limit}");
-        return Err(CompileError::new(text, vec![Problem { position: None, message }]));
+        return Err(CompileError::new(text, vec![Issue { position: None, message }]));
     }
 
     let tokens = Tokens::new(text, options.limits);
@@ -71,23 +71,23 @@ pub(crate) fn parse(text: &str, options: &ParseOptions) -> Result<Ast, CompileEr
         ast: Ast::default(),
         heights: Vec::new(),
         too_deep: false,
-        problems: Vec::new(),
+        issues: Vec::new(),
     };
     let outcome = parser.start();
 
-    let mut problems = std::mem::take(&mut parser.tokens.problems);
+    let mut issues = std::mem::take(&mut parser.tokens.issues);
     match outcome {
         Ok(root) => parser.ast.root = root,
         // The syntax tree is not complete, so only syntax errors are reported.
-        Err(_) => parser.problems.clear(),
+        Err(_) => parser.issues.clear(),
     }
     if parser.too_deep {
         let message = "max recursion depth exceeded".to_owned();
-        parser.problems.push(Problem { position: None, message });
+        parser.issues.push(Issue { position: None, message });
     }
 
-    problems.append(&mut parser.problems);
-    if problems.is_empty() { Ok(parser.ast) } else { Err(CompileError::new(text, problems)) }
+    issues.append(&mut parser.issues);
+    if issues.is_empty() { Ok(parser.ast) } else { Err(CompileError::new(text, issues)) }
 }
 
 struct Parser<'a> {
@@ -98,7 +98,7 @@ struct Parser<'a> {
     heights: Vec<u32>,
     too_deep: bool,
     /// Errors other than syntax errors.
-    problems: Vec<Problem>,
+    issues: Vec<Issue>,
 }
 
 type Parsed<T = ExprId> = Result<T, Stop>;
@@ -143,8 +143,8 @@ impl Parser<'_> {
         id
     }
 
-    fn problem(&mut self, position: Position, message: &str) -> ExprId {
-        self.problems.push(Problem { position: Some(position), message: message.to_owned() });
+    fn report_error(&mut self, position: Position, message: &str) -> ExprId {
+        self.issues.push(Issue { position: Some(position), message: message.to_owned() });
         self.ast.add(ExprKind::Missing, position)
     }
 

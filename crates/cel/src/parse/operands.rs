@@ -36,7 +36,7 @@ impl Parser<'_> {
         self.tokens.expect(6, Kind::RightBracket, SELECTORS | END)?;
 
         if optional.is_some() && !self.options.optional_syntax {
-            return Ok(self.problem(Position(bracket.start), "unsupported syntax '[?'"));
+            return Ok(self.report_error(Position(bracket.start), "unsupported syntax '[?'"));
         }
         let function = if optional.is_some() { operator::OPTIONAL_INDEX } else { operator::INDEX };
         Ok(self.operation(function, vec![operand, index], bracket))
@@ -55,7 +55,7 @@ impl Parser<'_> {
             let field = self.ast.add(ExprKind::Literal(crate::ast::Literal::String(field)), field_position);
             self.ast.call(operator::OPTIONAL_SELECT, vec![operand, field], position)
         } else {
-            self.problem(position, "unsupported syntax '.?'")
+            self.report_error(position, "unsupported syntax '.?'")
         };
 
         let height = self.height(operand) + 1;
@@ -143,7 +143,7 @@ impl Parser<'_> {
 
         if self.tokens.peek(0)? != Kind::LeftParenthesis {
             return Ok(match reserved_error {
-                Some(message) => self.problem(Position(first.start), &message),
+                Some(message) => self.report_error(Position(first.start), &message),
                 None => self.ast.add(ExprKind::Ident(text.into()), Position(name.start)),
             });
         }
@@ -151,7 +151,7 @@ impl Parser<'_> {
         let parenthesis = self.tokens.take()?;
         let arguments = self.arguments()?;
         if let Some(message) = reserved_error {
-            return Ok(self.problem(Position(first.start), &message));
+            return Ok(self.report_error(Position(first.start), &message));
         }
 
         let height = arguments.iter().map(|id| self.height(*id)).max().unwrap_or_default();
@@ -173,7 +173,7 @@ impl Parser<'_> {
             Some(Ok(id)) => id,
             Some(Err((argument, message))) => {
                 let position = self.ast.position(argument);
-                self.problem(position, &message)
+                self.report_error(position, &message)
             }
             None => self.ast.add(ExprKind::Call(Call { function, target, arguments }), position),
         }
@@ -189,7 +189,7 @@ impl Parser<'_> {
             Kind::Identifier => Ok((text.into(), position)),
             Kind::EscapedIdentifier => {
                 if !self.options.escaped_identifiers {
-                    self.problem(position, "unsupported syntax: '`'");
+                    self.report_error(position, "unsupported syntax: '`'");
                 }
                 Ok((text.trim_matches('`').into(), position))
             }
@@ -211,7 +211,7 @@ impl Parser<'_> {
         let text = self.tokens.text(token);
         Ok(match literal::parse(token.kind, &text, is_negative) {
             Ok(literal) => self.ast.add(ExprKind::Literal(literal), Position(first.start)),
-            Err(message) => self.problem(Position(first.start), message),
+            Err(message) => self.report_error(Position(first.start), message),
         })
     }
 }

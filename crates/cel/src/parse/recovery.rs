@@ -6,7 +6,7 @@
 
 use super::lexer::Lexer;
 use super::token::{Kind, Token, TokenSet};
-use crate::source::{Position, Problem};
+use crate::source::{Issue, Position};
 
 /// Limits of the parser.
 #[derive(Clone, Copy, Debug)]
@@ -33,7 +33,7 @@ impl Default for Limits {
 #[derive(Debug)]
 pub(super) enum Stop {
     /// The input does not fit. The caller goes on after the recovery.
-    Mismatch(Problem),
+    Mismatch(Issue),
     /// A limit is reached: parsing ends.
     Abort,
 }
@@ -72,7 +72,7 @@ pub(super) struct Tokens {
     stuck: Option<(usize, Vec<u8>)>,
     recoveries: usize,
     errors: usize,
-    pub(super) problems: Vec<Problem>,
+    pub(super) issues: Vec<Issue>,
 }
 
 impl Tokens {
@@ -90,7 +90,7 @@ impl Tokens {
             stuck: None,
             recoveries: 0,
             errors: 0,
-            problems: Vec::new(),
+            issues: Vec::new(),
         }
     }
 
@@ -204,7 +204,7 @@ impl Tokens {
             }
             _ => format!("no viable alternative at input {}", quote(&input)),
         };
-        Stop::Mismatch(Problem { position: Some(Position(last.start)), message })
+        Stop::Mismatch(Issue { position: Some(Position(last.start)), message })
     }
 
     /// Begins a rule, after which `follow` can come. Returns the current state for [`Tokens::leave`].
@@ -213,7 +213,7 @@ impl Tokens {
         self.nesting[rule as usize] += 1;
         if self.nesting[rule as usize] > self.limits.depth {
             let message = format!("expression recursion limit exceeded: {}", self.limits.depth);
-            self.problems.push(Problem { position: None, message });
+            self.issues.push(Issue { position: None, message });
             return Err(Stop::Abort);
         }
         Ok(self.state)
@@ -227,10 +227,10 @@ impl Tokens {
         result: Result<T, Stop>,
     ) -> Result<T, Stop> {
         let result = match result {
-            Err(Stop::Mismatch(problem)) => {
+            Err(Stop::Mismatch(issue)) => {
                 if !self.recovering {
                     self.recovering = true;
-                    self.report(problem.position.unwrap_or_default(), &problem.message)?;
+                    self.report(issue.position.unwrap_or_default(), &issue.message)?;
                 }
                 self.recover()?;
                 T::default()
@@ -296,7 +296,7 @@ impl Tokens {
             if skip_limit == 0 {
                 let message =
                     format!("error recovery token lookahead limit exceeded: {}", self.limits.skipped_tokens);
-                self.problems.push(Problem { position: None, message });
+                self.issues.push(Issue { position: None, message });
                 return Err(Stop::Abort);
             }
 
@@ -344,7 +344,7 @@ impl Tokens {
     fn mismatch(&self, token: Token, wanted: TokenSet) -> Stop {
         let message =
             format!("mismatched input {} expecting {}", self.quoted(token), self.in_context(wanted));
-        Stop::Mismatch(Problem { position: Some(Position(token.start)), message })
+        Stop::Mismatch(Issue { position: Some(Position(token.start)), message })
     }
 
     fn quoted(&self, token: Token) -> String {
@@ -376,7 +376,7 @@ impl Tokens {
         } else {
             format!("Syntax error: {message}")
         };
-        self.problems.push(Problem { position: Some(position), message });
+        self.issues.push(Issue { position: Some(position), message });
         if is_last { Err(Stop::Abort) } else { Ok(()) }
     }
 }

@@ -168,7 +168,7 @@ fn options(config: &EmbeddedStorage) -> node::Options {
         members: BTreeMap::from([(NAME.to_owned(), vec![PEER_URL.to_owned()])]),
         existing: false,
         token: TOKEN.to_owned(),
-        settings: SINGLE_MEMBER,
+        timeouts: SINGLE_MEMBER,
         limits: Limits::default(),
         bounds: ResourceLimits {
             store: MemoryLimits::embedded(),

@@ -219,7 +219,7 @@ impl StorageArgs {
             members: self.members()?,
             existing: self.initial_cluster_state == "existing",
             token: self.initial_cluster_token.clone(),
-            settings: RaftTimeouts {
+            timeouts: RaftTimeouts {
                 heartbeat: Duration::from_millis(self.heartbeat_interval),
                 election: Duration::from_millis(self.election_timeout),
             },
@@ -230,7 +230,7 @@ impl StorageArgs {
                 quota_bytes: self.quota_backend_bytes,
                 log: log::Options { segment_bytes: self.log_segment_bytes, ..log::Options::default() },
                 log_bytes: self.snapshot_log_bytes,
-                compare_every: Some(self.corrupt_check_time).filter(|time| !time.is_zero()),
+                compare_interval: Some(self.corrupt_check_time).filter(|time| !time.is_zero()),
                 max_cluster_version: NonZeroU32::new(self.max_cluster_version),
                 ..ResourceLimits::default()
             },
@@ -273,7 +273,7 @@ impl StorageArgs {
     }
 
     pub(super) fn service_options(&self) -> etcd_api::Options {
-        etcd_api::Options { progress_every: self.watch_progress_notify_interval }
+        etcd_api::Options { progress_interval: self.watch_progress_notify_interval }
     }
 }
 

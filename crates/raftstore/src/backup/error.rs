@@ -43,7 +43,7 @@ pub enum BackupError {
     NotEmpty(PathBuf),
     /// The directory is not a data directory.
     #[error("{} is not a data directory: it has no member.json", .0.display())]
-    NotANode(PathBuf),
+    NotADataDir(PathBuf),
     /// The restored cluster would admit clients that the etcd rejected.
     #[error(
         "the snapshot is of an etcd with authentication enabled (users: {}, roles: {}). Pintle has no users or roles: \

@@ -54,7 +54,7 @@ impl MemoryVolume {
     /// A copy as another process finds it or, with `keep`, as it is after a power loss, see
     /// [`MemoryDisk::lose_power`]. Later writes to the original don't change it. Disks that were set aside are not
     /// copied.
-    pub fn left_behind(&self, keep: Option<&mut dyn FnMut() -> bool>) -> MemoryVolume {
+    pub fn after_crash(&self, keep: Option<&mut dyn FnMut() -> bool>) -> MemoryVolume {
         let copy = |disk: &MemoryDisk| {
             let content = disk.0.lock();
             let copy = Content {

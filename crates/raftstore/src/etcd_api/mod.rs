@@ -53,12 +53,12 @@ const RESPONSE_MAX: usize = i32::MAX as usize;
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
     /// Interval between progress notifications of a watch without events.
-    pub progress_every: Duration,
+    pub progress_interval: Duration,
 }
 
 impl Default for Options {
     fn default() -> Options {
-        Options { progress_every: Duration::from_secs(10 * 60) }
+        Options { progress_interval: Duration::from_secs(10 * 60) }
     }
 }
 

@@ -163,7 +163,7 @@ impl LocalDataDir {
     }
 
     /// Locks an existing data directory to read it. Creates nothing.
-    pub(crate) fn lock_as_it_is(path: &Path) -> Result<LocalDataDir, DataDirError> {
+    pub(crate) fn lock_existing(path: &Path) -> Result<LocalDataDir, DataDirError> {
         match File::open(path.join("lock")) {
             Ok(lock) => LocalDataDir::with_lock(path, lock),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {

@@ -143,7 +143,7 @@ impl Inner {
             MemberPart::Attributes => Member {
                 name: update.name,
                 client_urls: update.client_urls,
-                understands: update.understands,
+                max_cluster_version: update.max_cluster_version,
                 ..known.clone()
             },
             MemberPart::PeerUrls => Member { peer_urls: update.peer_urls, ..known.clone() },

@@ -47,8 +47,8 @@ pub struct Options {
     pub existing: bool,
     /// Token that distinguishes clusters with the same addresses.
     pub token: String,
-    /// Configuration of consensus.
-    pub settings: RaftTimeouts,
+    /// Timeouts of consensus.
+    pub timeouts: RaftTimeouts,
     /// Limits of requests.
     pub limits: Limits,
     /// Limits of memory and disk space.
@@ -75,7 +75,7 @@ pub struct ResourceLimits {
     pub quota_bytes: u64,
     /// Interval between comparisons of the members' states, for which each member reads all its data. `None`: compare
     /// only after a start.
-    pub compare_every: Option<Duration>,
+    pub compare_interval: Option<Duration>,
     /// Time by which an election may prolong a lease. After this time, the leader commits how much of its TTL remains.
     pub lease_checkpoint_interval: Duration,
     /// Holds the cluster version back: it does not rise above this one. `None`: no limit.
@@ -91,7 +91,7 @@ impl Default for ResourceLimits {
             log_bytes: 64 << 20,
             reserve_bytes: 192 << 20,
             quota_bytes: 0,
-            compare_every: Some(Duration::from_secs(12 * 60 * 60)),
+            compare_interval: Some(Duration::from_secs(12 * 60 * 60)),
             lease_checkpoint_interval: Duration::from_secs(30),
             max_cluster_version: None,
         }
@@ -168,13 +168,13 @@ pub enum StartError {
     /// The cluster version is newer than this member supports.
     #[error(
         "the members of this cluster use cluster version {cluster}, but this member supports versions up to \
-         {understood}: upgrade this member"
+         {max_cluster_version}: upgrade this member"
     )]
     Outdated {
         /// Cluster version.
         cluster: u32,
         /// Newest version that this member supports.
-        understood: u32,
+        max_cluster_version: u32,
     },
     /// The files are inconsistent.
     #[error("{0}")]
@@ -264,7 +264,7 @@ impl Node {
         // Long enough for a founder to hear from a cluster that it has been in before: a leader sends heartbeats, and
         // other members make contact within one election timeout after the last heartbeat.
         let founder_delay =
-            if transport.is_networked() { options.settings.election * 3 / 2 } else { Duration::ZERO };
+            if transport.is_networked() { options.timeouts.election * 3 / 2 } else { Duration::ZERO };
         let parts = Components { data_dir, identity, log, store, peers, founder_delay };
         Node::assemble(parts, options).await
     }
@@ -283,7 +283,7 @@ impl Node {
 
         let consensus = Consensus::start(
             identity.member,
-            options.settings,
+            options.timeouts,
             log,
             Arc::clone(&store),
             Arc::clone(&peers),
@@ -303,7 +303,7 @@ impl Node {
         let ids = IdGenerator::new(identity.member, millis);
         let inner = Arc::new(Inner {
             identity,
-            timeouts: options.settings,
+            timeouts: options.timeouts,
             bounds: options.bounds,
             limits: options.limits,
             store,

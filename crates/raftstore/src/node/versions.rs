@@ -28,7 +28,7 @@ const TICK: Duration = Duration::from_secs(1);
 /// [`StartError::Outdated`].
 pub(super) fn check(cluster: u32, limit: Option<NonZeroU32>) -> std::result::Result<(), StartError> {
     if cluster > CLUSTER_VERSION_MAX {
-        return Err(StartError::Outdated { cluster, understood: CLUSTER_VERSION_MAX });
+        return Err(StartError::Outdated { cluster, max_cluster_version: CLUSTER_VERSION_MAX });
     }
 
     match limit.map(NonZeroU32::get) {
@@ -60,7 +60,7 @@ pub(super) async fn raise(inner: Arc<Inner>) {
         }
 
         // Learners count, too: they apply the same entries as voters.
-        let supported = inner.consensus.members().into_iter().map(|member| member.member.understands);
+        let supported = inner.consensus.members().into_iter().map(|member| member.member.max_cluster_version);
         // This leader may not be the one that raised the version to its current value.
         let version = supported.min().unwrap_or_default().min(inner.max_cluster_version());
 

@@ -91,14 +91,31 @@ pub(super) fn read_membership(membership: wire::Membership) -> io::Result<Member
 
 /// Converts a member for the log and for messages.
 pub(crate) fn wire_member(id: u64, member: &Member) -> wire::Member {
-    let Member { name, peer_urls, client_urls, understands, corrupt, joins_as_voter } = member.clone();
-    wire::Member { id, name, peer_urls, client_urls, understands, corrupt, joins_as_voter }
+    let Member { name, peer_urls, client_urls, max_cluster_version, corrupt, joins_as_voter } =
+        member.clone();
+    wire::Member {
+        id,
+        name,
+        peer_urls,
+        client_urls,
+        understands: max_cluster_version,
+        corrupt,
+        joins_as_voter,
+    }
 }
 
 /// Converts a member from the log or a message.
 pub(crate) fn read_member(member: wire::Member) -> Member {
-    let wire::Member { id: _, name, peer_urls, client_urls, understands, corrupt, joins_as_voter } = member;
-    Member { name, peer_urls, client_urls, understands, corrupt, joins_as_voter }
+    let wire::Member {
+        id: _,
+        name,
+        peer_urls,
+        client_urls,
+        understands: max_cluster_version,
+        corrupt,
+        joins_as_voter,
+    } = member;
+    Member { name, peer_urls, client_urls, max_cluster_version, corrupt, joins_as_voter }
 }
 
 pub(super) fn invalid(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
@@ -116,7 +133,7 @@ mod tests {
             name: "a".to_owned(),
             peer_urls: vec!["http://a:2380".to_owned()],
             client_urls: Vec::new(),
-            understands: 7,
+            max_cluster_version: 7,
             corrupt: true,
             joins_as_voter: true,
         };

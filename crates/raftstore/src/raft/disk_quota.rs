@@ -132,7 +132,7 @@ impl DiskQuota {
     }
 
     /// Whether this many bytes can be written before the disk is exhausted, according to the last measurement.
-    pub fn has(&self, bytes: u64) -> bool {
+    pub fn has_free_bytes(&self, bytes: u64) -> bool {
         self.0.disk.borrow().free_bytes.is_none_or(|free_bytes| bytes <= free_bytes)
     }
 
@@ -154,7 +154,7 @@ impl DiskQuota {
     /// Whether there is space for a snapshot of the leader that needs this many more bytes. If not, space becomes
     /// scarce, so that a later attempt succeeds.
     pub fn admit_snapshot(&self, bytes: u64) -> bool {
-        let fits = self.has(bytes);
+        let fits = self.has_free_bytes(bytes);
         if !fits && !self.awaits_space() {
             tracing::warn!(bytes, "not enough disk space for the leader's snapshot; freeing space");
         }
@@ -289,7 +289,7 @@ mod tests {
         let quota = DiskQuota::default();
         let state = |free| {
             quota.note_free(800, 3000, free);
-            (quota.is_short(), quota.is_low(), quota.has(3000))
+            (quota.is_short(), quota.is_low(), quota.has_free_bytes(3000))
         };
 
         assert_eq!(state(5600), (false, false, true));

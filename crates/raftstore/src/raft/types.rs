@@ -72,7 +72,7 @@ pub struct Member {
     /// Client URLs. Empty until the member has started once.
     pub client_urls: Vec<String>,
     /// Newest cluster version that the member supports. 0 until it has reported one.
-    pub understands: u32,
+    pub max_cluster_version: u32,
     /// Whether its state was found to differ from that of other members.
     pub corrupt: bool,
     /// Whether it was added as a voter. It starts as a learner, and the leader promotes it when it has caught up.

@@ -153,7 +153,11 @@ pub(super) fn check_cluster_version(name: &str, header: &SnapshotHeader) -> Resu
     let cluster = header.metadata.cluster_version;
     if cluster > CLUSTER_VERSION_MAX {
         let file = name.to_owned();
-        return Err(SnapshotError::NewerClusterVersion { file, cluster, understood: CLUSTER_VERSION_MAX });
+        return Err(SnapshotError::NewerClusterVersion {
+            file,
+            cluster,
+            max_cluster_version: CLUSTER_VERSION_MAX,
+        });
     }
     Ok(())
 }

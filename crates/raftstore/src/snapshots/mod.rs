@@ -92,7 +92,7 @@ pub enum SnapshotError {
     /// The snapshot has a newer cluster version than this member supports.
     #[error(
         "{file} is a snapshot of a cluster with cluster version {cluster}; this member supports versions up to \
-         {understood}: upgrade this member"
+         {max_cluster_version}: upgrade this member"
     )]
     NewerClusterVersion {
         /// Name of the file.
@@ -100,7 +100,7 @@ pub enum SnapshotError {
         /// Cluster version of the snapshot.
         cluster: u32,
         /// Newest cluster version that this member supports.
-        understood: u32,
+        max_cluster_version: u32,
     },
     /// The disk has not enough free space for a new snapshot.
     #[error("not enough disk space for a snapshot: {needed} bytes needed, {free} bytes free")]

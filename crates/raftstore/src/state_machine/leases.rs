@@ -95,7 +95,7 @@ impl Leases {
     }
 
     /// Attaches a key to another lease; 0 is none.
-    pub fn moved(&mut self, key: &[u8], from: i64, to: i64) {
+    pub fn reattach(&mut self, key: &[u8], from: i64, to: i64) {
         if from == to {
             return;
         }

@@ -19,7 +19,7 @@ pub use command::{NESTED_TXNS_MAX, decode, operations};
 pub use leases::{GrantedLease, Lease, Leases};
 pub(crate) use range::key_value;
 pub use range::{Selection, select};
-pub use txn::{ReadTxn, choose};
+pub use txn::{ReadTxn, select_read_txn};
 
 use crate::disk::DiskError;
 use crate::key_index::{Change, Damaged, KeyIndex, LeaseRecord, PackedKey, RecordReader};

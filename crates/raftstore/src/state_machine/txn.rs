@@ -270,7 +270,7 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
         let state = self.guard.state_mut();
         let record = state.index.push(&Record { key, value, version });
         let record = record.expect("a key changes at most once in a revision");
-        state.leases.moved(&record.key, before.map_or(0, |version| version.lease), version.lease);
+        state.leases.reattach(&record.key, before.map_or(0, |version| version.lease), version.lease);
 
         self.changes.push(Change { record, before: before.map(|version| version.at) });
         // Readers see none of the changes meanwhile: they read at `State::revision`, which only `commit` raises.
@@ -294,7 +294,7 @@ pub struct ReadTxn {
 /// # Errors
 /// [`Damaged`] when a compare needs a damaged record. The inner error is that of the first range whose revision can't
 /// be read.
-pub fn choose(
+pub fn select_read_txn(
     state: &State,
     values: &dyn RecordReader,
     request: &TxnRequest,

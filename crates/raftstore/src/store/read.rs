@@ -5,7 +5,7 @@ use super::shared::Shared;
 use super::{HashKv, ReadError, Store};
 use crate::key_index::{ChangeId, Checkpoint, Damaged, LeaseRecord, Record, Span};
 use crate::records::{Records, missing_record, mix};
-use crate::state_machine::{ReadTxn, Selection, choose, select};
+use crate::state_machine::{ReadTxn, Selection, select, select_read_txn};
 use bytes::Bytes;
 use pintle_wire::etcdserverpb::{RangeRequest, RangeResponse, TxnRequest, TxnResponse};
 use std::sync::Arc;
@@ -53,7 +53,7 @@ impl Store {
     /// [`ReadError`].
     pub fn read_txn(&self, request: &TxnRequest) -> Result<TxnResponse, ReadError> {
         self.retry_read(|| {
-            let (mut read_txn, records) = self.choose(request)?;
+            let (mut read_txn, records) = self.select_read_txn(request)?;
             let mut ranges = Vec::with_capacity(read_txn.selections.len());
             for selection in std::mem::take(&mut read_txn.selections) {
                 match finish(selection, &records)? {
@@ -82,10 +82,10 @@ impl Store {
         Ok(read()??)
     }
 
-    fn choose(&self, request: &TxnRequest) -> Result<(ReadTxn, Arc<Records>), ReadError> {
+    fn select_read_txn(&self, request: &TxnRequest) -> Result<(ReadTxn, Arc<Records>), ReadError> {
         let inner = self.shared.state.read();
         self.check_running()?;
-        let read_txn = choose(&inner.state, &*inner.records, request)??;
+        let read_txn = select_read_txn(&inner.state, &*inner.records, request)??;
         Ok((read_txn, Arc::clone(&inner.records)))
     }
 

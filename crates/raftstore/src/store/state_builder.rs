@@ -59,7 +59,7 @@ impl StateBuilder {
         let all = Span::From(Bytes::new());
         for found in self.state.index.range(&all, None) {
             if found.version.lease != 0 {
-                leases.moved(&found.key.to_bytes(), 0, found.version.lease);
+                leases.reattach(&found.key.to_bytes(), 0, found.version.lease);
             }
         }
         leases

@@ -113,7 +113,7 @@ fn an_interrupted_removal_brings_no_deleted_key_back() {
     world.log(model, compact);
     let before_compaction = world.volume.clone();
     for batches in 1..4 {
-        world.volume = before_compaction.left_behind(None);
+        world.volume = before_compaction.after_crash(None);
         let store = world.open().unwrap();
         let disk = world.volume.newest().unwrap();
         disk.fail_after(batches);

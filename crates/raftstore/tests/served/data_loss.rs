@@ -74,7 +74,7 @@ async fn a_wiped_founder_does_not_found_a_second_cluster() {
 
     let with_long_delay = |options: &mut Options| {
         as_founder(options);
-        options.settings.election = FAILURE_TIMEOUT;
+        options.timeouts.election = FAILURE_TIMEOUT;
     };
     members.restart_with(0, with_long_delay).await;
     assert!(failure(&members, 0).await.contains("has been in this cluster before"));
@@ -100,7 +100,7 @@ async fn a_wiped_founder_is_contacted_before_any_election() {
     members.stop(learner).await;
     let with_long_timeout = |options: &mut Options| {
         options.existing = true;
-        options.settings.election = ELECTION;
+        options.timeouts.election = ELECTION;
     };
     members.restart_with(learner, with_long_timeout).await;
     members.node(learner).linearize().await.unwrap();
@@ -108,7 +108,7 @@ async fn a_wiped_founder_is_contacted_before_any_election() {
     wipe(&mut members, 0).await;
     let with_same_timeout = |options: &mut Options| {
         as_founder(options);
-        options.settings.election = ELECTION;
+        options.timeouts.election = ELECTION;
     };
     members.restart_with(0, with_same_timeout).await;
 

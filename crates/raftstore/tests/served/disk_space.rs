@@ -274,7 +274,7 @@ impl Cluster {
             members: (0..count).map(member).collect::<BTreeMap<_, _>>(),
             existing: false,
             token: "test".to_owned(),
-            settings: crate::in_process_timeouts(count),
+            timeouts: crate::in_process_timeouts(count),
             limits: pintle_storage::Limits::default(),
             bounds,
             since_epoch: || Duration::from_secs(1_000_000_000),
@@ -326,7 +326,7 @@ pub(crate) async fn until(what: &str, is_true: impl AsyncFn() -> bool) {
 
 pub(crate) fn bounds() -> ResourceLimits {
     let log = log::Options { segment_bytes: 1 << 20, ..log::Options::default() };
-    ResourceLimits { reserve_bytes: RESERVE, log, compare_every: None, ..ResourceLimits::default() }
+    ResourceLimits { reserve_bytes: RESERVE, log, compare_interval: None, ..ResourceLimits::default() }
 }
 
 pub(crate) fn put(key: &str, bytes: usize) -> PutRequest {

@@ -21,8 +21,8 @@ async fn two_backups(directory: &Directory) -> [PathBuf; 2] {
 }
 
 /// Starts members that are each restored from one of the backups.
-async fn restored(backups: &[&PathBuf], compare_every: Option<Duration>) -> Members {
-    let setup = Setup { compare_every, ..Setup::default() };
+async fn restored(backups: &[&PathBuf], compare_interval: Option<Duration>) -> Members {
+    let setup = Setup { compare_interval, ..Setup::default() };
     Members::start_as(backups.len(), setup, |urls, directories| {
         for (index, backup) in backups.iter().enumerate() {
             restore(&order(backup, directories.join(index.to_string()), index, urls)).unwrap();
@@ -116,8 +116,8 @@ async fn the_leader_compares_states_periodically() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn identical_members_raise_no_alarm() {
-    let compare_every = Some(Duration::from_millis(50));
-    let setup = Setup { compare_every, ..Setup::default() };
+    let compare_interval = Some(Duration::from_millis(50));
+    let setup = Setup { compare_interval, ..Setup::default() };
     let mut members = Members::start_as(3, setup, |_, _| {}).await;
     let writes = if pintle_skip::is_long_run() { 200 } else { 100 };
     for number in 0..writes {

@@ -57,7 +57,7 @@ pub(crate) struct Setup {
     pub(crate) tls: Option<Tls>,
     /// By default [`STABLE`] for a cluster that starts with several members, and [`QUICK`] otherwise.
     pub(crate) timeouts: Option<RaftTimeouts>,
-    pub(crate) compare_every: Option<Duration>,
+    pub(crate) compare_interval: Option<Duration>,
     pub(crate) lease_checkpoint_interval: Option<Duration>,
 }
 
@@ -237,8 +237,8 @@ impl Members {
                 (pki.client(Some("member")), [Some(load(AllowedClients::Any)), Some(load(members.clone()))])
             }
         };
-        options.settings = self.setup.timeouts.unwrap_or(options.settings);
-        options.bounds.compare_every = self.setup.compare_every;
+        options.timeouts = self.setup.timeouts.unwrap_or(options.timeouts);
+        options.bounds.compare_interval = self.setup.compare_interval;
         if let Some(interval) = self.setup.lease_checkpoint_interval {
             options.bounds.lease_checkpoint_interval = interval;
         }
@@ -246,7 +246,7 @@ impl Members {
         let node = start_when_unlocked(options, &others).await;
         let mut serving = JoinSet::new();
         let closing = CancellationToken::new();
-        let options = etcd_api::Options { progress_every: Duration::from_millis(100) };
+        let options = etcd_api::Options { progress_interval: Duration::from_millis(100) };
         let clients = etcd_api::routes(node.clone(), options);
         let members = peers::routes(node.clone());
         let served = [(client_socket, clients), (peer_socket, members)];
@@ -315,7 +315,7 @@ pub(crate) fn options(directory: &Path, index: usize, peer_urls: &[String]) -> O
         members,
         existing: false,
         token: "test".to_owned(),
-        settings: QUICK,
+        timeouts: QUICK,
         limits: pintle_storage::Limits::default(),
         bounds: ResourceLimits { reserve_bytes: 0, log, ..ResourceLimits::default() },
         since_epoch: || Duration::from_secs(1_000_000_000),

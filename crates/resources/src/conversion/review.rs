@@ -7,7 +7,7 @@ use pintle_meta::field::{aggregate, go_quote};
 use pintle_meta::value::to_json;
 use pintle_meta::{GroupVersion, GroupVersionKind, Map, Object, Status, Str, Value};
 use pintle_schema::Struct;
-use pintle_schema::validation::{ErrorList, FieldValue, annotations, labels};
+use pintle_schema::validation::{ErrorList, FieldValue, validate_annotations, validate_labels};
 
 /// Group of ConversionReview.
 const GROUP: &str = "apiextensions.k8s.io";
@@ -240,7 +240,7 @@ fn check_is_map_of_strings(field: &str, texts: &Value) -> Result<(), String> {
 /// Validates the `labels` or the `annotations` of a converted object.
 fn validate_metadata_field(field: &str, converted: &Value, schema: &Struct) -> Result<(), String> {
     let object = FieldValue::root(converted, schema);
-    let validate = if field == "labels" { labels } else { annotations };
+    let validate = if field == "labels" { validate_labels } else { validate_annotations };
     let mut errors = ErrorList::new();
     validate(&object.get("metadata").get(field), &mut errors);
 

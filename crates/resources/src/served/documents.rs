@@ -6,7 +6,7 @@ use super::{Group, ServedVersion};
 use aws_lc_rs::digest::{self, Context, SHA512};
 use bytes::Bytes;
 use pintle_catalog::custom::{WithCustom, published};
-use pintle_catalog::described;
+use pintle_catalog::openapi_types;
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
 use pintle_schema::Resource;
@@ -66,7 +66,7 @@ pub(crate) struct CustomDocument {
 impl Documents {
     /// Documents of the built-in `resources`, generated later. `now` is the time of their last change.
     pub(super) fn new(resources: Arc<[Arc<Resource>]>, now: SystemTime) -> Documents {
-        let types = described();
+        let types = openapi_types();
         let names = v3_names(&Api { resources: &resources, types: &types, version: API_VERSION });
         let built_in = Arc::new(names.into_iter().map(|name| (name, OnceLock::new())).collect());
 
@@ -154,7 +154,7 @@ impl Documents {
     /// OpenAPI v2 document of all resources. The first call generates it, which is slow.
     pub fn v2(&self) -> &Document {
         self.v2.get_or_init(|| {
-            let built_in = Api { resources: &self.resources, types: &described(), version: API_VERSION };
+            let built_in = Api { resources: &self.resources, types: &openapi_types(), version: API_VERSION };
             let mut document = v2_document(&built_in);
 
             // In a document of their own, so that `deployments.apps.api.k8s.io` can't replace the definition
@@ -197,7 +197,7 @@ impl Documents {
             return Some(document);
         }
 
-        let types = described();
+        let types = openapi_types();
         let api = Api { resources: &self.resources, types: &types, version: API_VERSION };
         let document = v3_document(&api, name)?;
         Some(cell.get_or_init(|| Document::v3(&document)))

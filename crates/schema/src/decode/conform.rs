@@ -104,7 +104,7 @@ fn conform_fields(ty: &Struct, map: &Map, nulls: Nulls, mark: &mut MarkBuilder) 
         next_index = index + 1;
         always_printed_count += usize::from(is_always_printed(field));
 
-        let canonical = if special::is_given_zero_time(field, original) {
+        let canonical = if special::is_explicit_zero_time(field, original) {
             mark.exclude(Checks::WITHOUT_EMPTY);
             Canonical::Same
         } else {

@@ -3,7 +3,7 @@
 
 use super::{DecodeError, Decoded, ErrorStyle, Nulls, raw, type_meta_of, walk_value, zero};
 use crate::object_meta::set_meta;
-use crate::patch::strict::{Shape, findings};
+use crate::patch::strict::{Shape, strict_errors};
 use crate::structural::{MalformedMetadata, coerce_embedded_metadata, prune};
 use crate::types::{ListType, MapType, Struct, Type, is_known_sorted, note_sorted};
 use pintle_meta::value::{parse, parse_regular, replace_invalid_text, syntax_error};
@@ -18,7 +18,7 @@ pub(super) fn json(bytes: &[u8], ty: &Struct) -> Result<Decoded, DecodeError> {
     }
 
     let decoded = value(parse_document(bytes)?, ty)?;
-    let mut strict = findings(bytes, Shape::Members);
+    let mut strict = strict_errors(bytes, Shape::Members);
     strict.extend(decoded.strict);
     Ok(Decoded { value: decoded.value, strict })
 }

@@ -1,6 +1,6 @@
 //! Raw JSON as in runtime.RawExtension: an object keeps its text, and numbers keep their spelling.
 
-use crate::patch::strict::{Shape, findings};
+use crate::patch::strict::{Shape, strict_errors};
 use pintle_meta::value::{Original, ParseError, check_depth, float_text, replace_invalid_text, to_json};
 use pintle_meta::{List, Map, Str, Value};
 use serde_json::value::RawValue;
@@ -66,7 +66,7 @@ pub fn hides_change(value: &Value, old: &Value) -> bool {
             let json = to_json(value);
             let readable = replace_invalid_text(&json);
             json != to_json(old)
-                && !findings(readable.as_deref().unwrap_or(&json[..]), Shape::Members).is_empty()
+                && !strict_errors(readable.as_deref().unwrap_or(&json[..]), Shape::Members).is_empty()
         }
         (Value::Map(map), Value::Map(old_map)) => {
             map.iter().any(|(key, member)| old_map.get(key).is_some_and(|old| hides_change(member, old)))

@@ -72,7 +72,7 @@ pub(crate) fn is_plain_quantity(text: &[u8]) -> bool {
 /// Whether `value` spells Go's zero time in a MicroTime that is no pointer. It keeps its text until the object is
 /// stored: the parsed time has a zone, so the validation of events, which compares it with `time.Time{}`, finds it set.
 #[inline]
-pub(crate) fn is_given_zero_time(field: &Field, value: &Value) -> bool {
+pub(crate) fn is_explicit_zero_time(field: &Field, value: &Value) -> bool {
     matches!(field.ty, Type::Special(Special::MicroTime))
         && !field.pointer
         && value.as_str().is_some_and(|text| MicroTime::parse(text).is_ok_and(MicroTime::is_zero))

@@ -230,7 +230,7 @@ impl<'a> Walk<'a, '_> {
 
     /// Decodes a value of a type that unmarshals itself.
     fn unmarshal<E: Error>(self, special: Special, value: Value) -> Result<Option<Value>, E> {
-        if self.errors.field().is_some_and(|field| special::is_given_zero_time(field, &value)) {
+        if self.errors.field().is_some_and(|field| special::is_explicit_zero_time(field, &value)) {
             return Ok(Some(value));
         }
 

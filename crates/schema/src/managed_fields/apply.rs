@@ -118,7 +118,7 @@ fn merge_and_prune(
         .map_err(|error| ManagedFieldsError(format!("failed to merge config: {error}")))?
         .unwrap_or_else(|| live.document.clone());
 
-    let fields = fields_of(write.schema, config).without_below(write.ignored);
+    let fields = fields_of(write.schema, config).recursive_difference(write.ignored);
     let last_set = live_managers.0.get(&writer);
     let others = live_managers.0.iter().filter(|(manager, _)| **manager != writer);
     let mut managers = ManagedFields::default();

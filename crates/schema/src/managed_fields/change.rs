@@ -196,8 +196,8 @@ impl ChangedFields {
     /// The changes without the fields in or below `ignored`.
     pub(super) fn without(self, ignored: &FieldSet) -> ChangedFields {
         ChangedFields {
-            written: self.written.without_below(ignored),
-            removed: self.removed.without_below(ignored),
+            written: self.written.recursive_difference(ignored),
+            removed: self.removed.recursive_difference(ignored),
         }
     }
 }

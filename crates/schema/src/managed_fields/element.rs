@@ -1,6 +1,6 @@
 //! Element of a field path, and its text in FieldsV1: `f:NAME`, `k:{"key":"value"}`, `v:VALUE`, `i:INDEX`.
 
-use crate::yaml::general;
+use crate::yaml::format_float_shortest;
 use pintle_meta::field::go_quote;
 use pintle_meta::value::{float_text, parse, same_text, to_json, write_json, write_json_string};
 use pintle_meta::{Str, Value};
@@ -117,7 +117,7 @@ fn value_text(value: &Value) -> String {
         Value::Null => "null".to_owned(),
         Value::Bool(flag) => flag.to_string(),
         Value::Int(number) => number.to_string(),
-        Value::Float(number) => general(*number),
+        Value::Float(number) => format_float_shortest(*number),
         Value::Number(text) => text.to_string(),
         Value::String(text) => go_quote(text),
         Value::Lossy(lossy) => go_quote(lossy.text()),

@@ -4,7 +4,7 @@ use pintle_meta::Value;
 use pintle_meta::field::go_quote;
 
 use crate::patch::strategic::go_map_text;
-use crate::yaml::general;
+use crate::yaml::format_float_shortest;
 
 /// `%v`: `&{[x]}`
 pub(super) fn printed(value: &Value) -> String {
@@ -21,7 +21,7 @@ fn go_syntax(value: &Value) -> String {
         Value::Null => "interface {}(nil)".to_owned(),
         Value::Bool(flag) => flag.to_string(),
         Value::Int(number) => number.to_string(),
-        Value::Float(number) => general(*number),
+        Value::Float(number) => format_float_shortest(*number),
         Value::Number(text) => text.to_string(),
         Value::String(text) => go_quote(text),
         Value::Lossy(lossy) => go_quote(lossy.text()),

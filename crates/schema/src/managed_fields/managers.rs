@@ -60,33 +60,33 @@ pub struct ManagedFields(pub BTreeMap<Manager, ManagedSet>);
 
 /// Managed fields in a request.
 pub enum RequestedFields {
-    /// None.
-    Nothing,
+    /// No list, or one that cannot be decoded.
+    Absent,
     /// Reset: an empty list, or a list with one empty entry.
     Reset,
-    /// These.
-    These(ManagedFields),
+    /// Entries that can be decoded.
+    Entries(ManagedFields),
 }
 
 impl ManagedFields {
     /// Managed fields in the request `object`.
     pub fn requested_by(object: &Value) -> RequestedFields {
         let Some(list) = object.metadata().and_then(|meta| meta.get("managedFields")) else {
-            return RequestedFields::Nothing;
+            return RequestedFields::Absent;
         };
-        let Some(entries) = list.as_list() else { return RequestedFields::Nothing };
+        let Some(entries) = list.as_list() else { return RequestedFields::Absent };
 
         if entry::is_reset(entries) {
             return RequestedFields::Reset;
         }
-        read_all(entries).map_or(RequestedFields::Nothing, RequestedFields::These)
+        read_all(entries).map_or(RequestedFields::Absent, RequestedFields::Entries)
     }
 
     /// Managed fields of a stored object. Invalid entries are ignored.
     pub fn of(object: &Value) -> ManagedFields {
         match ManagedFields::requested_by(object) {
-            RequestedFields::These(managers) => managers,
-            RequestedFields::Nothing | RequestedFields::Reset => ManagedFields::default(),
+            RequestedFields::Entries(managers) => managers,
+            RequestedFields::Absent | RequestedFields::Reset => ManagedFields::default(),
         }
     }
 

@@ -68,7 +68,7 @@ fn describing_schema<'a>(write: &Write<'a>, version_schema: &'a Struct, document
 fn keeps_all(write: &Write<'_>, managers: &ManagedFields, last_set: &ManagedSet) -> bool {
     let current = managers.0.get(&write.writer(true));
     current.is_some_and(|current| {
-        last_set.api_version == write.api_version && last_set.fields.is_within(&current.fields)
+        last_set.api_version == write.api_version && last_set.fields.is_subset(&current.fields)
     })
 }
 

@@ -112,12 +112,12 @@ impl FieldSet {
 
     /// Fields that are neither in `other` nor below one of its fields.
     #[must_use]
-    pub fn without_below(self, other: &FieldSet) -> FieldSet {
+    pub fn recursive_difference(self, other: &FieldSet) -> FieldSet {
         self.each_with(other, |node, other_node| {
             node.member &= !other_node.member;
             let children = std::mem::take(&mut node.children);
             if !other_node.member {
-                node.children = children.without_below(&other_node.children);
+                node.children = children.recursive_difference(&other_node.children);
             }
         })
     }
@@ -138,13 +138,13 @@ impl FieldSet {
     }
 
     /// Whether all fields are in `other`.
-    pub fn is_within(&self, other: &FieldSet) -> bool {
+    pub fn is_subset(&self, other: &FieldSet) -> bool {
         self.nodes.iter().enumerate().all(|(index, node)| {
             // The sets are often equal.
             let at_same_index =
                 other.nodes.get(index).filter(|other_node| other_node.element == node.element);
             let Some(other_node) = at_same_index.or_else(|| other.node(&node.element)) else { return false };
-            (other_node.member || !node.member) && node.children.is_within(&other_node.children)
+            (other_node.member || !node.member) && node.children.is_subset(&other_node.children)
         })
     }
 
@@ -256,14 +256,14 @@ mod tests {
     fn set_operations() {
         let set = FieldSet::of_names(["a", "a.b", "c.d"]);
         assert_eq!(set.clone().difference(&FieldSet::of_names(["a"])), FieldSet::of_names(["a.b", "c.d"]));
-        assert_eq!(set.clone().without_below(&FieldSet::of_names(["a"])), FieldSet::of_names(["c.d"]));
+        assert_eq!(set.clone().recursive_difference(&FieldSet::of_names(["a"])), FieldSet::of_names(["c.d"]));
         assert_eq!(FieldSet::of_names(["a", "c.d"]).union(FieldSet::of_names(["a.b"])), set);
         assert!(set.clone().difference(&set).is_empty());
 
         let other = FieldSet::of_names(["a.b", "c", "x"]);
         assert_eq!(set.intersection(&other), FieldSet::of_names(["a.b"]));
-        assert!(set.intersection(&other).is_within(&set));
-        assert!(!set.is_within(&other));
+        assert!(set.intersection(&other).is_subset(&set));
+        assert!(!set.is_subset(&other));
     }
 
     #[test]

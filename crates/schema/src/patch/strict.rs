@@ -30,7 +30,7 @@ pub enum Shape {
 }
 
 /// `duplicate field "data.k"` and others: unique, in the order of the patch, at most 100. `bytes` are JSON.
-pub fn findings(bytes: &[u8], shape: Shape) -> Vec<String> {
+pub fn strict_errors(bytes: &[u8], shape: Shape) -> Vec<String> {
     let mut scan = Scan {
         shape,
         open: Vec::with_capacity(USUAL_DEPTH),
@@ -251,7 +251,7 @@ mod tests {
             (r#"[{"x":1,"x":2}]"#, &["[0].x"]),
         ] {
             let want: Vec<String> = want.iter().map(|path| format!("duplicate field \"{path}\"")).collect();
-            assert_eq!(findings(patch.as_bytes(), Shape::Members), want, "{patch}");
+            assert_eq!(strict_errors(patch.as_bytes(), Shape::Members), want, "{patch}");
         }
     }
 
@@ -260,11 +260,14 @@ mod tests {
         let members: Vec<String> =
             (0..2 * FEW_KEYS).map(|n| format!("\"k{n}\":{{\"k0\":0,\"k{}\":0}}", n + 1)).collect();
         let members = members.join(",");
-        assert!(findings(format!("{{{members}}}").as_bytes(), Shape::Members).is_empty());
+        assert!(strict_errors(format!("{{{members}}}").as_bytes(), Shape::Members).is_empty());
 
         for n in 0..2 * FEW_KEYS {
             let patch = format!("{{{members},\"\\u006b{n}\":0,\"k{n}\":0}}");
-            assert_eq!(findings(patch.as_bytes(), Shape::Members), [format!("duplicate field \"k{n}\"")]);
+            assert_eq!(
+                strict_errors(patch.as_bytes(), Shape::Members),
+                [format!("duplicate field \"k{n}\"")]
+            );
         }
     }
 
@@ -277,22 +280,22 @@ mod tests {
             "json patch duplicate field \"[0].value.y\"",
             "json patch duplicate field \"[0].op\"",
         ];
-        assert_eq!(findings(patch, Shape::Operations), want);
+        assert_eq!(strict_errors(patch, Shape::Operations), want);
     }
 
     #[test]
     fn handles_any_bytes() {
         for bytes in [&b"\"ab"[..], b"}]", b"{\"a", b"[[[{", b"\"\\", b""] {
-            assert!(findings(bytes, Shape::Members).is_empty());
+            assert!(strict_errors(bytes, Shape::Members).is_empty());
         }
 
         let many: Vec<String> = (0..500).map(|n| format!("\"{n}\":1,\"{n}\":2")).collect();
         assert_eq!(
-            findings(format!("{{{}}}", many.join(",")).as_bytes(), Shape::Members).len(),
+            strict_errors(format!("{{{}}}", many.join(",")).as_bytes(), Shape::Members).len(),
             FINDINGS_MAX
         );
 
         let deep = "[".repeat(9_000) + &"]".repeat(9_000);
-        assert!(findings(deep.as_bytes(), Shape::Members).is_empty());
+        assert!(strict_errors(deep.as_bytes(), Shape::Members).is_empty());
     }
 }

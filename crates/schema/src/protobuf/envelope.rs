@@ -129,17 +129,17 @@ impl<'a> Envelope<'a> {
 ///
 /// # Errors
 /// [`TooDeep`]
-pub fn enveloped(ty: &Struct, document: &Value) -> Result<Bytes, TooDeep> {
+pub fn encode_with_envelope(ty: &Struct, document: &Value) -> Result<Bytes, TooDeep> {
     let text_of = |key: &str| document.get(key).and_then(Value::as_str).unwrap_or_default();
     let out = ReverseWriter::reused();
-    seal(text_of("apiVersion"), text_of("kind"), out, |out| put(ty, document, out))
+    write_envelope(text_of("apiVersion"), text_of("kind"), out, |out| put(ty, document, out))
 }
 
 /// Envelope of the message that `message` writes.
 ///
 /// # Errors
 /// [`TooDeep`]
-pub fn seal(
+pub fn write_envelope(
     api_version: &str,
     kind: &str,
     mut out: ReverseWriter,
@@ -164,7 +164,7 @@ pub const END: &[u8] = &[0x1a, 0, 0x22, 0];
 
 /// Writes the start of an envelope before a message whose first fields are written, and which has `rest` more bytes.
 /// [`END`] follows the message.
-pub fn begin(api_version: &str, kind: &str, rest: usize, out: &mut ReverseWriter) {
+pub fn begin_envelope(api_version: &str, kind: &str, rest: usize, out: &mut ReverseWriter) {
     out.begin(RAW, out.len() + rest);
     put_type(api_version, kind, out);
 }

@@ -20,7 +20,9 @@ pub mod wire;
 
 pub use decode::{decode, decode_part};
 pub use encode::{encode, put};
-pub use envelope::{END, Envelope, EnvelopeError, MAGIC, begin, enveloped, seal};
+pub use envelope::{
+    END, Envelope, EnvelopeError, MAGIC, begin_envelope, encode_with_envelope, write_envelope,
+};
 pub use error::ProtobufError;
 pub use keep::{has_unknown, put_with_unknown};
 pub use layout::numbers;

@@ -34,7 +34,7 @@ pub(super) fn value(column: &Column, ty: &Struct, object: &Value, now: i64, step
         Cell::Len(path) => Value::Int(value_at(object, path).map_or(0, length)),
         Cell::Labels(path) => labels(value_at(object, path)),
         Cell::Selector(path) => selector(value_at(object, path)),
-        Cell::Found(path) => {
+        Cell::JsonPath(path) => {
             let cell = path
                 .first(object, steps)
                 .map_or(Value::Null, |found| cell_for_json_value(found, &column.ty, now));
@@ -180,7 +180,7 @@ mod tests {
             ("date", ".s", "<invalid>".into()),
             ("date", ".i", Value::Null),
         ] {
-            let source = column(ty, Cell::Found(crate::JsonPath::parse(path).unwrap()));
+            let source = column(ty, Cell::JsonPath(crate::JsonPath::parse(path).unwrap()));
             assert_eq!(value(&source, &self::ty(), &object, 90, &mut 1_000), expected, "{ty} {path}");
         }
     }

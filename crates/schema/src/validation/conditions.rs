@@ -12,7 +12,7 @@ const MESSAGE_MAX: usize = 32 * 1024;
 /// Conditions with unique types.
 ///
 /// Upstream: apimachinery/apis/meta/v1.ValidateConditions
-pub fn conditions(conditions: &FieldValue<'_>, errors: &mut ErrorList) {
+pub fn validate_conditions(conditions: &FieldValue<'_>, errors: &mut ErrorList) {
     let mut types = HashSet::new();
     for condition in conditions.items() {
         let ty = condition.get("type");

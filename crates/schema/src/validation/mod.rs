@@ -16,16 +16,18 @@ mod selector;
 mod unified_diff;
 
 pub use common::{
-    annotations, immutable, labels, metadata, metadata_update, metadata_update_with_any_finalizer,
-    metadata_with_any_finalizer, metadata_with_generated_name, non_negative, positive,
+    validate_annotations, validate_immutable_field, validate_labels, validate_nonnegative_field,
+    validate_object_meta, validate_object_meta_update, validate_object_meta_update_with_any_finalizer,
+    validate_object_meta_with_any_finalizer, validate_object_meta_with_generated_name,
+    validate_positive_field,
 };
-pub use conditions::conditions;
+pub use conditions::validate_conditions;
 pub use error_list::ErrorList;
 pub(crate) use error_list::error_size;
 pub use field_value::FieldValue;
 pub use nesting::nesting;
 pub use quantity::{non_negative_quantity, positive_quantity, quantity};
-pub use selector::{label_selector, requirement};
+pub use selector::{validate_label_selector, validate_label_selector_requirement};
 
 use crate::FeatureGates;
 use object_meta::NameCheck;
@@ -83,7 +85,7 @@ pub struct UserInfo<'a> {
 pub trait Validation: Debug + Send + Sync {
     /// Errors of a new object.
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
     }
 
     /// Errors of an update of `old`, through the subresource in the context.
@@ -94,7 +96,7 @@ pub trait Validation: Debug + Send + Sync {
         _ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
     }
 
     /// Reason why the object with this name cannot be deleted.

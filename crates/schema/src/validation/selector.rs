@@ -1,22 +1,26 @@
 //! metav1.LabelSelector.
 
-use super::{ErrorList, FieldValue, labels};
+use super::{ErrorList, FieldValue, validate_labels};
 use pintle_meta::names;
 
 /// Label selector, if set. `lenient`: label values are not validated, because the old object has invalid ones.
 ///
 /// Upstream: apimachinery/apis/meta/v1.ValidateLabelSelector
-pub fn label_selector(selector: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
-    labels(&selector.get("matchLabels"), errors);
+pub fn validate_label_selector(selector: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
+    validate_labels(&selector.get("matchLabels"), errors);
     for expression in selector.get("matchExpressions").items() {
-        requirement(&expression, lenient, errors);
+        validate_label_selector_requirement(&expression, lenient, errors);
     }
 }
 
 /// Item of `matchExpressions`.
 ///
 /// Upstream: apimachinery/apis/meta/v1.ValidateLabelSelectorRequirement
-pub fn requirement(requirement: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
+pub fn validate_label_selector_requirement(
+    requirement: &FieldValue<'_>,
+    lenient: bool,
+    errors: &mut ErrorList,
+) {
     let key = requirement.get("key");
     let operator = requirement.get("operator");
     let values = requirement.get("values");

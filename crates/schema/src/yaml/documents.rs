@@ -3,7 +3,7 @@
 use super::grammar::Grammar;
 use super::{Parsed, YamlError, build, text, tree};
 use crate::decode::sorted;
-use crate::patch::strict::{Shape, findings};
+use crate::patch::strict::{Shape, strict_errors};
 use pintle_meta::value::{check_depth, parse};
 
 /// Documents of a file that are not empty.
@@ -69,7 +69,7 @@ fn json_object(bytes: &[u8]) -> Option<Parsed> {
 
     check_depth(bytes).ok()?;
     let value = parse(bytes).ok()?;
-    Some(Parsed { value: sorted(&value).unwrap_or(value), duplicates: findings(bytes, Shape::Members) })
+    Some(Parsed { value: sorted(&value).unwrap_or(value), duplicates: strict_errors(bytes, Shape::Members) })
 }
 
 /// Parses the first document that is not empty.

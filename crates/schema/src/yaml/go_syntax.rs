@@ -89,6 +89,6 @@ fn float(number: f64) -> String {
         f64::INFINITY => "+Inf".to_owned(),
         f64::NEG_INFINITY => "-Inf".to_owned(),
         _ if number.is_nan() => "NaN".to_owned(),
-        _ => number::general(number),
+        _ => number::format_float_shortest(number),
     }
 }

@@ -24,7 +24,7 @@ mod tree;
 pub use documents::{Document, Documents, FirstDocument, documents, first_document};
 pub use emit::emit;
 pub use error::YamlError;
-pub(crate) use number::general;
+pub(crate) use number::format_float_shortest;
 
 use pintle_meta::Value;
 

@@ -68,14 +68,14 @@ pub(super) fn decimal(text: &str) -> Option<f64> {
 }
 
 /// A float as Go's `%g` prints it in its shortest form: with an exponent below 1e-4 and from 1e6 on.
-pub(crate) fn general(number: f64) -> String {
+pub(crate) fn format_float_shortest(number: f64) -> String {
     match special_name(number) {
         Some(name) => name.to_owned(),
         None => go_float(number),
     }
 }
 
-/// As [`general`], of the number rounded to single precision.
+/// As [`format_float_shortest`], of the number rounded to single precision.
 pub(super) fn general_single(number: f64) -> String {
     #[expect(clippy::cast_possible_truncation, reason = "rounding to single precision is the purpose")]
     let single = number as f32;

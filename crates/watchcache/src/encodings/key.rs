@@ -12,7 +12,7 @@ use crate::entry::Entry;
 pub struct EncodingKey {
     pub(super) entry: u64,
     /// Zero if the object is shown with its own `resourceVersion`.
-    pub(super) shown_at: Revision,
+    pub(super) resource_version: Revision,
     pub(super) generation: u64,
     pub(super) version: Str,
     pub(super) media_type: u32,
@@ -32,12 +32,12 @@ impl EncodingKey {
     /// `None` for an entry that was read for a single response.
     pub fn current(entry: &Entry, generation: u64, version: Str, media_type: u32) -> Option<EncodingKey> {
         let entry = entry.id()?;
-        Some(EncodingKey { entry, shown_at: Revision::ZERO, generation, version, media_type })
+        Some(EncodingKey { entry, resource_version: Revision::ZERO, generation, version, media_type })
     }
 
     /// Key of the same object with the `resourceVersion` of its deletion.
     #[must_use]
-    pub fn shown_at(self, revision: Revision) -> EncodingKey {
-        EncodingKey { shown_at: revision, ..self }
+    pub fn with_resource_version(self, revision: Revision) -> EncodingKey {
+        EncodingKey { resource_version: revision, ..self }
     }
 }

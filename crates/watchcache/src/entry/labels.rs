@@ -92,8 +92,8 @@ mod tests {
 
     #[test]
     fn labels_and_indexed_field_of_protobuf_pod() {
-        use pintle_schema::protobuf::seal;
         use pintle_schema::protobuf::wire::ReverseWriter;
+        use pintle_schema::protobuf::write_envelope;
 
         let entry = |out: &mut ReverseWriter, field: u32, key: &str, value: &str| {
             out.message(field, |out| {
@@ -101,7 +101,7 @@ mod tests {
                 out.text(KEY, key.as_bytes());
             });
         };
-        let pod = seal("v1", "Pod", ReverseWriter::default(), |out| {
+        let pod = write_envelope("v1", "Pod", ReverseWriter::default(), |out| {
             out.message(3, |out| out.text(1, b"Pending"));
             out.message(2, |out| out.text(10, b"node-1"));
             out.message(METADATA, |out| {

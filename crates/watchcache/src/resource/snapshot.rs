@@ -20,7 +20,7 @@ pub struct Snapshot {
     revision: Revision,
     range: KeyRange,
     entries: Entries,
-    beyond: u64,
+    remaining_count: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -66,16 +66,16 @@ impl Snapshot {
         lookup: Option<IndexLookup>,
         map: EntryMap,
     ) -> Snapshot {
-        Snapshot { revision, range, entries: Entries::Map(map, lookup), beyond: 0 }
+        Snapshot { revision, range, entries: Entries::Map(map, lookup), remaining_count: 0 }
     }
 
     pub(crate) fn of_read(
         revision: Revision,
         range: KeyRange,
         entries: Vec<Arc<Entry>>,
-        beyond: u64,
+        remaining_count: u64,
     ) -> Snapshot {
-        Snapshot { revision, range, entries: Entries::Read(entries.into()), beyond }
+        Snapshot { revision, range, entries: Entries::Read(entries.into()), remaining_count }
     }
 
     /// Revision of the objects.
@@ -132,25 +132,25 @@ impl Snapshot {
         }
     }
 
-    /// Number of objects in the range, including those [beyond](Self::beyond) the limit. May take time
+    /// Number of objects in the range, including those [beyond](Self::remaining_count) the limit. May take time
     /// proportional to their number.
     pub fn count(&self) -> u64 {
         let count = match &self.entries {
             Entries::Map(map, None) => map.count_in(&self.range),
             _ => self.iter().count(),
         };
-        count as u64 + self.beyond
+        count as u64 + self.remaining_count
     }
 
-    /// Number of objects after `key`, including those [beyond](Self::beyond) the limit.
+    /// Number of objects after `key`, including those [beyond](Self::remaining_count) the limit.
     pub fn count_after(&self, key: &[u8]) -> u64 {
-        self.iter_after(key).count() as u64 + self.beyond
+        self.iter_after(key).count() as u64 + self.remaining_count
     }
 
     /// Number of objects that storage left out because of the limit. They come after all others. Another list at this
     /// revision returns them.
-    pub fn beyond(&self) -> u64 {
-        self.beyond
+    pub fn remaining_count(&self) -> u64 {
+        self.remaining_count
     }
 
     /// The list for a reader that has a filter, which also selects by the indexed field. It leaves out objects that

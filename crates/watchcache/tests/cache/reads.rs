@@ -56,7 +56,7 @@ async fn lists_by_namespace_and_key_range() {
     assert!(some.get(b"/registry/pods/b/x").is_none());
     let after: Vec<_> = some.iter_after(b"/registry/pods/a/x").map(|entry| entry.name()).collect();
     assert_eq!(after, ["y", "z"]);
-    assert_eq!((some.count(), some.count_after(b"/registry/pods/a/y"), some.beyond()), (3, 1, 0));
+    assert_eq!((some.count(), some.count_after(b"/registry/pods/a/y"), some.remaining_count()), (3, 1, 0));
     let one = pods.list(list(KeyRange::key(pods.key(Some("a"), "y")))).await.unwrap();
     assert_eq!(names(&one), ["a/y"]);
     assert_eq!(one.iter_after(b"/registry/pods/a/y").count(), 0);

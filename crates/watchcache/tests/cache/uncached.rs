@@ -48,15 +48,15 @@ async fn lists_of_events_read_only_the_limit() {
     let ranges = || fixture.storage.ranges.load(Ordering::SeqCst);
     let before = ranges();
     let snapshot = events.list(all.clone()).await.unwrap();
-    assert_eq!((names(&snapshot).len(), snapshot.count(), snapshot.beyond()), (50, 50, 0));
+    assert_eq!((names(&snapshot).len(), snapshot.count(), snapshot.remaining_count()), (50, 50, 0));
     assert_eq!(ranges() - before, 7);
     let before = ranges();
     let snapshot = events.list(all.clone().limit(5)).await.unwrap();
-    assert_eq!((names(&snapshot).len(), snapshot.count(), snapshot.beyond()), (5, 50, 45));
+    assert_eq!((names(&snapshot).len(), snapshot.count(), snapshot.remaining_count()), (5, 50, 45));
     assert_eq!(snapshot.count_after(b"/registry/events/ns/e01"), 48);
     assert_eq!(ranges() - before, 1);
     let snapshot = events.list(all.limit(20)).await.unwrap();
-    assert_eq!((names(&snapshot).len(), snapshot.beyond()), (20, 30));
+    assert_eq!((names(&snapshot).len(), snapshot.remaining_count()), (20, 30));
 }
 
 #[tokio::test(start_paused = true)]

@@ -168,7 +168,7 @@ fn member_options(address: usize, count: usize) -> Options {
     let mut options = Flags::initial((0..count).collect()).options(address, RAFT_TIMEOUTS, STORAGE_SCALE);
 
     options.bounds.store.write_after = production.store.write_after;
-    options.bounds.compare_every = production.compare_every;
+    options.bounds.compare_interval = production.compare_interval;
     options.bounds.lease_checkpoint_interval = production.lease_checkpoint_interval;
     options
 }

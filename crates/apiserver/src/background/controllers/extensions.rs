@@ -2,7 +2,7 @@
 
 use futures_util::future::{AbortHandle, abortable};
 use futures_util::stream::{FuturesUnordered, StreamExt};
-use pintle_catalog::amounts::Amounts;
+use pintle_catalog::amounts::ResourceList;
 use pintle_catalog::quota;
 use pintle_handlers::ControllerClient;
 use pintle_meta::{Object, Status, Str};
@@ -94,8 +94,8 @@ pub(super) async fn watch_counts(client: ControllerClient<'_>, recount: impl Fn(
 pub(super) async fn count(
     client: ControllerClient<'_>,
     namespace: &str,
-    hard: &Amounts,
-    used: &mut Amounts,
+    hard: &ResourceList,
+    used: &mut ResourceList,
 ) -> Result<(), Status> {
     let mut outcome = Ok(());
     for extension in watched(client, QUOTA_VERBS) {

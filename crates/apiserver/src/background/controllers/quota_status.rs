@@ -7,7 +7,7 @@ use super::extensions;
 use super::lister::{Key, Lister, Lookup, watch_all};
 use super::queue::{Queue, Synced};
 use parking_lot::Mutex;
-use pintle_catalog::amounts::{Amounts, quantities};
+use pintle_catalog::amounts::{ResourceList, quantities};
 use pintle_catalog::quota::{self, Evaluator, ExtendedResources};
 use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::{Object, Status, Str, Value};
@@ -39,7 +39,7 @@ struct Plan {
     sources: Vec<Source>,
     /// Zero for all counted names. They are set first, because pods and claims both count toward an extended
     /// resource.
-    used: Amounts,
+    used: ResourceList,
     /// The limits for the status.
     enforced: Value,
 }
@@ -184,9 +184,14 @@ impl QuotaController<'_> {
     }
 
     /// Selects the resources whose objects count toward the limits `hard` of a quota.
-    async fn plan(&self, quota: &Value, hard: &Amounts, revision: ClusterRevision) -> Result<Plan, Status> {
+    async fn plan(
+        &self,
+        quota: &Value,
+        hard: &ResourceList,
+        revision: ClusterRevision,
+    ) -> Result<Plan, Status> {
         let mut plan =
-            Plan { sources: Vec::new(), used: Amounts::new(), enforced: quota["spec"]["hard"].clone() };
+            Plan { sources: Vec::new(), used: ResourceList::new(), enforced: quota["spec"]["hard"].clone() };
         let mut first_counts = 0;
         let gates = self.client.server.config.feature_gates;
 
@@ -228,7 +233,7 @@ impl QuotaController<'_> {
         source: &mut Source,
         quota: &Value,
         revision: ClusterRevision,
-        used: &mut Amounts,
+        used: &mut ResourceList,
     ) -> Result<Option<Compare>, Status> {
         let Source { lister, evaluator, is_first_count } = source;
         let namespace = Some(quota.namespace());

@@ -6,7 +6,7 @@
 //! Upstream: finalizer.CRDFinalizer
 
 use super::{endpoint, named};
-use pintle_catalog::custom::{CLEANUP, set_condition};
+use pintle_catalog::custom::{CLEANUP_FINALIZER, set_condition};
 use pintle_config::cache_status;
 use pintle_handlers::{Server, loopback};
 use pintle_meta::{Object, ObjectMut, Status, Str, Value};
@@ -70,13 +70,14 @@ async fn finish(
         ("False", "NeverEstablished", "resource was never established")
     };
 
-    if crd.finalizers().any(|finalizer| finalizer != CLEANUP) {
+    if crd.finalizers().any(|finalizer| finalizer != CLEANUP_FINALIZER) {
         sleep(TERMINATING_MIN).await;
     }
 
     let released = update_status(server, target, |crd| {
         set_condition(crd, "Terminating", outcome, &server.sources.timestamp());
-        let kept: Vec<String> = crd.finalizers().filter(|name| *name != CLEANUP).map(str::to_owned).collect();
+        let kept: Vec<String> =
+            crd.finalizers().filter(|name| *name != CLEANUP_FINALIZER).map(str::to_owned).collect();
         crd.set_finalizers(kept.iter().map(String::as_str));
     });
     released.await?;
@@ -126,7 +127,7 @@ async fn get_pending(server: &Arc<Server>, target: &DeletedCrd) -> Result<Option
 
 /// Whether the CRD was deleted and still has the finalizer.
 pub(super) fn is_pending(crd: &Value) -> bool {
-    crd.deletion_timestamp().is_some() && crd.finalizers().any(|finalizer| finalizer == CLEANUP)
+    crd.deletion_timestamp().is_some() && crd.finalizers().any(|finalizer| finalizer == CLEANUP_FINALIZER)
 }
 
 /// Reason and message of the condition `Terminating` if objects are left.

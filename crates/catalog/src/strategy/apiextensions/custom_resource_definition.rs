@@ -2,7 +2,7 @@
 
 use super::convert;
 use crate::cells::flag_at;
-use crate::custom::{CLEANUP, set_condition};
+use crate::custom::{CLEANUP_FINALIZER, set_condition};
 use crate::fields;
 use pintle_meta::{Object, ObjectMut, Value};
 use pintle_schema::{FieldMask, Strategy, ValidationContext};
@@ -71,8 +71,8 @@ impl Strategy for CustomResourceDefinition {
     /// Upstream: customresourcedefinition.REST.Delete
     fn mark_terminating(&self, object: &mut Value) {
         let mut finalizers: Vec<String> = object.finalizers().map(str::to_owned).collect();
-        if !finalizers.iter().any(|finalizer| finalizer == CLEANUP) {
-            finalizers.push(CLEANUP.to_owned());
+        if !finalizers.iter().any(|finalizer| finalizer == CLEANUP_FINALIZER) {
+            finalizers.push(CLEANUP_FINALIZER.to_owned());
         }
         object.set_finalizers(finalizers.iter().map(String::as_str));
 
@@ -178,7 +178,7 @@ mod tests {
             CustomResourceDefinition.mark_terminating(&mut object);
         }
 
-        assert_eq!(object.finalizers().collect::<Vec<_>>(), ["a/b", CLEANUP]);
+        assert_eq!(object.finalizers().collect::<Vec<_>>(), ["a/b", CLEANUP_FINALIZER]);
         let conditions = object.items_at(&["status", "conditions"]);
         assert_eq!((conditions.len(), conditions[0].text_at(&["lastTransitionTime"])), (1, "then"));
         assert!(CustomResourceDefinition.may_finish_deletion(&object));

@@ -52,7 +52,7 @@ impl Strategy for Service {
     }
 
     fn default_on_read(&self, object: &mut Value) {
-        allocation::complete(object, None);
+        allocation::default_on_read_ip_families(object, None);
     }
 
     /// An ExternalName Service keeps its internal traffic policy, which applies again after a change of the type.

@@ -3,7 +3,7 @@
 use super::{optional_enum, required_enum_pointer};
 use pintle_meta::names;
 use pintle_schema::Lookup;
-use pintle_schema::validation::{ErrorList, FieldValue, label_selector};
+use pintle_schema::validation::{ErrorList, FieldValue, validate_label_selector};
 
 /// Whether rules match requests for equivalent resources in other versions.
 pub(super) const MATCH_POLICIES: [&str; 2] = ["Equivalent", "Exact"];
@@ -21,7 +21,7 @@ pub(super) fn validate_match_resources(field: &FieldValue<'_>, errors: &mut Erro
     for selector in ["namespaceSelector", "objectSelector"] {
         let selector = field.get(selector);
         if selector.is_set() {
-            label_selector(&selector, false, errors);
+            validate_label_selector(&selector, false, errors);
         } else {
             errors.push(selector.required(""));
         }

@@ -7,7 +7,8 @@ use pintle_meta::{GroupVersion, Object, Value, names};
 use pintle_schema::JsonPath;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, conditions, metadata_with_any_finalizer,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_conditions,
+    validate_object_meta_with_any_finalizer,
 };
 
 const ANNOTATIONS_MAX: usize = 20;
@@ -24,7 +25,7 @@ impl Validation for ValidatingAdmissionPolicy {
     /// Upstream: admissionregistration.validateValidatingAdmissionPolicy
     /// Upstream: admissionregistration.validateValidatingAdmissionPolicySpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata_with_any_finalizer(object, ctx, errors);
+        validate_object_meta_with_any_finalizer(object, ctx, errors);
 
         let spec = object.get("spec");
         let compiler = validate_policy_spec(&spec, |_, _| {}, errors);
@@ -67,7 +68,7 @@ impl Validation for MutatingAdmissionPolicy {
     /// Upstream: admissionregistration.validateMutatingAdmissionPolicy
     /// Upstream: admissionregistration.validateMutatingAdmissionPolicySpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata_with_any_finalizer(object, ctx, errors);
+        validate_object_meta_with_any_finalizer(object, ctx, errors);
 
         let spec = object.get("spec");
         let compiler = validate_policy_spec(&spec, matching::validate_mutating_operations, errors);
@@ -256,7 +257,7 @@ fn validate_policy_status(status: &FieldValue<'_>, errors: &mut ErrorList) {
         }
     }
 
-    conditions(&status.get("conditions"), errors);
+    validate_conditions(&status.get("conditions"), errors);
 }
 
 /// Upstream: admissionregistration.validateMutation, admissionregistration.validateJSONPatch

@@ -4,7 +4,8 @@ use super::{matching, optional_enum};
 use pintle_meta::names;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, label_selector, metadata_with_any_finalizer,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_label_selector,
+    validate_object_meta_with_any_finalizer,
 };
 
 const ACTIONS: [&str; 3] = ["Audit", "Deny", "Warn"];
@@ -18,7 +19,7 @@ impl Validation for ValidatingAdmissionPolicyBinding {
     /// Upstream: admissionregistration.validateValidatingAdmissionPolicyBinding
     /// Upstream: admissionregistration.validateValidatingAdmissionPolicyBindingSpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata_with_any_finalizer(object, ctx, errors);
+        validate_object_meta_with_any_finalizer(object, ctx, errors);
         let spec = object.get("spec");
         validate_binding_spec(&spec, errors);
         validate_validation_actions(&spec.get("validationActions"), errors);
@@ -45,7 +46,7 @@ impl Validation for MutatingAdmissionPolicyBinding {
     /// Upstream: admissionregistration.validateMutatingAdmissionPolicyBinding
     /// Upstream: admissionregistration.validateMutatingAdmissionPolicyBindingSpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata_with_any_finalizer(object, ctx, errors);
+        validate_object_meta_with_any_finalizer(object, ctx, errors);
         let spec = object.get("spec");
         validate_binding_spec(&spec, errors);
         matching::validate_mutating_operations(&spec.get("matchResources"), errors);
@@ -95,7 +96,7 @@ fn validate_param_ref(reference: &FieldValue<'_>, errors: &mut ErrorList) {
         }
     }
     if selector.is_set() {
-        label_selector(&selector, false, errors);
+        validate_label_selector(&selector, false, errors);
         if !name.is_empty() {
             errors.push(selector.forbidden(EXCLUSIVE));
         }

@@ -6,7 +6,8 @@ use crate::validation::webhook;
 use pintle_meta::names;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, label_selector, metadata_with_any_finalizer,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_label_selector,
+    validate_object_meta_with_any_finalizer,
 };
 
 const WITHOUT_SIDE_EFFECTS: [&str; 2] = ["None", "NoneOnDryRun"];
@@ -79,7 +80,7 @@ fn validate_webhook_configuration(
     options: &ValidationOptions,
     errors: &mut ErrorList,
 ) {
-    metadata_with_any_finalizer(object, ctx, errors);
+    validate_object_meta_with_any_finalizer(object, ctx, errors);
 
     let webhooks = object.get("webhooks");
     let mut seen = Lookup::new();
@@ -110,13 +111,13 @@ fn validate_webhook(hook: &FieldValue<'_>, options: &ValidationOptions, errors: 
 
     validate_selectors(hook, options.allow_invalid_selectors, errors);
     optional_enum(&hook.try_get("reinvocationPolicy"), &REINVOCATION_POLICIES, errors);
-    webhook::client_config(&hook.get("clientConfig"), errors);
+    webhook::validate_client_config(&hook.get("clientConfig"), errors);
     conditions::validate_match_conditions(&hook.get("matchConditions"), false, errors);
 }
 
 fn validate_selectors(hook: &FieldValue<'_>, allow_invalid_values: bool, errors: &mut ErrorList) {
-    label_selector(&hook.get("namespaceSelector"), allow_invalid_values, errors);
-    label_selector(&hook.get("objectSelector"), allow_invalid_values, errors);
+    validate_label_selector(&hook.get("namespaceSelector"), allow_invalid_values, errors);
+    validate_label_selector(&hook.get("objectSelector"), allow_invalid_values, errors);
 }
 
 fn validate_side_effects(field: &FieldValue<'_>, options: &ValidationOptions, errors: &mut ErrorList) {
@@ -138,7 +139,7 @@ fn validate_admission_review_versions(
         errors.push(versions.required(format!("must specify one of {known}")));
         return;
     }
-    webhook::review_versions(versions, !options.allow_unknown_review_versions, errors);
+    webhook::validate_review_versions(versions, !options.allow_unknown_review_versions, errors);
 }
 
 #[cfg(test)]

@@ -36,7 +36,7 @@ pub(super) fn validate_conversion(
     }
 
     if client_config.is_set() {
-        webhook::client_config(&client_config, errors);
+        webhook::validate_client_config(&client_config, errors);
         let bundle = client_config.get("caBundle");
         if !options.allows_invalid_ca_bundle
             && let Some(error) = ca_bundle_error(bundle.text())
@@ -60,7 +60,7 @@ fn validate_conversion_review_versions(
         errors.push(versions.required(""));
         return;
     }
-    webhook::review_versions(versions, requires_known, errors);
+    webhook::validate_review_versions(versions, requires_known, errors);
 }
 
 /// Whether a stored conversion has a known version of ConversionReview, or none at all.

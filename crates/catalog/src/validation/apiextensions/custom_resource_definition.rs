@@ -6,8 +6,8 @@ use crate::cells::flag_at;
 use pintle_meta::FieldError;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata_update_with_any_finalizer,
-    object_meta,
+    ErrorList, FieldValue, Validation, ValidationContext, object_meta, validate_immutable_field,
+    validate_object_meta_update_with_any_finalizer,
 };
 
 /// CustomResourceDefinition.
@@ -46,7 +46,7 @@ impl Validation for CustomResourceDefinition {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update_with_any_finalizer(object, old, errors);
+        validate_object_meta_update_with_any_finalizer(object, old, errors);
         if ctx.subresource == "status" {
             validate_status(object, errors);
             return;
@@ -101,7 +101,7 @@ fn validate_immutable_fields(
         &["group", "names.plural"]
     };
     for name in immutable_fields {
-        immutable(&spec.get(name), &old.get(name), errors);
+        validate_immutable_field(&spec.get(name), &old.get(name), errors);
     }
 }
 

@@ -4,7 +4,7 @@ use pintle_meta::field::go_quote;
 use pintle_meta::{base64, names};
 use pintle_schema::validation::object_meta;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata_update_with_any_finalizer,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta_update_with_any_finalizer,
 };
 
 /// Highest `groupPriorityMinimum`.
@@ -47,7 +47,7 @@ impl Validation for ApiService {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update_with_any_finalizer(object, old, errors);
+        validate_object_meta_update_with_any_finalizer(object, old, errors);
         if ctx.subresource != "status" {
             self.validate(object, ctx, errors);
             return;

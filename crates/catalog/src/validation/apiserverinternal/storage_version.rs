@@ -2,7 +2,7 @@
 
 use pintle_meta::{FieldError, names};
 use pintle_schema::Lookup;
-use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, metadata};
+use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta};
 
 /// internal.apiserver.k8s.io StorageVersion.
 #[derive(Debug)]
@@ -11,7 +11,11 @@ pub(super) struct StorageVersion;
 impl Validation for StorageVersion {
     /// Upstream: apiserverinternal.ValidateStorageVersion
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, &ValidationContext { name_check: |name, _| name_errors(name), ..*ctx }, errors);
+        validate_object_meta(
+            object,
+            &ValidationContext { name_check: |name, _| name_errors(name), ..*ctx },
+            errors,
+        );
         validate_storage_version_status(&object.get("status"), errors);
     }
 

@@ -4,7 +4,8 @@ use pintle_meta::Value;
 use pintle_meta::value::to_json;
 use pintle_schema::decode::raw;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update, non_negative,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_nonnegative_field, validate_object_meta,
+    validate_object_meta_update,
 };
 
 /// apps ControllerRevision.
@@ -14,8 +15,8 @@ pub(super) struct ControllerRevision;
 impl Validation for ControllerRevision {
     /// Upstream: apps.ValidateControllerRevisionCreate, apps.validateControllerRevision
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
-        non_negative(&object.get("revision"), errors);
+        validate_object_meta(object, ctx, errors);
+        validate_nonnegative_field(&object.get("revision"), errors);
 
         let data = object.get("data");
         match data.value() {
@@ -37,9 +38,9 @@ impl Validation for ControllerRevision {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
-        metadata(object, ctx, errors);
-        non_negative(&object.get("revision"), errors);
+        validate_object_meta_update(object, old, errors);
+        validate_object_meta(object, ctx, errors);
+        validate_nonnegative_field(&object.get("revision"), errors);
 
         // The encoded bytes are compared: the same members in another order are a change.
         let data = object.get("data");

@@ -1,6 +1,6 @@
 //! Replica counts in specs and statuses.
 
-use pintle_schema::validation::{ErrorList, FieldValue, non_negative};
+use pintle_schema::validation::{ErrorList, FieldValue, validate_nonnegative_field};
 
 /// Each of `members` is at least 0.
 pub(in crate::validation) fn non_negative_each(
@@ -8,7 +8,7 @@ pub(in crate::validation) fn non_negative_each(
     members: &[&str],
     errors: &mut ErrorList,
 ) {
-    members.iter().for_each(|member| non_negative(&holder.get(member), errors));
+    members.iter().for_each(|member| validate_nonnegative_field(&holder.get(member), errors));
 }
 
 /// Each of `members` is at most the member `limit`, which errors call `limit_name`.

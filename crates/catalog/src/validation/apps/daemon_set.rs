@@ -9,7 +9,8 @@ use super::template::validate_restart_always;
 use crate::validation::pod::{self, PodOptions};
 use pintle_meta::LabelSelector;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata, metadata_update, non_negative,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field,
+    validate_nonnegative_field, validate_object_meta, validate_object_meta_update,
 };
 
 /// apps DaemonSet.
@@ -19,7 +20,7 @@ pub(super) struct DaemonSet;
 impl Validation for DaemonSet {
     /// Upstream: apps.ValidateDaemonSet
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         validate_daemon_set_spec(&object.get("spec"), None, &PodOptions::new(ctx, None), errors);
     }
 
@@ -31,14 +32,14 @@ impl Validation for DaemonSet {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         if ctx.subresource == "status" {
             validate_daemon_set_status(&object.get("status"), &old.get("status"), errors);
             return;
         }
 
         let old_selector = old.get("spec.selector");
-        immutable(&object.get("spec.selector"), &old_selector, errors);
+        validate_immutable_field(&object.get("spec.selector"), &old_selector, errors);
         let options = PodOptions::new(ctx, Some(&old.get("spec.template.spec")));
         validate_daemon_set_spec(&object.get("spec"), Some(&old_selector), &options, errors);
     }
@@ -47,7 +48,7 @@ impl Validation for DaemonSet {
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
         let template = object.get("spec.template");
         let is_unchanged = old.is_some_and(|old| template.is_equal(&old.get("spec.template")));
-        if is_unchanged { Vec::new() } else { pod::warnings(&template) }
+        if is_unchanged { Vec::new() } else { pod::warnings_for_pod_template(&template) }
     }
 }
 
@@ -67,12 +68,12 @@ fn validate_daemon_set_spec(
     }
     validate_non_empty_selector(&selector, "daemonset", errors);
 
-    pod::template(&template, options, errors);
+    pod::validate_pod_template_spec(&template, options, errors);
     validate_restart_always(&template, "DaemonSet", errors);
 
-    non_negative(&spec.get("minReadySeconds"), errors);
+    validate_nonnegative_field(&spec.get("minReadySeconds"), errors);
     validate_daemon_set_update_strategy(&spec.get("updateStrategy"), errors);
-    non_negative(&spec.get("revisionHistoryLimit"), errors);
+    validate_nonnegative_field(&spec.get("revisionHistoryLimit"), errors);
 }
 
 /// Upstream: apps.ValidateDaemonSetUpdateStrategy

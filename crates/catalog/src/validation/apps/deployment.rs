@@ -8,7 +8,8 @@ use super::warnings::workload_warnings;
 use crate::validation::pod::PodOptions;
 use pintle_meta::Value;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata, metadata_update, non_negative,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field,
+    validate_nonnegative_field, validate_object_meta, validate_object_meta_update,
 };
 
 /// Annotation of extensions/v1beta1 for `spec.rollbackTo.revision`.
@@ -21,7 +22,7 @@ pub(super) struct Deployment;
 impl Validation for Deployment {
     /// Upstream: apps.ValidateDeployment
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         validate_deployment_spec(object, &PodOptions::new(ctx, None), errors);
     }
 
@@ -33,14 +34,14 @@ impl Validation for Deployment {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         if ctx.subresource == "status" {
             validate_deployment_status(&object.get("status"), &old.get("status"), errors);
             return;
         }
 
         validate_deployment_spec(object, &PodOptions::new(ctx, Some(&old.get("spec.template.spec"))), errors);
-        immutable(&object.get("spec.selector"), &old.get("spec.selector"), errors);
+        validate_immutable_field(&object.get("spec.selector"), &old.get("spec.selector"), errors);
     }
 
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
@@ -51,7 +52,7 @@ impl Validation for Deployment {
 /// Upstream: apps.ValidateDeploymentSpec
 fn validate_deployment_spec(object: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
     let spec = object.get("spec");
-    non_negative(&spec.get("replicas"), errors);
+    validate_nonnegative_field(&spec.get("replicas"), errors);
     validate_required_selector(&spec.get("selector"), "deployment", errors);
     validate_replica_set_template(&spec, options, errors);
     validate_deployment_strategy(&spec.get("strategy"), errors);
@@ -60,7 +61,7 @@ fn validate_deployment_spec(object: &FieldValue<'_>, options: &PodOptions<'_>, e
 
     let deadline = spec.get("progressDeadlineSeconds");
     if deadline.is_set() {
-        non_negative(&deadline, errors);
+        validate_nonnegative_field(&deadline, errors);
         if deadline.int() <= spec.get("minReadySeconds").int() {
             errors.push(deadline.invalid("must be greater than minReadySeconds"));
         }
@@ -86,7 +87,10 @@ fn validate_deployment_strategy(strategy: &FieldValue<'_>, errors: &mut ErrorLis
 fn validate_rollback(object: &FieldValue<'_>, errors: &mut ErrorList) {
     let annotation = object.value().at(&["metadata", "annotations", ROLLBACK]).and_then(Value::as_str);
     if let Some(revision) = annotation.and_then(|text| text.parse::<i64>().ok()) {
-        non_negative(&object.error_path("spec.rollback.version").with_value(&revision.into()), errors);
+        validate_nonnegative_field(
+            &object.error_path("spec.rollback.version").with_value(&revision.into()),
+            errors,
+        );
     }
 }
 

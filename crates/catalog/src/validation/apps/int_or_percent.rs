@@ -1,7 +1,7 @@
 //! Limits that are a number of pods or a percentage.
 
 use pintle_meta::{Value, names};
-use pintle_schema::validation::{ErrorList, FieldValue, non_negative};
+use pintle_schema::validation::{ErrorList, FieldValue, validate_nonnegative_field};
 use std::num::{IntErrorKind, ParseIntError};
 
 /// Number of at least 0, or a percentage.
@@ -13,7 +13,7 @@ pub(in crate::validation) fn validate_positive_int_or_percent(
 ) {
     match limit.value().plain() {
         Value::String(text) => errors.extend(limit.each_invalid(names::percent(text))),
-        _ => non_negative(limit, errors),
+        _ => validate_nonnegative_field(limit, errors),
     }
 }
 

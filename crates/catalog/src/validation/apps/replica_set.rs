@@ -6,7 +6,8 @@ use super::template::validate_replica_set_template;
 use super::warnings::workload_warnings;
 use crate::validation::pod::PodOptions;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
+    validate_object_meta_update,
 };
 
 /// apps ReplicaSet.
@@ -16,7 +17,7 @@ pub(super) struct ReplicaSet;
 impl Validation for ReplicaSet {
     /// Upstream: apps.ValidateReplicaSet
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         validate_replica_set_spec(&object.get("spec"), &PodOptions::new(ctx, None), errors);
     }
 
@@ -28,7 +29,7 @@ impl Validation for ReplicaSet {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         if ctx.subresource == "status" {
             validate_replica_set_status(&object.get("status"), errors);
             return;
@@ -36,7 +37,7 @@ impl Validation for ReplicaSet {
 
         let options = PodOptions::new(ctx, Some(&old.get("spec.template.spec")));
         validate_replica_set_spec(&object.get("spec"), &options, errors);
-        immutable(&object.get("spec.selector"), &old.get("spec.selector"), errors);
+        validate_immutable_field(&object.get("spec.selector"), &old.get("spec.selector"), errors);
     }
 
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {

@@ -1,7 +1,7 @@
 //! `rollingUpdate` of each workload: how many pods may be unavailable or surplus.
 
 use super::int_or_percent::{at_most_100_percent, is_zero, validate_positive_int_or_percent};
-use pintle_schema::validation::{ErrorList, FieldValue, non_negative};
+use pintle_schema::validation::{ErrorList, FieldValue, validate_nonnegative_field};
 
 /// Deployment: not both limits are 0.
 ///
@@ -40,7 +40,7 @@ pub(super) fn validate_rolling_update_daemon_set(update: &FieldValue<'_>, errors
 ///
 /// Upstream: apps.validateRollingUpdateStatefulSet
 pub(super) fn validate_rolling_update_stateful_set(update: &FieldValue<'_>, errors: &mut ErrorList) {
-    non_negative(&update.get("partition"), errors);
+    validate_nonnegative_field(&update.get("partition"), errors);
 
     let max_unavailable = update.get("maxUnavailable");
     if max_unavailable.is_set() {

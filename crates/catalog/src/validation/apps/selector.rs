@@ -1,7 +1,7 @@
 //! Label selectors of workloads.
 
 use pintle_meta::{LabelSelector, Value, names};
-use pintle_schema::validation::{ErrorList, FieldValue, label_selector};
+use pintle_schema::validation::{ErrorList, FieldValue, validate_label_selector};
 
 /// Selector that is required, valid and not empty.
 pub(in crate::validation) fn validate_required_selector(
@@ -13,7 +13,7 @@ pub(in crate::validation) fn validate_required_selector(
         errors.push(selector.required(""));
         return;
     }
-    label_selector(selector, false, errors);
+    validate_label_selector(selector, false, errors);
     validate_non_empty_selector(selector, kind, errors);
 }
 
@@ -35,7 +35,7 @@ pub(in crate::validation) fn validate_ratcheted_selector(
     old: Option<&FieldValue<'_>>,
     errors: &mut ErrorList,
 ) {
-    label_selector(selector, old.is_some_and(has_invalid_values), errors);
+    validate_label_selector(selector, old.is_some_and(has_invalid_values), errors);
 }
 
 fn has_invalid_values(selector: &FieldValue<'_>) -> bool {

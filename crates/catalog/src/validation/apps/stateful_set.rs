@@ -5,12 +5,13 @@ use super::rolling_update;
 use super::selector::{validate_matches_template, validate_required_selector};
 use super::template::validate_restart_always;
 use super::warnings::template_warnings;
-use crate::validation::core::{claim_spec, claim_warnings};
+use crate::validation::core::{claim_warnings, validate_persistent_volume_claim_spec};
 use crate::validation::pod::{self, PodOptions};
 use pintle_meta::{LabelSelector, Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, annotations, labels, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_annotations, validate_labels,
+    validate_object_meta, validate_object_meta_update,
 };
 use std::borrow::Cow;
 
@@ -25,7 +26,7 @@ pub(super) struct StatefulSet;
 impl Validation for StatefulSet {
     /// Upstream: apps.ValidateStatefulSet
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         validate_stateful_set_spec(&object.get("spec"), OldSpec::Absent, &PodOptions::new(ctx, None), errors);
     }
 
@@ -39,7 +40,7 @@ impl Validation for StatefulSet {
     ) {
         if ctx.subresource == "status" {
             validate_stateful_set_status(&object.get("status"), errors);
-            metadata_update(object, old, errors);
+            validate_object_meta_update(object, old, errors);
             validate_collision_count(
                 &object.get("status.collisionCount"),
                 &old.get("status.collisionCount"),
@@ -49,7 +50,7 @@ impl Validation for StatefulSet {
         }
 
         // The name is not validated again: older servers accepted DNS subdomains, and such objects must stay updatable.
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         let options = PodOptions::new(ctx, Some(&old.get("spec.template.spec")));
         validate_stateful_set_spec(&object.get("spec"), OldSpec::Known(&old.get("spec")), &options, errors);
 
@@ -119,7 +120,9 @@ fn validate_stateful_set_spec(
     let is_new = matches!(old_spec, OldSpec::Absent);
     if is_new {
         let claims = spec.get("volumeClaimTemplates");
-        claims.items().for_each(|claim| claim_spec(&claim.get("spec"), None, errors));
+        claims
+            .items()
+            .for_each(|claim| validate_persistent_volume_claim_spec(&claim.get("spec"), None, errors));
     }
 
     non_negative_each(spec, &["replicas", "minReadySeconds", "ordinals.start"], errors);
@@ -180,7 +183,7 @@ fn validate_pod_template(
     validate_matches_template(selector, &template, errors);
 
     let errors_before = errors.len();
-    pod::template(&template, options, errors);
+    pod::validate_pod_template_spec(&template, options, errors);
     if let OldSpec::Known(old) = old_spec
         && errors.len() > errors_before
         && was_invalid(old, options)
@@ -188,11 +191,14 @@ fn validate_pod_template(
         errors.truncate(errors_before);
     }
 
-    labels(&template.error_path("labels").with_value(template.get("metadata.labels").value()), errors);
+    validate_labels(
+        &template.error_path("labels").with_value(template.get("metadata.labels").value()),
+        errors,
+    );
     let template_annotations = template.error_path("annotations");
     let template_annotations = template_annotations.with_value(template.get("metadata.annotations").value());
-    annotations(&template_annotations, errors);
-    pod::annotations(&template_annotations, &template.get("spec"), options, errors);
+    validate_annotations(&template_annotations, errors);
+    pod::validate_pod_specific_annotations(&template_annotations, &template.get("spec"), options, errors);
 }
 
 fn was_invalid(old: &FieldValue<'_>, options: &PodOptions<'_>) -> bool {

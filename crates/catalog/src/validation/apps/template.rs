@@ -19,7 +19,7 @@ pub(super) fn validate_replica_set_template(
         Err(_) => errors.push(selector.invalid("invalid label selector")),
         Ok(selector) => {
             validate_matches_template(&selector, &template, errors);
-            pod::template(&template, options, errors);
+            pod::validate_pod_template_spec(&template, options, errors);
             validate_restart_always(&template, "ReplicaSet", errors);
         }
     }

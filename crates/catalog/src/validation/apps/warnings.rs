@@ -44,5 +44,9 @@ pub(in crate::validation) fn template_warnings(
     path: &str,
     old: Option<&FieldValue<'_>>,
 ) -> Vec<String> {
-    if is_new_generation(object, old) { pod::warnings(&object.get(path)) } else { Vec::new() }
+    if is_new_generation(object, old) {
+        pod::warnings_for_pod_template(&object.get(path))
+    } else {
+        Vec::new()
+    }
 }

@@ -6,7 +6,7 @@ use super::reference::{VersionRule, api_version_error, validate_object_reference
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::apps::counts::non_negative_each;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,
 };
 
 /// autoscaling HorizontalPodAutoscaler.
@@ -16,7 +16,7 @@ pub(super) struct HorizontalPodAutoscaler;
 impl Validation for HorizontalPodAutoscaler {
     /// Upstream: autoscaling.ValidateHorizontalPodAutoscaler
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         validate_autoscaler_spec(&object.get("spec"), None, ctx.gates, errors);
     }
 
@@ -29,7 +29,7 @@ impl Validation for HorizontalPodAutoscaler {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         if ctx.subresource == "status" {
             non_negative_each(&object.get("status"), &["currentReplicas", "desiredReplicas"], errors);
         } else {

@@ -1,7 +1,7 @@
 //! Metrics of an autoscaler: a type, its source, and the target value.
 
 use super::reference::{VersionRule, validate_object_reference, validate_path_segment};
-use crate::validation::pod::container_resource_name;
+use crate::validation::pod::validate_container_resource_name;
 use pintle_meta::names;
 use pintle_schema::validation::{ErrorList, FieldValue, quantity};
 
@@ -90,7 +90,7 @@ fn validate_source(source: &FieldValue<'_>, name: &str, version_rule: VersionRul
         _ => {
             if validate_resource_name(source, errors) {
                 let name = source.get("name");
-                container_resource_name(name.text(), &name, errors);
+                validate_container_resource_name(name.text(), &name, errors);
             }
 
             let container = source.get("container");

@@ -1,12 +1,14 @@
 //! CertificateSigningRequest. An update may keep errors of the old object.
 
-use super::signer_name::signer_name;
+use super::signer_name::validate_signer_name;
 use super::{conditions, pkcs10};
 use pintle_meta::field::go_quote;
 use pintle_meta::{Value, base64};
 use pintle_schema::Lookup;
 use pintle_schema::validation::object_meta;
-use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, metadata_update};
+use pintle_schema::validation::{
+    ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta_update,
+};
 use pintle_x509::{Certificate, pem};
 
 /// Known key usages.
@@ -80,7 +82,7 @@ impl Validation for CertificateSigningRequest {
             }
         }
 
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
     }
 }
 
@@ -158,7 +160,7 @@ fn validate_signer(name: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: 
     if name.text() == LEGACY_SIGNER && !was_legacy {
         errors.push(name.invalid("the legacy signerName is not allowed via this API version"));
     } else {
-        signer_name(name, errors);
+        validate_signer_name(name, errors);
     }
 }
 

@@ -1,10 +1,11 @@
 //! ClusterTrustBundle: CA certificates in PEM, optionally those of a signer.
 
 use super::pkcs10::parse_certificate_der;
-use super::signer_name::signer_name;
+use super::signer_name::validate_signer_name;
 use pintle_meta::{Value, names};
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata_update, object_meta,
+    ErrorList, FieldValue, Validation, ValidationContext, object_meta, validate_immutable_field,
+    validate_object_meta_update,
 };
 use pintle_x509::pem;
 use std::collections::BTreeMap;
@@ -38,8 +39,8 @@ impl Validation for ClusterTrustBundle {
             validate_trust_bundle(&bundle, errors);
         }
 
-        metadata_update(object, old, errors);
-        immutable(&object.get("spec.signerName"), &old.get("spec.signerName"), errors);
+        validate_object_meta_update(object, old, errors);
+        validate_immutable_field(&object.get("spec.signerName"), &old.get("spec.signerName"), errors);
     }
 }
 
@@ -50,7 +51,7 @@ fn validate_name_and_signer(object: &FieldValue<'_>, errors: &mut ErrorList) {
     errors.extend(object_meta::unqualified_finalizer_errors(object.value()));
 
     if !signer.is_empty() {
-        signer_name(&signer, errors);
+        validate_signer_name(&signer, errors);
     }
 }
 

@@ -11,8 +11,8 @@ mod tests;
 
 pub(super) use cluster_trust_bundle::trust_bundle_name;
 pub use pkcs10::parse_certificate_request;
-pub(super) use pod_certificate_request::{lifetime_range, user_annotations};
-pub(super) use signer_name::signer_name;
+pub(super) use pod_certificate_request::{lifetime_range, validate_user_annotations};
+pub(super) use signer_name::validate_signer_name;
 
 use pintle_schema::Validation;
 

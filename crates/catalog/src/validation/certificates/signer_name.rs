@@ -9,7 +9,7 @@ const MAX: usize = names::SUBDOMAIN_MAX + 1 + names::SUBDOMAIN_MAX + 1 + names::
 /// Domain of at least two labels, and a path without slashes.
 ///
 /// Upstream: core.ValidateSignerName
-pub(in crate::validation) fn signer_name(name: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(in crate::validation) fn validate_signer_name(name: &FieldValue<'_>, errors: &mut ErrorList) {
     let text = name.text();
     if text.is_empty() {
         errors.push(name.required(""));

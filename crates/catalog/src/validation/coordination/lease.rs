@@ -2,8 +2,8 @@
 
 use super::strategy::validate_coordinated_lease_strategy;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata_update_with_any_finalizer,
-    metadata_with_any_finalizer,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta_update_with_any_finalizer,
+    validate_object_meta_with_any_finalizer,
 };
 
 /// coordination.k8s.io Lease.
@@ -13,7 +13,7 @@ pub(super) struct Lease;
 impl Validation for Lease {
     /// Upstream: coordination.ValidateLease
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata_with_any_finalizer(object, ctx, errors);
+        validate_object_meta_with_any_finalizer(object, ctx, errors);
         validate_lease_spec(&object.get("spec"), errors);
     }
 
@@ -25,7 +25,7 @@ impl Validation for Lease {
         _ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update_with_any_finalizer(object, old, errors);
+        validate_object_meta_update_with_any_finalizer(object, old, errors);
         validate_lease_spec(&object.get("spec"), errors);
     }
 }

@@ -3,8 +3,8 @@
 use super::strategy::{OLDEST_EMULATION_VERSION, validate_coordinated_lease_strategy};
 use pintle_meta::names;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata_update_with_any_finalizer,
-    metadata_with_any_finalizer,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field,
+    validate_object_meta_update_with_any_finalizer, validate_object_meta_with_any_finalizer,
 };
 use semver::Version;
 use std::cmp::Ordering;
@@ -20,7 +20,7 @@ impl Validation for LeaseCandidate {
     /// Upstream: coordination.ValidateLeaseCandidate
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         let name_check = |name: &str, _prefix: bool| names::config_map_key(name);
-        metadata_with_any_finalizer(object, &ValidationContext { name_check, ..*ctx }, errors);
+        validate_object_meta_with_any_finalizer(object, &ValidationContext { name_check, ..*ctx }, errors);
         validate_lease_candidate_spec(&object.get("spec"), errors);
     }
 
@@ -32,9 +32,9 @@ impl Validation for LeaseCandidate {
         _ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update_with_any_finalizer(object, old, errors);
+        validate_object_meta_update_with_any_finalizer(object, old, errors);
         validate_lease_candidate_spec(&object.get("spec"), errors);
-        immutable(&object.get("spec.leaseName"), &old.get("spec.leaseName"), errors);
+        validate_immutable_field(&object.get("spec.leaseName"), &old.get("spec.leaseName"), errors);
     }
 }
 

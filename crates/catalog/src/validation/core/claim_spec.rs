@@ -2,7 +2,7 @@
 
 use crate::validation::selectors;
 use pintle_meta::{FieldError, Value, names};
-use pintle_schema::validation::{ErrorList, FieldValue, label_selector, positive_quantity};
+use pintle_schema::validation::{ErrorList, FieldValue, positive_quantity, validate_label_selector};
 
 /// Ways in which storage is used.
 const ACCESS_MODES: [&str; 4] = ["ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod"];
@@ -10,7 +10,7 @@ const ACCESS_MODES: [&str; 4] = ["ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce
 /// An update may keep what `old` had before it was validated.
 ///
 /// Upstream: core.ValidatePersistentVolumeClaimSpec
-pub(in crate::validation) fn claim_spec(
+pub(in crate::validation) fn validate_persistent_volume_claim_spec(
     spec: &FieldValue<'_>,
     old: Option<&FieldValue<'_>>,
     errors: &mut ErrorList,
@@ -37,12 +37,12 @@ pub(in crate::validation) fn claim_spec(
 /// Label selector; `old` may have values that are invalid today.
 fn validate_selector(selector: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
     let error_count = errors.len();
-    label_selector(selector, false, errors);
+    validate_label_selector(selector, false, errors);
 
     let was_invalid = |old: &FieldValue<'_>| selectors::is_invalid(&old.get("selector"));
     if errors.len() > error_count && old.is_some_and(was_invalid) {
         errors.truncate(error_count);
-        label_selector(selector, true, errors);
+        validate_label_selector(selector, true, errors);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use pintle_meta::{base64, names};
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,
 };
 
 /// Bytes of all values together.
@@ -15,7 +15,7 @@ pub(super) struct ConfigMap;
 impl Validation for ConfigMap {
     /// Upstream: core.ValidateConfigMap
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
 
         let data = object.get("data");
         let binary_data = object.get("binaryData");
@@ -46,7 +46,7 @@ impl Validation for ConfigMap {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
 
         if old.get("immutable").flag() {
             let detail = "field is immutable when `immutable` is set";

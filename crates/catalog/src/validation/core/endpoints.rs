@@ -1,11 +1,11 @@
 //! Endpoints.
 
 use crate::feature_gates::FeatureGates;
-use crate::validation::addresses::{endpoint_ip, ip_warning, legacy_ip};
+use crate::validation::addresses::{ip_warning, validate_endpoint_ip, validate_legacy_ip};
 use pintle_meta::names;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,
 };
 
 /// core Endpoints.
@@ -15,7 +15,7 @@ pub(super) struct Endpoints;
 impl Validation for Endpoints {
     /// Upstream: core.ValidateEndpoints, core.ValidateEndpointsCreate
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         object.get("subsets").items().for_each(|subset| validate_endpoint_subset(&subset, ctx.gates, errors));
     }
 
@@ -27,8 +27,8 @@ impl Validation for Endpoints {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
-        metadata(object, ctx, errors);
+        validate_object_meta_update(object, old, errors);
+        validate_object_meta(object, ctx, errors);
 
         let subsets = object.get("subsets");
         let mut subset_errors = ErrorList::new();
@@ -78,14 +78,14 @@ fn validate_endpoint_address(address: &FieldValue<'_>, gates: FeatureGates, erro
     let hostname = address.get("hostname");
     let node_name = address.get("nodeName");
 
-    legacy_ip(&ip, &Lookup::new(), gates, errors);
+    validate_legacy_ip(&ip, &Lookup::new(), gates, errors);
     if !hostname.text().is_empty() {
         errors.extend(hostname.each_invalid(names::dns1123_label(hostname.text())));
     }
     if node_name.is_set() {
         errors.extend(node_name.each_invalid(names::dns1123_subdomain(node_name.text())));
     }
-    endpoint_ip(&ip, errors);
+    validate_endpoint_ip(&ip, errors);
 }
 
 /// Upstream: core.validateEndpointPort

@@ -15,7 +15,7 @@ pub(super) struct Event;
 impl Validation for Event {
     /// Upstream: core.ValidateEventCreate
     fn validate(&self, object: &FieldValue<'_>, _ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        any_event(object, "reportingComponent", errors);
+        legacy_validate_event(object, "reportingComponent", errors);
     }
 
     /// Upstream: core.ValidateEventUpdate
@@ -26,14 +26,18 @@ impl Validation for Event {
         _ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        any_event(object, "reportingComponent", errors);
+        legacy_validate_event(object, "reportingComponent", errors);
     }
 }
 
 /// Rules for events of both API groups. `reporter` is the request's name of `reportingComponent`.
 ///
 /// Upstream: core.legacyValidateEvent
-pub(in crate::validation) fn any_event(event: &FieldValue<'_>, reporter: &str, errors: &mut ErrorList) {
+pub(in crate::validation) fn legacy_validate_event(
+    event: &FieldValue<'_>,
+    reporter: &str,
+    errors: &mut ErrorList,
+) {
     let namespace = event.get("metadata.namespace");
     let object_namespace = event.get("involvedObject.namespace");
     let is_namespace_valid = if event.get("eventTime").is_set() {

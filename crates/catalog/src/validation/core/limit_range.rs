@@ -1,10 +1,14 @@
 //! LimitRange.
 
-use crate::validation::pod::{container_resource_name, is_overcommit_allowed, validate_resource_name};
+use crate::validation::pod::{
+    is_overcommit_allowed, validate_container_resource_name, validate_resource_name,
+};
 use pintle_meta::quantity::Format;
 use pintle_meta::{Quantity, names};
 use pintle_schema::Lookup;
-use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, metadata, quantity};
+use pintle_schema::validation::{
+    ErrorList, FieldValue, Validation, ValidationContext, quantity, validate_object_meta,
+};
 
 /// core LimitRange.
 #[derive(Debug)]
@@ -13,7 +17,7 @@ pub(super) struct LimitRange;
 impl Validation for LimitRange {
     /// Upstream: core.ValidateLimitRange
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
 
         let limits = object.get("spec.limits");
         let mut seen = Lookup::new();
@@ -56,7 +60,7 @@ fn validate_limit_range_type_name(limit_type: &FieldValue<'_>, errors: &mut Erro
 fn validate_limit_range_item(limit: &FieldValue<'_>, limit_type: &str, errors: &mut ErrorList) {
     let validate_name = |name: &str, entry: &FieldValue<'_>, errors: &mut ErrorList| {
         if matches!(limit_type, "Pod" | "Container") {
-            container_resource_name(name, entry, errors);
+            validate_container_resource_name(name, entry, errors);
         } else {
             validate_resource_name(name, entry, errors);
         }

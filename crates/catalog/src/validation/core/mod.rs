@@ -19,11 +19,11 @@ mod secret;
 mod service;
 mod service_account;
 
-pub(super) use claim_spec::claim_spec;
-pub(super) use event::any_event;
-pub(super) use persistent_volume::inline_spec;
+pub(super) use claim_spec::validate_persistent_volume_claim_spec;
+pub(super) use event::legacy_validate_event;
+pub(super) use persistent_volume::validate_inline_volume_spec;
 pub(super) use persistent_volume_claim::spec_warnings as claim_warnings;
-pub(crate) use service::cluster_ips;
+pub(crate) use service::validate_service_cluster_ips_related_fields;
 
 use pintle_schema::Validation;
 

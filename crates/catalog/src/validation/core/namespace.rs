@@ -2,7 +2,7 @@
 
 use pintle_meta::names;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,
 };
 
 /// core Namespace.
@@ -12,7 +12,7 @@ pub(super) struct Namespace;
 impl Validation for Namespace {
     /// Upstream: core.ValidateNamespace
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
 
         // Errors name the list, not the item.
         let finalizers = object.get("spec.finalizers");
@@ -36,7 +36,7 @@ impl Validation for Namespace {
             self.validate(object, ctx, errors);
         }
 
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         match ctx.subresource {
             "status" => validate_phase(object, errors),
             "finalize" => {

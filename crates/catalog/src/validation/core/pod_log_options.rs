@@ -1,7 +1,9 @@
 //! PodLogOptions: query parameters of the `log` subresource.
 
 use crate::feature_gates::Gate;
-use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, non_negative};
+use pintle_schema::validation::{
+    ErrorList, FieldValue, Validation, ValidationContext, validate_nonnegative_field,
+};
 
 const STREAMS: [&str; 3] = ["Stdout", "Stderr", "All"];
 
@@ -12,7 +14,7 @@ pub(super) struct PodLogOptions;
 impl Validation for PodLogOptions {
     /// Upstream: core.ValidatePodLogOptions
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        non_negative(&object.get("tailLines"), errors);
+        validate_nonnegative_field(&object.get("tailLines"), errors);
 
         let limit = object.get("limitBytes");
         let since = object.get("sinceSeconds");

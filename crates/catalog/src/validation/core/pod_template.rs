@@ -1,9 +1,9 @@
 //! PodTemplate.
 
 use crate::validation::apps::warnings::template_warnings;
-use crate::validation::pod::{PodOptions, template};
+use crate::validation::pod::{PodOptions, validate_pod_template_spec};
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,
 };
 
 /// core PodTemplate.
@@ -13,8 +13,8 @@ pub(super) struct PodTemplate;
 impl Validation for PodTemplate {
     /// Upstream: core.ValidatePodTemplate
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
-        template(&object.get("template"), &PodOptions::new(ctx, None), errors);
+        validate_object_meta(object, ctx, errors);
+        validate_pod_template_spec(&object.get("template"), &PodOptions::new(ctx, None), errors);
     }
 
     /// Upstream: core.ValidatePodTemplateUpdate
@@ -25,9 +25,9 @@ impl Validation for PodTemplate {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         let old_spec = old.get("template.spec");
-        template(&object.get("template"), &PodOptions::new(ctx, Some(&old_spec)), errors);
+        validate_pod_template_spec(&object.get("template"), &PodOptions::new(ctx, Some(&old_spec)), errors);
     }
 
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {

@@ -1,12 +1,12 @@
 //! ReplicationController.
 
 use crate::validation::apps::warnings::{template_warnings, workload_warnings};
-use crate::validation::pod::{PodOptions, template};
+use crate::validation::pod::{PodOptions, validate_pod_template_spec};
 use pintle_meta::field::FieldErrorKind;
 use pintle_meta::{FieldError, Value};
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata_update, metadata_with_generated_name,
-    non_negative,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_nonnegative_field,
+    validate_object_meta_update, validate_object_meta_with_generated_name,
 };
 
 /// Prefix of annotations that keep fields of other versions.
@@ -19,7 +19,7 @@ pub(super) struct ReplicationController;
 impl Validation for ReplicationController {
     /// Upstream: core.ValidateReplicationController
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata_with_generated_name(object, ctx, errors);
+        validate_object_meta_with_generated_name(object, ctx, errors);
         validate_replication_controller_spec(&object.get("spec"), &PodOptions::new(ctx, None), errors);
     }
 
@@ -32,13 +32,13 @@ impl Validation for ReplicationController {
         errors: &mut ErrorList,
     ) {
         if ctx.subresource == "status" {
-            metadata_update(object, old, errors);
+            validate_object_meta_update(object, old, errors);
             validate_replication_controller_status(&object.get("status"), errors);
             return;
         }
 
         let old_spec = old.get("spec.template.spec");
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         validate_replication_controller_spec(
             &object.get("spec"),
             &PodOptions::new(ctx, Some(&old_spec)),
@@ -62,7 +62,7 @@ fn validate_replication_controller_spec(
     options: &PodOptions<'_>,
     errors: &mut ErrorList,
 ) {
-    non_negative(&spec.get("minReadySeconds"), errors);
+    validate_nonnegative_field(&spec.get("minReadySeconds"), errors);
 
     let selector = spec.get("selector");
     let replicas = spec.get("replicas");
@@ -70,7 +70,7 @@ fn validate_replication_controller_spec(
         errors.push(selector.required(""));
     }
     if replicas.is_set() {
-        non_negative(&replicas, errors);
+        validate_nonnegative_field(&replicas, errors);
     } else {
         errors.push(replicas.required(""));
     }
@@ -85,7 +85,7 @@ fn validate_replication_controller_spec(
     if !selector.entries().all(|(key, value)| labels.key(key).value() == value.value()) {
         errors.push(labels.invalid("`selector` does not match template `labels`"));
     }
-    template(&pod_template, options, errors);
+    validate_pod_template_spec(&pod_template, options, errors);
 
     let policy = pod_template.get("spec.restartPolicy");
     if policy.text() != "Always" {
@@ -105,7 +105,7 @@ fn validate_replication_controller_status(status: &FieldValue<'_>, errors: &mut 
     let members =
         ["replicas", "fullyLabeledReplicas", "readyReplicas", "availableReplicas", "observedGeneration"];
     let members = members.map(|member| status.get(member));
-    members.iter().for_each(|member| non_negative(member, errors));
+    members.iter().for_each(|member| validate_nonnegative_field(member, errors));
 
     let [replicas, labeled, ready, available, _] = &members;
     for (part, whole, detail) in [

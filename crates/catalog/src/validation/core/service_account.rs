@@ -1,7 +1,7 @@
 //! ServiceAccount: only metadata is validated.
 
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,
 };
 
 /// Annotation that limits pods to the secrets that the account lists.
@@ -20,8 +20,8 @@ impl Validation for ServiceAccount {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
-        metadata(object, ctx, errors);
+        validate_object_meta_update(object, old, errors);
+        validate_object_meta(object, ctx, errors);
     }
 
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {

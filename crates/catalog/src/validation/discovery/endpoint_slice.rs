@@ -4,7 +4,9 @@ use super::endpoints::validate_endpoints;
 use crate::validation::addresses::ip_warning;
 use pintle_meta::{Value, names};
 use pintle_schema::Lookup;
-use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata};
+use pintle_schema::validation::{
+    ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
+};
 
 /// Ports of a slice.
 const PORTS_MAX: usize = 20_000;
@@ -34,7 +36,7 @@ impl Validation for EndpointSlice {
         errors: &mut ErrorList,
     ) {
         validate_endpoint_slice(object, Some(old), ctx, errors);
-        immutable(&object.get("addressType"), &old.get("addressType"), errors);
+        validate_immutable_field(&object.get("addressType"), &old.get("addressType"), errors);
     }
 
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
@@ -60,7 +62,7 @@ fn validate_endpoint_slice(
     ctx: &ValidationContext<'_>,
     errors: &mut ErrorList,
 ) {
-    metadata(object, ctx, errors);
+    validate_object_meta(object, ctx, errors);
 
     let ty = object.get("addressType");
     match ty.text() {

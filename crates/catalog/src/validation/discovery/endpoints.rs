@@ -1,10 +1,10 @@
 //! Endpoints of an EndpointSlice.
 
 use crate::feature_gates::FeatureGates;
-use crate::validation::addresses::{endpoint_ip, legacy_ip_errors};
+use crate::validation::addresses::{legacy_ip_errors, validate_endpoint_ip};
 use pintle_meta::{names, net};
 use pintle_schema::Lookup;
-use pintle_schema::validation::{ErrorList, FieldValue, labels};
+use pintle_schema::validation::{ErrorList, FieldValue, validate_labels};
 
 /// Endpoints of a slice.
 const ENDPOINTS_MAX: usize = 1000;
@@ -50,7 +50,7 @@ fn validate_endpoint(endpoint: &FieldValue<'_>, ty: &str, gates: FeatureGates, e
     if topology.len() > TOPOLOGY_MAX {
         errors.push(topology.too_many(TOPOLOGY_MAX));
     }
-    labels(&topology, errors);
+    validate_labels(&topology, errors);
 
     if hostname.is_set() {
         errors.extend(hostname.each_invalid(names::dns1123_label(hostname.text())));
@@ -86,7 +86,7 @@ fn validate_address(
         // kube-apiserver reports the list, not the address.
         errors.push(addresses.with_value(address.value()).invalid(detail));
     }
-    endpoint_ip(address, errors);
+    validate_endpoint_ip(address, errors);
 }
 
 /// Zones and nodes that should use an endpoint. A list that is too long ends the validation of hints.

@@ -1,9 +1,10 @@
 //! Event of events.k8s.io.
 
-use crate::validation::core::any_event;
+use crate::validation::core::legacy_validate_event;
 use pintle_meta::{Value, names};
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
+    validate_object_meta_update,
 };
 
 /// events.k8s.io Event, in its storage version core/v1. Errors name the fields of that version.
@@ -16,9 +17,13 @@ const REPORTER: &str = "reportingController";
 impl Validation for Event {
     /// Upstream: core.ValidateEventCreate
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        any_event(object, REPORTER, errors);
+        legacy_validate_event(object, REPORTER, errors);
         // Events of core/v1 may have other names.
-        metadata(object, &ValidationContext { name_check: names::name_is_dns_subdomain, ..*ctx }, errors);
+        validate_object_meta(
+            object,
+            &ValidationContext { name_check: names::name_is_dns_subdomain, ..*ctx },
+            errors,
+        );
 
         validate_event_series(object, errors);
         if !object.get("eventTime").is_set() {
@@ -50,8 +55,8 @@ impl Validation for Event {
         _ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        any_event(object, REPORTER, errors);
-        metadata_update(object, old, errors);
+        legacy_validate_event(object, REPORTER, errors);
+        validate_object_meta_update(object, old, errors);
         if object.get("series").value() != old.get("series").value() {
             validate_event_series(object, errors);
         }
@@ -71,13 +76,13 @@ impl Validation for Event {
             "action",
             "related",
         ] {
-            immutable(&object.get(name), &old.get(name), errors);
+            validate_immutable_field(&object.get(name), &old.get(name), errors);
         }
 
         let reporter = object.get("reportingComponent");
         let error_path = object.error_path(REPORTER);
-        immutable(&reporter.reported_at(&error_path), &old.get("reportingComponent"), errors);
-        immutable(&object.get("reportingInstance"), &old.get("reportingInstance"), errors);
+        validate_immutable_field(&reporter.reported_at(&error_path), &old.get("reportingComponent"), errors);
+        validate_immutable_field(&object.get("reportingInstance"), &old.get("reportingInstance"), errors);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::{mandatory, policy_rules, validate_conditions};
 use pintle_meta::{Object, Value, names};
-use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, metadata};
+use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta};
 
 /// Highest `matchingPrecedence`.
 const PRECEDENCE_MAX: i64 = 10_000;
@@ -14,7 +14,7 @@ pub(super) struct FlowSchema;
 impl Validation for FlowSchema {
     /// Upstream: flowcontrol.ValidateFlowSchema, flowcontrol.ValidateFlowSchemaSpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
 
         let name = object.value().name();
         let spec = object.get("spec");

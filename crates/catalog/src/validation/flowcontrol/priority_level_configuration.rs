@@ -2,7 +2,7 @@
 
 use super::{mandatory, queuing, validate_conditions};
 use pintle_meta::{Object, Value};
-use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, metadata};
+use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta};
 
 /// Annotation that v1beta3 used for `nominalConcurrencyShares: 0`.
 const PRESERVED_ZERO: &str = "flowcontrol.k8s.io/v1beta3-preserve-zero-concurrency-shares";
@@ -16,7 +16,7 @@ pub(super) struct PriorityLevelConfiguration;
 impl Validation for PriorityLevelConfiguration {
     /// Upstream: flowcontrol.ValidatePriorityLevelConfiguration
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
 
         let annotations = object.get("metadata.annotations");
         if annotations.key(PRESERVED_ZERO).is_set() {

@@ -2,12 +2,12 @@
 
 use super::ingress_backend::{validate_ingress_backend, validate_ingress_rule_value};
 use crate::feature_gates::{FeatureGates, Gate};
-use crate::validation::addresses::{balancer_warnings, legacy_ip};
+use crate::validation::addresses::{load_balancer_warnings, validate_legacy_ip};
 use pintle_meta::net::parse_ip;
 use pintle_meta::{FieldError, Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,
 };
 
 /// Annotation that `ingressClassName` replaced.
@@ -20,7 +20,7 @@ pub(super) struct Ingress;
 impl Validation for Ingress {
     /// Upstream: networking.ValidateIngressCreate, networking.validateIngress
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         validate_ingress_spec(&object.get("spec"), None, ctx.gates, errors);
 
         let annotation = class_annotation(object);
@@ -40,7 +40,7 @@ impl Validation for Ingress {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         if ctx.subresource == "status" {
             validate_load_balancer_status(
                 &object.get("status.loadBalancer"),
@@ -49,7 +49,7 @@ impl Validation for Ingress {
                 errors,
             );
         } else {
-            metadata(object, ctx, errors);
+            validate_object_meta(object, ctx, errors);
             validate_ingress_spec(&object.get("spec"), Some(&old.get("spec")), ctx.gates, errors);
         }
     }
@@ -68,7 +68,7 @@ impl Validation for Ingress {
         _old: &FieldValue<'_>,
         _subresource: &str,
     ) -> Vec<String> {
-        balancer_warnings(object)
+        load_balancer_warnings(object)
     }
 }
 
@@ -188,7 +188,7 @@ fn validate_load_balancer_status(
         let ip = ingress.get("ip");
         let hostname = ingress.get("hostname");
         if !ip.text().is_empty() {
-            legacy_ip(&ip, &old_ips, gates, errors);
+            validate_legacy_ip(&ip, &old_ips, gates, errors);
         }
         if !hostname.text().is_empty() {
             errors.extend(hostname.each_invalid(names::dns1123_subdomain(hostname.text())));

@@ -3,7 +3,8 @@
 use super::reference;
 use pintle_meta::names;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
+    validate_object_meta_update,
 };
 
 /// Bytes of a controller's name.
@@ -16,7 +17,7 @@ pub(super) struct IngressClass;
 impl Validation for IngressClass {
     /// Upstream: networking.ValidateIngressClass, networking.validateIngressClassSpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
 
         let controller = object.get("spec.controller");
         let parameters = object.get("spec.parameters");
@@ -38,8 +39,8 @@ impl Validation for IngressClass {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
-        immutable(&object.get("spec.controller"), &old.get("spec.controller"), errors);
+        validate_object_meta_update(object, old, errors);
+        validate_immutable_field(&object.get("spec.controller"), &old.get("spec.controller"), errors);
         self.validate(object, ctx, errors);
     }
 }

@@ -3,7 +3,8 @@
 use super::reference::validate_path_segment;
 use pintle_meta::names;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
+    validate_object_meta_update,
 };
 
 /// networking.k8s.io IPAddress.
@@ -14,7 +15,7 @@ impl Validation for IpAddress {
     /// Upstream: networking.ValidateIPAddress, networking.validateIPAddressParentReference
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         let name_check = |name: &str, _prefix: bool| names::ip_address(name);
-        metadata(object, &ValidationContext { name_check, ..*ctx }, errors);
+        validate_object_meta(object, &ValidationContext { name_check, ..*ctx }, errors);
 
         let parent = object.get("spec.parentRef");
         if !parent.is_set() {
@@ -41,8 +42,8 @@ impl Validation for IpAddress {
         errors: &mut ErrorList,
     ) {
         self.validate(object, ctx, errors);
-        metadata_update(object, old, errors);
-        immutable(&object.get("spec.parentRef"), &old.get("spec.parentRef"), errors);
+        validate_object_meta_update(object, old, errors);
+        validate_immutable_field(&object.get("spec.parentRef"), &old.get("spec.parentRef"), errors);
     }
 }
 

@@ -7,7 +7,8 @@ use pintle_meta::net::Cidr;
 use pintle_meta::{Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, label_selector, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_label_selector, validate_object_meta,
+    validate_object_meta_update,
 };
 use std::cell::OnceCell;
 
@@ -21,7 +22,7 @@ pub(super) struct NetworkPolicy;
 impl Validation for NetworkPolicy {
     /// Upstream: networking.ValidateNetworkPolicy
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         let options = ValidationOptions { gates: ctx.gates, ..ValidationOptions::default() };
         validate_network_policy_spec(&object.get("spec"), &options, errors);
     }
@@ -37,7 +38,7 @@ impl Validation for NetworkPolicy {
         let old_spec = old.get("spec");
         let allow_invalid_label_values = selectors::is_invalid(&old_spec.get("podSelector"));
 
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         let options = ValidationOptions {
             allow_invalid_label_values,
             old: Some(old_spec.value()),
@@ -90,7 +91,7 @@ fn validate_network_policy_spec(
     options: &ValidationOptions<'_>,
     errors: &mut ErrorList,
 ) {
-    label_selector(&spec.get("podSelector"), options.allow_invalid_label_values, errors);
+    validate_label_selector(&spec.get("podSelector"), options.allow_invalid_label_values, errors);
 
     for (direction, peers) in DIRECTIONS {
         for rule in spec.get(direction).items() {
@@ -154,8 +155,8 @@ fn validate_network_policy_peer(
     let namespaces = peer.get("namespaceSelector");
     let block = peer.get("ipBlock");
 
-    label_selector(&pods, options.allow_invalid_label_values, errors);
-    label_selector(&namespaces, options.allow_invalid_label_values, errors);
+    validate_label_selector(&pods, options.allow_invalid_label_values, errors);
+    validate_label_selector(&namespaces, options.allow_invalid_label_values, errors);
     if block.is_set() {
         validate_ip_block(&block, options, errors);
     }

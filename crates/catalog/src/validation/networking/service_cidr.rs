@@ -3,7 +3,8 @@
 use pintle_meta::names;
 use pintle_meta::net::Cidr;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
+    validate_object_meta_update,
 };
 
 /// networking.k8s.io ServiceCIDR.
@@ -13,7 +14,7 @@ pub(super) struct ServiceCidr;
 impl Validation for ServiceCidr {
     /// Upstream: networking.ValidateServiceCIDR, networking.validateServiceCIDRSpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         validate_cidrs(&object.get("spec.cidrs"), errors);
     }
 
@@ -25,7 +26,7 @@ impl Validation for ServiceCidr {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         if ctx.subresource == "status" {
             return;
         }
@@ -34,10 +35,12 @@ impl Validation for ServiceCidr {
         let old_cidrs = old.get("spec.cidrs");
         match (old_cidrs.len(), cidrs.len()) {
             (old_len, new_len) if old_len == new_len => {
-                (0..new_len).for_each(|index| immutable(&cidrs.item(index), &old_cidrs.item(index), errors));
+                (0..new_len).for_each(|index| {
+                    validate_immutable_field(&cidrs.item(index), &old_cidrs.item(index), errors)
+                });
             }
             (1, 2) => {
-                immutable(&cidrs.item(0), &old_cidrs.item(0), errors);
+                validate_immutable_field(&cidrs.item(0), &old_cidrs.item(0), errors);
                 validate_cidrs(&cidrs, errors);
             }
             _ => errors.push(cidrs.invalid("field is immutable")),

@@ -1,12 +1,12 @@
 //! RuntimeClass.
 
 use crate::validation::node_labels;
-use crate::validation::pod::{PodOptions, overhead, tolerations};
+use crate::validation::pod::{PodOptions, validate_overhead, validate_tolerations};
 use pintle_meta::names;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, immutable, labels,
-    metadata_update_with_any_finalizer, metadata_with_any_finalizer,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_labels,
+    validate_object_meta_update_with_any_finalizer, validate_object_meta_with_any_finalizer,
 };
 
 /// node.k8s.io RuntimeClass.
@@ -16,7 +16,7 @@ pub(super) struct RuntimeClass;
 impl Validation for RuntimeClass {
     /// Upstream: node.ValidateRuntimeClass, node.validateOverhead, node.validateScheduling
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata_with_any_finalizer(object, ctx, errors);
+        validate_object_meta_with_any_finalizer(object, ctx, errors);
 
         let handler = object.get("handler");
         if handler.text().is_empty() {
@@ -28,10 +28,14 @@ impl Validation for RuntimeClass {
         let pod_fixed = object.get("overhead.podFixed");
         if pod_fixed.is_set() {
             let overhead_field = object.get("overhead");
-            overhead(&overhead_field.with_value(pod_fixed.value()), &PodOptions::new(ctx, None), errors);
+            validate_overhead(
+                &overhead_field.with_value(pod_fixed.value()),
+                &PodOptions::new(ctx, None),
+                errors,
+            );
         }
 
-        labels(&object.get("scheduling.nodeSelector"), errors);
+        validate_labels(&object.get("scheduling.nodeSelector"), errors);
         validate_unique_tolerations(&object.get("scheduling.tolerations"), errors);
     }
 
@@ -46,8 +50,8 @@ impl Validation for RuntimeClass {
         errors: &mut ErrorList,
     ) {
         self.validate(object, ctx, errors);
-        metadata_update_with_any_finalizer(object, old, errors);
-        immutable(&object.get("handler"), &old.get("handler"), errors);
+        validate_object_meta_update_with_any_finalizer(object, old, errors);
+        validate_immutable_field(&object.get("handler"), &old.get("handler"), errors);
     }
 
     fn warnings(&self, object: &FieldValue<'_>, _old: Option<&FieldValue<'_>>) -> Vec<String> {
@@ -62,7 +66,7 @@ impl Validation for RuntimeClass {
 /// Upstream: node.validateTolerations
 fn validate_unique_tolerations(list: &FieldValue<'_>, errors: &mut ErrorList) {
     // kube-apiserver allows no operators here that need a feature gate.
-    tolerations(list, &PodOptions::default(), errors);
+    validate_tolerations(list, &PodOptions::default(), errors);
 
     let mut seen = Lookup::new();
     for toleration in list.items() {

@@ -13,7 +13,7 @@ const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
 /// Annotations of a pod or template with `spec`.
 ///
 /// Upstream: core.ValidatePodSpecificAnnotations, core.ValidateTolerationsInPodAnnotations
-pub(in crate::validation) fn annotations(
+pub(in crate::validation) fn validate_pod_specific_annotations(
     annotations: &FieldValue<'_>,
     spec: &FieldValue<'_>,
     options: &PodOptions<'_>,
@@ -64,7 +64,9 @@ fn validate_tolerations_in_pod_annotations(
     }
 
     match parse_tolerations(annotation.text()) {
-        Ok(list) => scheduling::tolerations(&annotations.get(TOLERATIONS).with_value(&list), options, errors),
+        Ok(list) => {
+            scheduling::validate_tolerations(&annotations.get(TOLERATIONS).with_value(&list), options, errors)
+        }
         Err(message) => errors.push(annotations.with_value(&TOLERATIONS.into()).invalid(message)),
     }
 }

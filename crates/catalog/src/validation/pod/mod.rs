@@ -21,33 +21,38 @@ mod tests;
 mod volumes;
 mod warnings;
 
-pub(super) use annotations::annotations;
+pub(super) use annotations::validate_pod_specific_annotations;
 pub(crate) use containers::uses_restart_rules;
 pub(super) use containers::validate_container_only_for_pod;
 pub(super) use options::PodOptions;
 pub(super) use printed::with_host_in_context;
 pub(super) use resources::{
-    container_resource_name, is_extended, is_huge_page, is_native, is_overcommit_allowed, overhead,
-    validate_resource_name, validate_resource_quantity_value,
+    is_extended, is_huge_page, is_native, is_overcommit_allowed, validate_container_resource_name,
+    validate_overhead, validate_resource_name, validate_resource_quantity_value,
 };
-pub(super) use scheduling::{node_selector, tolerations, validate_taint_effect};
+pub(super) use scheduling::{validate_node_selector, validate_taint_effect, validate_tolerations};
 pub(super) use security::validate_profiles_match;
 pub(super) use steps::{required, required_name, validate_id};
 pub(super) use volumes::{
-    csi_driver, is_iscsi_name, template_metadata, validate_path_no_backsteps, validate_shared_source,
+    is_iscsi_name, validate_csi_driver_name, validate_path_no_backsteps, validate_shared_source,
+    validate_template_object_meta,
 };
-pub(super) use warnings::{pod_warnings, warnings};
+pub(super) use warnings::{pod_warnings, warnings_for_pod_template};
 
 use containers::PodContext;
 use pintle_meta::{Value, names};
 use pintle_schema::Lookup;
-use pintle_schema::validation::{self, ErrorList, FieldValue, labels};
+use pintle_schema::validation::{self, ErrorList, FieldValue, validate_labels};
 use steps::{matches_rule, optional_name, required_enum};
 
 /// Metadata and spec of a pod template.
 ///
 /// Upstream: core.ValidatePodTemplateSpec
-pub(super) fn template(template: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_pod_template_spec(
+    template: &FieldValue<'_>,
+    options: &PodOptions<'_>,
+    errors: &mut ErrorList,
+) {
     let metadata = template.get("metadata");
     let pod_spec = template.get("spec");
 
@@ -55,9 +60,9 @@ pub(super) fn template(template: &FieldValue<'_>, options: &PodOptions<'_>, erro
     let pod_annotations = metadata.get("annotations");
     let error_path = template.error_path("annotations");
     let pod_annotations = pod_annotations.reported_at(&error_path);
-    labels(&metadata.get("labels").reported_at(&template.error_path("labels")), errors);
-    validation::annotations(&pod_annotations, errors);
-    annotations(&pod_annotations, &pod_spec, options, errors);
+    validate_labels(&metadata.get("labels").reported_at(&template.error_path("labels")), errors);
+    validation::validate_annotations(&pod_annotations, errors);
+    validate_pod_specific_annotations(&pod_annotations, &pod_spec, options, errors);
 
     // The pods of a template have other metadata: their names are not known yet.
     validate_pod_spec(&pod_spec, &metadata.with_value(&Value::Null), options, errors);
@@ -104,7 +109,7 @@ pub(super) fn validate_pod_spec(
         errors,
     );
 
-    labels(&spec.get("nodeSelector"), errors);
+    validate_labels(&spec.get("nodeSelector"), errors);
     security::validate_pod_spec_security_context(spec, options, errors);
     scheduling::validate_affinity(&spec.get("affinity"), options, errors);
     network::validate_pod_dns_config(spec, options, errors);
@@ -167,7 +172,7 @@ fn validate_simple_fields(spec: &FieldValue<'_>, options: &PodOptions<'_>, error
 
     optional_name(&spec.get("hostname"), names::dns1123_label, errors);
     optional_name(&spec.get("subdomain"), names::dns1123_label, errors);
-    tolerations(&spec.get("tolerations"), options, errors);
+    validate_tolerations(&spec.get("tolerations"), options, errors);
     network::validate_host_aliases(&spec.get("hostAliases"), options, errors);
     optional_name(&spec.get("priorityClassName"), names::dns1123_subdomain, errors);
 
@@ -183,6 +188,6 @@ fn validate_simple_fields(spec: &FieldValue<'_>, options: &PodOptions<'_>, error
 
     let overhead = spec.get("overhead");
     if overhead.is_set() {
-        resources::overhead(&overhead, options, errors);
+        resources::validate_overhead(&overhead, options, errors);
     }
 }

@@ -3,7 +3,7 @@
 use super::PodOptions;
 use super::steps::{matches_rule, visit_containers};
 use crate::feature_gates::Gate;
-use crate::validation::addresses::legacy_ip;
+use crate::validation::addresses::validate_legacy_ip;
 use pintle_meta::names;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -46,7 +46,7 @@ pub(super) fn validate_pod_dns_config(
         errors.push(nameservers.invalid(format!("must not have more than {NAMESERVERS_MAX} nameservers")));
     }
     for nameserver in nameservers.items() {
-        legacy_ip(&nameserver, &Lookup::new(), options.gates, errors);
+        validate_legacy_ip(&nameserver, &Lookup::new(), options.gates, errors);
     }
 
     validate_search_domains(&searches, errors);
@@ -88,7 +88,7 @@ pub(super) fn validate_host_aliases(
     errors: &mut ErrorList,
 ) {
     for alias in aliases.items() {
-        legacy_ip(&alias.get("ip"), &Lookup::new(), options.gates, errors);
+        validate_legacy_ip(&alias.get("ip"), &Lookup::new(), options.gates, errors);
         alias.get("hostnames").items().for_each(|name| matches_rule(&name, names::dns1123_subdomain, errors));
     }
 }

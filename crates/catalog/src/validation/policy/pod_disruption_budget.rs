@@ -3,7 +3,7 @@
 use crate::validation::apps::counts::non_negative_each;
 use crate::validation::apps::int_or_percent::{at_most_100_percent, validate_positive_int_or_percent};
 use crate::validation::apps::selector::validate_ratcheted_selector;
-use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, conditions};
+use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, validate_conditions};
 
 /// policy PodDisruptionBudget.
 #[derive(Debug)]
@@ -27,7 +27,7 @@ impl Validation for PodDisruptionBudget {
             const COUNTS: [&str; 4] =
                 ["disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"];
             let status = object.get("status");
-            conditions(&status.get("conditions"), errors);
+            validate_conditions(&status.get("conditions"), errors);
             non_negative_each(&status, &COUNTS, errors);
         } else {
             validate_pod_disruption_budget_spec(&object.get("spec"), Some(&old.get("spec.selector")), errors);

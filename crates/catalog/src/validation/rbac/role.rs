@@ -3,7 +3,8 @@
 use crate::validation::selectors;
 use pintle_meta::Value;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, label_selector, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_label_selector, validate_object_meta,
+    validate_object_meta_update,
 };
 
 /// rbac.authorization.k8s.io Role.
@@ -13,7 +14,7 @@ pub(super) struct Role;
 impl Validation for Role {
     /// Upstream: rbac.ValidateRole
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         object.get("rules").items().for_each(|rule| validate_policy_rule(&rule, true, errors));
     }
 
@@ -26,7 +27,7 @@ impl Validation for Role {
         errors: &mut ErrorList,
     ) {
         self.validate(object, ctx, errors);
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
     }
 }
 
@@ -52,7 +53,7 @@ impl Validation for ClusterRole {
         let allow_invalid_label_values =
             old_selectors.items().any(|selector| selectors::is_invalid(&selector));
         validate_cluster_role(object, ctx, allow_invalid_label_values, errors);
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
     }
 }
 
@@ -63,7 +64,7 @@ fn validate_cluster_role(
     allow_invalid_label_values: bool,
     errors: &mut ErrorList,
 ) {
-    metadata(object, ctx, errors);
+    validate_object_meta(object, ctx, errors);
     object.get("rules").items().for_each(|rule| validate_policy_rule(&rule, false, errors));
 
     let aggregation = object.get("aggregationRule");
@@ -75,7 +76,7 @@ fn validate_cluster_role(
         );
     }
     for selector in role_selectors.items() {
-        label_selector(&selector, allow_invalid_label_values, errors);
+        validate_label_selector(&selector, allow_invalid_label_values, errors);
         if selectors::is_invalid(&selector) {
             errors.push(selector.with_value(&Value::Null).invalid("invalid label selector."));
         }

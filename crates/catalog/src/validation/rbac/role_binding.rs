@@ -2,7 +2,7 @@
 
 use pintle_meta::names;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,
 };
 
 const GROUP: &str = "rbac.authorization.k8s.io";
@@ -14,7 +14,7 @@ pub(super) struct Binding;
 impl Validation for Binding {
     /// Upstream: rbac.ValidateRoleBinding, rbac.ValidateClusterRoleBinding
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
 
         let role_ref = object.get("roleRef");
         let group = role_ref.get("apiGroup");
@@ -52,7 +52,7 @@ impl Validation for Binding {
         errors: &mut ErrorList,
     ) {
         self.validate(object, ctx, errors);
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
 
         let role_ref = object.get("roleRef");
         if role_ref.value() != old.get("roleRef").value() {

@@ -5,7 +5,7 @@ use super::names::{validate_label, validate_pool_name, validate_uid};
 use super::requests::{
     ITEMS_MAX, validate_device_configuration, validate_request_name_ref, validate_request_name_refs,
 };
-use crate::validation::pod::{csi_driver, node_selector};
+use crate::validation::pod::{validate_csi_driver_name, validate_node_selector};
 use pintle_meta::{Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -25,7 +25,7 @@ pub(super) fn validate_allocation_result(
 ) {
     validate_slice(&allocation.get("devices.results"), ITEMS_MAX, errors, |result, errors| {
         validate_request_name_ref(&result.get("request"), devices, errors);
-        csi_driver(&result.get("driver"), errors);
+        validate_csi_driver_name(&result.get("driver"), errors);
         validate_pool_name(&result.get("pool"), errors);
         validate_label(&result.get("device"), errors);
         validate_device_binding_parameters(result, errors);
@@ -47,7 +47,7 @@ pub(super) fn validate_allocation_result(
     });
 
     if allocation.get("nodeSelector").is_set() {
-        node_selector(&allocation.get("nodeSelector"), false, errors);
+        validate_node_selector(&allocation.get("nodeSelector"), false, errors);
     }
 }
 

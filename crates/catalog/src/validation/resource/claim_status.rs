@@ -4,10 +4,10 @@ use super::allocation::validate_allocation_result;
 use super::lists::{by_itself, validate_set};
 use super::names::{validate_label, validate_pool_name, validate_uid};
 use super::requests::validate_raw_extension;
-use crate::validation::pod::csi_driver;
+use crate::validation::pod::validate_csi_driver_name;
 use pintle_meta::{FieldError, Object, Value, names};
 use pintle_schema::Lookup;
-use pintle_schema::validation::{ErrorList, FieldValue, conditions, immutable};
+use pintle_schema::validation::{ErrorList, FieldValue, validate_conditions, validate_immutable_field};
 
 const CONSUMERS_MAX: usize = 256;
 const CONDITIONS_MAX: usize = 8;
@@ -42,7 +42,7 @@ pub(super) fn validate_claim_status_update(
     }
 
     if allocation.is_set() && old_status.get("allocation").is_set() {
-        immutable(&allocation, &old_status.get("allocation"), errors);
+        validate_immutable_field(&allocation, &old_status.get("allocation"), errors);
     } else if allocation.is_set() {
         validate_allocation_result(&allocation, object.get("spec.devices").value(), errors);
     }
@@ -115,7 +115,7 @@ fn device_id_value([driver, pool, device, share]: DeviceId<'_>) -> Value {
 }
 
 fn validate_device_id(device: &FieldValue<'_>, errors: &mut ErrorList) {
-    csi_driver(&device.get("driver"), errors);
+    validate_csi_driver_name(&device.get("driver"), errors);
     validate_pool_name(&device.get("pool"), errors);
     validate_label(&device.get("device"), errors);
     if device.get("shareID").is_set() {
@@ -129,7 +129,7 @@ fn validate_conditions_and_data(device: &FieldValue<'_>, errors: &mut ErrorList)
     if list.len() > CONDITIONS_MAX {
         errors.push(list.too_many(CONDITIONS_MAX));
     }
-    conditions(&list, errors);
+    validate_conditions(&list, errors);
 
     if device.get("data").is_set() {
         validate_raw_extension(&device.get("data"), errors);

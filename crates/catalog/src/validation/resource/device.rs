@@ -7,7 +7,7 @@ use super::lists::{validate_map, validate_set, validate_slice};
 use super::names::{validate_label, validate_qualified_name};
 use super::resource_slice::validate_named_counters;
 use super::taints::validate_device_taint;
-use crate::validation::pod::{is_native, node_selector};
+use crate::validation::pod::{is_native, validate_node_selector};
 use pintle_meta::{Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue, quantity};
 
@@ -133,7 +133,7 @@ pub(super) fn validate_node_selection(
 
     if selector.is_set() {
         selections.push("`nodeSelector`");
-        node_selector(&selector, false, errors);
+        validate_node_selector(&selector, false, errors);
         let terms = selector.get("nodeSelectorTerms");
         if is_slice && terms.len() != 1 {
             errors.push(terms.invalid("must have exactly one node selector term"));

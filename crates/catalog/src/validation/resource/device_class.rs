@@ -6,7 +6,8 @@ use super::selectors::validate_selectors;
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::pod::is_extended;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata_update, metadata_with_generated_name,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta_update,
+    validate_object_meta_with_generated_name,
 };
 
 /// resource.k8s.io DeviceClass.
@@ -16,7 +17,7 @@ pub(super) struct DeviceClass;
 impl Validation for DeviceClass {
     /// Upstream: resource.ValidateDeviceClass, resource.validateDeviceClass
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata_with_generated_name(object, ctx, errors);
+        validate_object_meta_with_generated_name(object, ctx, errors);
         validate_device_class_spec(&object.get("spec"), ctx.gates, errors);
     }
 
@@ -28,8 +29,8 @@ impl Validation for DeviceClass {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_with_generated_name(object, ctx, errors);
-        metadata_update(object, old, errors);
+        validate_object_meta_with_generated_name(object, ctx, errors);
+        validate_object_meta_update(object, old, errors);
 
         // Stored selectors may use features whose gates have been turned off since.
         let mut gates = ctx.gates;

@@ -2,9 +2,10 @@
 
 use super::names::{validate_label, validate_pool_name};
 use super::taints;
-use crate::validation::pod::csi_driver;
+use crate::validation::pod::validate_csi_driver_name;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, conditions, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_conditions, validate_object_meta,
+    validate_object_meta_update,
 };
 
 const CONDITIONS_MAX: usize = 8;
@@ -16,7 +17,7 @@ pub(super) struct DeviceTaintRule;
 impl Validation for DeviceTaintRule {
     /// Upstream: resource.ValidateDeviceTaintRule
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         validate_device_taint_selector(&object.get("spec.deviceSelector"), errors);
         taints::validate_device_taint(&object.get("spec.taint"), errors);
     }
@@ -29,10 +30,10 @@ impl Validation for DeviceTaintRule {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         if ctx.subresource == "status" {
             let condition_list = object.get("status.conditions");
-            conditions(&condition_list, errors);
+            validate_conditions(&condition_list, errors);
             if condition_list.len() > CONDITIONS_MAX {
                 errors.push(condition_list.too_many(CONDITIONS_MAX));
             }
@@ -52,7 +53,7 @@ impl Validation for DeviceTaintRule {
 /// Upstream: resource.validateDeviceTaintSelector
 fn validate_device_taint_selector(selector: &FieldValue<'_>, errors: &mut ErrorList) {
     if selector.get("driver").is_set() {
-        csi_driver(&selector.get("driver"), errors);
+        validate_csi_driver_name(&selector.get("driver"), errors);
     }
     if selector.get("pool").is_set() {
         validate_pool_name(&selector.get("pool"), errors);

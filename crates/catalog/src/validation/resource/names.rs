@@ -1,6 +1,6 @@
 //! Names of devices, pools, attributes and capacities.
 
-use crate::validation::pod::csi_driver;
+use crate::validation::pod::validate_csi_driver_name;
 use pintle_meta::field::go_quote;
 use pintle_meta::{Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -61,7 +61,7 @@ pub(super) fn validate_qualified_name(field: &FieldValue<'_>, name: &str, errors
     if domain.is_empty() {
         errors.push(field.with_value(&empty).invalid("the domain must not be empty"));
     } else {
-        csi_driver(&field.with_value(&Value::from(domain)), errors);
+        validate_csi_driver_name(&field.with_value(&Value::from(domain)), errors);
     }
 
     if id.is_empty() {

@@ -5,7 +5,7 @@ use super::names::{validate_fully_qualified_name, validate_label, validate_subdo
 use super::selectors::validate_selectors;
 use super::taints::validate_device_toleration;
 use crate::feature_gates::{FeatureGates, Gate};
-use crate::validation::pod::csi_driver;
+use crate::validation::pod::validate_csi_driver_name;
 use pintle_meta::Value;
 use pintle_schema::decode::raw;
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -143,7 +143,7 @@ pub(super) fn validate_device_configuration(holder: &FieldValue<'_>, errors: &mu
         errors.push(opaque.required(""));
         return;
     }
-    csi_driver(&opaque.get("driver"), errors);
+    validate_csi_driver_name(&opaque.get("driver"), errors);
     validate_raw_extension(&opaque.get("parameters"), errors);
 }
 

@@ -2,9 +2,10 @@
 
 use super::claim_status::validate_claim_status_update;
 use super::requests::validate_device_claim;
-use crate::validation::pod::template_metadata;
+use crate::validation::pod::validate_template_object_meta;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
+    validate_object_meta_update,
 };
 
 /// ResourceClaim.
@@ -14,7 +15,7 @@ pub(super) struct ResourceClaim;
 impl Validation for ResourceClaim {
     /// Upstream: resource.ValidateResourceClaim, resource.validateResourceClaimSpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         validate_device_claim(&object.get("spec.devices"), ctx.gates, errors);
     }
 
@@ -27,14 +28,14 @@ impl Validation for ResourceClaim {
         errors: &mut ErrorList,
     ) {
         if ctx.subresource == "status" {
-            metadata_update(object, old, errors);
+            validate_object_meta_update(object, old, errors);
             validate_claim_status_update(object, old, errors);
             return;
         }
 
-        metadata(object, ctx, errors);
-        metadata_update(object, old, errors);
-        immutable(&object.get("spec"), &old.get("spec"), errors);
+        validate_object_meta(object, ctx, errors);
+        validate_object_meta_update(object, old, errors);
+        validate_immutable_field(&object.get("spec"), &old.get("spec"), errors);
     }
 }
 
@@ -45,8 +46,8 @@ pub(super) struct ResourceClaimTemplate;
 impl Validation for ResourceClaimTemplate {
     /// Upstream: resource.ValidateResourceClaimTemplate, resource.validateResourceClaimTemplateSpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
-        template_metadata(&object.get("spec.metadata"), errors);
+        validate_object_meta(object, ctx, errors);
+        validate_template_object_meta(&object.get("spec.metadata"), errors);
         validate_device_claim(&object.get("spec.spec.devices"), ctx.gates, errors);
     }
 
@@ -59,8 +60,8 @@ impl Validation for ResourceClaimTemplate {
         errors: &mut ErrorList,
     ) {
         self.validate(object, ctx, errors);
-        metadata_update(object, old, errors);
-        immutable(&object.get("spec"), &old.get("spec"), errors);
+        validate_object_meta_update(object, old, errors);
+        validate_immutable_field(&object.get("spec"), &old.get("spec"), errors);
     }
 }
 

@@ -1,11 +1,13 @@
 //! ResourcePoolStatusRequest. Its spec is immutable, and its status is written once.
 
 use crate::validation::declarative::{
-    at_least, at_most, fits, optional_name, required_name, unchanged, unique,
+    optional_name, required_name, unique, validate_immutable, validate_max_items, validate_maximum,
+    validate_minimum,
 };
 use pintle_meta::names;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, conditions, immutable, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_conditions, validate_immutable_field,
+    validate_object_meta, validate_object_meta_update,
 };
 
 const POOLS_MAX: usize = 1000;
@@ -20,15 +22,15 @@ pub(super) struct ResourcePoolStatusRequest;
 impl Validation for ResourcePoolStatusRequest {
     /// Upstream: resource.ValidateResourcePoolStatusRequest
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         required_name(&object.get("spec.driver"), driver_name_errors, errors);
         if object.get("spec.poolName").is_set() {
             validate_pool_name(&object.get("spec.poolName"), errors);
         }
 
         let limit = object.get("spec.limit");
-        at_most(&limit, POOLS_MAX as i64, errors);
-        at_least(&limit, 1, errors);
+        validate_maximum(&limit, POOLS_MAX as i64, errors);
+        validate_minimum(&limit, 1, errors);
     }
 
     /// Upstream: resource.ValidateResourcePoolStatusRequestUpdate
@@ -40,18 +42,18 @@ impl Validation for ResourcePoolStatusRequest {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         if ctx.subresource != "status" {
-            unchanged(&object.get("spec"), &old.get("spec"), errors);
+            validate_immutable(&object.get("spec"), &old.get("spec"), errors);
             return;
         }
 
         let status = object.get("status");
         let old_status = old.get("status");
         if old_status.is_set() {
-            immutable(&status, &old_status, errors);
+            validate_immutable_field(&status, &old_status, errors);
         } else {
-            conditions(&status.get("conditions"), errors);
+            validate_conditions(&status.get("conditions"), errors);
         }
         if status.is_set() && !(old_status.is_set() && status.is_equal(&old_status)) {
             validate_status(&status, errors);
@@ -64,15 +66,15 @@ fn validate_status(status: &FieldValue<'_>, errors: &mut ErrorList) {
     if !count.is_set() {
         errors.push(count.required(""));
     }
-    at_least(&count, 0, errors);
+    validate_minimum(&count, 0, errors);
 
     let pools = status.get("pools");
-    if fits(&pools, POOLS_MAX, errors) {
+    if validate_max_items(&pools, POOLS_MAX, errors) {
         pools.items().for_each(|pool| validate_pool_status(&pool, errors));
     }
 
     let conditions = status.get("conditions");
-    if fits(&conditions, CONDITIONS_MAX, errors) {
+    if validate_max_items(&conditions, CONDITIONS_MAX, errors) {
         unique(&conditions, "type", errors);
     }
 }
@@ -91,11 +93,11 @@ fn validate_pool_status(pool: &FieldValue<'_>, errors: &mut ErrorList) {
     if generation.int() == 0 {
         errors.push(generation.required(""));
     }
-    at_least(&generation, 0, errors);
+    validate_minimum(&generation, 0, errors);
 
-    at_least(&pool.get("resourceSliceCount"), 1, errors);
+    validate_minimum(&pool.get("resourceSliceCount"), 1, errors);
     for count in ["totalDevices", "allocatedDevices", "availableDevices", "unavailableDevices"] {
-        at_least(&pool.get(count), 0, errors);
+        validate_minimum(&pool.get(count), 0, errors);
     }
     optional_name(&pool.get("nodeName"), names::dns1123_subdomain, errors);
 

@@ -4,10 +4,11 @@ use super::attributes::has_lists;
 use super::device::{validate_device, validate_node_selection};
 use super::lists::{by_name, validate_map, validate_set};
 use super::names::{validate_label, validate_label_key, validate_pool_name};
-use crate::validation::pod::csi_driver;
+use crate::validation::pod::validate_csi_driver_name;
 use pintle_meta::Value;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
+    validate_object_meta_update,
 };
 
 /// Devices of a slice.
@@ -25,7 +26,7 @@ pub(super) struct ResourceSlice;
 impl Validation for ResourceSlice {
     /// Upstream: resource.ValidateResourceSlice
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         validate_resource_slice_spec(&object.get("spec"), None, errors);
     }
 
@@ -37,18 +38,18 @@ impl Validation for ResourceSlice {
         _ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         validate_resource_slice_spec(&object.get("spec"), Some(&old.get("spec")), errors);
     }
 }
 
 /// Upstream: resource.validateResourceSliceSpec
 fn validate_resource_slice_spec(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
-    csi_driver(&spec.get("driver"), errors);
+    validate_csi_driver_name(&spec.get("driver"), errors);
     validate_resource_pool(&spec.get("pool"), errors);
     if let Some(old) = old {
         for member in ["pool.name", "driver", "nodeName"] {
-            immutable(&spec.get(member), &old.get(member), errors);
+            validate_immutable_field(&spec.get(member), &old.get(member), errors);
         }
     }
 

@@ -2,11 +2,14 @@
 
 use super::policy::{CLAIMS_MAX, validate_pod_group_spec};
 use crate::feature_gates::Gate;
-use crate::validation::declarative::{fits, one_member, optional_name, required_name, unchanged, unique};
+use crate::validation::declarative::{
+    optional_name, required_name, unique, validate_immutable, validate_max_items, validate_union,
+};
 use pintle_meta::names;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, conditions, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_conditions, validate_object_meta,
+    validate_object_meta_update,
 };
 
 /// Immutable fields in their order, with the gate without which a change is forbidden instead.
@@ -27,11 +30,11 @@ pub(super) struct PodGroup;
 impl Validation for PodGroup {
     /// Upstream: scheduling.ValidatePodGroup
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
 
         let template = object.get("spec.podGroupTemplateRef");
         if template.is_set() {
-            one_member(&template, &["workload"], errors);
+            validate_union(&template, &["workload"], errors);
             let workload = template.get("workload");
             if workload.is_set() {
                 required_name(&workload.get("workloadName"), names::dns1123_subdomain, errors);
@@ -50,9 +53,9 @@ impl Validation for PodGroup {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         if ctx.subresource == "status" {
-            conditions(&object.get("status.conditions"), errors);
+            validate_conditions(&object.get("status.conditions"), errors);
             validate_resource_claim_statuses(object, errors);
             return;
         }
@@ -61,7 +64,7 @@ impl Validation for PodGroup {
             let field = object.get(member);
             let old_field = old.get(member);
             if gate.is_none_or(|gate| ctx.gates.is_enabled(gate)) {
-                unchanged(&field, &old_field, errors);
+                validate_immutable(&field, &old_field, errors);
             } else if field.is_set() && !field.is_equal(&old_field) {
                 errors.push(field.forbidden(""));
             }
@@ -81,7 +84,7 @@ fn validate_resource_claim_statuses(group: &FieldValue<'_>, errors: &mut ErrorLi
         }
     }
 
-    if fits(&statuses, CLAIMS_MAX, errors) {
+    if validate_max_items(&statuses, CLAIMS_MAX, errors) {
         unique(&statuses, "name", errors);
         for status in statuses.items() {
             optional_name(&status.get("resourceClaimName"), names::dns1123_subdomain, errors);

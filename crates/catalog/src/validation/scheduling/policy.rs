@@ -1,6 +1,8 @@
 //! Rules that PodGroup and the group templates of a Workload share.
 
-use crate::validation::declarative::{at_most, fits, one_member, optional_name, required_name, unique};
+use crate::validation::declarative::{
+    optional_name, required_name, unique, validate_max_items, validate_maximum, validate_union,
+};
 use pintle_meta::names;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
@@ -16,14 +18,14 @@ pub(super) fn validate_pod_group_spec(spec: &FieldValue<'_>, errors: &mut ErrorL
     validate_scheduling_policy(&spec.get("schedulingPolicy"), errors);
 
     let topologies = spec.get("schedulingConstraints.topology");
-    if fits(&topologies, TOPOLOGIES_MAX, errors) {
+    if validate_max_items(&topologies, TOPOLOGIES_MAX, errors) {
         for topology in topologies.items() {
             required_name(&topology.get("key"), names::qualified_name, errors);
         }
     }
 
     let claims = spec.get("resourceClaims");
-    if fits(&claims, CLAIMS_MAX, errors) {
+    if validate_max_items(&claims, CLAIMS_MAX, errors) {
         unique(&claims, "name", errors);
         claims.items().for_each(|claim| validate_resource_claim(&claim, errors));
     }
@@ -33,13 +35,13 @@ pub(super) fn validate_pod_group_spec(spec: &FieldValue<'_>, errors: &mut ErrorL
         errors.push(mode.not_supported(&DISRUPTION_MODES));
     }
     optional_name(&spec.get("priorityClassName"), names::dns1123_subdomain, errors);
-    at_most(&spec.get("priority"), PRIORITY_MAX, errors);
+    validate_maximum(&spec.get("priority"), PRIORITY_MAX, errors);
 }
 
 fn validate_resource_claim(claim: &FieldValue<'_>, errors: &mut ErrorList) {
     const SOURCES: [&str; 2] = ["resourceClaimName", "resourceClaimTemplateName"];
 
-    one_member(claim, &SOURCES, errors);
+    validate_union(claim, &SOURCES, errors);
     required_name(&claim.get("name"), names::dns1123_label, errors);
     for source in SOURCES {
         optional_name(&claim.get(source), names::dns1123_subdomain, errors);
@@ -48,7 +50,7 @@ fn validate_resource_claim(claim: &FieldValue<'_>, errors: &mut ErrorList) {
 
 /// Basic or gang scheduling.
 fn validate_scheduling_policy(policy: &FieldValue<'_>, errors: &mut ErrorList) {
-    one_member(policy, &["basic", "gang"], errors);
+    validate_union(policy, &["basic", "gang"], errors);
     if policy.get("gang").is_set() {
         let count = policy.get("gang.minCount");
         match count.int() {

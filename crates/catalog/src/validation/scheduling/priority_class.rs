@@ -2,7 +2,8 @@
 
 use pintle_meta::Object;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
+    validate_object_meta_update,
 };
 
 /// Highest value of classes that users create.
@@ -21,7 +22,7 @@ pub(super) struct PriorityClass;
 impl Validation for PriorityClass {
     /// Upstream: scheduling.ValidatePriorityClass
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
 
         let value = object.get("value");
         let policy = object.get("preemptionPolicy");
@@ -52,12 +53,12 @@ impl Validation for PriorityClass {
         _ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         let value = object.get("value");
         if value.int() != old.get("value").int() {
             errors.push(value.forbidden("may not be changed in an update."));
         }
-        immutable(&object.get("preemptionPolicy"), &old.get("preemptionPolicy"), errors);
+        validate_immutable_field(&object.get("preemptionPolicy"), &old.get("preemptionPolicy"), errors);
     }
 
     fn delete_forbidden(&self, name: &str) -> Option<&'static str> {

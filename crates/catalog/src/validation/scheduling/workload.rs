@@ -1,10 +1,10 @@
 //! Workload. Its spec is immutable.
 
 use super::policy::validate_pod_group_spec;
-use crate::validation::declarative::{fits, required_name, unchanged, unique};
+use crate::validation::declarative::{required_name, unique, validate_immutable, validate_max_items};
 use pintle_meta::names;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,
 };
 
 /// Pod group templates of a workload.
@@ -17,7 +17,7 @@ pub(super) struct Workload;
 impl Validation for Workload {
     /// Upstream: scheduling.ValidateWorkload
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
 
         let controller = object.get("spec.controllerRef");
         let templates = object.get("spec.podGroupTemplates");
@@ -43,9 +43,9 @@ impl Validation for Workload {
         _ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         for member in ["spec.controllerRef", "spec.podGroupTemplates"] {
-            unchanged(&object.get(member), &old.get(member), errors);
+            validate_immutable(&object.get(member), &old.get(member), errors);
         }
         validate_template_count(&object.get("spec.podGroupTemplates"), errors);
     }
@@ -57,7 +57,7 @@ fn validate_template_count(templates: &FieldValue<'_>, errors: &mut ErrorList) -
         errors.push(templates.required(""));
         return false;
     }
-    fits(templates, TEMPLATES_MAX, errors)
+    validate_max_items(templates, TEMPLATES_MAX, errors)
 }
 
 fn validate_pod_group_templates(templates: &FieldValue<'_>, errors: &mut ErrorList) {

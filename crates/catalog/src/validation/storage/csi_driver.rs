@@ -2,7 +2,8 @@
 
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
+    validate_object_meta_update,
 };
 
 /// Lowest `nodeAllocatableUpdatePeriodSeconds`.
@@ -18,7 +19,7 @@ pub(super) struct CsiDriver;
 impl Validation for CsiDriver {
     /// Upstream: storage.ValidateCSIDriver
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         validate_csi_driver_spec(&object.get("spec"), errors);
     }
 
@@ -30,19 +31,23 @@ impl Validation for CsiDriver {
         _ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         let spec = object.get("spec");
         let old_spec = old.get("spec");
         validate_csi_driver_spec(&spec, errors);
 
         // kube-apiserver misspells the name in its errors.
         let attach = spec.error_path("attachedRequired");
-        immutable(
+        validate_immutable_field(
             &attach.with_value(spec.get("attachRequired").value()),
             &old_spec.get("attachRequired"),
             errors,
         );
-        immutable(&spec.get("volumeLifecycleModes"), &old_spec.get("volumeLifecycleModes"), errors);
+        validate_immutable_field(
+            &spec.get("volumeLifecycleModes"),
+            &old_spec.get("volumeLifecycleModes"),
+            errors,
+        );
     }
 
     /// Without `serviceAccountTokenInSecrets`, tokens are in volume attributes, which drivers may log.

@@ -1,10 +1,10 @@
 //! CSINode. Of an existing driver only `allocatable` can change.
 
-use crate::validation::pod::csi_driver;
+use crate::validation::pod::validate_csi_driver_name;
 use pintle_meta::{FieldError, Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata, non_negative,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_nonnegative_field, validate_object_meta,
 };
 
 /// Bytes of a `nodeID`.
@@ -17,7 +17,7 @@ pub(super) struct CsiNode;
 impl Validation for CsiNode {
     /// Upstream: storage.ValidateCSINode, storage.validateCSINodeSpec, storage.validateCSINodeDrivers
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
 
         let drivers = object.get("spec.drivers");
         let mut seen = Lookup::new();
@@ -68,7 +68,7 @@ fn validate_csi_node_driver(driver: &FieldValue<'_>, is_duplicate: bool, errors:
     let node_id = driver.get("nodeID");
     let keys = driver.get("topologyKeys");
 
-    csi_driver(&name, errors);
+    validate_csi_driver_name(&name, errors);
     if node_id.text().is_empty() {
         errors.push(node_id.required(""));
     }
@@ -76,7 +76,7 @@ fn validate_csi_node_driver(driver: &FieldValue<'_>, is_duplicate: bool, errors:
         errors.push(node_id.invalid(format!("must be {NODE_ID_MAX} characters or less")));
     }
 
-    non_negative(&driver.get("allocatable.count"), errors);
+    validate_nonnegative_field(&driver.get("allocatable.count"), errors);
     if is_duplicate {
         errors.push(name.duplicate());
     }

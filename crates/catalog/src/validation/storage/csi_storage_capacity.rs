@@ -4,8 +4,8 @@ use crate::validation::node_labels;
 use crate::validation::selectors;
 use pintle_meta::names;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, immutable, label_selector, metadata,
-    metadata_update, non_negative_quantity,
+    ErrorList, FieldValue, Validation, ValidationContext, non_negative_quantity, validate_immutable_field,
+    validate_label_selector, validate_object_meta, validate_object_meta_update,
 };
 
 /// storage.k8s.io CSIStorageCapacity.
@@ -27,9 +27,9 @@ impl Validation for CsiStorageCapacity {
         errors: &mut ErrorList,
     ) {
         validate_csi_storage_capacity(object, ctx, selectors::is_invalid(&old.get("nodeTopology")), errors);
-        metadata_update(object, old, errors);
-        immutable(&object.get("nodeTopology"), &old.get("nodeTopology"), errors);
-        immutable(&object.get("storageClassName"), &old.get("storageClassName"), errors);
+        validate_object_meta_update(object, old, errors);
+        validate_immutable_field(&object.get("nodeTopology"), &old.get("nodeTopology"), errors);
+        validate_immutable_field(&object.get("storageClassName"), &old.get("storageClassName"), errors);
     }
 
     fn warnings(&self, object: &FieldValue<'_>, _old: Option<&FieldValue<'_>>) -> Vec<String> {
@@ -43,8 +43,8 @@ fn validate_csi_storage_capacity(
     allow_invalid_label_values: bool,
     errors: &mut ErrorList,
 ) {
-    metadata(object, ctx, errors);
-    label_selector(&object.get("nodeTopology"), allow_invalid_label_values, errors);
+    validate_object_meta(object, ctx, errors);
+    validate_label_selector(&object.get("nodeTopology"), allow_invalid_label_values, errors);
 
     let class = object.get("storageClassName");
     errors.extend(class.each_invalid(names::dns1123_subdomain(class.text())));

@@ -4,7 +4,8 @@ use super::parameters::{validate_parameters, validate_provisioner};
 use super::topology::validate_allowed_topologies;
 use crate::validation::node_labels::deprecation;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
+    validate_object_meta_update,
 };
 
 /// storage.k8s.io StorageClass.
@@ -14,7 +15,7 @@ pub(super) struct StorageClass;
 impl Validation for StorageClass {
     /// Upstream: storage.ValidateStorageClass, storage.validateReclaimPolicy, storage.validateVolumeBindingMode
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         validate_provisioner(&object.get("provisioner"), errors);
         validate_parameters(&object.get("parameters"), errors);
 
@@ -42,9 +43,9 @@ impl Validation for StorageClass {
         errors: &mut ErrorList,
     ) {
         self.validate(object, ctx, errors);
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         for member in ["parameters", "provisioner", "reclaimPolicy", "volumeBindingMode"] {
-            immutable(&object.get(member), &old.get(member), errors);
+            validate_immutable_field(&object.get(member), &old.get(member), errors);
         }
     }
 

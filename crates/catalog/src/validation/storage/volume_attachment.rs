@@ -1,9 +1,11 @@
 //! VolumeAttachment. Its spec is immutable.
 
-use crate::validation::core::inline_spec;
-use crate::validation::pod::csi_driver;
+use crate::validation::core::validate_inline_volume_spec;
+use crate::validation::pod::validate_csi_driver_name;
 use pintle_meta::names;
-use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata};
+use pintle_schema::validation::{
+    ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
+};
 
 /// Bytes of `attachmentMetadata`.
 const METADATA_MAX: usize = 256 * 1024;
@@ -17,10 +19,10 @@ pub(super) struct VolumeAttachment;
 impl Validation for VolumeAttachment {
     /// Upstream: storage.ValidateVolumeAttachment, storage.validateVolumeAttachmentSpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
 
         let spec = object.get("spec");
-        csi_driver(&spec.get("attacher"), errors);
+        validate_csi_driver_name(&spec.get("attacher"), errors);
         validate_volume_attachment_source(&spec.get("source"), errors);
         let node_name = spec.get("nodeName");
         errors.extend(node_name.each_invalid(names::dns1123_subdomain(node_name.text())));
@@ -44,7 +46,7 @@ impl Validation for VolumeAttachment {
         errors: &mut ErrorList,
     ) {
         self.validate(object, ctx, errors);
-        immutable(&object.get("spec"), &old.get("spec"), errors);
+        validate_immutable_field(&object.get("spec"), &old.get("spec"), errors);
     }
 }
 
@@ -60,7 +62,7 @@ fn validate_volume_attachment_source(source: &FieldValue<'_>, errors: &mut Error
             errors.push(name.required("must specify non empty persistentVolumeName"));
         }
         (false, true) => {}
-        (true, false) => inline_spec(&inline, errors),
+        (true, false) => validate_inline_volume_spec(&inline, errors),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::parameters::{validate_parameters, validate_provisioner};
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,
 };
 
 /// storage.k8s.io VolumeAttributesClass.
@@ -12,7 +12,7 @@ pub(super) struct VolumeAttributesClass;
 impl Validation for VolumeAttributesClass {
     /// Upstream: storage.ValidateVolumeAttributesClass
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         validate_provisioner(&object.get("driverName"), errors);
 
         let parameters = object.get("parameters");
@@ -30,7 +30,7 @@ impl Validation for VolumeAttributesClass {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         for member in ["driverName", "parameters"] {
             let field = object.get(member);
             if field.value() != old.get(member).value() {

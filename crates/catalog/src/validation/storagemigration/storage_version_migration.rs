@@ -2,7 +2,8 @@
 
 use pintle_meta::names;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, conditions, immutable, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_conditions, validate_immutable_field,
+    validate_object_meta, validate_object_meta_update,
 };
 
 /// storagemigration.k8s.io StorageVersionMigration.
@@ -12,7 +13,7 @@ pub(super) struct StorageVersionMigration;
 impl Validation for StorageVersionMigration {
     /// Upstream: storagemigration.ValidateStorageVersionMigration
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
 
         let resource = object.get("spec.resource.resource");
         let group = object.get("spec.resource.group");
@@ -36,14 +37,14 @@ impl Validation for StorageVersionMigration {
         errors: &mut ErrorList,
     ) {
         if ctx.subresource == "status" {
-            metadata_update(object, old, errors);
+            validate_object_meta_update(object, old, errors);
             validate_status_update(&object.get("status"), &old.get("status"), errors);
             return;
         }
 
         self.validate(object, ctx, errors);
-        metadata_update(object, old, errors);
-        immutable(&object.get("spec"), &old.get("spec"), errors);
+        validate_object_meta_update(object, old, errors);
+        validate_immutable_field(&object.get("spec"), &old.get("spec"), errors);
     }
 }
 
@@ -64,9 +65,9 @@ fn validate_status_update(status: &FieldValue<'_>, old: &FieldValue<'_>, errors:
         errors.push(version.invalid(format!("resource version is not well formed: {text}")));
     }
 
-    conditions(&condition_list, errors);
+    validate_conditions(&condition_list, errors);
     if !old_version.text().is_empty() {
-        immutable(&version, &old_version, errors);
+        validate_immutable_field(&version, &old_version, errors);
     }
 
     if is_condition_true(status, "Succeeded") && is_condition_true(status, "Failed") {

@@ -12,7 +12,7 @@ use std::sync::Arc;
 /// 406 for a kind without a protobuf encoding, 500 for a document that is nested too deeply.
 pub(crate) fn enveloped(document: &Value) -> Result<Bytes, Status> {
     let schema = type_of(document).ok_or_else(|| no_protobuf(document.kind()))?;
-    protobuf::enveloped(&schema, document).map_err(|error| Status::internal(error.to_string()))
+    protobuf::encode_with_envelope(&schema, document).map_err(|error| Status::internal(error.to_string()))
 }
 
 /// Type of a document with a protobuf encoding.

@@ -286,7 +286,7 @@ pub(super) fn has_type(document: &Value, kind: &GroupVersionKind) -> bool {
 
 /// Error for a document with another kind or version than the endpoint's.
 fn wrong_kind(found: &GroupVersionKind, expected: &Expected<'_>) -> Status {
-    if found.kind == expected.kind.kind && pintle_catalog::catalog().understands(found) {
+    if found.kind == expected.kind.kind && pintle_catalog::catalog().can_decode(found) {
         return wrong_version(found, expected);
     }
     cannot_handle(found, expected, &no_conversion(found, expected.kind))
@@ -294,7 +294,7 @@ fn wrong_kind(found: &GroupVersionKind, expected: &Expected<'_>) -> Status {
 
 /// Error message for a failed conversion from the kind `found` to the internal type of `wanted`.
 pub(super) fn no_conversion(found: &GroupVersionKind, wanted: &GroupVersionKind) -> String {
-    if pintle_catalog::catalog().understands(found) {
+    if pintle_catalog::catalog().can_decode(found) {
         // The internal type of all Events is in `core`.
         let is_core = wanted.group.is_empty() || wanted.group == "events.k8s.io";
         let package = if is_core { "core" } else { first_label(&wanted.group) };
@@ -361,8 +361,8 @@ fn with_expected_type(mut value: Value, expected: &Expected<'_>) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pintle_schema::protobuf::seal;
     use pintle_schema::protobuf::wire::ReverseWriter;
+    use pintle_schema::protobuf::write_envelope;
 
     fn read(body: &[u8]) -> Result<Value, String> {
         let kind = GroupVersionKind::new("", "v1", "ConfigMap");
@@ -375,7 +375,7 @@ mod tests {
     }
 
     fn sealed(api_version: &str, kind: &str) -> bytes::Bytes {
-        let sealed = seal(api_version, kind, ReverseWriter::default(), |out| {
+        let sealed = write_envelope(api_version, kind, ReverseWriter::default(), |out| {
             out.text(99, b"from a newer client");
             out.message(1, |out| out.text(1, b"one"));
         });
@@ -408,7 +408,8 @@ mod tests {
             assert_eq!(read(body).unwrap_err(), format!("{prefix}{text}"));
         }
 
-        let cut_off = seal("v1", "ConfigMap", ReverseWriter::default(), |out| out.bytes(&[0x0a, 0x05]));
+        let cut_off =
+            write_envelope("v1", "ConfigMap", ReverseWriter::default(), |out| out.bytes(&[0x0a, 0x05]));
         let text = "ConfigMap in version \"v1\" cannot be handled as a ConfigMap: unexpected EOF";
         assert_eq!(read(&cut_off.unwrap()).unwrap_err(), text);
     }

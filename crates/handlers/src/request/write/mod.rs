@@ -326,7 +326,7 @@ impl WriteContext {
             NameRule::Subdomain => names::name_is_dns_subdomain,
             NameRule::Label => names::name_is_dns_label,
             NameRule::Label1035 => names::name_is_dns1035_label,
-            NameRule::PathSegment | NameRule::Own => names::name_is_path_segment,
+            NameRule::PathSegment | NameRule::Custom => names::name_is_path_segment,
         }
     }
 }

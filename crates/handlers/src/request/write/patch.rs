@@ -102,7 +102,7 @@ impl ParsedPatch {
         let shape = if kind == PatchType::Json { Shape::Operations } else { Shape::Members };
         let strict_errors = match validation {
             FieldValidation::Ignore => Vec::new(),
-            FieldValidation::Warn | FieldValidation::Strict => patch::strict::findings(body, shape),
+            FieldValidation::Warn | FieldValidation::Strict => patch::strict::strict_errors(body, shape),
         };
         Ok(ParsedPatch { patch, strict_errors })
     }

@@ -24,7 +24,7 @@ pub(super) fn live_document(ctx: &WriteContext, live: &LiveObject) -> Value {
         *replicas = Value::Int(NO_REPLICAS);
     }
 
-    let managers = scale::owners_shown(&replicas(ctx, paths), ManagedFields::of(&live.object));
+    let managers = scale::managers_to_subresource(&replicas(ctx, paths), ManagedFields::of(&live.object));
     managers.write_to(ctx.endpoint.document_schema(), &mut document);
     document
 }
@@ -66,7 +66,7 @@ pub(super) fn to_object(
         object_meta::set_meta(schema, &mut object, "resourceVersion", live.object.resource_version());
     }
 
-    let managers = scale::owners_of_object(
+    let managers = scale::managers_to_parent(
         &replicas(ctx, paths),
         ManagedFields::of(&live.object),
         ManagedFields::of(document),
@@ -117,6 +117,6 @@ fn replicas<'a>(ctx: &'a WriteContext, paths: &'a ScalePaths) -> Replicas<'a> {
         resource: &ctx.endpoint.resource,
         version: ctx.endpoint.version(),
         path: &paths.spec_replicas,
-        shown_version: ctx.endpoint.document_kind().group_version().to_string(),
+        scale_api_version: ctx.endpoint.document_kind().group_version().to_string(),
     }
 }

@@ -71,10 +71,10 @@ impl CheckReport {
 pub fn check(path: &Path, scratch: &Path, progress: Progress<'_>) -> Result<CheckReport, BackupError> {
     let is_data_dir = ["member.json", "log", "snapshots"].iter().any(|name| path.join(name).exists());
     if !is_data_dir {
-        return Err(BackupError::NotANode(path.to_owned()));
+        return Err(BackupError::NotADataDir(path.to_owned()));
     }
 
-    let directory = LocalDataDir::lock_as_it_is(path)?;
+    let directory = LocalDataDir::lock_existing(path)?;
     let mut checker = Checker { files: Vec::new(), found: FoundState::default() };
     let identity = checker.identity(&directory)?;
     checker.log(&directory)?;

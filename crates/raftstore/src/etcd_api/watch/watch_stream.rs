@@ -121,7 +121,7 @@ impl ServerWatchStream {
 
         let cancel = CancellationToken::new();
         self.watches.insert(id, OpenWatch { cancel: cancel.clone(), sent: watcher.sent() });
-        let interval = self.service.options.progress_every;
+        let interval = self.service.options.progress_interval;
         let notify = request.progress_notify.then(|| ProgressNotify::every(interval));
         let task = WatchTask { id, watcher, fragment: request.fragment, notify, cancel };
         self.tasks.push(task.next().boxed());

@@ -154,7 +154,7 @@ impl Retention {
             || self.inner.store.is_newest_snapshot_unusable();
         let has_changes = is_missing || sizes.grown > 0;
         let is_possible =
-            has_changes && disk_quota.has(sizes.stored) && Instant::now() >= self.snapshot_after;
+            has_changes && disk_quota.has_free_bytes(sizes.stored) && Instant::now() >= self.snapshot_after;
         if !is_possible {
             return false;
         }

@@ -150,6 +150,6 @@ fn float(number: f64) -> String {
     match number::integer(&text) {
         Some(number::Integer::Signed(integer)) => integer.to_string(),
         Some(number::Integer::Unsigned(integer)) => integer.to_string(),
-        None => number::general(number),
+        None => number::format_float_shortest(number),
     }
 }

@@ -8,7 +8,8 @@ use crate::validation::apps::warnings::name_warning;
 use crate::validation::pod::PodOptions;
 use pintle_meta::Object;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update, non_negative,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_nonnegative_field, validate_object_meta,
+    validate_object_meta_update,
 };
 
 /// Bytes of a name: the controller appends `-` and a timestamp of ten digits to it.
@@ -21,7 +22,7 @@ pub(super) struct CronJob;
 impl Validation for CronJob {
     /// Upstream: batch.ValidateCronJobCreate
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         validate_cron_job_spec(&object.get("spec"), None, &PodOptions::new(ctx, None), errors);
 
         if object.value().name().len() > NAME_MAX {
@@ -42,7 +43,7 @@ impl Validation for CronJob {
             return;
         }
 
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         let options = PodOptions::new(ctx, Some(&old.get("spec.jobTemplate.spec.template.spec")));
         validate_cron_job_spec(&object.get("spec"), Some(&old.get("spec")), &options, errors);
     }
@@ -88,7 +89,7 @@ fn validate_cron_job_spec(
         let allow_tz_in_schedule = old.is_some_and(|old| old.get("schedule").text().contains("TZ"));
         validate_schedule_format(&schedule, allow_tz_in_schedule, time_zone.is_set(), errors);
     }
-    non_negative(&spec.get("startingDeadlineSeconds"), errors);
+    validate_nonnegative_field(&spec.get("startingDeadlineSeconds"), errors);
 
     if time_zone.is_set() && old.is_none_or(|old| old.get("timeZone").value() != time_zone.value()) {
         time_zone::validate_time_zone(&time_zone, errors);
@@ -102,8 +103,8 @@ fn validate_cron_job_spec(
     }
 
     validate_job_template_spec(&spec.get("jobTemplate.spec"), options, errors);
-    non_negative(&spec.get("successfulJobsHistoryLimit"), errors);
-    non_negative(&spec.get("failedJobsHistoryLimit"), errors);
+    validate_nonnegative_field(&spec.get("successfulJobsHistoryLimit"), errors);
+    validate_nonnegative_field(&spec.get("failedJobsHistoryLimit"), errors);
 }
 
 /// A schedule may name a time zone only if the old one does: `timeZone` replaces it.

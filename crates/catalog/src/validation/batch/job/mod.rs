@@ -17,7 +17,8 @@ use crate::validation::pod::PodOptions;
 use pintle_meta::field::FieldErrorKind;
 use pintle_meta::{FieldError, LabelSelector, Object, names};
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
+    validate_object_meta_update,
 };
 
 /// Above these limits the controller may lose track of failed indexes.
@@ -34,7 +35,7 @@ impl Validation for Job {
         // kube-apiserver copies the generated labels to the job after validation, so it reports no errors in them here.
         let has_generated_labels = selector::has_only_generated_labels(object);
         let mut metadata_errors = ErrorList::new();
-        metadata(object, ctx, &mut metadata_errors);
+        validate_object_meta(object, ctx, &mut metadata_errors);
         let is_reported = |error: &FieldError| !(has_generated_labels && error.path == "metadata.labels");
         errors.extend(metadata_errors.into_iter().filter(is_reported));
 
@@ -52,12 +53,12 @@ impl Validation for Job {
         errors: &mut ErrorList,
     ) {
         if ctx.subresource == "status" {
-            metadata_update(object, old, errors);
+            validate_object_meta_update(object, old, errors);
             status_change::validate_job_status_update(object, old, errors);
             return;
         }
 
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         selector::validate_generated_selector(object, selector::has_prefixed_labels(old), errors);
 
         let spec = object.get("spec");
@@ -68,17 +69,17 @@ impl Validation for Job {
         let spec_errors = errors[errors_before..].to_vec();
         validate_indexed_pod_name(object, errors);
 
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         // kube-apiserver validates the spec twice: as a new one, and as an update.
         errors.extend(spec_errors);
 
         validate_completions(&spec, &old_spec, errors);
-        immutable(&spec.get("selector"), &old_spec.get("selector"), errors);
+        validate_immutable_field(&spec.get("selector"), &old_spec.get("selector"), errors);
         template_change::validate_pod_template_update(object, old, ctx.gates, errors);
         for member in
             ["completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"]
         {
-            immutable(&spec.get(member), &old_spec.get(member), errors);
+            validate_immutable_field(&spec.get(member), &old_spec.get(member), errors);
         }
     }
 
@@ -136,7 +137,7 @@ fn validate_completions(spec: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mu
     let completions = spec.get("completions");
     let old_completions = old.get("completions");
     if !spec::is_indexed(spec) {
-        immutable(&completions, &old_completions, errors);
+        validate_immutable_field(&completions, &old_completions, errors);
     } else if completions.is_set()
         && completions.value() != old_completions.value()
         && completions.int() != spec.get("parallelism").int()

@@ -59,7 +59,7 @@ pub(in crate::validation::batch) fn validate_job_spec(
 
     validate_pod_replacement_policy(spec, errors);
     let template = spec.get("template");
-    pod::template(&template, options, errors);
+    pod::validate_pod_template_spec(&template, options, errors);
     validate_restart_policy(&template.get("spec.restartPolicy"), spec, errors);
 }
 

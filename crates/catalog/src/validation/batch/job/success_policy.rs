@@ -1,7 +1,7 @@
 //! `successPolicy` of an indexed Job: it succeeds with a part of its indexes.
 
 use super::indexes;
-use pintle_schema::validation::{ErrorList, FieldValue, non_negative};
+use pintle_schema::validation::{ErrorList, FieldValue, validate_nonnegative_field};
 
 /// Rules of a policy.
 const RULES_MAX: usize = 20;
@@ -50,7 +50,7 @@ fn validate_success_policy_rule(rule: &FieldValue<'_>, completions: i64, errors:
     if !count.is_set() {
         return;
     }
-    non_negative(&count, errors);
+    validate_nonnegative_field(&count, errors);
     if count.int() > completions {
         errors.push(count.invalid(format!(
             "must be less than or equal to {completions} (the number of specified completions)"

@@ -4,10 +4,11 @@ mod issued;
 mod key;
 mod status;
 
-use super::signer_name::signer_name;
+use super::signer_name::validate_signer_name;
 use pintle_meta::{FieldError, FieldErrorKind, names};
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
+    validate_object_meta_update,
 };
 use std::ops::RangeInclusive;
 
@@ -30,12 +31,12 @@ pub(super) struct PodCertificateRequest;
 impl Validation for PodCertificateRequest {
     /// Upstream: certificates.ValidatePodCertificateRequestCreate
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
 
         let spec = object.get("spec");
         let signer = spec.get("signerName");
-        signer_name(&signer, errors);
-        user_annotations(&spec.get("unverifiedUserAnnotations"), errors);
+        validate_signer_name(&signer, errors);
+        validate_user_annotations(&spec.get("unverifiedUserAnnotations"), errors);
 
         for [name, uid] in REFERENCES {
             validate_reference(&spec.get(name), &spec.get(uid), errors);
@@ -62,10 +63,10 @@ impl Validation for PodCertificateRequest {
         errors: &mut ErrorList,
     ) {
         let errors_before = errors.len();
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
 
         if ctx.subresource != "status" {
-            immutable(&object.get("spec"), &old.get("spec"), errors);
+            validate_immutable_field(&object.get("spec"), &old.get("spec"), errors);
         } else if errors.len() == errors_before {
             status::validate_status_update(object, old, ctx.now_unix_seconds, errors);
         }
@@ -91,7 +92,7 @@ pub(in crate::validation) fn lifetime_range(signer: &str) -> RangeInclusive<i64>
 /// Annotations for the signer, whose keys have a domain.
 ///
 /// Upstream: core.ValidateUserAnnotations
-pub(in crate::validation) fn user_annotations(annotations: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(in crate::validation) fn validate_user_annotations(annotations: &FieldValue<'_>, errors: &mut ErrorList) {
     let mut size = 0;
     for (key, value) in annotations.entries() {
         size += key.len() + value.byte_len();

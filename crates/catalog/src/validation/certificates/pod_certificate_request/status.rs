@@ -2,7 +2,7 @@
 
 use super::{invalid_without_value, issued};
 use pintle_meta::FieldError;
-use pintle_schema::validation::{ErrorList, FieldValue, conditions};
+use pintle_schema::validation::{ErrorList, FieldValue, validate_conditions};
 
 const OUTCOMES: [&str; 3] = ["Issued", "Denied", "Failed"];
 
@@ -21,7 +21,7 @@ pub(super) fn validate_status_update(
 
     let errors_before = errors.len();
     validate_single_outcome(&status.get("conditions"), errors);
-    conditions(&status.get("conditions"), errors);
+    validate_conditions(&status.get("conditions"), errors);
     if errors.len() > errors_before {
         return;
     }

@@ -6,13 +6,14 @@ mod features;
 mod taints;
 
 use crate::feature_gates::FeatureGates;
-use crate::validation::addresses::{cidr_warnings, legacy_cidr};
+use crate::validation::addresses::{cidr_warnings, validate_legacy_cidr};
 use crate::validation::pod::validate_resource_quantity_value;
 use pintle_meta::net::Cidr;
 use pintle_meta::{FieldError, FieldErrorKind, Value};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update, positive,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,
+    validate_positive_field,
 };
 
 /// core Node.
@@ -22,7 +23,7 @@ pub(super) struct Node;
 impl Validation for Node {
     /// Upstream: core.ValidateNode, core.validateNodeSwapStatus
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         annotations::validate_node_specific_annotations(object, errors);
         taints::validate_spec_taints(object, errors);
         validate_node_resources(object, errors);
@@ -30,7 +31,7 @@ impl Validation for Node {
         let swap_capacity = object.get("status.nodeInfo.swap.capacity");
         if swap_capacity.is_set() {
             let error_path = object.error_path("metadata.nodeSwapStatus.capacity");
-            positive(&swap_capacity.reported_at(&error_path), errors);
+            validate_positive_field(&swap_capacity.reported_at(&error_path), errors);
         }
 
         features::validate_node_declared_features(&object.get("status.declaredFeatures"), errors);
@@ -51,7 +52,7 @@ impl Validation for Node {
             self.validate(object, ctx, errors);
         }
 
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         annotations::validate_node_specific_annotations(object, errors);
         validate_node_resources(object, errors);
         features::validate_node_declared_features(&object.get("status.declaredFeatures"), errors);
@@ -106,7 +107,7 @@ fn validate_node_resources(object: &FieldValue<'_>, errors: &mut ErrorList) {
 /// At most one CIDR of each IP family.
 fn validate_pod_cidrs(pod_cidrs: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
     for cidr in pod_cidrs.items() {
-        legacy_cidr(&cidr, &Lookup::new(), gates, errors);
+        validate_legacy_cidr(&cidr, &Lookup::new(), gates, errors);
     }
 
     if pod_cidrs.len() < 2 {

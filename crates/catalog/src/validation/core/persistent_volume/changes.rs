@@ -5,7 +5,7 @@ use crate::catalog;
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::node_labels::replacement;
 use pintle_meta::Value;
-use pintle_schema::validation::{ErrorList, FieldValue, immutable};
+use pintle_schema::validation::{ErrorList, FieldValue, validate_immutable_field};
 
 /// Validates an update.
 ///
@@ -21,7 +21,7 @@ pub(super) fn validate_persistent_volume_update(
     // kube-apiserver reports these two paths without `spec`.
     let volume_mode = object.get("spec.volumeMode");
     let error_path = object.error_path("volumeMode");
-    immutable(&volume_mode.reported_at(&error_path), &old.get("spec.volumeMode"), errors);
+    validate_immutable_field(&volume_mode.reported_at(&error_path), &old.get("spec.volumeMode"), errors);
 
     let affinity = object.get("spec.nodeAffinity");
     let error_path = object.error_path("nodeAffinity");

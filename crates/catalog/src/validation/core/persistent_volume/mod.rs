@@ -7,11 +7,11 @@ mod spec;
 mod tests;
 mod warnings;
 
-pub(in crate::validation) use spec::inline_spec;
 pub(super) use spec::validate_basic_resource;
+pub(in crate::validation) use spec::validate_inline_volume_spec;
 
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,
 };
 
 /// Annotation that `mountOptions` replaced.
@@ -39,7 +39,7 @@ impl Validation for PersistentVolume {
         errors: &mut ErrorList,
     ) {
         if ctx.subresource == "status" {
-            metadata_update(object, old, errors);
+            validate_object_meta_update(object, old, errors);
             if object.get("metadata.resourceVersion").is_empty() {
                 errors.push(object.error_path("resourceVersion").required(""));
             }
@@ -76,7 +76,7 @@ fn validate_persistent_volume(
     ctx: &ValidationContext<'_>,
     errors: &mut ErrorList,
 ) {
-    metadata(object, ctx, errors);
+    validate_object_meta(object, ctx, errors);
     let old_spec = old.map(|old| old.get("spec"));
     spec::validate_persistent_volume_spec(&object.get("spec"), old_spec.as_ref(), errors);
 }

@@ -1,7 +1,8 @@
 //! Volume source of a PersistentVolume. Types that pods have too are validated in `pod/volumes`.
 
 use crate::validation::pod::{
-    csi_driver, is_iscsi_name, required, required_name, validate_path_no_backsteps, validate_shared_source,
+    is_iscsi_name, required, required_name, validate_csi_driver_name, validate_path_no_backsteps,
+    validate_shared_source,
 };
 use pintle_meta::names;
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -146,7 +147,7 @@ fn validate_iscsi_persistent_volume_source(
 
 /// Upstream: core.validateCSIPersistentVolumeSource, core.validatePVSecretReference
 fn validate_csi_persistent_volume_source(source: &FieldValue<'_>, errors: &mut ErrorList) {
-    csi_driver(&source.get("driver"), errors);
+    validate_csi_driver_name(&source.get("driver"), errors);
     required(&source.get("volumeHandle"), errors);
 
     for secret in [

@@ -2,7 +2,7 @@
 
 use super::sources;
 use crate::validation::core::claim_spec::validate_access_modes;
-use crate::validation::pod::node_selector;
+use crate::validation::pod::validate_node_selector;
 use pintle_meta::names;
 use pintle_schema::validation::{ErrorList, FieldValue, positive_quantity, quantity};
 
@@ -44,7 +44,7 @@ pub(super) fn validate_persistent_volume_spec(
 /// Spec of an inline volume.
 ///
 /// Upstream: core.ValidatePersistentVolumeSpec
-pub(in crate::validation) fn inline_spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(in crate::validation) fn validate_inline_volume_spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     let claim_ref = spec.get("claimRef");
     let capacity = spec.get("capacity");
     let csi = spec.get("csi");
@@ -135,10 +135,10 @@ fn validate_volume_node_affinity(
     }
 
     let error_count = errors.len();
-    node_selector(&required, false, errors);
+    validate_node_selector(&required, false, errors);
     if errors.len() > error_count && old.is_some_and(has_invalid_label_value) {
         errors.truncate(error_count);
-        node_selector(&required, true, errors);
+        validate_node_selector(&required, true, errors);
     }
 }
 

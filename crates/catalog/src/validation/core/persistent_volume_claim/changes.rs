@@ -2,7 +2,7 @@
 
 use crate::validation::core::STORAGE_CLASS;
 use pintle_meta::Value;
-use pintle_schema::validation::{ErrorList, FieldValue, immutable, quantity};
+use pintle_schema::validation::{ErrorList, FieldValue, quantity, validate_immutable_field};
 
 /// Validates an update.
 ///
@@ -26,7 +26,7 @@ pub(super) fn validate_persistent_volume_claim_update(
     // kube-apiserver reports this path without `spec`.
     let volume_mode = object.get("spec.volumeMode");
     let error_path = object.error_path("volumeMode");
-    immutable(&volume_mode.reported_at(&error_path), &old.get("spec.volumeMode"), errors);
+    validate_immutable_field(&volume_mode.reported_at(&error_path), &old.get("spec.volumeMode"), errors);
 
     validate_attributes_class_update(object, old, errors);
 }

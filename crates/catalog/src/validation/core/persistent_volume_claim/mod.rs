@@ -8,9 +8,9 @@ mod warnings;
 
 pub(in crate::validation) use warnings::spec_warnings;
 
-use super::claim_spec::claim_spec;
+use super::claim_spec::validate_persistent_volume_claim_spec;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,
 };
 
 /// core PersistentVolumeClaim.
@@ -37,7 +37,7 @@ impl Validation for PersistentVolumeClaim {
         }
 
         validate_persistent_volume_claim(object, Some(old), ctx, errors);
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         changes::validate_persistent_volume_claim_update(object, old, errors);
     }
 
@@ -61,7 +61,7 @@ fn validate_persistent_volume_claim(
     ctx: &ValidationContext<'_>,
     errors: &mut ErrorList,
 ) {
-    metadata(object, ctx, errors);
+    validate_object_meta(object, ctx, errors);
     let old_spec = old.map(|old| old.get("spec"));
-    claim_spec(&object.get("spec"), old_spec.as_ref(), errors);
+    validate_persistent_volume_claim_spec(&object.get("spec"), old_spec.as_ref(), errors);
 }

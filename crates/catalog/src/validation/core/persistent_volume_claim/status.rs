@@ -3,7 +3,7 @@
 use crate::validation::core::persistent_volume::validate_basic_resource;
 use crate::validation::pod::{is_native, validate_resource_quantity_value};
 use pintle_meta::names;
-use pintle_schema::validation::{ErrorList, FieldValue, metadata_update};
+use pintle_schema::validation::{ErrorList, FieldValue, validate_object_meta_update};
 
 /// States of an expansion.
 const RESIZE_STATUSES: [&str; 5] = [
@@ -22,7 +22,7 @@ pub(super) fn validate_persistent_volume_claim_status_update(
     old: &FieldValue<'_>,
     errors: &mut ErrorList,
 ) {
-    metadata_update(object, old, errors);
+    validate_object_meta_update(object, old, errors);
     if object.get("metadata.resourceVersion").is_empty() {
         errors.push(object.error_path("resourceVersion").required(""));
     }

@@ -3,7 +3,7 @@
 
 use super::gated;
 use crate::validation::pod::{
-    PodOptions, tolerations, validate_container_only_for_pod, with_host_in_context,
+    PodOptions, validate_container_only_for_pod, validate_tolerations, with_host_in_context,
 };
 use pintle_meta::{Value, names};
 use pintle_schema::Lookup;
@@ -111,7 +111,7 @@ fn validate_only_added_tolerations(
     let identity = |toleration| IMMUTABLE.map(|member| Value::text_at(toleration, &[member]));
     let new_identities = Lookup::of(new_tolerations.list().iter().map(identity));
     if old.list().iter().all(|old| new_identities.has(identity(old))) {
-        tolerations(new_tolerations, options, errors);
+        validate_tolerations(new_tolerations, options, errors);
     } else {
         let detail = "existing toleration can not be modified except its tolerationSeconds";
         errors.push(new_tolerations.forbidden(detail));

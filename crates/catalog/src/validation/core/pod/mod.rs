@@ -19,7 +19,7 @@ mod tests;
 
 use crate::validation::pod::{self, PodOptions};
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,
 };
 
 /// Annotation of mirror pods, which represent static pods of a kubelet.
@@ -63,14 +63,19 @@ impl Validation for Pod {
 
         let old_spec = old.get("spec");
         let options = PodOptions::new(ctx, Some(&old_spec)).of_pod();
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         if ctx.subresource != "status" {
             validate_pod_metadata_and_spec(object, ctx, &options, errors);
         }
         if ctx.subresource != "resize" {
             annotations::validate_pod_specific_annotation_updates(object, old, errors);
             let spec = object.get("spec");
-            pod::annotations(&object.get("metadata").get("annotations"), &spec, &options, errors);
+            pod::validate_pod_specific_annotations(
+                &object.get("metadata").get("annotations"),
+                &spec,
+                &options,
+                errors,
+            );
         }
 
         match ctx.subresource {
@@ -105,10 +110,10 @@ fn validate_pod_metadata_and_spec(
     options: &PodOptions<'_>,
     errors: &mut ErrorList,
 ) {
-    metadata(object, ctx, errors);
+    validate_object_meta(object, ctx, errors);
     let meta = object.get("metadata");
     let spec = object.get("spec");
-    pod::annotations(&meta.get("annotations"), &spec, options, errors);
+    pod::validate_pod_specific_annotations(&meta.get("annotations"), &spec, options, errors);
     pod::validate_pod_spec(&spec, &meta, options, errors);
 
     if spec.get("serviceAccountName").text().is_empty() {

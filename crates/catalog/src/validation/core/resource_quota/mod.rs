@@ -5,7 +5,7 @@ mod scopes;
 use crate::validation::pod::{is_huge_page, validate_resource_name, validate_resource_quantity_value};
 use pintle_meta::Value;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,
 };
 use std::collections::BTreeSet;
 
@@ -16,7 +16,7 @@ pub(super) struct ResourceQuota;
 impl Validation for ResourceQuota {
     /// Upstream: core.ValidateResourceQuota
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
         validate_resource_quota_spec(&object.get("spec"), errors);
         validate_resource_quota_status(object, errors);
     }
@@ -29,7 +29,7 @@ impl Validation for ResourceQuota {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         if ctx.subresource == "status" {
             if object.get("metadata.resourceVersion").is_empty() {
                 errors.push(object.error_path("resourceVersion").required(""));

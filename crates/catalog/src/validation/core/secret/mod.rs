@@ -5,7 +5,8 @@ mod key_pair;
 use pintle_meta::value::{check_depth, parse, syntax_error};
 use pintle_meta::{Value, base64, names};
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
+    validate_object_meta_update,
 };
 
 /// Bytes of all values together.
@@ -21,7 +22,7 @@ pub(super) struct Secret;
 impl Validation for Secret {
     /// Upstream: core.ValidateSecret
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
+        validate_object_meta(object, ctx, errors);
 
         let data = object.get("data");
         let mut total_size = 0;
@@ -44,8 +45,8 @@ impl Validation for Secret {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
-        immutable(&object.get("type"), &old.get("type"), errors);
+        validate_object_meta_update(object, old, errors);
+        validate_immutable_field(&object.get("type"), &old.get("type"), errors);
 
         if old.get("immutable").flag() {
             let detail = "field is immutable when `immutable` is set";

@@ -3,7 +3,7 @@
 
 use super::{is_headless, service_type};
 use crate::feature_gates::FeatureGates;
-use crate::validation::addresses::legacy_ip;
+use crate::validation::addresses::validate_legacy_ip;
 use pintle_meta::Value;
 use pintle_meta::net::is_ipv6;
 use pintle_schema::Lookup;
@@ -12,7 +12,7 @@ use pintle_schema::validation::{ErrorList, FieldValue};
 /// Cluster IPs, their families and the family policy. Addresses of `old` are always valid.
 ///
 /// Upstream: core.ValidateServiceClusterIPsRelatedFields
-pub(crate) fn cluster_ips(
+pub(crate) fn validate_service_cluster_ips_related_fields(
     service: &FieldValue<'_>,
     old: Option<&FieldValue<'_>>,
     gates: FeatureGates,
@@ -90,7 +90,7 @@ fn validate_addresses(
             }
             continue;
         }
-        are_valid &= legacy_ip(&address, &valid_old_ips, gates, errors);
+        are_valid &= validate_legacy_ip(&address, &valid_old_ips, gates, errors);
     }
     are_valid
 }
@@ -189,7 +189,12 @@ mod tests {
         let ty = catalog().definition("io.k8s.api.core.v1.Service").unwrap();
 
         let old = old.map(|old| FieldValue::root(old, ty));
-        cluster_ips(&FieldValue::root(&service, ty), old.as_ref(), FeatureGates::default(), &mut errors);
+        validate_service_cluster_ips_related_fields(
+            &FieldValue::root(&service, ty),
+            old.as_ref(),
+            FeatureGates::default(),
+            &mut errors,
+        );
         errors.iter().map(ToString::to_string).collect()
     }
 }

@@ -2,7 +2,7 @@
 
 use super::service_type;
 use crate::feature_gates::FeatureGates;
-use crate::validation::addresses::{legacy_cidr, legacy_ip};
+use crate::validation::addresses::{validate_legacy_cidr, validate_legacy_ip};
 use pintle_meta::net::parse_ip;
 use pintle_meta::{Value, names};
 use pintle_schema::Lookup;
@@ -32,7 +32,12 @@ pub(super) fn validate_source_ranges(
         let valid_old_cidrs = old_ranges.iter().flat_map(FieldValue::list).filter_map(Value::as_str);
         let valid_old_cidrs = Lookup::of(valid_old_cidrs.map(str::trim));
         for (index, range) in ranges.list().iter().enumerate() {
-            legacy_cidr(&error_path.item(index).with_value(&trimmed(range)), &valid_old_cidrs, gates, errors);
+            validate_legacy_cidr(
+                &error_path.item(index).with_value(&trimmed(range)),
+                &valid_old_cidrs,
+                gates,
+                errors,
+            );
         }
         return;
     }
@@ -52,7 +57,7 @@ pub(super) fn validate_source_ranges(
         |old: &FieldValue<'_>| old.get("metadata.annotations").key(SOURCE_RANGES).text() == annotation.text();
     if !old.is_some_and(is_unchanged) && !annotation.text().trim().is_empty() {
         for range in annotation.text().split(',') {
-            legacy_cidr(&annotation.with_value(&range.trim().into()), &Lookup::new(), gates, errors);
+            validate_legacy_cidr(&annotation.with_value(&range.trim().into()), &Lookup::new(), gates, errors);
         }
     }
 }
@@ -108,7 +113,7 @@ pub(super) fn validate_load_balancer_status(
         let is_old_ip = |ip: &str| old_ingress.list().iter().any(|old| old.text_at(&["ip"]) == ip);
         // The old addresses matter only if this one is invalid.
         if has_ip && !names::legacy_ip_address(ip.text()).is_empty() && !is_old_ip(ip.text()) {
-            legacy_ip(&ip, &Lookup::new(), gates, errors);
+            validate_legacy_ip(&ip, &Lookup::new(), gates, errors);
         }
 
         match (ip_mode.is_set(), has_ip) {

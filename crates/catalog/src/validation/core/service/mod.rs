@@ -11,14 +11,15 @@ mod ports;
 mod tests;
 mod warnings;
 
-pub(crate) use addresses::cluster_ips;
+pub(crate) use addresses::validate_service_cluster_ips_related_fields;
 
 use crate::feature_gates::{FeatureGates, Gate};
-use crate::validation::addresses::{balancer_warnings, endpoint_ip, legacy_ip};
+use crate::validation::addresses::{load_balancer_warnings, validate_endpoint_ip, validate_legacy_ip};
 use pintle_meta::{Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, labels, metadata, metadata_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_labels, validate_object_meta,
+    validate_object_meta_update,
 };
 
 /// Deprecated annotation, which [`TOPOLOGY_MODE`] replaced.
@@ -33,9 +34,13 @@ impl Validation for Service {
     /// Upstream: core.ValidateServiceCreate
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         if ctx.gates.is_enabled(Gate::RelaxedServiceNameValidation) {
-            metadata(object, ctx, errors);
+            validate_object_meta(object, ctx, errors);
         } else {
-            metadata(object, &ValidationContext { name_check: names::name_is_dns1035_label, ..*ctx }, errors);
+            validate_object_meta(
+                object,
+                &ValidationContext { name_check: names::name_is_dns1035_label, ..*ctx },
+                errors,
+            );
         }
 
         validate_service(object, None, ctx.gates, errors);
@@ -49,7 +54,7 @@ impl Validation for Service {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        metadata_update(object, old, errors);
+        validate_object_meta_update(object, old, errors);
         if ctx.subresource == "status" {
             balancer::validate_load_balancer_status(object, old, ctx.gates, errors);
             return;
@@ -74,7 +79,7 @@ impl Validation for Service {
         _old: &FieldValue<'_>,
         _subresource: &str,
     ) -> Vec<String> {
-        balancer_warnings(object)
+        load_balancer_warnings(object)
     }
 }
 
@@ -96,9 +101,9 @@ fn validate_service(
 
     validate_fields_of_type(service, errors);
     ports::validate_service_ports(&ports, errors);
-    labels(&service.get("spec.selector"), errors);
+    validate_labels(&service.get("spec.selector"), errors);
     validate_session_affinity(service, errors);
-    cluster_ips(service, old, gates, errors);
+    validate_service_cluster_ips_related_fields(service, old, gates, errors);
     validate_external_ips(service, old, gates, errors);
 
     let type_field = service.get("spec.type");
@@ -207,8 +212,8 @@ fn validate_external_ips(
     let valid_old_ips = Lookup::of(old_ips.iter().flat_map(FieldValue::list).filter_map(Value::as_str));
 
     for address in service.get("spec.externalIPs").items() {
-        if legacy_ip(&address, &valid_old_ips, gates, errors) {
-            endpoint_ip(&address, errors);
+        if validate_legacy_ip(&address, &valid_old_ips, gates, errors) {
+            validate_endpoint_ip(&address, errors);
         }
     }
 }

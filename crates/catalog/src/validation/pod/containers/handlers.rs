@@ -4,7 +4,7 @@ use super::ports::validate_port_number;
 use crate::fields::definition;
 use crate::validation::pod::steps::{optional_enum, required};
 use pintle_meta::{Value, names};
-use pintle_schema::validation::{ErrorList, FieldValue, non_negative};
+use pintle_schema::validation::{ErrorList, FieldValue, validate_nonnegative_field};
 
 const HOOKS_AND_PROBES: [&str; 4] = ["lifecycle", "livenessProbe", "readinessProbe", "startupProbe"];
 
@@ -84,7 +84,7 @@ fn validate_probe(
 
     let members =
         ["initialDelaySeconds", "timeoutSeconds", "periodSeconds", "successThreshold", "failureThreshold"];
-    members.iter().for_each(|member| non_negative(&probe.get(member), errors));
+    members.iter().for_each(|member| validate_nonnegative_field(&probe.get(member), errors));
 
     let grace_period = probe.get("terminationGracePeriodSeconds");
     if grace_period.is_set() && grace_period.int() <= 0 {

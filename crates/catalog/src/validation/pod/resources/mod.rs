@@ -6,7 +6,7 @@ mod whole;
 
 pub(super) use claims::Claims;
 pub(in crate::validation) use names::{
-    container_resource_name, is_extended, is_huge_page, is_native, is_overcommit_allowed,
+    is_extended, is_huge_page, is_native, is_overcommit_allowed, validate_container_resource_name,
     validate_resource_name,
 };
 pub(super) use whole::validate_pod_resources;
@@ -31,7 +31,7 @@ pub(super) fn validate_container_resource_requirements(
     errors: &mut ErrorList,
 ) {
     if !resources.is_empty() {
-        validate_resource_requirements(resources, container_resource_name, options, errors);
+        validate_resource_requirements(resources, validate_container_resource_name, options, errors);
         claims::validate_resource_claim_names(&resources.get("claims"), pod_claim_names, pod_claims, errors);
     }
 }
@@ -39,7 +39,7 @@ pub(super) fn validate_container_resource_requirements(
 /// Pod overhead.
 ///
 /// Upstream: core.validateOverhead
-pub(in crate::validation) fn overhead(
+pub(in crate::validation) fn validate_overhead(
     overhead: &FieldValue<'_>,
     options: &PodOptions<'_>,
     errors: &mut ErrorList,
@@ -49,7 +49,7 @@ pub(in crate::validation) fn overhead(
     let limits = overhead.reported_at(&error_path);
 
     let mut kinds = Kinds::default();
-    validate_resource_list(&limits, container_resource_name, options, &mut kinds, errors);
+    validate_resource_list(&limits, validate_container_resource_name, options, &mut kinds, errors);
     kinds.check(overhead, errors);
 }
 

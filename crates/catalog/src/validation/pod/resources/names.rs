@@ -100,7 +100,7 @@ pub(in crate::validation) fn validate_resource_name(
 /// Resource of containers.
 ///
 /// Upstream: core.validateContainerResourceName
-pub(in crate::validation) fn container_resource_name(
+pub(in crate::validation) fn validate_container_resource_name(
     name: &str,
     field: &FieldValue<'_>,
     errors: &mut ErrorList,

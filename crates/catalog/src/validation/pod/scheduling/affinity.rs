@@ -4,7 +4,7 @@ use super::super::PodOptions;
 use super::ratchet::ratcheted;
 use super::{label_keys, node_selector};
 use pintle_meta::names;
-use pintle_schema::validation::{ErrorList, FieldValue, label_selector};
+use pintle_schema::validation::{ErrorList, FieldValue, validate_label_selector};
 
 /// Field with required terms.
 pub(in crate::validation::pod) const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
@@ -63,7 +63,7 @@ fn pod_affinity_selector_errors(spec: &FieldValue<'_>, errors: &mut ErrorList) {
 fn validate_node_affinity(node_affinity: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
     let required = node_affinity.get(REQUIRED);
     if required.is_set() {
-        node_selector::node_selector(&required, lenient, errors);
+        node_selector::validate_node_selector(&required, lenient, errors);
     }
 
     for term in node_affinity.get(PREFERRED).items() {
@@ -112,6 +112,6 @@ fn validate_pod_affinity_term(term: &FieldValue<'_>, lenient: bool, errors: &mut
 /// Upstream: core.ValidatePodAffinityTermSelector
 fn validate_pod_affinity_term_selector(term: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
     for member in ["labelSelector", "namespaceSelector"] {
-        label_selector(&term.get(member), lenient, errors);
+        validate_label_selector(&term.get(member), lenient, errors);
     }
 }

@@ -12,6 +12,6 @@ mod tests;
 mod tolerations;
 
 pub(super) use affinity::{POD_AFFINITIES, PREFERRED, REQUIRED, validate_affinity};
-pub(in crate::validation) use node_selector::node_selector;
+pub(in crate::validation) use node_selector::validate_node_selector;
 pub(super) use spread::validate_topology_spread_constraints;
-pub(in crate::validation) use tolerations::{tolerations, validate_taint_effect};
+pub(in crate::validation) use tolerations::{validate_taint_effect, validate_tolerations};

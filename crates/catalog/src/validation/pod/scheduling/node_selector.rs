@@ -9,7 +9,11 @@ const BAD_OPERATOR: &str = "not a valid selector operator";
 /// `lenient`: label values are not validated, because the old object has invalid ones.
 ///
 /// Upstream: core.ValidateNodeSelector
-pub(in crate::validation) fn node_selector(selector: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
+pub(in crate::validation) fn validate_node_selector(
+    selector: &FieldValue<'_>,
+    lenient: bool,
+    errors: &mut ErrorList,
+) {
     let terms = selector.get("nodeSelectorTerms");
     if terms.is_empty() {
         errors.push(terms.required("must have at least one node selector term"));

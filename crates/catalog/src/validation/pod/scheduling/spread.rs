@@ -6,7 +6,7 @@ use super::ratchet::ratcheted;
 use crate::feature_gates::Gate;
 use pintle_meta::Value;
 use pintle_schema::Lookup;
-use pintle_schema::validation::{ErrorList, FieldValue, label_selector, positive};
+use pintle_schema::validation::{ErrorList, FieldValue, validate_label_selector, validate_positive_field};
 
 /// Constraints that are unique by topology key and `whenUnsatisfiable`.
 ///
@@ -19,7 +19,7 @@ pub(in crate::validation::pod) fn validate_topology_spread_constraints(
 ) {
     let last_indexes = Lookup::last(constraints.list().iter().map(constraint_key));
     for (index, (constraint, value)) in constraints.items().zip(constraints.list()).enumerate() {
-        positive(&constraint.get("maxSkew"), errors);
+        validate_positive_field(&constraint.get("maxSkew"), errors);
         validate_topology_and_action(&constraint, errors);
 
         // Of equal constraints, kube-apiserver reports all but the last.
@@ -87,7 +87,7 @@ fn validate_keys(constraint: &FieldValue<'_>, lenient: bool, errors: &mut ErrorL
 
 fn validate_selector(constraint: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
     if !lenient {
-        label_selector(&constraint.get("labelSelector"), false, errors);
+        validate_label_selector(&constraint.get("labelSelector"), false, errors);
     }
 }
 
@@ -117,7 +117,7 @@ fn validate_min_domains(constraint: &FieldValue<'_>, errors: &mut ErrorList) {
         return;
     }
 
-    positive(&min_domains, errors);
+    validate_positive_field(&min_domains, errors);
     if action.text() != "DoNotSchedule" {
         errors.push(min_domains.invalid(format!(
             "can only use minDomains if whenUnsatisfiable=DoNotSchedule, not {}",

@@ -1,7 +1,7 @@
 //! Tests of the validation of scheduling fields.
 
 use super::super::PodOptions;
-use super::{tolerations, validate_affinity, validate_topology_spread_constraints};
+use super::{validate_affinity, validate_tolerations, validate_topology_spread_constraints};
 use crate::catalog;
 use pintle_meta::value::parse;
 use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext};
@@ -20,7 +20,7 @@ fn check(old: Option<&str>, spec: &str, wanted: &[&str]) {
     let mut errors = ErrorList::new();
     validate_affinity(&spec.get("affinity"), &options, &mut errors);
     validate_topology_spread_constraints(&spec.get("topologySpreadConstraints"), &options, &mut errors);
-    tolerations(&spec.get("tolerations"), &options, &mut errors);
+    validate_tolerations(&spec.get("tolerations"), &options, &mut errors);
 
     let texts: Vec<String> = errors.iter().map(|error| error.to_string()).collect();
     let shortened: Vec<&str> = texts.iter().map(|text| text.split(" (e.g.").next().unwrap()).collect();

@@ -10,7 +10,7 @@ use std::num::IntErrorKind;
 /// Validates tolerations of pods and runtime classes.
 ///
 /// Upstream: core.ValidateTolerations
-pub(in crate::validation) fn tolerations(
+pub(in crate::validation) fn validate_tolerations(
     tolerations: &FieldValue<'_>,
     options: &PodOptions<'_>,
     errors: &mut ErrorList,

@@ -3,9 +3,11 @@
 //! Upstream: core.validateProjectionSources
 
 use super::paths;
-use crate::validation::certificates::{lifetime_range, signer_name, trust_bundle_name, user_annotations};
+use crate::validation::certificates::{
+    lifetime_range, trust_bundle_name, validate_signer_name, validate_user_annotations,
+};
 use crate::validation::pod::steps::required;
-use pintle_schema::validation::{ErrorList, FieldValue, label_selector};
+use pintle_schema::validation::{ErrorList, FieldValue, validate_label_selector};
 
 const KEY_TYPES: [&str; 6] = ["RSA3072", "RSA4096", "ECDSAP256", "ECDSAP384", "ECDSAP521", "ED25519"];
 
@@ -27,8 +29,8 @@ pub(super) fn validate_cluster_trust_bundle(source: &FieldValue<'_>, errors: &mu
             if signer.is_empty() {
                 errors.push(signer.required("must be a valid signer name"));
             }
-            signer_name(&signer, errors);
-            label_selector(&selector, false, errors);
+            validate_signer_name(&signer, errors);
+            validate_label_selector(&selector, false, errors);
         }
         (false, false) => errors.push(source.required("either name or signerName must be specified")),
     }
@@ -53,8 +55,8 @@ fn validate_bundle_name(name: &FieldValue<'_>, errors: &mut ErrorList) {
 /// Signer, key and lifetime of a certificate that the kubelet requests for the pod.
 pub(super) fn validate_pod_certificate(source: &FieldValue<'_>, errors: &mut ErrorList) {
     let signer = source.get("signerName");
-    signer_name(&signer, errors);
-    user_annotations(&source.get("userAnnotations"), errors);
+    validate_signer_name(&signer, errors);
+    validate_user_annotations(&source.get("userAnnotations"), errors);
 
     let key_type = source.get("keyType");
     if !KEY_TYPES.contains(&key_type.text()) {

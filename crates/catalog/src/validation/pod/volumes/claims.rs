@@ -1,10 +1,10 @@
 //! CSI volumes and claims.
 
-use crate::validation::core::claim_spec;
+use crate::validation::core::validate_persistent_volume_claim_spec;
 use crate::validation::pod::steps::matches_rule;
 use pintle_meta::{Value, names};
 use pintle_schema::Lookup;
-use pintle_schema::validation::{ErrorList, FieldValue, annotations, labels};
+use pintle_schema::validation::{ErrorList, FieldValue, validate_annotations, validate_labels};
 
 /// Names of the ephemeral volumes of a pod. A claim with the pod's name as its prefix is created for each.
 type EphemeralNames<'a> = Option<Lookup<&'a str>>;
@@ -13,7 +13,7 @@ type EphemeralNames<'a> = Option<Lookup<&'a str>>;
 ///
 /// Upstream: core.validateCSIVolumeSource
 pub(super) fn validate_csi_volume_source(source: &FieldValue<'_>, errors: &mut ErrorList) {
-    csi_driver(&source.get("driver"), errors);
+    validate_csi_driver_name(&source.get("driver"), errors);
     if !source.get("nodePublishSecretRef").is_set() {
         return;
     }
@@ -30,7 +30,7 @@ pub(super) fn validate_csi_volume_source(source: &FieldValue<'_>, errors: &mut E
 /// Name of a CSI driver.
 ///
 /// Upstream: core.ValidateCSIDriverName
-pub(in crate::validation) fn csi_driver(driver: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(in crate::validation) fn validate_csi_driver_name(driver: &FieldValue<'_>, errors: &mut ErrorList) {
     let name = driver.text();
     if name.is_empty() {
         errors.push(driver.required(""));
@@ -59,8 +59,8 @@ pub(super) fn validate_ephemeral_volume_source(
     if !template.is_set() {
         errors.push(template.required(""));
     } else {
-        template_metadata(&template.get("metadata"), errors);
-        claim_spec(&template.get("spec"), None, errors);
+        validate_template_object_meta(&template.get("metadata"), errors);
+        validate_persistent_volume_claim_spec(&template.get("spec"), None, errors);
     }
 
     let name = volume.get("name");
@@ -74,9 +74,12 @@ pub(super) fn validate_ephemeral_volume_source(
 /// Metadata of a template: labels and annotations only.
 ///
 /// Upstream: core.ValidateTemplateObjectMeta
-pub(in crate::validation) fn template_metadata(metadata: &FieldValue<'_>, errors: &mut ErrorList) {
-    annotations(&metadata.get("annotations"), errors);
-    labels(&metadata.get("labels"), errors);
+pub(in crate::validation) fn validate_template_object_meta(
+    metadata: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
+    validate_annotations(&metadata.get("annotations"), errors);
+    validate_labels(&metadata.get("labels"), errors);
 
     let fields = metadata.value().as_map().into_iter().flat_map(|map| map.iter());
     let fields = fields.map(|(name, value)| (name.as_str(), value));

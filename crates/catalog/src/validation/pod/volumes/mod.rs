@@ -11,7 +11,7 @@ mod paths;
 mod projected;
 mod shared;
 
-pub(in crate::validation) use claims::{csi_driver, template_metadata};
+pub(in crate::validation) use claims::{validate_csi_driver_name, validate_template_object_meta};
 pub(in crate::validation) use initiators::is_iscsi_name;
 pub(in crate::validation) use paths::validate_path_no_backsteps;
 pub(super) use paths::{has_backsteps, validate_local_descending_path};

@@ -50,7 +50,7 @@ pub(in crate::validation) fn pod_warnings(pod: &FieldValue<'_>) -> Vec<String> {
 }
 
 /// Warnings of a pod template.
-pub(in crate::validation) fn warnings(template: &FieldValue<'_>) -> Vec<String> {
+pub(in crate::validation) fn warnings_for_pod_template(template: &FieldValue<'_>) -> Vec<String> {
     let mut warnings = Vec::new();
     warnings_for_pod_spec_and_meta(template, true, &mut warnings);
     warnings

@@ -61,7 +61,7 @@ impl ResponseEncoder {
             if has_items_first { (&[], empty_list.raw) } else { (empty_list.raw, &[]) };
         let mut head = ReverseWriter::with_capacity(256);
         head.bytes(before);
-        protobuf::begin(&empty_list.api_version, &empty_list.kind, length + after.len(), &mut head);
+        protobuf::begin_envelope(&empty_list.api_version, &empty_list.kind, length + after.len(), &mut head);
         let head = head.finish().map_err(internal)?.to_vec();
         let tail = [after, protobuf::END].concat();
 

@@ -217,6 +217,6 @@ impl ResponseEncoder {
     fn key(&self, form: SharedForm, entry: &Entry, revision: Revision) -> Option<EncodingKey> {
         let generation = self.endpoint.resource.generation;
         let key = EncodingKey::current(entry, generation, self.group_version.clone(), form as u32)?;
-        Some(if revision == entry.mod_revision() { key } else { key.shown_at(revision) })
+        Some(if revision == entry.mod_revision() { key } else { key.with_resource_version(revision) })
     }
 }

@@ -20,7 +20,7 @@ pub(super) async fn allocate(
     let cluster = families(&ctx.server);
     let mut old = old.cloned();
     if let Some(old) = &mut old {
-        service_allocation::complete(old, cluster.first().copied());
+        service_allocation::default_on_read_ip_families(old, cluster.first().copied());
     }
 
     service_allocation::default_allocated(service, old.as_ref(), &cluster, ctx.server.config.feature_gates)
@@ -71,10 +71,10 @@ async fn allocate_addresses(
     let allocator = ip_addresses::AddressAllocator { ctx, owner: &owner, dry_run };
     let shown = requested_addresses(service);
 
-    for wanted in &needed.wanted {
+    for wanted in &needed.requested {
         let allocated =
             allocator.allocate(wanted).await.map_err(|why| why.into_status(&owner, &shown, wanted))?;
-        service_allocation::set_cluster_ip(service, wanted.at, allocated.address);
+        service_allocation::set_cluster_ip(service, wanted.index, allocated.address);
         if allocated.is_new {
             allocation.allocated.addresses.push(allocated.address);
         }
@@ -107,14 +107,14 @@ async fn allocate_ports(
         return Ok(());
     }
 
-    let mut chance = |below| server.sources.below(below);
+    let mut random = |below| server.sources.below(below);
     let before = service.clone();
     let choose = |ports: &mut service_allocation::NodePortRange| {
         let mut service = before.clone();
         let allocated_before = ports.clone();
         let dry_run = if dry_run { Some(Default::default()) } else { None };
 
-        let mut choice = NodePortAllocation { ports, chance: &mut chance, dry_run };
+        let mut choice = NodePortAllocation { ports, random: &mut random, dry_run };
         let unused = service_allocation::allocate_node_ports(&mut service, old, &mut choice)
             .map_err(|error| to_status(before.name(), error))?;
 

@@ -56,7 +56,7 @@ async fn unknown_fields_are_stored_but_not_in_the_response() {
     let mut created = create(&ctx, POD, false).await;
 
     let known = Envelope::read(&created.stored).unwrap().raw;
-    let of_newer_server = protobuf::seal("v1", "Pod", ReverseWriter::default(), |out| {
+    let of_newer_server = protobuf::write_envelope("v1", "Pod", ReverseWriter::default(), |out| {
         out.text(99, b"newer");
         out.bytes(known);
     });

@@ -14,7 +14,7 @@ use std::net::IpAddr;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterIpChange {
     /// Allocated before the write.
-    pub wanted: Vec<ClusterIpRequest>,
+    pub requested: Vec<ClusterIpRequest>,
     /// Released after the write.
     pub released: Vec<IpAddr>,
 }
@@ -23,7 +23,7 @@ pub struct ClusterIpChange {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterIpRequest {
     /// Index in `clusterIPs`.
-    pub at: usize,
+    pub index: usize,
     /// IP family.
     pub family: IpFamily,
     /// Requested address; `None` for any.
@@ -67,11 +67,11 @@ fn allocations(service: &Value, from: usize) -> ClusterIpChange {
     let parse_family = |family: &Value| family.as_str().and_then(IpFamily::parse);
     let families = families(service).iter().filter_map(parse_family).enumerate().skip(from);
     let request = |(index, family)| ClusterIpRequest {
-        at: index,
+        index,
         family,
         address: ips(service).get(index).and_then(address_of),
     };
-    ClusterIpChange { wanted: families.map(request).collect(), released: Vec::new() }
+    ClusterIpChange { requested: families.map(request).collect(), released: Vec::new() }
 }
 
 /// Cluster IPs of a Service.

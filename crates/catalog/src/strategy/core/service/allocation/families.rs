@@ -6,7 +6,7 @@ use crate::cells::is_set;
 use crate::feature_gates::FeatureGates;
 use crate::fields::set_at;
 use crate::strategy::core::service::ty;
-use crate::validation::cluster_ips;
+use crate::validation::validate_service_cluster_ips_related_fields;
 use pintle_meta::net::is_ipv6;
 use pintle_meta::{FieldError, Value};
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -72,7 +72,12 @@ pub(super) fn init_ip_family_fields(
 
     let mut errors = ErrorList::new();
     let old_service = old.map(|old| FieldValue::root(old, ty()));
-    cluster_ips(&FieldValue::root(service, ty()), old_service.as_ref(), gates, &mut errors);
+    validate_service_cluster_ips_related_fields(
+        &FieldValue::root(service, ty()),
+        old_service.as_ref(),
+        gates,
+        &mut errors,
+    );
     if !errors.is_empty() {
         return Err(errors.into_vec());
     }

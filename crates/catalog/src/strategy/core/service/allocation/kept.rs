@@ -83,7 +83,7 @@ fn set_only_ip(service: &mut Value, ip: &str) {
 
 /// Adds `clusterIPs`, `ipFamilies` and `ipFamilyPolicy` to a Service that was stored before these existed. The family
 /// of a headless one is that of the cluster, `primary`.
-pub fn complete(service: &mut Value, primary: Option<IpFamily>) {
+pub fn default_on_read_ip_families(service: &mut Value, primary: Option<IpFamily>) {
     normalize_cluster_ips(service, None);
     if is_external_name(service) || !families(service).is_empty() {
         return;

@@ -11,7 +11,7 @@ pub use addresses::{
     ClusterIpChange, ClusterIpRequest, allocated_cluster_ips, cluster_ip_change, set_cluster_ip,
 };
 pub use families::IpFamily;
-pub use kept::complete;
+pub use kept::default_on_read_ip_families;
 pub use node_port_range::{NodePortError, NodePortRange};
 pub use ports::{NodePortAllocation, allocate_node_ports, allocated_node_ports, has_node_ports};
 

@@ -15,7 +15,7 @@ pub struct NodePortAllocation<'a> {
     /// Node ports of the cluster. The caller stores them after the allocation.
     pub ports: &'a mut NodePortRange,
     /// Random number below its argument.
-    pub chance: &'a mut dyn FnMut(u64) -> u64,
+    pub random: &'a mut dyn FnMut(u64) -> u64,
     /// Ports that a dry run has taken; `None` for other writes. kube-apiserver does not check their range.
     pub dry_run: Option<BTreeSet<i64>>,
 }
@@ -82,7 +82,7 @@ impl NodePortAllocation<'_> {
             return Ok(port);
         }
 
-        let node_port = self.ports.allocate_next(self.chance);
+        let node_port = self.ports.allocate_next(self.random);
         node_port
             .map_err(|error| AllocationError::Internal(format!("failed to allocate a nodePort: {error}")))
     }
@@ -186,7 +186,7 @@ fn alloc_health_check_node_port(
         });
     }
 
-    let node_port = allocation.ports.allocate_next(allocation.chance).map_err(|error| {
+    let node_port = allocation.ports.allocate_next(allocation.random).map_err(|error| {
         AllocationError::Internal(format!("failed to allocate a HealthCheck NodePort 0: {error}"))
     })?;
     set_at(ty(), service, &HEALTH_CHECK, node_port);

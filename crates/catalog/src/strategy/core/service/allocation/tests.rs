@@ -17,8 +17,8 @@ fn allocation(cluster: &[IpFamily], old: Option<&str>, spec: &str) -> String {
     }
 
     let list = |values: &[Value]| values.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(",");
-    let ClusterIpChange { wanted, released } = cluster_ip_change(&actual, old.as_ref());
-    let wanted: Vec<String> = wanted
+    let ClusterIpChange { requested, released } = cluster_ip_change(&actual, old.as_ref());
+    let requested: Vec<String> = requested
         .into_iter()
         .map(|request| {
             request.address.map_or_else(|| request.family.as_str().to_owned(), |ip| ip.to_string())
@@ -31,7 +31,7 @@ fn allocation(cluster: &[IpFamily], old: Option<&str>, spec: &str) -> String {
         "{policy} {} {} +{} -{}",
         list(families(&actual)),
         list(ips(&actual)),
-        wanted.join(","),
+        requested.join(","),
         released.join(",")
     )
 }
@@ -42,7 +42,7 @@ fn ambiguous_cluster_ips_are_allocated_as_ipv4_and_keep_their_spelling() {
     for text in ["10.0.0.007", "::ffff:10.0.0.7"] {
         let sent =
             service(&format!(r#"{{"clusterIP":"{text}","clusterIPs":["{text}"],"ipFamilies":["IPv4"]}}"#));
-        assert_eq!(cluster_ip_change(&sent, None).wanted[0].address, Some(address));
+        assert_eq!(cluster_ip_change(&sent, None).requested[0].address, Some(address));
         assert_eq!(allocated_cluster_ips(&sent), [address]);
 
         let mut actual = sent.clone();
@@ -159,7 +159,7 @@ fn services_without_ip_families_are_defaulted() {
         (r#"{"type":"ExternalName"}"#, "  "),
     ] {
         let mut actual = service(spec);
-        complete(&mut actual, Some(V6));
+        default_on_read_ip_families(&mut actual, Some(V6));
         let list = |values: &[Value]| values.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(",");
         let text = format!("{} {} {}", actual.text_at(&POLICY), list(families(&actual)), list(ips(&actual)));
         assert_eq!(text, expected, "{spec}");
@@ -187,7 +187,7 @@ fn node_ports(old: Option<&str>, spec: &str, dry_run: bool) -> String {
     let mut actual = service(spec);
     let old = old.map(service);
     let mut allocation =
-        NodePortAllocation { ports: &mut ports, chance: &mut |_| 0, dry_run: dry_run.then(Default::default) };
+        NodePortAllocation { ports: &mut ports, random: &mut |_| 0, dry_run: dry_run.then(Default::default) };
 
     match allocate_node_ports(&mut actual, old.as_ref(), &mut allocation) {
         Ok(released) => {

@@ -1,7 +1,7 @@
 //! `podIPs` and `hostIPs`: at most one address of each IP family.
 
 use crate::feature_gates::FeatureGates;
-use crate::validation::addresses::{ip_warning, legacy_ip};
+use crate::validation::addresses::{ip_warning, validate_legacy_ip};
 use pintle_meta::net::{is_ipv6, parse_ip};
 use pintle_meta::{FieldError, FieldErrorKind};
 use pintle_schema::Lookup;
@@ -55,7 +55,7 @@ fn validate_ips(ips: &FieldValue<'_>, old: &FieldValue<'_>, gates: FeatureGates,
     let valid_old_ips = Lookup::of(old.list().iter().map(|item| item.text_at(&["ip"])));
     for item in ips.items() {
         // kube-apiserver reports the item, not its `ip`.
-        legacy_ip(&item.with_value(&item.value()["ip"]), &valid_old_ips, gates, errors);
+        validate_legacy_ip(&item.with_value(&item.value()["ip"]), &valid_old_ips, gates, errors);
     }
 
     if ips.len() > 1 {

@@ -9,7 +9,7 @@ mod users;
 use crate::feature_gates::{FeatureGates, Gate};
 use pintle_meta::{Value, names};
 use pintle_schema::Lookup;
-use pintle_schema::validation::{ErrorList, FieldValue, immutable};
+use pintle_schema::validation::{ErrorList, FieldValue, validate_immutable_field};
 
 /// Lists of container statuses, each with the list of the spec that it belongs to.
 const STATUSES: [(&str, &str); 3] = [
@@ -44,7 +44,7 @@ pub(super) fn validate_pod_status_update(
     validate_pod_conditions(&status.get("conditions"), errors);
     validate_node_names(pod, old, gates, errors);
     validate_observed_generation(&status.get("observedGeneration"), errors);
-    immutable(&status.get("qosClass"), &old_status.get("qosClass"), errors);
+    validate_immutable_field(&status.get("qosClass"), &old_status.get("qosClass"), errors);
     ends::validate_container_state_transitions(&status, &old_status, &old.get("spec"), gates, errors);
 
     let spec = pod.get("spec");
