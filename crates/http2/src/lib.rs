@@ -1,5 +1,5 @@
 //! HTTP/2 without I/O: the server side of a connection, for the API server, and the header blocks of a
-//! client, for the filter of `:authority` in a storage node.
+//! client, for the filter of `:authority` in a storage member.
 //!
 //! ```text
 //! server (streams, flow control, requests) -+-> head (frame headers)

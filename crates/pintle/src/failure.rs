@@ -50,15 +50,15 @@ pub(crate) enum Failure {
     InUse(PathBuf),
     /// The data directory holds a cluster of another size than requested.
     #[error(
-        "{directory} holds a cluster of {has} storage nodes, not {requested}\nhelp: start it with --nodes {has}, choose another directory \
+        "{directory} holds a cluster of {has} storage members, not {requested}\nhelp: start it with --nodes {has}, choose another directory \
              with --data-dir, or remove {directory} to create a new cluster"
     )]
     OtherCluster {
         /// Its directory.
         directory: PathBuf,
-        /// Number of storage nodes in the directory.
+        /// Number of storage members in the directory.
         has: usize,
-        /// Requested number of storage nodes.
+        /// Requested number of storage members.
         requested: usize,
     },
     /// A child process that ended before it was ready.
@@ -86,7 +86,7 @@ pub(crate) enum Failure {
     /// A start that fails again until the flags, the data directory or the program change.
     #[error("{0}")]
     Permanent(String),
-    /// A storage node that failed to start or stopped with an error.
+    /// A storage member that failed to start or stopped with an error.
     #[error("{0}")]
     Storage(String),
     /// An API server that failed to start.

@@ -32,7 +32,7 @@ impl LogFilter {
             let of_module = modules.filter(|(pattern, _)| matches_module(pattern, path));
             of_module.map(|(_, level)| *level).fold(self.level, Level::max)
         } else if target.starts_with(CONSENSUS) {
-            // Its warnings are about single attempts; the storage node logs their consequences.
+            // Its warnings are about single attempts; the storage member logs their consequences.
             if self.level == Level::TRACE { Level::DEBUG } else { Level::ERROR }
         } else {
             self.level.min(Level::WARN)

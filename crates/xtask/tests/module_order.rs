@@ -1,5 +1,5 @@
 //! Allowed dependencies between crates, compared with their manifests, and the order of modules. A new dependency
-//! between crates needs an entry here and a page in docs/decisions/.
+//! between crates needs an entry here, and its reason in ARCHITECTURE.md.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -60,7 +60,7 @@ async fn one_trace_joins_the_client_the_api_server_and_storage() {
     let spans = collector.spans();
     assert!(spans.iter().all(|(_, span)| hex(&span.trace_id) == TRACE), "other requests are not sampled");
     assert!(!format!("{spans:?}").contains(SECRET));
-    // From the client to the log of the storage node, each span is the parent of the next one.
+    // From the client to the log of the storage member, each span is the parent of the next one.
     let mut parent = PARENT.to_owned();
     for (service, name) in [
         ("apiserver", "POST /api/v1/namespaces/{:namespace}/secrets"),

@@ -38,7 +38,7 @@ pub(crate) fn command(directory: &Directory, nodes: &str) -> Command {
 }
 
 impl Cluster {
-    /// Starts three storage nodes and two API servers, and waits until all are ready.
+    /// Starts three storage members and two API servers, and waits until all are ready.
     pub(crate) fn start(directory: &Arc<Directory>) -> Cluster {
         Cluster::start_by(command(directory, "3"), directory, 5)
     }

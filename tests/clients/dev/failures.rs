@@ -18,7 +18,7 @@ async fn cluster_survives_the_loss_of_any_single_process() {
     let mut watch = kubectl.follow(watch);
     while watch.line().await != "configmap/before" {}
 
-    // Each storage node is killed once, the leader among them: writes and the watch continue.
+    // Each storage member is killed once, the leader among them: writes and the watch continue.
     for node in ["storage-1", "storage-2", "storage-3"] {
         cluster.kill(node);
         until_good(&kubectl, &format!("create configmap without-{node}")).await;

@@ -35,7 +35,7 @@ async fn processes_exit_with_the_parent_and_a_restart_has_all_data() {
     assert_eq!(other.status.code(), Some(1));
     let stderr = String::from_utf8(other.stderr).unwrap();
     assert!(
-        stderr.contains("holds a cluster of 3 storage nodes, not 5\nhelp: start it with --nodes 3"),
+        stderr.contains("holds a cluster of 3 storage members, not 5\nhelp: start it with --nodes 3"),
         "{stderr}"
     );
 

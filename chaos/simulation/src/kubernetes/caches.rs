@@ -91,7 +91,7 @@ impl ControlPlane {
             keys_only: true,
             ..RangeRequest::default()
         };
-        let node = self.newest_node().ok_or("no storage node runs")?;
+        let node = self.newest_node().ok_or("no storage member runs")?;
         let found = node.store().range(&request).map_err(|error| error.to_string())?;
 
         let name = |key: &[u8]| String::from_utf8_lossy(&key[prefix.len()..]).into_owned();

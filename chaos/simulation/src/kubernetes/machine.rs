@@ -21,7 +21,7 @@ const IDLE_INTERVAL: u64 = 4000;
 const TICK: Duration = Duration::from_millis(1);
 
 thread_local! {
-    /// The time, and the machine that runs; `None` for the storage nodes.
+    /// The time, and the machine that runs; `None` for the storage members.
     static RUNNING: Cell<(u64, Option<Address>)> = const { Cell::new((0, None)) };
 }
 
@@ -31,7 +31,7 @@ pub(super) fn clocks(now: u64, offset: i64) -> Clocks {
     Clocks { monotonic: Duration::from_micros(now), wall: Duration::from_micros(wall) }
 }
 
-/// Sets the clocks for the storage nodes.
+/// Sets the clocks for the storage members.
 pub(super) fn switch_to_storage(now: u64) {
     set_clocks(clocks(now, 0));
     RUNNING.set((now, None));

@@ -1,4 +1,4 @@
-//! etcd's gRPC API of the storage nodes on simulated sockets, and the storage client of an API server.
+//! etcd's gRPC API of the storage members on simulated sockets, and the storage client of an API server.
 
 use super::valve::Valve;
 use crate::network::{Address, Network, Socket, Sockets};
@@ -22,7 +22,7 @@ use std::sync::Arc;
 use tonic::body::Body;
 use tonic::codegen::Service;
 
-/// Addresses that storage nodes can have.
+/// Addresses that storage members can have.
 pub(super) const NODES: Range<Address> = 0..HOSTS;
 /// Host names in the endpoints of the API servers.
 const NAMES: [&str; 3] = ["storage-a", "storage-b", "storage-c"];

@@ -1,4 +1,4 @@
-//! Embedded storage: a storage node in the process of an API server. The API server calls it directly. The etcd API is
+//! Embedded storage: a storage member in the process of an API server. The API server calls it directly. The etcd API is
 //! served on a socket in the data directory and optionally over TCP, for backups and `etcdctl`.
 //!
 //! The node is the only member of its cluster and has the defaults of etcd's flags, so that `pintle storage` can open
@@ -56,7 +56,7 @@ const URLS_HELP: &str =
     "check --embedded-storage-listen-client-urls and the TLS files of the embedded storage";
 const FAILED_HELP: &str = "acknowledged writes are not lost: restart when the disk is healthy";
 
-/// Running storage node.
+/// Running storage member.
 pub(super) struct EmbeddedNode {
     directory: PathBuf,
     node: Node,

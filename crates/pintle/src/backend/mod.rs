@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! StorageBackend::Memory --> Memory          lost with the process
-//! StorageBackend::Directory --> EmbeddedNode    durable storage node in this process, which also serves the etcd API
+//! StorageBackend::Directory --> EmbeddedNode    durable storage member in this process, which also serves the etcd API
 //! StorageBackend::Etcd   --> Etcd            client of etcd or `pintle storage`
 //! ```
 //! The API server does not know which one it uses. The clusters of `--etcd-servers-overrides` always have a

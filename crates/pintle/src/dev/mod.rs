@@ -103,7 +103,7 @@ pub(crate) struct DevArgs {
         default_missing_value = "true"
     )]
     front_proxy: bool,
-    /// Run a cluster of processes with this number of storage nodes [default with --apiservers: 3]
+    /// Run a cluster of processes with this number of storage members [default with --apiservers: 3]
     #[arg(long, value_name = "COUNT", value_parser = ["1", "3", "5"], conflicts_with = "in_memory")]
     nodes: Option<String>,
     /// Run a cluster of processes with this number of API servers [default with --nodes: 1]
@@ -128,7 +128,7 @@ pub(crate) struct DevArgs {
 }
 
 impl DevArgs {
-    /// Number of storage nodes and API servers, if a cluster of processes is requested.
+    /// Number of storage members and API servers, if a cluster of processes is requested.
     fn cluster(&self) -> Option<(usize, usize)> {
         if self.nodes.is_none() && self.apiservers.is_none() && !self.second_storage {
             return None;

@@ -161,7 +161,7 @@ pub(crate) enum StorageBackend {
     /// Memory of this process.
     #[default]
     Memory,
-    /// Storage node in this process, with a data directory.
+    /// Storage member in this process, with a data directory.
     Directory(EmbeddedStorage),
     /// Servers of the etcd API.
     Etcd(EtcdServers),
@@ -176,7 +176,7 @@ pub(crate) struct OverrideCluster {
     pub(crate) prefixes: Vec<&'static str>,
 }
 
-/// Storage node in this process.
+/// Storage member in this process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct EmbeddedStorage {
     /// Data directory; created if missing.

@@ -199,7 +199,7 @@ pub(crate) struct StorageArgs {
 }
 
 impl StorageArgs {
-    /// Options of the storage node.
+    /// Options of the storage member.
     pub(super) fn options(&self) -> Result<Options, Failure> {
         if self.max_request_bytes > REQUEST_MAX {
             return Err(permanent(format!(

@@ -63,7 +63,7 @@ pub enum DataDirError {
     },
     /// The directory belongs to another member.
     #[error(
-        "{} belongs to member {found:x} of cluster {cluster:x}, but the flags make this node member {wanted:x}; use \
+        "{} belongs to member {found:x} of cluster {cluster:x}, but the flags describe member {wanted:x}; use \
          the flags that the member was created with, or another data directory",
         path.display()
     )]

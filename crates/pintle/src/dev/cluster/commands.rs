@@ -58,7 +58,7 @@ impl StorageCredentials {
     }
 }
 
-/// Commands of the storage nodes, in the order of [`Plan::all_nodes`].
+/// Commands of the storage members, in the order of [`Plan::all_nodes`].
 ///
 /// # Errors
 /// If a path is not valid UTF-8, or a directory can't be created.
@@ -139,12 +139,12 @@ pub(super) fn apiservers(
     plan.apiservers.iter().enumerate().map(spec).collect()
 }
 
-/// Client URLs of storage nodes.
+/// Client URLs of storage members.
 pub(super) fn endpoints(nodes: &[MemberPorts]) -> Vec<String> {
     nodes.iter().map(|node| format!("https://127.0.0.1:{}", node.client)).collect()
 }
 
-/// Name of a storage node, and of its directory.
+/// Name of a storage member, and of its directory.
 pub(super) fn node_name(at: usize) -> String {
     format!("storage-{}", at + 1)
 }

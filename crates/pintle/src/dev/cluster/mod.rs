@@ -101,7 +101,7 @@ impl Setup<'_> {
             events,
         };
         wait_for_previous_processes(&self.home, &self.plan, self.args.port).await?;
-        eprintln!("starting the storage nodes");
+        eprintln!("starting the storage members");
         tiers.storage.start(nodes, 0, &sender);
         terminal.until_all_serve(0..first).await?;
         second_storage::move_objects(&self.plan, &self.storage).await?;
@@ -164,9 +164,9 @@ struct Processes {
 }
 
 impl Processes {
-    /// Stops the API servers, then the storage nodes. A signal kills all at once.
+    /// Stops the API servers, then the storage members. A signal kills all at once.
     async fn stop(&mut self, signals: &mut Signals) {
-        eprintln!("stopping the API servers, then the storage nodes; another signal kills all processes");
+        eprintln!("stopping the API servers, then the storage members; another signal kills all processes");
         let in_order = async {
             // Open requests of API servers need the storage.
             self.apiservers.stop().await;

@@ -20,7 +20,7 @@ const HELP: &str = "remove the directory `cluster` to create a new cluster";
 /// Ports of all processes, stored as JSON.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Plan {
-    /// Storage nodes.
+    /// Storage members.
     pub(super) nodes: Vec<MemberPorts>,
     /// Nodes of the second storage cluster; none if there is only one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -29,7 +29,7 @@ pub(super) struct Plan {
     pub(super) apiservers: Vec<u16>,
 }
 
-/// Ports of a storage node.
+/// Ports of a storage member.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct MemberPorts {
     /// Client port.
@@ -41,7 +41,7 @@ pub(super) struct MemberPorts {
 /// Requested size of the cluster.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ClusterSize {
-    /// Number of storage nodes.
+    /// Number of storage members.
     pub(super) nodes: usize,
     /// Whether there is a second storage cluster, with as many nodes.
     pub(super) has_second_storage: bool,
@@ -55,7 +55,7 @@ impl Plan {
     /// Reads the plan in `directory`, or creates it.
     ///
     /// # Errors
-    /// If the stored plan has other storage nodes, the file can't be read or written, or no port is free.
+    /// If the stored plan has other storage members, the file can't be read or written, or no port is free.
     pub(super) fn load_or_create(directory: &Path, requested: ClusterSize) -> Result<Plan, Failure> {
         make_directory(directory, HELP)?;
         let path = directory.join(PLAN_FILE);
@@ -181,7 +181,7 @@ mod tests {
         assert_eq!(high, "--port=65535 leaves no ports for 2 API servers");
         let other =
             Plan::load_or_create(&directory, ClusterSize { nodes: 1, ..requested }).unwrap_err().to_string();
-        assert!(other.contains("holds a cluster of 3 storage nodes, not 1"), "{other}");
+        assert!(other.contains("holds a cluster of 3 storage members, not 1"), "{other}");
 
         let two =
             Plan::load_or_create(&directory, ClusterSize { has_second_storage: true, ..requested }).unwrap();

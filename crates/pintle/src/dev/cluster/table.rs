@@ -5,7 +5,7 @@ use crate::version;
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
-/// Processes, storage nodes first.
+/// Processes, storage members first.
 #[derive(Debug)]
 pub(super) struct Table {
     /// One row per process.
@@ -48,9 +48,9 @@ Paste the line above into another terminal, then try:
   kubectl create configmap hello --from-literal=greeting=hi
   kubectl --context={last} get configmap hello --output=yaml
   kubectl get configmaps --watch      # leave it running
-  kill -9 {node:<19}         # a storage node: with three of them the others continue
+  kill -9 {node:<19}         # a storage member: with three of them the others continue
   kill -9 {apiserver:<19}         # an API server: use another context in the meantime
-  kill -STOP {node:<16}         # pauses a storage node; kill -CONT resumes it
+  kill -STOP {node:<16}         # pauses a storage member; kill -CONT resumes it
   pintle ctl {control} \\
     endpoint status --write-out=table
 
@@ -62,7 +62,7 @@ Objects are stored in {home}. Press Ctrl-C to stop all processes.
             kubeconfig = quoted(&kubeconfig.display().to_string()),
             version = version::KUBERNETES_VERSION,
             servers = count(self.rows.len() - nodes, "API server"),
-            tier = count(nodes, "storage node"),
+            tier = count(nodes, "storage member"),
             table = self.lines(),
             logs = home.join("logs").display(),
             home = home.display(),
@@ -105,7 +105,7 @@ mod tests {
         let text = Table { rows }.greeting(Path::new("/d/kubeconfig"), "", Path::new("/d/cluster"), "--x");
         assert_eq!(text.lines().next(), Some("export KUBECONFIG=/d/kubeconfig"));
         for expected in [
-            "is served by 1 API server on 1 storage node,",
+            "is served by 1 API server on 1 storage member,",
             "\n  storage-1    101      https://127.0.0.1:101   /d/cluster/storage-1\n",
             "\n  apiserver-1  6443     https://127.0.0.1:6443  -\n",
             "\n  kill -9 101 ",
