@@ -40,11 +40,9 @@ pub struct WebhookWait(Option<Arc<RequestUsage>>);
 /// result is dropped.
 pub fn wait_for_webhook() -> WebhookWait {
     let Some(usage) = RequestUsage::current() else { return WebhookWait(None) };
-    usage
-        .webhook_calls
-        .lock()
-        .get_or_insert_with(|| WebhookCalls { count: 0, since: Instant::now() })
-        .count += 1;
+
+    let first_call = || WebhookCalls { count: 0, since: Instant::now() };
+    usage.webhook_calls.lock().get_or_insert_with(first_call).count += 1;
 
     if let Some(ticket) = usage.ticket.get() {
         ticket.park();
@@ -55,11 +53,12 @@ pub fn wait_for_webhook() -> WebhookWait {
 impl Drop for WebhookWait {
     fn drop(&mut self) {
         let Some(usage) = &self.0 else { return };
-        let ended = usage.webhook_calls.lock().take_if(|calls| {
+
+        let ended_calls = usage.webhook_calls.lock().take_if(|calls| {
             calls.count -= 1;
             calls.count == 0
         });
-        let Some(calls) = ended else { return };
+        let Some(calls) = ended_calls else { return };
 
         usage.add_wait(Wait::Webhook, calls.since.elapsed());
         if let Some(ticket) = usage.ticket.get() {
@@ -72,6 +71,7 @@ impl Drop for WebhookWait {
 /// waits for another one afterwards.
 pub async fn wait_for_client<T>(read: impl Future<Output = T>) -> T {
     let mut read = pin!(read);
+    // A body that has arrived already costs the request neither its seat nor a second wait for one.
     if let Poll::Ready(body) = poll_fn(|context| Poll::Ready(read.as_mut().poll(context))).await {
         return body;
     }
@@ -81,6 +81,7 @@ pub async fn wait_for_client<T>(read: impl Future<Output = T>) -> T {
     if let Some(ticket) = ticket {
         ticket.park();
     }
+
     let waiting = usage.wait_for(Wait::Client);
     let body = read.await;
     drop(waiting);

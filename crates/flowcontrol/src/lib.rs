@@ -7,15 +7,11 @@ mod flow;
 mod usage;
 
 pub mod accounts;
-
 pub mod cpu;
-
 pub mod memory;
-
 pub mod priority;
-
-pub use current::{WebhookWait, wait_for_client, wait_for_webhook};
 pub mod slowest_webhook;
 
+pub use current::{WebhookWait, wait_for_client, wait_for_webhook};
 pub use flow::Flow;
 pub use usage::{Rejection, RequestUsage, Wait, Waiting};

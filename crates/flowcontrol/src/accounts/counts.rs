@@ -49,7 +49,7 @@ impl Counts {
     /// The largest share of `total` that any of the numbers has. So whoever leads in one of them is heavy.
     pub(super) fn weight(self, total: Counts) -> f64 {
         let pairs = self.numbers().into_iter().zip(total.numbers());
-        pairs.map(|(own, all)| own as f64 / all.max(1) as f64).fold(0.0, f64::max)
+        pairs.map(|(number, sum)| number as f64 / sum.max(1) as f64).fold(0.0, f64::max)
     }
 
     fn numbers(self) -> [u64; 7] {

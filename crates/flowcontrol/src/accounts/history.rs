@@ -48,6 +48,7 @@ impl History {
         let now = Instant::now();
         let mut tables = vec![Arc::new(self.current.clone())];
         let mut start = self.current_start;
+
         for interval in self.past.iter().take_while(|interval| now - interval.end < window) {
             tables.push(Arc::clone(&interval.table));
             start = interval.start;

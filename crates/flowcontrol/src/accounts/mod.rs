@@ -86,14 +86,15 @@ impl Accounts {
         let mut sum = Table::default();
         self.collect(Some(&mut sum)).await;
 
-        let (intervals, covered) = self.history.lock().within(window);
+        // The tables are added without the lock, so that other tasks can run in between.
+        let (intervals, covered_time) = self.history.lock().within(window);
         for interval in intervals {
             sum.add_all(&interval);
             yield_now().await;
         }
 
         sum.trim();
-        (sum.accounts(), covered)
+        (sum.accounts(), covered_time)
     }
 
     /// Moves the counts of all shards into the history, in slices. Counts the open watches in `watches`.

@@ -90,6 +90,7 @@ impl Shard {
 impl Stream {
     fn collect(&mut self) -> Counts {
         let total = Counts::of(&self.usage);
-        total.since(std::mem::replace(&mut self.collected, total))
+        let previous = std::mem::replace(&mut self.collected, total);
+        total.since(previous)
     }
 }

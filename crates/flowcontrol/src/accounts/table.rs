@@ -86,17 +86,19 @@ impl Table {
         let mut rows: Vec<_> = self.rows.iter().map(|(key, counts)| (key.fields(), *counts)).collect();
         rows.sort_unstable_by_key(|(fields, counts)| (std::cmp::Reverse(counts.cpu_nanoseconds), *fields));
 
-        let account = |(fields, counts): (Fields<'_>, Counts)| {
+        let to_account = |(fields, counts): (Fields<'_>, Counts)| {
             let [user, agent, verb, resource] = fields.map(str::to_owned);
             Account { user, agent, verb, resource, counts }
         };
-        rows.into_iter().map(account).collect()
+        rows.into_iter().map(to_account).collect()
     }
 
     fn add_without_limit(&mut self, key: &Key, counts: Counts) {
-        match self.rows.get_mut(key) {
-            Some(row) => row.add(counts),
-            None => drop(self.rows.insert(key.clone(), counts)),
+        // Not `entry`, which would clone the key for every request.
+        if let Some(row) = self.rows.get_mut(key) {
+            row.add(counts);
+        } else {
+            self.rows.insert(key.clone(), counts);
         }
     }
 
@@ -122,6 +124,7 @@ impl Table {
         }
 
         for ((key, counts), stays) in rows.into_iter().zip(stays) {
+            // A row that stays may itself be a sum, and so have the key of one of the rows above.
             if stays {
                 self.rows.entry(key).or_default().add(counts);
             }
@@ -144,16 +147,16 @@ impl Limit {
 
         for (key, counts) in rows {
             let fields = (self.group)(key.fields());
-            let at = *positions.entry(fields).or_insert(groups.len());
-            if at == groups.len() {
+            let position = *positions.entry(fields).or_insert(groups.len());
+            if position == groups.len() {
                 groups.push(Group { fields, counts: Counts::default() });
             }
-            groups[at].counts.add(*counts);
-            group_of_row.push(at);
+            groups[position].counts.add(*counts);
+            group_of_row.push(position);
         }
 
         let stays = self.staying_groups(&groups, total);
-        group_of_row.into_iter().map(|at| stays[at]).collect()
+        group_of_row.into_iter().map(|position| stays[position]).collect()
     }
 
     /// Whether each group stays.
@@ -161,17 +164,18 @@ impl Limit {
         let mut stays = vec![false; groups.len()];
         let mut staying = 0;
         let mut groups_of_users: HashMap<&str, usize> = HashMap::default();
-        for at in heaviest_first(groups, total) {
+
+        for position in heaviest_first(groups, total) {
             if staying == self.groups_max {
                 break;
             }
 
-            let [user, ..] = groups[at].fields;
+            let [user, ..] = groups[position].fields;
             let groups_of_user = groups_of_users.entry(user).or_default();
             if *groups_of_user < self.groups_of_user_max {
                 *groups_of_user += 1;
                 staying += 1;
-                stays[at] = true;
+                stays[position] = true;
             }
         }
         stays

@@ -13,14 +13,14 @@ fn start(accounts: &Accounts, user: &str, verb: &str) -> (Meter, Arc<RequestUsag
 }
 
 /// Lets time pass while intervals end.
-async fn pass(accounts: &Accounts, seconds: u64) {
+async fn run_for(accounts: &Accounts, seconds: u64) {
     let running = tokio::time::timeout(Duration::from_secs(seconds), accounts.run());
     running.await.unwrap_err();
 }
 
 async fn counts(accounts: &Accounts, window: Duration) -> Vec<Counts> {
-    let (read, _) = accounts.read(window).await;
-    read.iter().map(|account| account.counts).collect()
+    let (rows, _) = accounts.read(window).await;
+    rows.iter().map(|account| account.counts).collect()
 }
 
 #[tokio::test(start_paused = true)]
@@ -49,16 +49,16 @@ async fn requests_leave_the_window() {
     let accounts = Accounts::default();
     drop(start(&accounts, "alice", "get"));
 
-    pass(&accounts, 65).await;
+    run_for(&accounts, 65).await;
     assert_eq!(counts(&accounts, MINUTE).await.len(), 1);
 
-    pass(&accounts, 12).await;
-    let (read, covered) = accounts.read(MINUTE).await;
-    assert_eq!(read, []);
+    run_for(&accounts, 12).await;
+    let (rows, covered) = accounts.read(MINUTE).await;
+    assert_eq!(rows, []);
     assert!((MINUTE..MINUTE + INTERVAL).contains(&covered), "{covered:?}");
     assert_eq!(counts(&accounts, WINDOW_MAX).await.len(), 1);
 
-    pass(&accounts, 300).await;
+    run_for(&accounts, 300).await;
     assert_eq!(counts(&accounts, Duration::MAX).await, []);
 }
 
@@ -67,11 +67,12 @@ async fn open_watch_counts_while_it_runs_and_only_once() {
     let accounts = Accounts::default();
     let (mut meter, usage) = start(&accounts, "alice", "watch");
     meter.start_stream();
+
     usage.sent.add_event();
     let first = Counts { requests: 1, events: 1, watches: 1, ..Counts::default() };
     assert_eq!(counts(&accounts, MINUTE).await, [first]);
 
-    pass(&accounts, 95).await;
+    run_for(&accounts, 95).await;
     assert_eq!(counts(&accounts, MINUTE).await, [Counts { watches: 1, ..Counts::default() }]);
 
     usage.sent.add_event();

@@ -47,17 +47,21 @@ impl CpuAccount {
         self.0.virtual_time.load(Relaxed)
     }
 
-    /// Whether the flow has had no more than those that wait, whose virtual time is `clock`, and overtakes
-    /// none of its own requests.
+    /// Whether the flow may skip the queue: none of its requests waits there, and it has used no more than the
+    /// waiting flows, whose virtual time is `clock`.
     pub(super) fn is_light(&self, clock: u64) -> bool {
         self.queue_key() == 0 && self.virtual_time() <= clock
     }
 
+    /// Adds `cost`. The virtual time stays between [`CREDIT_MAX`] behind `clock` and [`DEBT_MAX`] ahead of it.
     pub(super) fn charge(&self, cost: Duration, shares: u32, clock: u64) {
         let time = &self.0.virtual_time;
-        time.fetch_max(clock.saturating_sub(virtual_cost(CREDIT_MAX, shares)), Relaxed);
+        let earliest = clock.saturating_sub(virtual_cost(CREDIT_MAX, shares));
+        let latest = clock.saturating_add(virtual_cost(DEBT_MAX, shares));
+
+        time.fetch_max(earliest, Relaxed);
         time.fetch_add(virtual_cost(cost.min(DEBT_MAX), shares), Relaxed);
-        time.fetch_min(clock.saturating_add(virtual_cost(DEBT_MAX, shares)), Relaxed);
+        time.fetch_min(latest, Relaxed);
     }
 
     /// Forgets what the flow has used. Only a change is written, so that threads can share the cache line.
@@ -74,7 +78,8 @@ impl CpuAccount {
 
     pub(super) fn record_cost(&self, cost: Duration) {
         let before = self.0.poll_cost.load(Relaxed);
-        let peak = nanos(cost.min(LONG_POLL)).max(before - before / COST_DECAY);
+        let decayed = before - before / COST_DECAY;
+        let peak = nanos(cost.min(LONG_POLL)).max(decayed);
         self.0.poll_cost.store(peak, Relaxed);
     }
 
@@ -88,7 +93,9 @@ impl CpuAccount {
 
         let before = self.0.long_excess.load(Relaxed);
         let excess = if is_long {
-            nanos(2 * LONG_EXCESS).min(before + nanos(cost.min(LONG_EXCESS / 2)))
+            // One poll can't reach the threshold alone, and the upper bound lets short polls undo it soon.
+            let added = nanos(cost.min(LONG_EXCESS / 2));
+            (before + added).min(nanos(2 * LONG_EXCESS))
         } else {
             before.saturating_sub(nanos(cost))
         };

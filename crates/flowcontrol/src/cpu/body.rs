@@ -74,8 +74,13 @@ impl CpuScheduler {
     /// Charges `flow` for sending a body that is complete already.
     pub fn charge_whole_body(&self, flow: &Flow, usage: &Arc<RequestUsage>, bytes: u64) {
         let cost = sending_cost(bytes);
+        if cost < CHARGE_MIN {
+            return;
+        }
+
         let Payer { account, shares, .. } = Payer::flow(flow, usage);
-        if cost >= CHARGE_MIN && self.charge(account, shares, cost, Instant::now()) {
+        let is_busy = self.charge(account, shares, cost, Instant::now());
+        if is_busy {
             account.record_cost(cost);
         }
     }
@@ -130,6 +135,7 @@ impl BodyCpu {
             let bytes = if let Poll::Ready(frame) = &polled.result { length(frame) } else { 0 };
             self.charge(polled.cost + sending_cost(bytes as u64), || polled.ended);
         }
+
         let is_behind = polled.has_more || polled.items >= SKIPPED_MAX;
         if self.is_long_running && polled.result.is_pending() && !is_behind {
             self.set_idle();

@@ -29,6 +29,8 @@ impl Load {
     pub(super) fn add(&self, cost: Duration, now: u64) {
         let cost = nanos(cost).min(now);
         let added = cost.saturating_mul(HIGH_FRACTION) / self.threads;
+
+        // An empty bucket saves no credit: it begins to fill when the work began.
         self.empty_at.fetch_max(now - cost, Relaxed);
         let before = self.empty_at.fetch_add(added, Relaxed);
 

@@ -108,13 +108,16 @@ impl Run<'_> {
         let mut now = Instant::now();
         loop {
             let start = ready!(self.poll_start(now, context));
+            // Without blocking threads, an announcement of long polls has nothing to wait for.
             let expects_long_polls = self.lane == Lane::Long || !self.scheduler.supports_blocking();
+
             let poll = || {
                 if start.has_cohort {
                     slice::join_cohort();
                 }
                 work.as_mut().poll(context)
             };
+
             let polled = start.turn.run(|| slice::run(now, start.end, expects_long_polls, poll));
 
             self.charge(&polled, &start);
@@ -122,16 +125,19 @@ impl Run<'_> {
             if polled.has_yielded_to_cohort && self.lane == Lane::Short {
                 self.cohort_time = (start.end - now).checked_sub(polled.cost + POLL_OVERHEAD);
             }
+
             if polled.result.is_ready() || !polled.needs_turn {
                 return polled.result;
             }
 
+            // Nothing else wakes work that has ended its turn, so it asks for the next one right here.
             self.interrupted = None;
             now = polled.ended;
         }
     }
 
     fn poll_start(&mut self, now: Instant, context: &mut Context<'_>) -> Poll<Start> {
+        // A slice that has time left goes on without a new turn.
         if let Some(end) = self.interrupted.take()
             && now < end
         {
@@ -189,6 +195,7 @@ impl Run<'_> {
             self.lane = Lane::Long;
         } else if polled.has_more && self.lane != Lane::Long {
             self.lane = Lane::Sliced;
+            // A flow with long polls needs a blocking thread, which only a new turn gives it.
             if !Payer::flow_or(self.account, self.usage).account.has_long_polls() {
                 self.interrupted = Some(start.end);
             }

@@ -77,6 +77,7 @@ impl CpuScheduler {
         let threads = runtime.metrics().num_workers();
         // A single processor has two threads.
         let processors = available_parallelism().map_or(threads, |count| count.get().min(threads));
+
         let queue = FairQueue::new();
         let clock = AtomicU64::new(queue.clock());
         let free_blocking = [threads.max(2) - 1; 2];
@@ -105,6 +106,7 @@ impl CpuScheduler {
         if self.is_busy(now) {
             return account.is_light(self.0.clock.load(Relaxed));
         }
+
         account.forgive();
         true
     }
@@ -188,9 +190,13 @@ impl CpuScheduler {
 
             let (batch, is_last) = self.update(|state| {
                 let batch = state.next_batch(reserved);
-                let is_last =
-                    batch.waiters.is_empty() || (state.queue.len() == 0 && batch.blocking == [0; 2]);
-                state.dispatchers -= usize::from(is_last);
+                // A dispatcher with reserved threads needs another round, in which it releases them.
+                let is_drained = state.queue.len() == 0 && batch.blocking == [0; 2];
+                let is_last = batch.waiters.is_empty() || is_drained;
+                // Under the same lock, so that the next waiter does not count on a dispatcher that is ending.
+                if is_last {
+                    state.dispatchers -= 1;
+                }
                 (batch, is_last)
             });
 
@@ -199,6 +205,7 @@ impl CpuScheduler {
             for waiter in batch.waiters {
                 waiter.wake();
             }
+
             if is_last {
                 return;
             }

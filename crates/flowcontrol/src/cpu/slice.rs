@@ -90,11 +90,13 @@ pub(super) fn run<T>(
     let cost = stopwatch.stop(ended);
 
     let slice = CURRENT.get().expect("only the end of a slice removes it");
+    let longest_step = slice.longest_step.max(ended - slice.last_check);
     Polled {
         result,
         ended,
         cost: cost + slice.blocking_time,
-        is_long: cost >= LONG_POLL && slice.longest_step.max(ended - slice.last_check) >= LONG_POLL,
+        // Steps are wall time. The CPU time shows that the thread was not just descheduled.
+        is_long: cost >= LONG_POLL && longest_step >= LONG_POLL,
         items: slice.items,
         has_more: slice.has_more || !has_budget_remaining(),
         needs_turn: slice.needs_turn,
@@ -121,6 +123,7 @@ pub fn check_slice() {
         slice.items = slice.items.saturating_add(1);
         now >= slice.end
     });
+
     if is_over == Some(true) {
         spend_budget(u8::MAX);
     }
@@ -160,6 +163,7 @@ pub(super) async fn end_turn() {
         if has_turn {
             return Poll::Ready(());
         }
+
         has_turn = true;
         Poll::Pending
     })

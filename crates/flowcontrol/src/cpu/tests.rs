@@ -64,6 +64,7 @@ async fn only_the_heavy_flow_waits_and_only_while_the_server_is_busy() {
     let runs_at_once =
         |flow: &Arc<Flow>| poll_once(pin!(request(&cpu, &usage_of(flow), async {}))).is_ready();
     let other = flow("other");
+
     assert!(!runs_at_once(&flood));
     assert!(runs_at_once(&other));
     assert_eq!(waiters(&cpu), 0, "a cancelled request leaves the queue");
@@ -102,6 +103,7 @@ async fn other_tasks_and_those_that_they_wake_go_before_a_flood() {
         let order = Arc::clone(&order);
         tasks.spawn(request(&cpu, &usage_of(&flood), async move { order.lock().push("flood") }));
     }
+
     let recorded = Arc::clone(&order);
     tasks.spawn(async move {
         for _ in 0..5 {
@@ -206,6 +208,7 @@ async fn requests_that_go_on_after_a_wait_skip_the_queue_for_one_slice() {
 async fn turn_that_is_never_taken_and_a_panic_delay_nobody() {
     let cpu = CpuScheduler::for_current_runtime();
     let usage = usage_of(&flow("writer"));
+
     let mut stuck = Box::pin(request(&cpu, &usage, expect_long_polls()));
     assert!(poll_once(stuck.as_mut()).is_pending());
     assert!(poll_once(stuck.as_mut()).is_pending());
@@ -234,6 +237,7 @@ async fn long_polls_run_one_at_a_time_and_block_no_other_task() {
     let cpu = CpuScheduler::for_current_runtime();
     let running = Arc::new(Mutex::new(()));
     let mut tasks = JoinSet::new();
+
     for user in ["a", "b", "c", "d"] {
         let running = Arc::clone(&running);
         tasks.spawn(request(&cpu, &usage_of(&flow(user)), async move {
@@ -299,6 +303,7 @@ async fn large_writes_do_not_make_other_requests_of_their_flow_blocking_work() {
             yield_now().await;
         }
     };
+
     request(&cpu, &usage_of(&writer), work).await;
     assert!(!writer.cpu.has_long_polls());
 }
@@ -325,6 +330,7 @@ async fn long_work_yields_at_the_first_check_after_its_slice() {
             consume_budget().await;
         }
     };
+
     let usage = usage_of(&flow("lister"));
     let _: Poll<()> = poll_once(pin!(request(&cpu, &usage, work)));
     assert!(*items.lock() <= 3, "{items:?}");
@@ -347,6 +353,7 @@ async fn request_pays_for_its_polls_and_blocking_work_but_not_for_sleep() {
         std::thread::sleep(Duration::from_millis(200));
         spawn_blocking(|| spin(Duration::from_millis(3))).await.unwrap();
     };
+
     request(&cpu, &usage, work).await;
     assert!((5..200).contains(&usage.cpu_time().as_millis()), "{usage:?}");
 }
@@ -366,6 +373,7 @@ fn gets_polled(body: &mut BodyCpu, is_behind: bool) -> bool {
 async fn watch_needs_turns_only_at_first_and_when_it_is_behind() {
     let (cpu, flood) = flooded().await;
     let mut watch = cpu.body(&flood, &usage_of(&flood), true);
+
     assert!(!gets_polled(&mut watch, false));
     while !gets_polled(&mut watch, false) {
         yield_now().await;
@@ -384,6 +392,7 @@ async fn watch_sends_shared_frames_without_a_turn_for_a_slice() {
     let cpu = CpuScheduler::for_current_runtime();
     let flow = flow("watcher");
     let mut watch = cpu.body(&flow, &usage_of(&flow), true);
+
     assert!(!watch.may_send_shared());
 
     for _ in 0..3 {
@@ -415,6 +424,7 @@ async fn watch_is_behind_if_its_selector_skips_many_changes() {
         let cpu = CpuScheduler::for_current_runtime();
         let flood = flow("flood");
         let mut watch = cpu.body(&flood, &usage_of(&flood), true);
+
         let scan = |_: &mut Context<'_>| -> Poll<()> {
             for _ in 0..skipped {
                 check_slice();
@@ -424,6 +434,7 @@ async fn watch_is_behind_if_its_selector_skips_many_changes() {
         let _ = watch.poll_frame(&mut Context::from_waker(Waker::noop()), scan, |()| 0);
 
         advance(SLICE).await;
+
         add_waiter(&cpu, &flood);
         assert_eq!(gets_polled(&mut watch, false), !needs_turn);
     }

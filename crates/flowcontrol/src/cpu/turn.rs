@@ -70,6 +70,7 @@ impl Turns {
         }
 
         let began = *self.began.get_or_insert(now);
+        // A long poll needs a blocking thread, which only a waiter can get, also on an idle server.
         if lane != Lane::Long && scheduler.may_run(payer.account, now) {
             return Poll::Ready(Turn::Inline);
         }
@@ -82,6 +83,7 @@ impl Turns {
             state.queue.insert(payer.account, payer.shares, ticket, context.waker().clone());
             ticket
         });
+
         self.waiter = Some(Waiter {
             scheduler: scheduler.clone(),
             account: payer.account.clone(),
@@ -118,6 +120,7 @@ impl Waiter {
                 state.queue.insert(&self.account, shares, self.ticket, context.waker().clone());
                 return false;
             }
+
             if let Some(pool) = pool {
                 state.free_blocking[pool as usize] -= 1;
             }
@@ -128,6 +131,7 @@ impl Waiter {
             self.scheduler.add_dispatcher();
             return Poll::Pending;
         }
+
         Poll::Ready(match pool {
             Some(pool) => Turn::Blocking(BlockingPermit { scheduler: self.scheduler.clone(), pool }),
             None => Turn::Inline,

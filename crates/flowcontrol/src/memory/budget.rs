@@ -132,13 +132,15 @@ impl MemoryBudget {
             return Ok(Room::Capacity);
         }
 
-        // A watch or a connection that was admitted in the margin may outlast the shortage by hours.
+        // A watch or a connection that was admitted in the margin may outlast the shortage by hours. So such
+        // charges only use up the margin as far as the capacity is still exceeded.
         let excess = others.in_all.saturating_sub(self.capacity());
         let free_margin = self.margin().saturating_sub(others.in_margin.min(excess));
         if others.of_flow + bytes <= free_margin / LIGHT_SHARE {
             return Ok(Room::Margin);
         }
 
+        // This flow holds little, so the monitor reclaims memory from others to make room for its charge.
         if others.of_flow <= self.capacity() / HELD_PER_FREE {
             self.shortfall.fetch_max(bytes, Relaxed);
         }
@@ -159,6 +161,7 @@ impl MemoryBudget {
     /// Counts a rejected request of `flow`.
     pub(super) fn rejected(&self, flow: &Arc<Flow>) {
         metrics::counter!(super::monitor::REJECTED_REQUESTS).increment(1);
+        // The flow is only for the log, so no request waits for this lock.
         if let Some(mut last) = self.last_rejected.try_lock() {
             *last = Some(Arc::clone(flow));
         }

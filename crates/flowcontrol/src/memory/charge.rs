@@ -34,6 +34,7 @@ impl Charge {
         if bytes > self.bytes {
             budget.note_demand();
         }
+
         replace(&budget.used, self.bytes, bytes);
         replace(&self.flow.memory.held, self.bytes, bytes);
         self.bytes = bytes;
@@ -47,9 +48,9 @@ impl Charge {
         flow: &Arc<Flow>,
         bytes: usize,
     ) -> Result<(), NoMemory> {
-        let own = if Arc::ptr_eq(&self.flow, flow) { self.bytes } else { 0 };
+        let own_bytes = if Arc::ptr_eq(&self.flow, flow) { self.bytes } else { 0 };
         let others = OtherCharges {
-            of_flow: flow.memory.held().saturating_sub(own),
+            of_flow: flow.memory.held().saturating_sub(own_bytes),
             in_all: budget.used().saturating_sub(self.bytes),
             in_margin: budget.used_of_margin.load(Relaxed).saturating_sub(self.in_margin),
         };

@@ -117,7 +117,10 @@ impl ConnectionMemory {
 
         if bytes > before && buffers.incomplete > INCOMPLETE_ALLOWANCE {
             let flow = Arc::clone(charge.flow());
-            charge.try_set(&self.budget, &flow, bytes).inspect_err(|_| self.close())?;
+            if let Err(no_memory) = charge.try_set(&self.budget, &flow, bytes) {
+                self.close();
+                return Err(no_memory);
+            }
         } else {
             charge.set(&self.budget, bytes);
         }
@@ -133,7 +136,8 @@ impl ConnectionMemory {
     }
 
     pub(super) fn close(&self) {
-        if !self.is_closed.swap(true, Relaxed) {
+        let was_closed = self.is_closed.swap(true, Relaxed);
+        if !was_closed {
             metrics::counter!(super::monitor::CLOSED_CONNECTIONS).increment(1);
             self.closing.notify_one();
         }
@@ -216,9 +220,11 @@ impl Activity {
 
     /// Compares with the previous inspection.
     pub(super) fn inspect(&self) {
-        let was_quiet = self.is_quiet.swap(self.open_requests.load(Relaxed) == 0, Relaxed);
+        let is_quiet = self.open_requests.load(Relaxed) == 0;
+        let was_quiet = self.is_quiet.swap(is_quiet, Relaxed);
         self.was_quiet.store(was_quiet, Relaxed);
 
+        // Data of the older generation was queued before the previous inspection.
         let older = 1 - self.generation.load(Relaxed);
         let is_stalled = self.unsent[older].load(Relaxed) > 0;
         self.was_stalled.store(is_stalled, Relaxed);

@@ -77,6 +77,7 @@ impl MemoryMonitor {
             let inspection = self.last_inspection + INSPECTION_INTERVAL;
             let _is_idle = timeout_at(inspection, self.budget.demand.notified()).await;
         }
+        // Demand ends the wait above, but samples still keep their minimum interval.
         sleep_until(earliest).await;
     }
 
@@ -98,6 +99,7 @@ impl MemoryMonitor {
             self.budget.inspect_connections();
             self.baseline.allocated = self.budget.allocated();
         }
+
         let Some(limit) = self.limit() else { return };
 
         let in_use = self.in_use();
@@ -109,8 +111,10 @@ impl MemoryMonitor {
 
         let mut victim = self.budget.reclaim();
         if is_inspection_due && in_use > limit / 8 * 7 {
-            victim = victim.or(self.budget.close_stalled());
+            let stalled = self.budget.close_stalled();
+            victim = victim.or(stalled);
         }
+
         self.log(victim.as_deref(), limit, in_use);
     }
 
@@ -236,14 +240,14 @@ mod tests {
         let budget = Arc::<MemoryBudget>::default();
         let monitor = MemoryMonitor::new(Arc::clone(&budget), NonZero::new(usize::MAX / 4));
         let time_until_sample = async |demand_after| {
-            let begun = Instant::now();
+            let started = Instant::now();
             let demand = async {
                 tokio::time::sleep(demand_after).await;
                 let _connection = budget.connect().unwrap();
                 std::future::pending().await
             };
             tokio::select! {
-                () = monitor.wait_for_next_sample() => begun.elapsed(),
+                () = monitor.wait_for_next_sample() => started.elapsed(),
                 never = demand => never,
             }
         };

@@ -56,17 +56,20 @@ impl MemoryBudget {
 
         let holders = self.holders(&mut used);
         let goal = (capacity - capacity / FREE_GOAL).saturating_sub(shortfall);
-        let heavy = margin.min(holders.first()?.held / 2);
+        // The loop below closes no connection of a flow that holds less than this.
+        let heavy_min = margin.min(holders.first()?.held / 2);
         let mut victim = None;
 
         for Holder { flow, mut held, mut connections } in holders {
             let is_new = Arc::ptr_eq(&flow, &self.new_connections);
+            // The sort is stable, so the oldest connection of a size class stays first.
             connections.sort_by_key(|(_, bytes)| Reverse(bytes / SIZE_CLASS));
 
             for (connection, bytes) in connections {
-                if used <= goal || held < heavy {
+                if used <= goal || held < heavy_min {
                     break;
                 }
+
                 let is_waiting = connection.activity.is_idle() || connection.activity.stalled_bytes() > 0;
                 let may_interrupt = held > margin / 2 && (is_new || used > capacity + margin);
                 if is_waiting || may_interrupt {
@@ -94,14 +97,15 @@ impl MemoryBudget {
             open.map(|connection| (connection.activity.stalled_bytes(), connection)).collect();
         stalled.sort_by_key(|(bytes, _)| Reverse(*bytes));
 
-        let mut left: usize = stalled.iter().map(|(bytes, _)| *bytes).sum();
+        let mut stalled_bytes: usize = stalled.iter().map(|(bytes, _)| *bytes).sum();
         let mut victim = None;
         for (bytes, connection) in stalled {
-            if left <= self.unsent_allowance() / 2 || bytes < GRANULE / 2 {
+            if stalled_bytes <= self.unsent_allowance() / 2 || bytes < GRANULE / 2 {
                 break;
             }
+
             connection.close();
-            left -= bytes;
+            stalled_bytes -= bytes;
             victim.get_or_insert_with(|| connection.flow());
         }
         victim

@@ -92,10 +92,10 @@ impl ConnectionMemory {
         let bytes = needs.charge(budget.capacity());
         let flow = self.flow();
 
-        if budget.is_exceeded_with(bytes)
-            && flow.memory.held() > budget.margin() / LIGHT_SHARE
-            && self.held() + bytes > CONNECTION_ALLOWANCE
-        {
+        // Closures, so that these counters are only read if the budget is exceeded.
+        let is_heavy = || flow.memory.held() > budget.margin() / LIGHT_SHARE;
+        let exceeds_allowance = || self.held() + bytes > CONNECTION_ALLOWANCE;
+        if budget.is_exceeded_with(bytes) && is_heavy() && exceeds_allowance() {
             budget.rejected(&flow);
             return Err(NoMemory);
         }
@@ -104,6 +104,7 @@ impl ConnectionMemory {
         charge.set(budget, bytes);
         replace(&self.held, 0, bytes);
         self.activity.request_begins();
+
         Ok(Arc::new(RequestMemory {
             connection: Arc::clone(self),
             usage: OnceLock::new(),
@@ -137,6 +138,7 @@ impl RequestMemory {
         if bytes <= *state.needs.part(part) {
             return Ok(());
         }
+
         let flow = Arc::clone(state.charge.flow());
         self.try_change(&mut state, &flow, part, bytes)
     }
@@ -149,6 +151,7 @@ impl RequestMemory {
         if self.connection.budget.is_exceeded_with(bytes) {
             return self.try_reserve(Part::Response, bytes);
         }
+
         self.set(Part::Response, bytes);
         Ok(())
     }
@@ -167,6 +170,7 @@ impl RequestMemory {
             in_all: budget.used(),
             in_margin: budget.used_of_margin.load(Relaxed) + unsent,
         };
+
         let has_room = budget.room_for(0, charges).is_ok();
         if !has_room {
             budget.has_waiting.store(true, Relaxed);
@@ -201,6 +205,7 @@ impl RequestMemory {
     fn change(&self, change: impl FnOnce(&mut Needs)) {
         let budget = &self.connection.budget;
         let mut state = self.state.lock();
+
         let unreserved = state.needs.unreserved();
         change(&mut state.needs);
         replace(&budget.unsent, unreserved, state.needs.unreserved());
@@ -218,16 +223,17 @@ impl RequestMemory {
         bytes: usize,
     ) -> Result<(), NoMemory> {
         let budget = &self.connection.budget;
+        // A copy, because a rejection must change nothing.
         let mut needs = state.needs;
         *needs.part(part) = bytes;
         let before = state.charge.bytes();
 
-        if let Err(rejected) = state.charge.try_set(budget, flow, needs.charge(budget.capacity())) {
+        if let Err(no_memory) = state.charge.try_set(budget, flow, needs.charge(budget.capacity())) {
             budget.rejected(flow);
             if let Some(usage) = self.usage.get() {
                 usage.rejection.get_or_init(|| Rejection::Memory);
             }
-            return Err(rejected);
+            return Err(no_memory);
         }
 
         replace(&budget.unsent, state.needs.unreserved(), needs.unreserved());

@@ -74,7 +74,7 @@ fn cgroups(root: &Path) -> Option<Vec<PathBuf>> {
     let memberships = read(&root.join("proc/self/cgroup"));
     let v1 = memberships.lines().find_map(|line| {
         let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
-        has_memory(controllers).then_some(path)
+        if has_memory(controllers) { Some(path) } else { None }
     });
     let path = v1.or_else(|| memberships.lines().find_map(|line| line.strip_prefix("0::")))?;
 
@@ -86,14 +86,17 @@ fn cgroups(root: &Path) -> Option<Vec<PathBuf>> {
             ["cgroup2", ..] => v1.is_none(),
             _ => false,
         };
+
         let mut fields = mount.split(' ').skip(3);
         if is_wanted { fields.next().zip(fields.next()) } else { None }
     })?;
 
     // A container may have its own cgroup mounted, under a name that is not the one in `path`.
-    let below = Path::new(path).strip_prefix(mounted_cgroup).unwrap_or(Path::new(""));
-    let below =
-        if below.components().any(|part| part == Component::ParentDir) { Path::new("") } else { below };
+    let mut below = Path::new(path).strip_prefix(mounted_cgroup).unwrap_or(Path::new(""));
+    if below.components().any(|part| part == Component::ParentDir) {
+        below = Path::new("");
+    }
+
     let top = root.join(mount_point.trim_start_matches('/'));
     Some(below.ancestors().map(|cgroup| top.join(cgroup)).collect())
 }
@@ -196,6 +199,7 @@ mod tests {
         let container = Root::new("container", cgroup, &V1.replace("ROOT", "/docker/a"));
         container.write("sys/fs/cgroup/memory/memory.limit_in_bytes", "7000\n");
         assert_eq!(container.limit(), Some(7000));
+
         container.write("sys/fs/cgroup/memory/memory.stat", "rss 1\nhierarchical_memory_limit 6000\n");
         assert_eq!(container.limit(), Some(6000));
     }
@@ -205,6 +209,7 @@ mod tests {
         let root = Root::new("use", "0::/\n", V2);
         root.write("proc/self/status", "VmRSS:\t 900 kB\nRssAnon:\t 100 kB\nRssFile:\t 800 kB\n");
         root.write("sys/fs/cgroup/memory.stat", "anon 1\nsock 600\n");
+
         let mut system = System::find(&root.0);
         assert_eq!(system.resident(), 102_400);
         assert_eq!(system.sockets, 600);

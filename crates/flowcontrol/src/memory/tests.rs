@@ -60,6 +60,7 @@ fn one_flow_gets_eight_ninths_and_others_go_on() {
     let budget = budget();
     let heavy = flow("heavy");
     let clients = flood(&budget, &heavy);
+
     assert!((795 * MIB..=802 * MIB).contains(&heavy.memory.held()), "{}", heavy.memory.held());
     assert!(budget.is_tight());
     assert!(Client::admitted(&budget, &flow("other"), 90 * MIB).is_ok());
@@ -73,6 +74,7 @@ fn one_flow_gets_eight_ninths_and_others_go_on() {
 fn unread_watches(budget: &Arc<MemoryBudget>, flows: impl Iterator<Item = Arc<Flow>>) -> Vec<Client> {
     let event = Bytes::from(vec![0; MIB]);
     let mut watches: Vec<_> = flows.map(|flow| Client::admitted(budget, &flow, 0).unwrap()).collect();
+
     for watch in &mut watches {
         if watch.request.may_produce() {
             watch.unsent = Some(watch.request.unsent(event.clone(), false));
@@ -86,6 +88,7 @@ fn watches_of_a_heavy_flow_wait_until_its_stalled_connections_are_closed() {
     let budget = budget();
     let light = unread_watches(&budget, std::iter::once(flow("light")));
     let mut heavy = unread_watches(&budget, std::iter::repeat_n(flow("heavy"), 2000));
+
     let waiting = heavy.pop().unwrap();
     assert!(budget.used() < CAPACITY);
     assert!(!waiting.request.may_produce());
@@ -112,6 +115,7 @@ fn watches_of_many_flows_stay_within_the_margin() {
 fn watch_never_waits_for_memory_that_stays_in_use() {
     let budget = budget();
     let heavy = flood(&budget, &flow("heavy"));
+
     budget.resize(CAPACITY / 8 * 7, 2 * MARGIN);
     assert!(heavy[0].request.may_produce());
 
@@ -145,6 +149,7 @@ fn waiting_watch_closes_no_more_connections_of_light_flows_than_it_needs() {
 fn responses_grow_until_the_budget_is_exceeded() {
     let budget = budget();
     let lists = flood(&budget, &flow("heavy"));
+
     let grown = lists.iter().filter(|list| list.request.grow_response(3 * MIB).is_ok()).count();
 
     assert!((50..100).contains(&grown), "{grown}");
@@ -159,6 +164,7 @@ fn light_flow_goes_on_however_far_others_exceed_the_budget() {
     for client in &clients {
         client.request.set(Part::Response, 10 * MIB);
     }
+
     let _others: Vec<_> = (0..8).map(|number| flood(&budget, &flow(&number.to_string()))).collect();
 
     assert!(Client::admitted(&budget, &flow("light"), 100 * 1024).is_ok());
@@ -170,6 +176,7 @@ fn light_flow_goes_on_however_far_others_exceed_the_budget() {
 fn margin_is_free_again_when_its_charges_fit_into_the_budget() {
     let budget = budget();
     budget.resize(MARGIN, MARGIN);
+
     let admit = |number: usize| Client::admitted(&budget, &flow(&number.to_string()), MIB).ok();
     let _watches: Vec<_> = (0..).map_while(admit).collect();
 
@@ -191,6 +198,7 @@ fn open_requests_are_allocated_and_their_reservations_are_not() {
 #[test]
 fn request_that_is_larger_than_the_budget_is_served_alone() {
     let budget = budget();
+
     let flow = flow("large");
     let _first = Client::admitted(&budget, &flow, 10 * CAPACITY).unwrap();
     assert!(Client::admitted(&budget, &flow, 10 * CAPACITY).is_err());
@@ -213,6 +221,7 @@ fn rejection_changes_nothing_and_is_reported() {
 fn piece_of_a_response_counts_until_it_is_dropped_unless_it_is_shared() {
     let budget = budget();
     let Client { connection, request, .. } = Client::admitted(&budget, &flow("reader"), 0).unwrap();
+
     let data = Bytes::from(vec![7; MIB]);
     let shared = request.unsent(data.clone(), true);
     assert!(budget.used() < MIB);
@@ -235,6 +244,7 @@ fn stalled_responses_of_the_heaviest_flow_end_only_when_another_needs_the_memory
     for client in &mut heavy[100..] {
         client.stall();
     }
+
     inspect_twice(&budget);
     assert!(budget.reclaim().is_none());
 
@@ -285,6 +295,7 @@ fn flood_of_connections_loses_its_oldest() {
     let user = Client::admitted(&budget, &flow("user"), 0).unwrap();
     let mut connections: Vec<_> = std::iter::from_fn(|| budget.connect().ok()).collect();
     assert!(budget.used() < CAPACITY + MIB);
+
     let newest = connections.pop().unwrap();
     let _health_check = newest.memory().begin_request(0, 0).unwrap();
 
@@ -300,6 +311,7 @@ fn flood_of_connections_loses_its_oldest() {
 fn large_buffers_leave_room_for_new_connections() {
     let budget = budget();
     let mut connections = Vec::new();
+
     loop {
         let connection = budget.connect().unwrap();
         if connection.memory().set_buffers(Buffers { bounded: 0, incomplete: 4 * MIB }).is_err() {
@@ -356,6 +368,7 @@ proptest! {
                 }
                 _ => {}
             }
+
             prop_assert!(budget.used() <= CAPACITY + MARGIN);
             let accounts = flows.iter().chain([&budget.new_connections]);
             prop_assert_eq!(budget.used(), accounts.map(|flow| flow.memory.held()).sum::<usize>());

@@ -55,6 +55,8 @@ impl Dispatcher {
     pub(super) fn configure(&mut self, specs: &[LevelSpec], now: Instant) {
         // No request can reach a level that only the dispatcher refers to.
         self.levels.retain(|_, state| Arc::strong_count(&state.level) > 1);
+
+        // A level without a spec keeps its seats for the requests that it still has, and lends none of them.
         for state in self.levels.values_mut() {
             state.is_quiescing = true;
             state.limits.lower = state.limits.nominal;
@@ -68,6 +70,7 @@ impl Dispatcher {
             state.is_quiescing = false;
             state.level.nominal.store(state.limits.nominal, Relaxed);
         }
+
         self.dispatch(now);
     }
 
@@ -93,8 +96,10 @@ impl Dispatcher {
                 queue
             }
             None if is_new => return Err(Rejection::ConcurrencyLimit),
+            // A request that has started must go on, so it waits in a queue also where its level has none.
             None => 0,
         };
+
         state.queues.push(queue, Arc::clone(ticket));
         ticket.enter(State::Queued(queue));
         Ok(())
@@ -118,7 +123,10 @@ impl Dispatcher {
     pub(super) fn dispatch(&mut self, now: Instant) {
         loop {
             let supply = self.supply();
-            let ready = self.levels.values_mut().filter_map(|state| Some((state.next(supply)?, state)));
+            let ready = self.levels.values_mut().filter_map(|state| {
+                let next = state.next(supply)?;
+                Some((next, state))
+            });
             let Some((next, state)) = ready.min_by_key(|(_, state)| state.load()) else { return };
 
             // A request that has just arrived may have taken the seat without the dispatcher.
@@ -174,8 +182,8 @@ impl LevelState {
 
     /// Seats that the level can have now on a server without room.
     pub(super) fn current_limit(&self, supply: Supply) -> u32 {
-        let held = self.level.seats().max(self.limits.nominal);
-        held.saturating_add(supply.lendable).min(self.limits.upper)
+        let own_seats = self.level.seats().max(self.limits.nominal);
+        own_seats.saturating_add(supply.lendable).min(self.limits.upper)
     }
 
     /// A request gets a seat if its level has fewer than this many.

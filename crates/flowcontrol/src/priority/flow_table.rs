@@ -49,11 +49,14 @@ impl FlowTable {
     pub(super) fn get(&self, key: FlowKey<'_>, shares: u32, now: Instant) -> Arc<Flow> {
         let FlowKey { schema, level, distinguisher, is_exempt } = key;
         let distinguisher = &distinguisher[..distinguisher.floor_char_boundary(DISTINGUISHER_MAX)];
-        let is_it = |flow: &Flow| flow.schema == schema && flow.level == level && flow.is_exempt == is_exempt;
+        let has_key =
+            |flow: &Flow| flow.schema == schema && flow.level == level && flow.is_exempt == is_exempt;
 
-        let mut shard = self.0.of(if distinguisher.is_empty() { schema } else { distinguisher }).lock();
+        // All flows without a distinguisher would share one lock otherwise.
+        let shard_name = if distinguisher.is_empty() { schema } else { distinguisher };
+        let mut shard = self.0.of(shard_name).lock();
         let mut entries = shard.flows.get_mut(distinguisher).into_iter().flatten();
-        if let Some(entry) = entries.find(|entry| is_it(&entry.flow)) {
+        if let Some(entry) = entries.find(|entry| has_key(&entry.flow)) {
             entry.last_used = now;
             entry.flow.set_shares(shares);
             return Arc::clone(&entry.flow);
@@ -66,11 +69,11 @@ impl FlowTable {
 
     /// All flows, in no order.
     pub(super) fn all(&self) -> Vec<Arc<Flow>> {
-        let mut all = Vec::new();
+        let mut flows = Vec::new();
         for shard in self.0.iter() {
-            all.extend(shard.lock().flows.values().flatten().map(|entry| Arc::clone(&entry.flow)));
+            flows.extend(shard.lock().flows.values().flatten().map(|entry| Arc::clone(&entry.flow)));
         }
-        all
+        flows
     }
 }
 

@@ -95,7 +95,7 @@ impl Subject {
             Subject::User(name) => name == ALL || name == request.user,
             Subject::Group(name) => name == ALL || request.groups.contains(name),
             Subject::ServiceAccount { namespace, name } => {
-                let account = account_in(namespace, request.user);
+                let account = service_account_name(namespace, request.user);
                 account.is_some_and(|account| name == ALL || name == account)
             }
         }
@@ -103,7 +103,7 @@ impl Subject {
 }
 
 /// Name of the service account of `namespace` that has this user name.
-fn account_in<'a>(namespace: &str, user: &'a str) -> Option<&'a str> {
+fn service_account_name<'a>(namespace: &str, user: &'a str) -> Option<&'a str> {
     user.strip_prefix(SERVICE_ACCOUNT_PREFIX)?.strip_prefix(namespace)?.strip_prefix(':')
 }
 
@@ -114,14 +114,15 @@ impl ResourceRule {
         } else {
             includes(&self.namespaces, request.namespace)
         };
+
         is_in_scope
             && includes(&self.verbs, request.verb)
             && includes(&self.groups, request.group)
-            && (is_all(&self.resources) || self.resources.iter().any(|name| names_resource(name, request)))
+            && (is_all(&self.resources) || self.resources.iter().any(|name| resource_matches(name, request)))
     }
 }
 
-fn names_resource(name: &str, request: &Request<'_>) -> bool {
+fn resource_matches(name: &str, request: &Request<'_>) -> bool {
     match name.strip_prefix(request.resource) {
         Some(rest) if request.subresource.is_empty() => rest.is_empty(),
         Some(rest) => rest.strip_prefix('/') == Some(request.subresource),
@@ -131,11 +132,11 @@ fn names_resource(name: &str, request: &Request<'_>) -> bool {
 
 impl NonResourceRule {
     fn matches(&self, request: &Request<'_>) -> bool {
-        includes(&self.verbs, request.verb) && self.urls.iter().any(|url| covers(url, request.path))
+        includes(&self.verbs, request.verb) && self.urls.iter().any(|url| url_matches(url, request.path))
     }
 }
 
-fn covers(url: &str, path: &str) -> bool {
+fn url_matches(url: &str, path: &str) -> bool {
     if url == ALL || url == path {
         return true;
     }
@@ -184,6 +185,7 @@ mod tests {
             cluster_scope: false,
             namespaces: list(&["*"]),
         };
+
         for (resource, subresource, namespace, expected) in [
             ("pods", "", "shop", true),
             ("pods", "", "", false),
@@ -209,7 +211,7 @@ mod tests {
             ("/livez/*", "/livez", false),
             ("/", "/livez", true),
         ] {
-            assert_eq!(covers(url, path), expected, "{url} {path}");
+            assert_eq!(url_matches(url, path), expected, "{url} {path}");
         }
     }
 }

@@ -111,6 +111,7 @@ impl FlowControl {
             reads: Arc::default(),
             writes: Arc::default(),
         };
+
         control.configure(Vec::new(), Vec::new());
         control
     }
@@ -124,8 +125,10 @@ impl FlowControl {
     pub fn configure(&self, mut levels: Vec<LevelSpec>, mut schemas: Vec<SchemaSpec>) {
         specs::complete(&mut levels, &mut schemas);
 
+        // The lock is held until all shards have the new FlowSchemas, so that two calls can't mix their results.
         let mut dispatcher = self.seats.dispatcher.lock();
         dispatcher.configure(&levels, Instant::now());
+
         let activate = |spec: SchemaSpec| {
             let level_spec = levels.iter().find(|level| level.name == spec.level);
             let level_spec = level_spec.expect("FlowSchemas without a level have been removed");
@@ -173,6 +176,7 @@ impl FlowControl {
         };
         let flow = usage.flow.get_or_init(|| self.flows.get(key, schema.shares, now));
 
+        // As in kube-apiserver, a watch needs a seat to start, and other long-running requests need none.
         let is_watch = request.verb == "watch";
         if request.is_long_running && !is_watch {
             return Need::Nothing;

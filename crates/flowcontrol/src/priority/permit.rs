@@ -1,4 +1,4 @@
-//! The way of a classified request to its permit: at once, through a queue, or not at all.
+//! Admission of a classified request: it gets its permit at once, after a wait in a queue, or not at all.
 
 use super::seats::Waiter;
 use super::ticket::{State, Ticket};
@@ -26,7 +26,7 @@ pub struct Classified<'a> {
 #[derive(Debug)]
 pub(super) enum Need<'a> {
     Nothing,
-    /// A place among the requests in flight, without priority and fairness.
+    /// A slot among the requests in flight, without priority and fairness.
     InFlight {
         count: &'a Arc<AtomicU32>,
         limit: u32,
@@ -54,14 +54,14 @@ impl Classified<'_> {
     pub async fn admit(self, deadline: Instant, is_busy: impl Fn() -> bool) -> Result<Permit, Rejection> {
         let admitted = match self.need {
             Need::Nothing => Ok(Permit(Held::Nothing)),
-            Need::InFlight { count, limit } => take_place(count, limit),
+            Need::InFlight { count, limit } => take_in_flight_slot(count, limit),
             Need::Seat(ticket) => take_seat(ticket, self.usage, deadline, is_busy).await,
         };
         admitted.map_err(|rejection| *self.usage.rejection.get_or_init(|| rejection))
     }
 }
 
-fn take_place(count: &Arc<AtomicU32>, limit: u32) -> Result<Permit, Rejection> {
+fn take_in_flight_slot(count: &Arc<AtomicU32>, limit: u32) -> Result<Permit, Rejection> {
     match count.fetch_update(Relaxed, Relaxed, |count| (count < limit).then(|| count + 1)) {
         Ok(_) => Ok(Permit(Held::InFlight(Arc::clone(count)))),
         Err(_) => Err(Rejection::ConcurrencyLimit),
@@ -81,8 +81,10 @@ async fn take_seat(
         return Err(Rejection::ConcurrencyLimit);
     }
 
+    // The permit exists before the wait, so that its drop also removes a request that is rejected or cancelled.
     flow.seats.tickets.lock().push(Arc::clone(ticket));
     let permit = Permit(Held::Ticket(Arc::clone(ticket)));
+
     if ticket.take_own_seat() {
         schema.record_wait(Duration::ZERO);
         ticket.start(ticket.arrived);
@@ -109,7 +111,10 @@ async fn wait_for_seat(
 
     let waiter = Waiter::new(ticket);
     let arrival = lock_dispatcher().arrive(ticket, ticket.arrived);
-    arrival.inspect_err(|_| ticket.schema.record_rejection_on_arrival())?;
+    if let Err(rejection) = arrival {
+        ticket.schema.record_rejection_on_arrival();
+        return Err(rejection);
+    }
 
     let _waiting = usage.wait_for(Wait::Queue);
     let mut wait = QueueWait { ticket, usage, is_cancelled: true };
@@ -119,11 +124,14 @@ async fn wait_for_seat(
             break Ok(());
         }
 
+        // Nothing notifies the dispatcher when CPU and memory have room again.
         lock_dispatcher().dispatch(Instant::now());
+        // A request that is no longer queued has got its seat just in time.
         if until == deadline && ticket.withdraw() {
             break Err(Rejection::TimeOut);
         }
     };
+
     wait.is_cancelled = false;
     outcome
 }
@@ -164,8 +172,8 @@ fn finish(ticket: &Arc<Ticket>) {
 
     // The oldest come first, and most often end first.
     let mut tickets = ticket.flow.seats.tickets.lock();
-    if let Some(at) = tickets.iter().position(|other| Arc::ptr_eq(other, ticket)) {
-        tickets.remove(at);
+    if let Some(position) = tickets.iter().position(|other| Arc::ptr_eq(other, ticket)) {
+        tickets.remove(position);
     }
     drop(tickets);
 

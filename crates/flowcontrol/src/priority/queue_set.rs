@@ -54,6 +54,7 @@ impl<T> QueueSet<T> {
     pub(super) fn push(&mut self, index: u32, request: T) {
         let idle = || Queue { waiting: VecDeque::new(), virtual_time: Duration::ZERO, seated: 0 };
         let queue = self.queues.entry(index).or_insert_with(idle);
+        // A queue saves no credit while it is idle.
         if queue.waiting.is_empty() {
             queue.virtual_time = queue.virtual_time.max(self.virtual_time);
         }
@@ -91,9 +92,9 @@ impl<T> QueueSet<T> {
     }
 
     /// Removes a request that gave up.
-    pub(super) fn remove(&mut self, index: u32, is_it: impl Fn(&T) -> bool) {
+    pub(super) fn remove(&mut self, index: u32, is_request: impl Fn(&T) -> bool) {
         if let Some(queue) = self.queues.get_mut(&index)
-            && let Some(position) = queue.waiting.iter().position(is_it)
+            && let Some(position) = queue.waiting.iter().position(is_request)
         {
             queue.waiting.remove(position);
             self.waiting -= 1;
@@ -134,10 +135,10 @@ pub(super) fn hand(mut hash: u64, queuing: Queuing) -> Vec<u32> {
 
     let mut hand: Vec<u32> = Vec::new();
     let decks = (1..=queuing.queues).rev().take(HAND_MAX.min(queuing.hand_size as usize));
-    for left in decks {
+    for remaining in decks {
         // A position among the queues that are not dealt yet.
-        let mut index = (hash % u64::from(left)) as u32;
-        hash /= u64::from(left);
+        let mut index = (hash % u64::from(remaining)) as u32;
+        hash /= u64::from(remaining);
 
         let mut dealt = hand.clone();
         dealt.sort_unstable();
@@ -167,15 +168,15 @@ mod tests {
             }
         }
 
-        let mut given = vec![Duration::ZERO; costs.len()];
+        let mut seat_time = vec![Duration::ZERO; costs.len()];
         for _ in 0..turns {
             let (index, ()) = set.next(|()| true).unwrap();
             set.start(index).unwrap();
             set.finish(index, costs[index as usize]);
             set.push(index, ());
-            given[index as usize] += costs[index as usize];
+            seat_time[index as usize] += costs[index as usize];
         }
-        given
+        seat_time
     }
 
     proptest! {
@@ -187,9 +188,9 @@ mod tests {
             backlog in 1..4_usize,
         ) {
             let costs: Vec<Duration> = millis.into_iter().map(Duration::from_millis).collect();
-            let given = seat_times(&costs, backlog, 300);
-            let spread = *given.iter().max().unwrap() - *given.iter().min().unwrap();
-            prop_assert!(spread <= *costs.iter().max().unwrap(), "{:?}", given);
+            let times = seat_times(&costs, backlog, 300);
+            let spread = *times.iter().max().unwrap() - *times.iter().min().unwrap();
+            prop_assert!(spread <= *costs.iter().max().unwrap(), "{:?}", times);
         }
 
         #[test]
@@ -230,9 +231,11 @@ mod tests {
         let mut set = QueueSet::new();
         set.push(9_999_999, 'a');
         set.push(7, 'b');
+
         set.start(7).unwrap();
         set.finish(7, Duration::from_secs(1));
         set.remove(9_999_999, |request| *request == 'a');
+
         assert!(set.is_empty() && set.queues().is_empty());
     }
 }

@@ -64,7 +64,11 @@ impl Ticket {
 
     /// Takes the request from its queue. Returns whether it was in one.
     pub(super) fn withdraw(&self) -> bool {
-        matches!(self.state(), State::Queued(_)) && self.schema.seats.dispatcher.lock().withdraw(self)
+        // The dispatcher checks the state again under its lock: it may seat the request in between.
+        if !matches!(self.state(), State::Queued(_)) {
+            return false;
+        }
+        self.schema.seats.dispatcher.lock().withdraw(self)
     }
 
     /// Enters a state without a seat, and passes the seat on if the request has one.
@@ -72,6 +76,7 @@ impl Ticket {
         let State::Seated(turn) = self.enter(state) else { return };
         self.schema.level.return_seat();
 
+        // The seat is returned before `waiting` is read; see `Waiter`.
         let seats = &self.schema.seats;
         if turn.is_some() || seats.waiting.load(SeqCst) > 0 {
             let now = Instant::now();
@@ -101,7 +106,12 @@ impl Ticket {
 
     /// Waits for a seat again. Otherwise a client could exceed the limit by sending its bodies late.
     pub(crate) async fn resume_in_turn(self: &Arc<Ticket>) {
-        if self.state() != State::Parked || self.take_own_seat() {
+        if self.state() != State::Parked {
+            return;
+        }
+
+        let is_seated = self.take_own_seat();
+        if is_seated {
             return;
         }
 

@@ -88,21 +88,22 @@ impl FlowControl {
 
     /// The requests of each of `levels`: by queue, the waiting ones first, and then by arrival.
     pub fn requests(&self, levels: &[LevelSnapshot]) -> Vec<Vec<RequestSnapshot>> {
-        let mut all: Vec<Vec<RequestSnapshot>> = levels.iter().map(|_| Vec::new()).collect();
+        let mut requests_by_level: Vec<Vec<RequestSnapshot>> = levels.iter().map(|_| Vec::new()).collect();
         for flow in self.flows.all() {
-            let Some(at) = levels.iter().position(|level| level.name == flow.level) else { continue };
+            let Some(index) = levels.iter().position(|level| level.name == flow.level) else { continue };
             let tickets = flow.seats.tickets.lock().clone();
-            all[at].extend(tickets.iter().filter_map(|ticket| describe(ticket, levels[at].queuing)));
+            requests_by_level[index]
+                .extend(tickets.iter().filter_map(|ticket| snapshot_of(ticket, levels[index].queuing)));
         }
 
-        for requests in &mut all {
+        for requests in &mut requests_by_level {
             requests.sort_by_key(|request| (request.queue, !request.is_queued, request.arrived));
         }
-        all
+        requests_by_level
     }
 }
 
-fn describe(ticket: &Ticket, queuing: Option<Queuing>) -> Option<RequestSnapshot> {
+fn snapshot_of(ticket: &Ticket, queuing: Option<Queuing>) -> Option<RequestSnapshot> {
     let state = ticket.state();
     let queue = match state {
         State::Idle => return None,

@@ -105,7 +105,7 @@ fn saturated(number: u64) -> u32 {
 pub(super) fn complete(levels: &mut Vec<LevelSpec>, schemas: &mut Vec<SchemaSpec>) {
     let existing: BTreeSet<String> = levels.iter().map(|level| level.name.clone()).collect();
     schemas.retain(|schema| existing.contains(&schema.level));
-    schemas.sort_by(|one, other| (one.precedence, &one.name).cmp(&(other.precedence, &other.name)));
+    schemas.sort_by(|a, b| (a.precedence, &a.name).cmp(&(b.precedence, &b.name)));
 
     for (name, shares) in [(EXEMPT, 0), (CATCH_ALL, 5)] {
         if !existing.contains(name) {

@@ -74,7 +74,7 @@ struct Server {
 }
 
 /// Request of a test. It ends when this is dropped.
-struct Sent {
+struct TestRequest {
     usage: Arc<RequestUsage>,
     admission: Pin<Box<dyn Future<Output = Result<Permit, Rejection>>>>,
     outcome: Option<Result<Permit, Rejection>>,
@@ -104,7 +104,7 @@ impl Server {
         self.control.configure(levels, schemas);
     }
 
-    fn send(&self, group: &str, user: &str) -> Sent {
+    fn send(&self, group: &str, user: &str) -> TestRequest {
         let usage: Arc<RequestUsage> = Arc::default();
         let admission = {
             let control = Arc::clone(&self.control);
@@ -122,12 +122,12 @@ impl Server {
             }
         };
 
-        let mut sent = Sent { usage, admission: Box::pin(admission), outcome: None };
-        sent.runs();
-        sent
+        let mut request = TestRequest { usage, admission: Box::pin(admission), outcome: None };
+        request.runs();
+        request
     }
 
-    fn send_many(&self, group: &str, user: &str, count: usize) -> Vec<Sent> {
+    fn send_many(&self, group: &str, user: &str, count: usize) -> Vec<TestRequest> {
         (0..count).map(|_| self.send(group, user)).collect()
     }
 
@@ -136,7 +136,7 @@ impl Server {
     }
 }
 
-impl Sent {
+impl TestRequest {
     fn runs(&mut self) -> bool {
         if self.outcome.is_none()
             && let Poll::Ready(outcome) = poll(self.admission.as_mut())
@@ -163,8 +163,8 @@ impl Sent {
     }
 }
 
-fn running(requests: &mut [Sent]) -> usize {
-    requests.iter_mut().map(Sent::runs).filter(|runs| *runs).count()
+fn running(requests: &mut [TestRequest]) -> usize {
+    requests.iter_mut().map(TestRequest::runs).filter(|runs| *runs).count()
 }
 
 #[tokio::test(start_paused = true)]
@@ -188,6 +188,7 @@ async fn first_schema_with_a_level_decides() {
 async fn server_with_room_limits_only_levels_with_a_borrowing_limit() {
     let half = LevelSpec { borrowing_limit_percent: Some(50), ..level("half", 4) };
     let server = Server::with(&[level("free", 1), strict("strict", 2), half]);
+
     for (name, expected) in [("free", 50), ("strict", 2), ("half", 6), ("unknown", 50)] {
         assert_eq!(running(&mut server.send_many(name, "ann", 50)), expected, "{name}");
     }
@@ -202,8 +203,10 @@ async fn busy_server_lends_and_takes_back_at_once() {
 
     let mut lenders = server.send_many("lender", "bob", 20);
     assert_eq!(running(&mut lenders), 20);
+
     borrowers.drain(..10);
     assert_eq!(running(&mut borrowers), 10);
+
     drop(lenders);
     assert_eq!(running(&mut borrowers), 20);
 }
@@ -228,7 +231,7 @@ async fn light_flows_pass_a_flood_that_began_while_the_server_had_room() {
     assert_eq!(running(&mut flood), 1000);
 
     // They have the nominal seats, and as many more as the server has.
-    let mut light: Vec<Sent> = (0..30).map(|user| server.send("shared", &user.to_string())).collect();
+    let mut light: Vec<TestRequest> = (0..30).map(|user| server.send("shared", &user.to_string())).collect();
     assert_eq!(running(&mut light), 20);
 }
 
@@ -236,10 +239,11 @@ async fn light_flows_pass_a_flood_that_began_while_the_server_had_room() {
 async fn requests_without_a_seat_are_rejected_with_their_reason() {
     let server = Server::with(&[strict("queuing", 1), LevelSpec { queuing: None, ..strict("rejecting", 0) }]);
     let rejections: Vec<_> =
-        server.send_many("rejecting", "ann", 2).iter_mut().map(Sent::rejection).collect();
+        server.send_many("rejecting", "ann", 2).iter_mut().map(TestRequest::rejection).collect();
     assert_eq!(rejections, [None, Some(Rejection::ConcurrencyLimit)]);
 
     let mut requests = server.send_many("queuing", "ann", 3);
+
     let cancelled = requests.pop().unwrap().usage;
     assert_eq!(cancelled.rejection.get(), Some(&Rejection::Cancelled));
 
@@ -285,8 +289,10 @@ async fn late_body_returns_the_seat_and_waits_for_another() {
 
     let mut other = server.send("one", "bob");
     assert!(other.runs());
+
     body.notify_one();
     assert!(poll(reading.as_mut()).is_pending());
+
     drop(other);
     assert!(poll(reading.as_mut()).is_ready());
     assert_eq!(server.seats(), 1);
@@ -302,6 +308,7 @@ async fn parked_requests_are_bounded_for_each_flow() {
 
     assert_eq!(server.send("shared", "ann").rejection(), Some(Rejection::ConcurrencyLimit));
     assert!(server.send("shared", "bob").runs());
+
     drop(call);
     assert!(server.send("shared", "ann").runs());
 }
@@ -317,6 +324,7 @@ async fn deleted_level_serves_the_requests_that_it_has() {
 
     requests.remove(0);
     assert!(requests[0].runs());
+
     drop(requests);
     assert!(!is_quiescing());
 }
@@ -331,6 +339,7 @@ async fn plain_limit_rejects_all_but_masters() {
 
     let mut master = server.send("system:masters", "root");
     assert!(master.runs());
+
     requests.remove(0);
     assert!(server.send("staff", "bob").runs());
 }

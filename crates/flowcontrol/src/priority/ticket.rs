@@ -86,6 +86,7 @@ impl Ticket {
         self.schema.running().requests.increment(1);
     }
 
+    /// `change` is 1 or -1. Atomic additions wrap, so -1 as an unsigned number subtracts one.
     fn count(&self, state: State, change: i32) {
         match state {
             State::Idle => {}

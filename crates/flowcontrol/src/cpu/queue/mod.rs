@@ -44,8 +44,8 @@ impl Lane {
     /// Pool that a turn needs a thread of; `None` if it is not expected to be a long poll.
     pub(super) fn pool(self, account: &CpuAccount) -> Option<Pool> {
         match self {
-            Lane::Short | Lane::Sliced => account.has_long_polls().then_some(Pool::Expected),
-            Lane::Body => None,
+            Lane::Short | Lane::Sliced if account.has_long_polls() => Some(Pool::Expected),
+            Lane::Short | Lane::Sliced | Lane::Body => None,
             Lane::Long => Some(Pool::Announced),
         }
     }
@@ -145,7 +145,9 @@ impl<W> FairQueue<W> {
             }
         });
         flow.shares = shares;
-        if flow.lanes[ticket.lane as usize].insert(ticket, waiter).is_none() {
+
+        let is_new = flow.lanes[ticket.lane as usize].insert(ticket, waiter).is_none();
+        if is_new {
             self.is_last_alone = self.len == 0;
             self.len += 1;
         }
@@ -180,17 +182,21 @@ impl<W> FairQueue<W> {
             let flow = self.flows.get_mut(&key).expect("each flow of the order has waiters");
             let used = flow.account.virtual_time();
             if used > position {
-                // It was charged since it was sorted.
+                // Accounts are charged without the queue, so a flow is only sorted again when it comes up.
                 flow.position = used;
                 self.order.insert((used, key));
                 continue;
             }
+
             let has_thread = |pool: Pool| batch.blocking[pool as usize] < blocking_max[pool as usize];
             let Some(ticket) = flow.next_ticket(has_thread) else {
+                // It stays out of the order until the batch is complete, or the loop would find it again.
                 skipped.push((position, key));
                 continue;
             };
 
+            // The account is only charged after a turn has run. Until then the flow is sorted by an estimate, so
+            // that it does not get the whole batch.
             cost += if ticket.lane == Lane::Short { flow.account.poll_cost() } else { SLICE };
             flow.last_lane = ticket.lane;
             flow.position = used.saturating_add(virtual_cost(cost, flow.shares));
@@ -204,6 +210,7 @@ impl<W> FairQueue<W> {
                 // sends one request after another would pay for the queue with each of them.
                 self.clock = self.clock.max(used.saturating_add(virtual_cost(CREDIT_MAX, flow.shares)));
             }
+
             batch.waiters.extend(self.take(key, ticket));
         }
 

@@ -52,6 +52,7 @@ impl Model {
     fn run_batch(&mut self) -> Vec<usize> {
         let batch = self.queue.next_batch([1, 1]);
         assert!(!batch.waiters.is_empty());
+
         for &index in &batch.waiters {
             let Flood { cost, shares, .. } = self.floods[index];
             self.accounts[index].charge(cost, shares, self.queue.clock());
@@ -73,8 +74,8 @@ impl Model {
     fn unfairness(&self) -> Duration {
         let all_time: Duration = self.used.iter().sum();
         let all_shares: u32 = self.floods.iter().map(|flood| flood.shares).sum();
-        let due = self.floods.iter().map(|flood| all_time * flood.shares / all_shares);
-        due.zip(&self.used).map(|(due, used)| due.abs_diff(*used)).max().unwrap()
+        let fair_times = self.floods.iter().map(|flood| all_time * flood.shares / all_shares);
+        fair_times.zip(&self.used).map(|(fair, used)| fair.abs_diff(*used)).max().unwrap()
     }
 }
 

@@ -67,8 +67,9 @@ fn remove<T>(all: &mut Vec<T>, choice: usize) {
 }
 
 /// The levels count exactly the seats that requests hold, and none has a queue while it has a seat of its own.
-fn check(server: &Server, requests: &[Sent]) {
-    let is_seated = |sent: &&Sent| matches!(sent.usage.ticket.get().unwrap().state(), State::Seated(_));
+fn assert_invariants(server: &Server, requests: &[TestRequest]) {
+    let is_seated =
+        |request: &&TestRequest| matches!(request.usage.ticket.get().unwrap().state(), State::Seated(_));
     assert_eq!(server.seats() as usize, requests.iter().filter(is_seated).count());
 
     for state in server.control.seats.dispatcher.lock().levels.values() {
@@ -79,7 +80,7 @@ fn check(server: &Server, requests: &[Sent]) {
 async fn run_steps(first: Vec<LevelSpec>, steps: Vec<Step>) {
     let server = Server::new(Mode::PriorityAndFairness(4)).busy();
     server.configure(&first);
-    let mut requests: Vec<Sent> = Vec::new();
+    let mut requests: Vec<TestRequest> = Vec::new();
     let mut calls: Vec<WebhookWait> = Vec::new();
 
     for step in steps {
@@ -88,7 +89,7 @@ async fn run_steps(first: Vec<LevelSpec>, steps: Vec<Step>) {
             Step::Drop(choice) => remove(&mut requests, choice),
             Step::CallWebhook(choice) => {
                 let chosen = choice % requests.len().max(1);
-                if requests.get_mut(chosen).is_some_and(Sent::runs) {
+                if requests.get_mut(chosen).is_some_and(TestRequest::runs) {
                     calls.push(requests[chosen].call_webhook());
                 }
             }
@@ -98,15 +99,16 @@ async fn run_steps(first: Vec<LevelSpec>, steps: Vec<Step>) {
             Step::Advance(millis) => advance(Duration::from_millis(millis)).await,
         }
         running(&mut requests);
-        check(&server, &requests);
+        assert_invariants(&server, &requests);
     }
 
     // No time passes here, so each request that waits must get a seat.
     calls.clear();
-    requests.retain_mut(|sent| sent.rejection().is_none());
+    requests.retain_mut(|request| request.rejection().is_none());
     while !requests.is_empty() {
-        let at = requests.iter_mut().position(Sent::runs).expect("requests wait although none runs");
-        requests.remove(at);
+        let position =
+            requests.iter_mut().position(TestRequest::runs).expect("requests wait although none runs");
+        requests.remove(position);
     }
 
     assert_eq!(server.seats(), 0);
@@ -117,19 +119,19 @@ async fn run_steps(first: Vec<LevelSpec>, steps: Vec<Step>) {
     }
 }
 
-/// Keeps `demands[at]` requests open at each level, and replaces one that runs, many times. Returns the seats.
+/// Keeps `demands[i]` requests open at level `i`, and replaces one that runs, many times. Returns the seats.
 async fn settled_seats(shares: &[u32], demands: &[usize], spare: u32) -> Vec<usize> {
     let mut levels: Vec<LevelSpec> =
         LEVELS.iter().zip(shares).map(|(name, shares)| level(name, *shares)).collect();
     levels.push(level("idle", spare));
     let server = Server::with(&levels).busy();
-    let mut open: Vec<Vec<Sent>> =
+    let mut open: Vec<Vec<TestRequest>> =
         LEVELS.iter().zip(demands).map(|(name, demand)| server.send_many(name, "ann", *demand)).collect();
 
     for _ in 0..60 {
         for (name, requests) in LEVELS.iter().zip(&mut open) {
-            let at = requests.iter_mut().position(Sent::runs).unwrap();
-            requests.remove(at);
+            let position = requests.iter_mut().position(TestRequest::runs).unwrap();
+            requests.remove(position);
             requests.push(server.send(name, "ann"));
         }
     }
