@@ -69,6 +69,7 @@ impl<T> Batcher<T> {
         state.items.push(item);
         state.writers += 1;
         state.peak = state.peak.max(state.writers);
+        // The first item makes the consumer wait for the deadline. Later ones only wake it if the batch is due.
         let wakes_consumer = state.items.len() == 1 || state.has_enough();
         drop(state);
 
@@ -99,7 +100,9 @@ impl<T> Batcher<T> {
             };
 
             match deadline {
-                Some(deadline) => timeout_at(deadline, self.changed.notified()).await.unwrap_or_default(),
+                Some(deadline) => {
+                    let _is_due = timeout_at(deadline, self.changed.notified()).await;
+                }
                 None => self.changed.notified().await,
             }
         }
@@ -191,12 +194,12 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_writer_that_stays_alone_waits_once_for_one_interval() {
         let batcher = after_batch_of(8);
-        let begun = Instant::now();
+        let started = Instant::now();
         for _ in 0..3 {
             let _writer = batcher.push(7);
             assert_eq!(batcher.next().await, Some(vec![7]));
         }
-        assert_eq!(begun.elapsed(), INTERVAL);
+        assert_eq!(started.elapsed(), INTERVAL);
     }
 
     #[tokio::test(start_paused = true)]

@@ -54,7 +54,7 @@ impl ClusterRevision {
 
     /// The revision; `None` if it is one of another cluster.
     pub fn in_cluster(self, cluster: ClusterIndex) -> Option<Revision> {
-        (self.cluster == cluster).then_some(self.revision)
+        if self.cluster == cluster { Some(self.revision) } else { None }
     }
 }
 
@@ -127,7 +127,7 @@ impl StorageClusters {
 
     /// All clusters, the main one first.
     pub fn iter(&self) -> impl Iterator<Item = (ClusterIndex, &Arc<dyn Storage>)> {
-        self.clusters.iter().enumerate().map(|(at, cluster)| (ClusterIndex(at), &cluster.storage))
+        self.clusters.iter().enumerate().map(|(index, cluster)| (ClusterIndex(index), &cluster.storage))
     }
 
     /// Indexes of all clusters, the main one first.
@@ -147,11 +147,11 @@ impl StorageClusters {
     /// Waits until one of the clusters is [replaced](Storage::replaced). Returns the clusters as they are
     /// now.
     pub async fn replaced(&self) -> StorageClusters {
-        let each = self.clusters.iter().map(|cluster| cluster.storage.replaced());
-        let (storage, at, _) = select_all(each).await;
+        let replacements = self.clusters.iter().map(|cluster| cluster.storage.replaced());
+        let (storage, index, _) = select_all(replacements).await;
 
         let mut successors = self.clone();
-        successors.clusters[at] = Cluster { storage, was_replaced: true };
+        successors.clusters[index] = Cluster { storage, was_replaced: true };
         successors
     }
 

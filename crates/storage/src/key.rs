@@ -164,6 +164,7 @@ mod tests {
         for (start, end) in [("a", ""), ("a", "\0"), ("a", "a"), ("\0", ""), ("\0", "\0")] {
             let range = KeyRange::between(start, end);
             assert_eq!(range.bounds(), None);
+
             let (key, range_end) = range.to_etcd();
             assert_eq!(KeyRange::from_etcd(key, range_end).bounds(), None, "{start:?}..{end:?}");
         }

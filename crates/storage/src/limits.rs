@@ -42,6 +42,7 @@ impl Txn {
         self.check_ops(limits.txn_ops)?;
         check_overlaps(&self.success)?;
         check_overlaps(&self.failure)?;
+
         if self.size() > limits.request_bytes {
             return Err(Error::TooLarge);
         }
@@ -51,14 +52,14 @@ impl Txn {
     /// Upstream: v3rpc.checkTxnRequest
     fn check_ops(&self, ops_max: usize) -> Result<()> {
         let longest = self.compares.len().max(self.success.len()).max(self.failure.len());
-        let left = ops_max.checked_sub(longest).ok_or(Error::TooManyOps)?;
+        let nested_ops_max = ops_max.checked_sub(longest).ok_or(Error::TooManyOps)?;
 
         self.compares.iter().try_for_each(|compare| check_key(compare.range.start()))?;
         self.success.iter().chain(&self.failure).try_for_each(|op| match op {
             Op::Put { key, .. } => check_key(key),
             Op::Delete { range } => check_key(range.start()),
             Op::Range(request) => request.check(),
-            Op::Txn(nested) => nested.check_ops(left),
+            Op::Txn(nested) => nested.check_ops(nested_ops_max),
         })
     }
 }
@@ -74,11 +75,11 @@ impl RangeRequest {
 }
 
 fn compare_size(compare: &Compare) -> usize {
-    let given = match &compare.target {
+    let value_size = match &compare.target {
         Target::Value(value) => value.len(),
         _ => 0,
     };
-    OP_BYTES + range_size(&compare.range) + given
+    OP_BYTES + range_size(&compare.range) + value_size
 }
 
 fn op_size(op: &Op) -> usize {
@@ -120,26 +121,31 @@ struct Changes<'a> {
 
 impl<'a> Changes<'a> {
     fn of(ops: &'a [Op]) -> Result<Changes<'a>> {
-        let mut all = Changes::default();
+        let mut earlier = Changes::default();
         for op in ops {
-            let mut own = Changes::default();
+            let mut changes = Changes::default();
             match op {
-                Op::Put { key, .. } => own.puts.extend([&key[..]]),
-                Op::Delete { range } => own.deletes.push(range),
+                Op::Put { key, .. } => {
+                    changes.puts.insert(&key[..]);
+                }
+                Op::Delete { range } => changes.deletes.push(range),
                 Op::Range(_) => {}
                 // Only one of its lists runs, so they may overlap.
                 Op::Txn(nested) => {
-                    own = Changes::of(&nested.success)?;
-                    own.add(Changes::of(&nested.failure)?);
+                    changes = Changes::of(&nested.success)?;
+                    changes.add(Changes::of(&nested.failure)?);
                 }
             }
 
-            if !own.puts.is_disjoint(&all.puts) || own.deletes_put_of(&all) || all.deletes_put_of(&own) {
+            if !changes.puts.is_disjoint(&earlier.puts)
+                || changes.deletes_put_of(&earlier)
+                || earlier.deletes_put_of(&changes)
+            {
                 return Err(Error::DuplicateKey);
             }
-            all.add(own);
+            earlier.add(changes);
         }
-        Ok(all)
+        Ok(earlier)
     }
 
     fn add(&mut self, other: Changes<'a>) {

@@ -54,12 +54,15 @@ impl Sampling {
     pub fn new(headers: &HeaderMap) -> Option<Sampling> {
         let rate = SAMPLING_RATE.load(Ordering::Relaxed);
         let is_selected = rate > 0 && rand::random_range(0..MILLION) < rate;
-        (is_selected || headers.contains_key(TRACE_PARENT)).then_some(Sampling { is_selected })
+        if !is_selected {
+            return Sampling::continued(headers);
+        }
+        Some(Sampling { is_selected })
     }
 
     /// Decision for a request that never starts a trace, only continues that of its client.
     pub fn continued(headers: &HeaderMap) -> Option<Sampling> {
-        headers.contains_key(TRACE_PARENT).then_some(Sampling { is_selected: false })
+        if headers.contains_key(TRACE_PARENT) { Some(Sampling { is_selected: false }) } else { None }
     }
 
     /// Connects the span of the request with that of the client. Returns the span if the request is sampled, otherwise
@@ -68,16 +71,20 @@ impl Sampling {
         if span.is_disabled() {
             return Span::none();
         }
+
         let client = global::get_text_map_propagator(|propagator| {
             propagator.extract_with_context(&Context::new(), &ReceivedHeaders(headers))
         });
         let client_span = client.span().span_context().clone();
-        let decides = caller == Caller::Trusted && client_span.is_valid();
-        if !(if decides { client_span.is_sampled() } else { self.is_selected }) {
+
+        let client_decides = caller == Caller::Trusted && client_span.is_valid();
+        let is_sampled = if client_decides { client_span.is_sampled() } else { self.is_selected };
+        if !is_sampled {
             discard(span);
             return Span::none();
         }
-        if decides {
+
+        if client_decides {
             set_parent(&span, client);
         } else {
             span.add_link(client_span);
@@ -150,8 +157,8 @@ struct SentHeaders<'a>(&'a mut HeaderMap);
 
 impl Injector for SentHeaders<'_> {
     fn set(&mut self, key: &str, value: String) {
-        let header = (HeaderName::try_from(key), HeaderValue::try_from(value));
-        if let (Ok(name), Ok(value)) = header
+        if let Ok(name) = HeaderName::try_from(key)
+            && let Ok(value) = HeaderValue::try_from(value)
             && !value.is_empty()
         {
             self.0.insert(name, value);
@@ -174,6 +181,7 @@ mod tests {
     fn requests_without_trace_context_need_no_span() {
         let mut headers = HeaderMap::new();
         assert!(Sampling::new(&headers).is_none() && Sampling::continued(&headers).is_none());
+
         headers.insert(TRACE_PARENT, HeaderValue::from_static("invalid"));
         let sampling = Sampling::new(&headers).unwrap();
         assert!(sampling.connect(Span::none(), &headers, Caller::Trusted).is_disabled());

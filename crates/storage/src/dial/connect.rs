@@ -39,14 +39,17 @@ pub async fn dial(
         EndpointTarget::Unix { path, server_name } => {
             let socket = UnixStream::connect(path).await?;
             let Some(server_name) = server_name else { return http2_handshake(socket).await };
+
             let tls = tls.ok_or(DialError::NoTls)?;
             http2_handshake(tls.connect(server_name, socket).await?).await
         }
         EndpointTarget::Tcp { host, port, tls: is_tls } => {
             // As in etcd, the URL decides about TLS. Certificates may be configured before the URLs change to https.
-            let tls = is_tls.then(|| tls.ok_or(DialError::NoTls)).transpose()?;
+            let tls = if *is_tls { Some(tls.ok_or(DialError::NoTls)?) } else { None };
+
             let socket = TcpStream::connect((&**host, *port)).await?;
             socket.set_nodelay(true)?;
+
             let Some(tls) = tls else { return http2_handshake(socket).await };
             http2_handshake(tls.connect(host, socket).await?).await
         }

@@ -76,15 +76,18 @@ fn parse(endpoint: &str) -> Result<(EndpointTarget, Uri), &'static str> {
         Some("https") => true,
         _ => return Err("must start with http://, https://, unix:// or unixs://"),
     };
+
     let authority = uri.authority().ok_or("missing host")?;
     if authority.as_str().contains('@') || uri.path() != "/" || uri.query().is_some() {
         return Err("must only contain scheme, host and port");
     }
+
     let port = authority.port_u16().ok_or("missing port")?;
     let host = authority.host().trim_start_matches('[').trim_end_matches(']');
     if host.is_empty() {
         return Err("missing host");
     }
+
     Ok((EndpointTarget::Tcp { host: host.into(), port, tls }, uri.clone()))
 }
 
@@ -128,6 +131,7 @@ mod tests {
             ("unixs:///run/etcd.sock", unix("/run/etcd.sock", Some("etcd.sock"))),
             ("unixs://localhost:2379", unix("localhost:2379", Some("localhost"))),
         ];
+
         for (endpoint, expected) in cases {
             assert_eq!(Endpoint::parse(endpoint).map(|endpoint| endpoint.target), Ok(expected), "{endpoint}");
         }

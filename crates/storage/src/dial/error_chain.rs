@@ -4,15 +4,18 @@ use std::error::Error;
 
 /// Formats an error and all its sources in one line.
 pub fn error_chain(error: &dyn Error) -> String {
-    let mut words = error.to_string();
+    let mut message = error.to_string();
+
     let mut cause = error.source();
     while let Some(error) = cause {
-        let more = error.to_string();
-        if !words.ends_with(&more) {
-            words.push_str(": ");
-            words.push_str(&more);
+        let cause_message = error.to_string();
+        // Many errors already print their source.
+        if !message.ends_with(&cause_message) {
+            message.push_str(": ");
+            message.push_str(&cause_message);
         }
         cause = error.source();
     }
-    words
+
+    message
 }

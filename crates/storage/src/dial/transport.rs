@@ -71,12 +71,14 @@ impl Service<Request<Body>> for Transport {
             rpc.method = method,
         );
         trace::inject(&span, request.headers_mut());
+
         let response = self.0.try_send_request(request);
         let response = async move {
             response.await.map_err(|mut failed| {
-                let returned = failed.take_message().is_some();
+                // hyper only returns a request that it has not begun to send.
+                let is_returned = failed.take_message().is_some();
                 let error = failed.into_error();
-                if returned || was_not_sent(&error) {
+                if is_returned || was_not_sent(&error) {
                     TransportError::NotSent(error)
                 } else {
                     TransportError::Broken(error)
@@ -110,6 +112,7 @@ mod tests {
         const HEADERS: u8 = 1;
         let mut preface = [0; 24];
         socket.read_exact(&mut preface).await.unwrap();
+
         loop {
             let mut head = [0; 9];
             socket.read_exact(&mut head).await.unwrap();
@@ -146,6 +149,7 @@ mod tests {
                 server.write_all(&frame).await.unwrap();
                 drop(server);
             };
+
             let request = Request::post("http://member/service/method").body(Body::empty()).unwrap();
             let (response, _, ()) = tokio::join!(transport.call(request), driver, respond);
             let error = response.expect_err("there is no response");

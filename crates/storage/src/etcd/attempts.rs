@@ -48,22 +48,28 @@ impl Attempts {
     pub(super) async fn next(&mut self, pool: &Pool) -> Result<Arc<Session>, CallError> {
         loop {
             pool.continuity.check().map_err(|reason| CallError::from(Error::NotApplied(reason)))?;
-            let last = match &self.last {
+
+            // After a failure only members that are connected already are tried: waiting is left to the delay below.
+            let last_error = match &self.last {
                 None => match pool.session(self.purpose, self.tried, self.deadline).await {
                     Ok(session) => return Ok(session),
                     Err(error) => CallError::transient(error),
                 },
-                Some(last) => match pool.connected(self.purpose, self.tried) {
+                Some(last_error) => match pool.connected(self.purpose, self.tried) {
                     Some(session) => return Ok(session),
-                    None => last.clone(),
+                    None => last_error.clone(),
                 },
             };
+
             let pause = RETRY_AFTER.mul_f64(rand::random_range(0.5..=1.0));
-            if !last.transient || Instant::now() + pause >= self.deadline {
-                return Err(last);
+            if !last_error.transient || Instant::now() + pause >= self.deadline {
+                return Err(last_error);
             }
+
             sleep(pause).await;
-            *self = Attempts { deadline: self.deadline, ..Attempts::new(self.purpose, Duration::ZERO) };
+            self.tried = TriedMembers::default();
+            self.unsent = 0;
+            self.last = None;
         }
     }
 
@@ -78,10 +84,12 @@ impl Attempts {
             self.last = None;
             return Ok(());
         }
+
         self.tried.insert(member);
         if !failed.error.may_retry() || Instant::now() >= self.deadline {
             return Err(failed);
         }
+
         self.last = Some(failed);
         Ok(())
     }

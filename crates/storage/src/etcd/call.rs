@@ -48,20 +48,21 @@ where
     let mut attempts = Attempts::new(Purpose::Call, options.timeout);
     loop {
         let session = attempts.next(pool).await?;
-        let others_tried = attempts.tried().with(session.member());
-        let until = match options.effect {
+
+        let tried = attempts.tried().with(session.member());
+        let deadline = match options.effect {
             // Leave time to ask another member if this one does not respond.
-            Effect::Read if pool.connected(Purpose::Call, others_tried).is_some() => {
-                midway(attempts.deadline())
-            }
+            Effect::Read if pool.connected(Purpose::Call, tried).is_some() => midway(attempts.deadline()),
             // A write must wait for its response.
             Effect::Read | Effect::Write => attempts.deadline(),
         };
+
         let request = new_request(message.clone(), options.require_leader);
         let result = {
-            let _under_way = pool.member(&session).call();
-            timeout_at(until, send(&session, request)).await
+            let _in_flight = pool.member(&session).call();
+            timeout_at(deadline, send(&session, request)).await
         };
+        // An error from the member also shows that it is not silent.
         if result.is_ok() {
             pool.member(&session).responded();
         }
@@ -71,10 +72,13 @@ where
             Ok(Err(status)) => options.effect.call_error(&status),
             Err(_) => CallError::transient(options.effect.uncertain(Reason::TimedOut)),
         };
+
         // Other members would respond in the same way.
         if failed.unimplemented || failed.response_too_large {
             return Err(failed);
         }
+
+        // A request that was not sent says nothing about the health of the member.
         if !failed.not_sent {
             pool.record_error(&session, &failed.error);
         }

@@ -72,11 +72,14 @@ impl Effect {
         let not_sent = was_not_sent(status);
         // Errors of members have no source.
         let is_local = status.source().is_some();
-        let error = match (not_sent, is_local) {
-            (true, _) => Error::NotApplied(unavailable(status)),
-            (false, true) => self.uncertain(unavailable(status)),
-            (false, false) => self.error_for(status),
+        let error = if not_sent {
+            Error::NotApplied(unavailable(status))
+        } else if is_local {
+            self.uncertain(unavailable(status))
+        } else {
+            self.error_for(status)
         };
+
         CallError {
             error,
             response_too_large,
@@ -105,6 +108,7 @@ impl Effect {
         if let Some(reason) = uncertain_reason(status.message()) {
             return self.uncertain(reason);
         }
+
         let reason = unavailable(status);
         match status.code() {
             // etcd rejects writes above the quota before it proposes them, but the write that exceeds it is applied.
@@ -184,9 +188,9 @@ fn uncertain_reason(text: &str) -> Option<Reason> {
 }
 
 /// Replaces the compacted revision, which etcd does not return, by the lowest possible one after the requested.
-pub(super) fn compacted_above(error: Error, asked: Revision) -> Error {
+pub(super) fn compacted_above(error: Error, requested: Revision) -> Error {
     match error {
-        Error::Compacted { .. } => Error::Compacted { revision: asked.next() },
+        Error::Compacted { .. } => Error::Compacted { revision: requested.next() },
         error => error,
     }
 }
@@ -198,26 +202,26 @@ fn was_not_sent(status: &Status) -> bool {
 
 /// Reason with the transport's error, the member's message, or the code if there is neither.
 fn unavailable(status: &Status) -> Reason {
-    let words = match (status.source(), status.message()) {
+    let text = match (status.source(), status.message()) {
         (Some(source), _) => error_chain(source),
         (None, "") => status.code().description().to_owned(),
         (None, message) => message.to_owned(),
     };
-    Reason::Unavailable(words.into())
+    Reason::Unavailable(text.into())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn both(code: Code, text: &str) -> (Error, Error) {
+    fn read_and_write_errors(code: Code, text: &str) -> (Error, Error) {
         let status = Status::new(code, text);
         (Effect::Read.call_error(&status).error, Effect::Write.call_error(&status).error)
     }
 
     #[test]
     fn error_texts_round_trip() {
-        let verdicts = [
+        let cases = [
             (Code::InvalidArgument, Error::EmptyKey),
             (Code::InvalidArgument, Error::TooManyOps),
             (Code::InvalidArgument, Error::DuplicateKey),
@@ -232,8 +236,9 @@ mod tests {
             (Code::Unavailable, Error::NotApplied(Reason::Unhealthy)),
             (Code::DataLoss, Error::NotApplied(Reason::Corrupt)),
         ];
-        for (code, error) in verdicts {
-            assert_eq!(both(code, &error.to_string()), (error.clone(), error));
+
+        for (code, error) in cases {
+            assert_eq!(read_and_write_errors(code, &error.to_string()), (error.clone(), error));
         }
     }
 
@@ -249,19 +254,20 @@ mod tests {
         ];
         for reason in reasons {
             let expected = (Error::NotApplied(reason.clone()), Error::Unknown(reason.clone()));
-            assert_eq!(both(Code::Unavailable, &reason.to_string()), expected);
+            assert_eq!(read_and_write_errors(Code::Unavailable, &reason.to_string()), expected);
         }
+
         for code in [Code::Unknown, Code::Internal, Code::Cancelled, Code::DeadlineExceeded, Code::Aborted] {
-            let (read, write) = both(code, "what is this");
+            let (read, write) = read_and_write_errors(code, "what is this");
             assert!(read.may_retry() && write.may_have_applied(), "{code:?}");
         }
     }
 
     #[test]
     fn write_without_space_is_unknown() {
-        let words = Error::NoSpace.to_string();
-        let unknown = Error::Unknown(Reason::Unavailable(words.as_str().into()));
-        assert_eq!(both(Code::ResourceExhausted, &words), (Error::NoSpace, unknown));
+        let text = Error::NoSpace.to_string();
+        let unknown = Error::Unknown(Reason::Unavailable(text.as_str().into()));
+        assert_eq!(read_and_write_errors(Code::ResourceExhausted, &text), (Error::NoSpace, unknown));
     }
 
     #[test]
@@ -276,7 +282,7 @@ mod tests {
         ];
         for (code, text) in errors {
             let error = Error::NotApplied(Reason::Unavailable(text.into()));
-            assert_eq!(both(code, text), (error.clone(), error));
+            assert_eq!(read_and_write_errors(code, text), (error.clone(), error));
         }
     }
 
@@ -285,9 +291,11 @@ mod tests {
         let status = Status::new(Code::OutOfRange, format!("{DECODING}: found 9 bytes"));
         let failed = Effect::Write.call_error(&status);
         assert!(failed.response_too_large && failed.error.may_have_applied());
+
         let request = Status::new(Code::ResourceExhausted, format!("{RECEIVED_TOO_LARGE} (9 vs. 8)"));
         assert_eq!(Effect::Write.call_error(&request).error, Error::TooLarge);
-        let doubtful = Status::new(Code::ResourceExhausted, "grpc: trying to send message larger than max");
-        assert!(Effect::Write.call_error(&doubtful).error.may_have_applied());
+
+        let ambiguous = Status::new(Code::ResourceExhausted, "grpc: trying to send message larger than max");
+        assert!(Effect::Write.call_error(&ambiguous).error.may_have_applied());
     }
 }

@@ -74,8 +74,10 @@ impl Etcd {
         // Without a start revision, a member starts after its own applied revision. That may be below a write that
         // another member has acknowledged.
         if request.from.is_none() && !request.range.start().is_empty() {
-            request.from = Some(Revision::new(self.current().await?.get() + 1));
+            let current = self.current().await?;
+            request.from = Some(current.next());
         }
+
         self.watches.open(&self.pool, &self.tasks, request, self.options.call_timeout).await
     }
 }
@@ -133,7 +135,7 @@ impl Storage for Etcd {
     }
 
     fn status(&self) -> StorageFuture<'_, Status> {
-        Box::pin(self.ask_status())
+        Box::pin(self.fetch_status())
     }
 
     fn replaced(&self) -> BoxFuture<'_, Arc<dyn Storage>> {
@@ -144,6 +146,6 @@ impl Storage for Etcd {
     }
 
     fn members(&self) -> StorageFuture<'_, Vec<crate::MemberStatus>> {
-        Box::pin(async { Ok(self.ask_members().await) })
+        Box::pin(async { Ok(self.fetch_members().await) })
     }
 }

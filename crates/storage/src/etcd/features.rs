@@ -24,7 +24,11 @@ fn parse(version: &str) -> Option<(u64, u64, u64)> {
     let release = version.split(['-', '+']).next()?;
     let mut numbers = release.split('.').map(str::parse);
     let release = (numbers.next()?.ok()?, numbers.next()?.ok()?, numbers.next()?.ok()?);
-    numbers.next().is_none().then_some(release)
+
+    if numbers.next().is_some() {
+        return None;
+    }
+    Some(release)
 }
 
 #[cfg(test)]

@@ -52,6 +52,7 @@ impl KeepAlive {
         loop {
             let stream = self.stream(pool, tasks, &mut attempts).await?;
             let Some(response) = stream.send(id) else { continue };
+
             let error = match timeout_at(attempts.deadline(), response).await {
                 Ok(Ok(Ok(lease))) => return Ok(lease),
                 Ok(Ok(Err(error))) => error,
@@ -71,11 +72,14 @@ impl KeepAlive {
         if let Some(stream) = self.open() {
             return Ok(stream);
         }
+
         let session = attempts.next(pool).await?;
+        // Another caller may have created a stream while this one waited for the session.
         let mut current = self.0.lock();
         if let Some(stream) = current.as_ref().filter(|stream| !stream.has_ended()) {
             return Ok(Arc::clone(stream));
         }
+
         let stream = Arc::new(Stream {
             member: session.member(),
             requests: RequestQueue::new(),
@@ -100,23 +104,26 @@ impl Stream {
         if state.ended {
             return None;
         }
+
         let (sender, receiver) = oneshot::channel();
+        // Both under one lock, so that callers and requests have the same order.
         state.waiting.entry(id.get()).or_default().push_back(sender);
         self.requests.push(wire::LeaseKeepAliveRequest { id: id.get() });
         Some(receiver)
     }
 
     /// Passes a response to the oldest waiting caller of the lease.
-    fn pass_on(&self, response: &wire::LeaseKeepAliveResponse) {
+    fn deliver(&self, response: &wire::LeaseKeepAliveResponse) {
         let mut state = self.state.lock();
         let Some(waiting) = state.waiting.get_mut(&response.id) else { return };
-        let first = waiting.pop_front();
+        let oldest = waiting.pop_front();
         if waiting.is_empty() {
             state.waiting.remove(&response.id);
         }
-        if let Some(first) = first {
+
+        if let Some(oldest) = oldest {
             // The caller may have stopped waiting.
-            let _ = first.send(lease(response.id, response.ttl).ok_or(Error::LeaseNotFound));
+            let _ = oldest.send(lease(response.id, response.ttl).ok_or(Error::LeaseNotFound));
         }
     }
 
@@ -127,17 +134,22 @@ impl Stream {
             state.ended = true;
             std::mem::take(&mut state.waiting)
         };
+
         let mut unsent = HashMap::<i64, usize>::new();
         for request in self.requests.unsent(std::mem::take) {
             *unsent.entry(request.id).or_default() += 1;
         }
+
         for (id, callers) in waiting {
-            let sent = callers.len() - unsent.get(&id).map_or(0, |unsent| *unsent).min(callers.len());
+            // The unsent requests are those of the last callers.
+            let unsent_count = unsent.get(&id).copied().unwrap_or(0);
+            let sent = callers.len().saturating_sub(unsent_count);
             for (index, caller) in callers.into_iter().enumerate() {
                 let error = if index < sent { error.clone() } else { Error::NotApplied(closed()) };
                 let _ = caller.send(Err(error));
             }
         }
+
         self.cancelled.notify_one();
     }
 
@@ -160,12 +172,13 @@ impl Drop for EndWhenDropped {
 
 async fn serve(stream: Arc<Stream>, session: Arc<Session>, pool: Arc<Pool>) {
     let stream = EndWhenDropped(stream);
-    let _under_way = pool.member(&session).stream();
+    let _in_flight = pool.member(&session).stream();
+
     tokio::select! {
         failed = receive(&stream.0, &session) => {
             pool.record_error(&session, &failed.error);
             let error = failed.error.clone();
-            // Nothing else sets it.
+            // Set before the stream ends, because its callers then read it. Nothing else sets it.
             let _ = stream.0.failure.set(failed);
             stream.0.end(&error);
         }
@@ -179,9 +192,10 @@ async fn receive(stream: &Stream, session: &Session) -> CallError {
         Ok(responses) => responses.into_inner(),
         Err(status) => return Effect::Write.call_error(&status),
     };
+
     loop {
         match responses.message().await {
-            Ok(Some(response)) => stream.pass_on(&response),
+            Ok(Some(response)) => stream.deliver(&response),
             Ok(None) => return CallError::transient(Effect::Write.uncertain(closed())),
             Err(status) => return Effect::Write.call_error(&status),
         }

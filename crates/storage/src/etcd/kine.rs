@@ -2,7 +2,7 @@
 //! that kube-apiserver sends, and does not renew leases.
 //!
 //! Its version is an emulated one, and proxies and etcd's authentication also hide IDs or reject methods. So only
-//! its own words for a serializable read count.
+//! its error message for a serializable read counts.
 
 use pintle_wire::etcdserverpb::RangeRequest;
 use tonic::{Code, Response, Status};
@@ -32,6 +32,7 @@ impl Etcd {
                 }
             }
         };
+
         match call(&self.pool, options, request, send).await {
             Ok(is_kine) => Ok(is_kine),
             Err(failed) if failed.transient => Err(failed.error),

@@ -19,10 +19,12 @@ const SMALL_OPS: usize = 4;
 impl Etcd {
     pub(super) async fn write(&self, txn: Txn) -> Result<TxnResponse> {
         txn.check(&self.options.limits)?;
+
         let effect = if writes(&txn) { Effect::Write } else { Effect::Read };
         let options = CallOptions { effect, require_leader: true, timeout: self.options.call_timeout };
-        let asked = oldest_revision(&txn);
+        let oldest_read = oldest_revision(&txn);
         let is_small = is_small(&txn);
+
         let send = |session: &Session, request: tonic::Request<wire::TxnRequest>| {
             if is_small && let Some(slot) = session.calls.reserve() {
                 return slot.txn(request.into_inner()).left_future();
@@ -31,9 +33,10 @@ impl Etcd {
             async move { kv.txn(request).await }.boxed().right_future()
         };
 
+        // Read before the call: concurrent responses may raise it above the revision of this one.
         let seen = self.pool.continuity.revision();
         let response = call(&self.pool, options, txn_request(txn), send).await;
-        let response = response.map_err(|failed| compacted_above(failed.error, asked))?;
+        let response = response.map_err(|failed| compacted_above(failed.error, oldest_read))?;
 
         // A transaction that only reads may be serializable.
         if effect == Effect::Write {
@@ -44,8 +47,8 @@ impl Etcd {
 
     /// Current revision, from the header of an empty linearizable read.
     pub(super) async fn current(&self) -> Result<Revision> {
-        let nothing = RangeRequest::new(KeyRange::Key(self.options.probe_key.clone())).count_only();
-        self.read(nothing).await.map(|response| response.revision)
+        let probe = RangeRequest::new(KeyRange::Key(self.options.probe_key.clone())).count_only();
+        self.read(probe).await.map(|response| response.revision)
     }
 
     pub(super) async fn compact_to(&self, revision: Revision) -> Result<Revision> {
@@ -55,9 +58,11 @@ impl Etcd {
             async move { kv.compact(request).await }
         };
         let response = call(&self.pool, CallOptions::write(self.options.call_timeout), request, send).await;
+
         // The store is compacted to `revision` or above.
         let below = Revision::new(revision.get().saturating_sub(1));
         let response = response.map_err(|failed| compacted_above(failed.error, below))?;
+
         header_revision(response.header.as_ref()).map_err(|malformed| Effect::Write.malformed(malformed))
     }
 }

@@ -16,11 +16,13 @@ impl Etcd {
         if ttl > Lease::MAX_TTL {
             return Err(Error::LeaseTtlTooLarge);
         }
+
         let request = wire::LeaseGrantRequest { ttl: whole_seconds(ttl), id: id.map_or(0, LeaseId::get) };
         let send = |session: &Session, request| {
             let mut lease = session.lease.clone();
             async move { lease.lease_grant(request).await }
         };
+
         let response = call(&self.pool, CallOptions::write(self.options.call_timeout), request, send).await?;
         lease(response.id, response.ttl).ok_or_else(|| Effect::Write.malformed(MalformedResponse::LEASE))
     }
@@ -31,6 +33,7 @@ impl Etcd {
             let mut lease = session.lease.clone();
             async move { lease.lease_revoke(request).await }
         };
+
         let response = call(&self.pool, CallOptions::write(self.options.call_timeout), request, send).await?;
         header_revision(response.header.as_ref()).map_err(|malformed| Effect::Write.malformed(malformed))
     }
@@ -41,10 +44,12 @@ impl Etcd {
             let mut lease = session.lease.clone();
             async move { lease.lease_time_to_live(request).await }
         };
+
         let response = call(&self.pool, CallOptions::read(self.options.call_timeout), request, send).await?;
         // For an unknown lease etcd returns a TTL of -1 instead of an error.
         let remaining = u64::try_from(response.ttl).map_err(|_| Error::LeaseNotFound)?;
         let granted = u64::try_from(response.granted_ttl).map_err(|_| Error::LeaseNotFound)?;
+
         Ok(LeaseTimeToLive {
             id,
             granted: Duration::from_secs(granted),

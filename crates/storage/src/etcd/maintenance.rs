@@ -18,23 +18,23 @@ use crate::{MemberStatus, Result, Status};
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Etcd {
-    /// Asks all members at once.
-    pub(super) async fn ask_members(&self) -> Vec<MemberStatus> {
-        let ask = |(address, session): (String, Option<Arc<Session>>)| async move {
+    /// Requests the status of all members at once.
+    pub(super) async fn fetch_members(&self) -> Vec<MemberStatus> {
+        let member_status = |(address, session): (String, Option<Arc<Session>>)| async move {
             let status = async {
                 let mut maintenance = session.ok_or("not connected")?.maintenance.clone();
                 let response = timeout(MEMBER_TIMEOUT, maintenance.status(wire::StatusRequest {}))
                     .await
-                    .map_err(|_late| "no response")?;
+                    .map_err(|_elapsed| "no response")?;
                 let response = response.map_err(|status| status.message().to_owned())?.into_inner();
                 messages::status(response).map_err(|malformed| Effect::Read.malformed(malformed).to_string())
             };
             MemberStatus { address, status: status.await }
         };
-        join_all(self.pool.sessions().into_iter().map(ask)).await
+        join_all(self.pool.sessions().into_iter().map(member_status)).await
     }
 
-    pub(super) async fn ask_status(&self) -> Result<Status> {
+    pub(super) async fn fetch_status(&self) -> Result<Status> {
         let options = CallOptions { require_leader: false, ..CallOptions::read(self.options.call_timeout) };
         let send = |session: &Session, request| {
             let mut maintenance = session.maintenance.clone();

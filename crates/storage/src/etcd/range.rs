@@ -33,6 +33,7 @@ impl Etcd {
                 KeyRange::Between { .. } | KeyRange::From(_) => self.options.range_timeout,
             },
         };
+
         // Every call on the stream requires a leader.
         let is_small = options.require_leader
             && matches!(&request.range, KeyRange::Key(key) if key.len() <= SMALL_BYTES);
@@ -43,12 +44,14 @@ impl Etcd {
             let mut kv = session.kv.clone();
             async move { kv.range(request).await }.boxed().right_future()
         };
-        let asked = request.revision.unwrap_or_default();
 
+        let requested = request.revision.unwrap_or_default();
+
+        // Read before the call: concurrent responses may raise it above the revision of this one.
         let seen = self.pool.continuity.revision();
         let response = call(&self.pool, options, range_request(request.clone()), send).await;
-        let response =
-            response.map_err(|failed| CallError { error: compacted_above(failed.error, asked), ..failed })?;
+        let response = response
+            .map_err(|failed| CallError { error: compacted_above(failed.error, requested), ..failed })?;
 
         if request.consistency == Consistency::Linearizable && request.revision.is_none() {
             self.pool
@@ -56,44 +59,49 @@ impl Etcd {
                 .observe_response(response.header.as_ref(), seen)
                 .map_err(Error::NotApplied)?;
         }
+
         range_response(response).map_err(|malformed| Effect::Read.malformed(malformed).into())
     }
 
     async fn read_in_pages(&self, request: RangeRequest) -> Result<RangeResponse> {
-        let mut page = FIRST_PAGE;
-        let mut rest = request.clone();
+        let mut page_size = FIRST_PAGE;
+        let mut next_request = request.clone();
         let mut result: Option<RangeResponse> = None;
         let mut bytes = 0;
+
         loop {
-            let read = result.as_ref().map_or(0, |result| result.kvs.len() as u64);
-            let wanted = if request.limit == 0 { u64::MAX } else { request.limit - read };
-            rest.limit = page.min(wanted);
-            let part = match self.read_once(&rest).await {
-                Ok(part) => part,
-                Err(failed) if failed.response_too_large && rest.limit > 1 => {
-                    page = rest.limit / 4 + 1;
+            let keys_read = result.as_ref().map_or(0, |result| result.kvs.len() as u64);
+            let keys_left = if request.limit == 0 { u64::MAX } else { request.limit - keys_read };
+            next_request.limit = page_size.min(keys_left);
+            let page = match self.read_once(&next_request).await {
+                Ok(page) => page,
+                Err(failed) if failed.response_too_large && next_request.limit > 1 => {
+                    page_size = next_request.limit / 4 + 1;
                     continue;
                 }
                 Err(failed) if failed.response_too_large => return Err(Error::TooLarge),
                 Err(failed) => return Err(paged_read_error(failed.error, &request)),
             };
-            bytes += part.kvs.iter().map(kv_bytes).sum::<usize>();
+
+            bytes += page.kvs.iter().map(kv_bytes).sum::<usize>();
             if bytes > self.options.range_bytes {
                 return Err(Error::TooLarge);
             }
-            let complete = !part.more || part.kvs.len() as u64 >= wanted;
-            let last = part.kvs.last().map(|kv| kv.key.clone());
+
+            let is_complete = !page.more || page.kvs.len() as u64 >= keys_left;
+            let last_key = page.kvs.last().map(|kv| kv.key.clone());
             // Read all pages at the revision of the first one. It may be compacted meanwhile.
-            rest.revision = rest.revision.or(Some(part.revision));
-            let joined_pages = match result.take() {
-                None => part,
-                Some(joined_pages) => join(joined_pages, part),
+            next_request.revision = next_request.revision.or(Some(page.revision));
+            let joined = match result.take() {
+                None => page,
+                Some(joined) => join(joined, page),
             };
-            match last {
-                Some(last) if !complete => rest.range = after(&last, &request.range),
-                _ => return Ok(joined_pages),
+
+            match last_key {
+                Some(last_key) if !is_complete => next_request.range = range_after(&last_key, &request.range),
+                _ => return Ok(joined),
             }
-            result = Some(joined_pages);
+            result = Some(joined);
         }
     }
 }
@@ -108,15 +116,15 @@ fn paged_read_error(error: Error, request: &RangeRequest) -> Error {
     }
 }
 
-fn join(mut joined_pages: RangeResponse, part: RangeResponse) -> RangeResponse {
-    joined_pages.kvs.extend(part.kvs);
-    RangeResponse { revision: part.revision, more: part.more, ..joined_pages }
+fn join(mut joined: RangeResponse, page: RangeResponse) -> RangeResponse {
+    joined.kvs.extend(page.kvs);
+    RangeResponse { revision: page.revision, more: page.more, ..joined }
 }
 
-fn after(last: &[u8], range: &KeyRange) -> KeyRange {
+fn range_after(last_key: &[u8], range: &KeyRange) -> KeyRange {
     match range {
-        KeyRange::Between { end, .. } => KeyRange::between(successor(last), end.clone()),
-        KeyRange::Key(_) | KeyRange::From(_) => KeyRange::starting_at(successor(last)),
+        KeyRange::Between { end, .. } => KeyRange::between(successor(last_key), end.clone()),
+        KeyRange::Key(_) | KeyRange::From(_) => KeyRange::starting_at(successor(last_key)),
     }
 }
 

@@ -11,10 +11,10 @@ use parking_lot::Mutex;
 
 /// Messages to send, in order.
 #[derive(Debug)]
-pub(super) struct RequestQueue<T>(Mutex<Waiting<T>>);
+pub(super) struct RequestQueue<T>(Mutex<State<T>>);
 
 #[derive(Debug)]
-struct Waiting<T> {
+struct State<T> {
     messages: VecDeque<T>,
     closed: bool,
     sender: Option<Waker>,
@@ -22,32 +22,33 @@ struct Waiting<T> {
 
 impl<T> RequestQueue<T> {
     pub(super) fn new() -> Arc<RequestQueue<T>> {
-        Arc::new(RequestQueue(Mutex::new(Waiting { messages: VecDeque::new(), closed: false, sender: None })))
+        Arc::new(RequestQueue(Mutex::new(State { messages: VecDeque::new(), closed: false, sender: None })))
     }
 
     pub(super) fn push(&self, message: T) {
-        self.change(|waiting| waiting.messages.push_back(message));
+        self.change(|state| state.messages.push_back(message));
     }
 
     /// Closes the request stream. Without that, the call continues even if its responses are no longer read.
     pub(super) fn close(&self) {
-        self.change(|waiting| {
-            waiting.messages.clear();
-            waiting.closed = true;
+        self.change(|state| {
+            state.messages.clear();
+            state.closed = true;
         });
     }
 
     /// Accesses the messages that have not been sent.
-    pub(super) fn unsent<A>(&self, look: impl FnOnce(&mut VecDeque<T>) -> A) -> A {
-        look(&mut self.0.lock().messages)
+    pub(super) fn unsent<A>(&self, access: impl FnOnce(&mut VecDeque<T>) -> A) -> A {
+        access(&mut self.0.lock().messages)
     }
 
-    fn change(&self, change: impl FnOnce(&mut Waiting<T>)) {
+    fn change(&self, change: impl FnOnce(&mut State<T>)) {
         let sender = {
-            let mut waiting = self.0.lock();
-            change(&mut waiting);
-            waiting.sender.take()
+            let mut state = self.0.lock();
+            change(&mut state);
+            state.sender.take()
         };
+        // Woken after the lock is released, because the sender takes it next.
         if let Some(sender) = sender {
             sender.wake();
         }
@@ -61,12 +62,12 @@ impl<T> Stream for RequestStream<T> {
     type Item = T;
 
     fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<T>> {
-        let mut waiting = self.0.0.lock();
-        match waiting.messages.pop_front() {
+        let mut state = self.0.0.lock();
+        match state.messages.pop_front() {
             Some(message) => Poll::Ready(Some(message)),
-            None if waiting.closed => Poll::Ready(None),
+            None if state.closed => Poll::Ready(None),
             None => {
-                waiting.sender = Some(context.waker().clone());
+                state.sender = Some(context.waker().clone());
                 Poll::Pending
             }
         }

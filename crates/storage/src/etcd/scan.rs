@@ -25,6 +25,7 @@ impl Etcd {
                 Ok::<_, Status>(Response::new(first.map(|first| (first, parts))))
             }
         };
+
         match call(&self.pool, CallOptions::read(self.options.range_timeout), request, send).await {
             Ok(Some((first, rest))) => {
                 let first = stream::iter([Ok(scan_response(first))]);
@@ -38,12 +39,15 @@ impl Etcd {
 
     fn parts(&self, parts: Streaming<ScanResponse>, revision: Revision) -> ScanStream {
         let range_timeout = self.options.range_timeout;
+        // The state is `None` after an error, which ends the stream.
         Box::pin(stream::unfold(Some(parts), move |parts| async move {
             let mut parts = parts?;
             match timeout(range_timeout, parts.message()).await {
-                Ok(Ok(part)) => Some((Ok(scan_response(part?)), Some(parts))),
+                Ok(Ok(None)) => None,
+                Ok(Ok(Some(part))) => Some((Ok(scan_response(part)), Some(parts))),
                 Ok(Err(status)) => {
-                    Some((Err(compacted_above(Effect::Read.call_error(&status).error, revision)), None))
+                    let error = compacted_above(Effect::Read.call_error(&status).error, revision);
+                    Some((Err(error), None))
                 }
                 Err(_) => Some((Err(Effect::Read.uncertain(Reason::TimedOut)), None)),
             }

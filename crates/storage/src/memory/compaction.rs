@@ -16,6 +16,7 @@ impl State {
         if revision > self.revision {
             return Err(Error::FutureRevision);
         }
+
         self.compacted = revision;
         Ok(())
     }
@@ -35,14 +36,17 @@ impl State {
     /// Compacts the oldest revisions until the history is within its limit.
     pub(super) fn trim_history(&mut self) {
         while self.history.bytes() > self.history_bytes {
-            if self.compact_step(TRIM_STEP) {
+            let has_more = self.compact_step(TRIM_STEP);
+            if has_more {
                 continue;
             }
+
             let Some(oldest) = self.history.oldest() else { return };
             let next = oldest.max(self.compacted.next());
             if self.history.bytes() <= self.history_bytes || next > self.revision {
                 return;
             }
+
             self.compacted = next;
             tracing::trace!(revision = %next, "compacted the oldest revisions: history limit exceeded");
             self.compact_step(TRIM_STEP);

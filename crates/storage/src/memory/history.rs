@@ -57,6 +57,7 @@ impl History {
         if self.oldest()? >= revision {
             return None;
         }
+
         let change = self.changes.pop_front()?;
         self.bytes -= change.size();
         Some(change)

@@ -50,14 +50,18 @@ impl Index {
         if version.live.is_some() {
             self.bytes += version.size();
         }
+
         let Some(versions) = self.keys.get_mut(&version.key) else {
             let versions = KeyVersions { latest: Arc::clone(version), older: VecDeque::new() };
             self.keys.insert(version.key.clone(), versions);
             return None;
         };
+
         assert!(versions.latest.modified < version.modified, "a key changes at most once in a revision");
         let before = std::mem::replace(&mut versions.latest, Arc::clone(version));
         versions.older.push_back(Arc::clone(&before));
+
+        // A deleted key has no previous value, and was not counted.
         before.live.as_ref()?;
         self.bytes -= before.size();
         Some(before)
@@ -71,7 +75,8 @@ impl Index {
     /// Removes versions of `key` that cannot be read at `revision` or later.
     pub(super) fn compact(&mut self, key: &[u8], revision: Revision) {
         let Some(versions) = self.keys.get_mut(key) else { return };
-        if versions.compact(revision) {
+        let is_removable = versions.compact(revision);
+        if is_removable {
             self.keys.remove(key);
         }
     }
@@ -87,8 +92,8 @@ impl KeyVersions {
         if self.latest.modified <= revision {
             return Some(&self.latest);
         }
-        let newer = self.older.partition_point(|version| version.modified <= revision);
-        newer.checked_sub(1).map(|position| &self.older[position])
+        let first_newer = self.older.partition_point(|version| version.modified <= revision);
+        first_newer.checked_sub(1).map(|position| &self.older[position])
     }
 
     /// Returns whether the key can be removed. The latest version at or below `revision` is kept, unless it is a
@@ -98,11 +103,13 @@ impl KeyVersions {
             self.older = VecDeque::new();
             return self.latest.live.is_none();
         }
-        let mut unseen = self.older.partition_point(|version| version.modified <= revision);
-        if unseen > 0 && self.older[unseen - 1].live.is_some() {
-            unseen -= 1;
+
+        let mut unreadable = self.older.partition_point(|version| version.modified <= revision);
+        if unreadable > 0 && self.older[unreadable - 1].live.is_some() {
+            unreadable -= 1;
         }
-        self.older.drain(..unseen);
+        self.older.drain(..unreadable);
+
         if self.older.capacity() > 4 * self.older.len() {
             self.older.shrink_to_fit();
         }

@@ -20,6 +20,7 @@ impl LeaseExpiry {
     /// Wakes or starts the task, because the new lease may be the next to expire.
     pub(super) fn lease_granted(&self, shared: &Arc<Shared>) {
         self.granted.notify_one();
+
         let mut task = self.task.lock();
         // A task ends with its runtime.
         while task.try_join_next().is_some() {}
@@ -35,6 +36,7 @@ async fn revoke_when_due(shared: Arc<Shared>, granted: Arc<Notify>) {
         match next {
             None => granted.notified().await,
             Some(deadline) => tokio::select! {
+                // Each write revokes the expired leases first, so an empty one suffices.
                 () = sleep_until(deadline) => shared.write(|_, _| ()),
                 () = granted.notified() => {}
             },

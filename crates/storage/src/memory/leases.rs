@@ -8,6 +8,9 @@ use tokio::time::Instant;
 
 use crate::{Error, Lease, LeaseId, LeaseTimeToLive, Result};
 
+/// Shortest TTL, so that no lease expires at once.
+const MIN_TTL: Duration = Duration::from_secs(1);
+
 #[derive(Debug, Default)]
 pub(super) struct Leases {
     entries: BTreeMap<LeaseId, Entry>,
@@ -29,11 +32,13 @@ impl Leases {
         if ttl > Lease::MAX_TTL {
             return Err(Error::LeaseTtlTooLarge);
         }
+
         let id = match id {
             Some(id) if self.exists(id) => return Err(Error::LeaseExists),
             Some(id) => id,
             None => self.unused_id(),
         };
+
         let ttl = Duration::from_secs(ttl.as_secs() + u64::from(ttl.subsec_nanos() > 0)).max(MIN_TTL);
         let deadline = now + ttl;
         self.entries.insert(id, Entry { ttl, deadline, keys: BTreeSet::new() });
@@ -85,6 +90,7 @@ impl Leases {
         if from == to {
             return;
         }
+
         if let Some(entry) = from.and_then(|id| self.entries.get_mut(&id)) {
             entry.keys.remove(key);
         }
@@ -103,6 +109,3 @@ impl Leases {
         }
     }
 }
-
-/// Shortest TTL, so that no lease expires at once.
-const MIN_TTL: Duration = Duration::from_secs(1);

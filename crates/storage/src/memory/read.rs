@@ -30,13 +30,15 @@ impl State {
                 count: versions.count() as u64,
             };
         }
+
         let limit = match request.limit {
             0 => usize::MAX,
             limit => usize::try_from(limit).unwrap_or(usize::MAX),
         };
         let kvs: Vec<_> =
             versions.by_ref().take(limit).filter_map(|version| version.key_value(request.select)).collect();
-        let beyond = versions.count();
-        RangeResponse { revision: now, more: beyond > 0, count: (kvs.len() + beyond) as u64, kvs }
+
+        let remaining = versions.count();
+        RangeResponse { revision: now, more: remaining > 0, count: (kvs.len() + remaining) as u64, kvs }
     }
 }

@@ -38,18 +38,20 @@ impl Shared {
         }
     }
 
-    /// Revokes expired leases, changes the state with `act`, and wakes watchers.
-    pub(super) fn write<T>(&self, act: impl FnOnce(&mut State, Instant) -> T) -> T {
+    /// Revokes expired leases, applies `change` to the state, and wakes watchers.
+    pub(super) fn write<T>(&self, change: impl FnOnce(&mut State, Instant) -> T) -> T {
         let now = Instant::now();
-        let (result, revision) = {
-            let mut state = self.state.write();
-            state.revoke_overdue(now);
-            (act(&mut state, now), state.revision())
-        };
+        let mut state = self.state.write();
+        state.revoke_overdue(now);
+        let result = change(&mut state, now);
+        let revision = state.revision();
+        drop(state);
+
+        // Writers may get here in any order, so the signal keeps the highest revision.
         self.signal.send_if_modified(|signal| {
-            let rises = revision > signal.revision;
+            let is_newer = revision > signal.revision;
             signal.revision = signal.revision.max(revision);
-            rises
+            is_newer
         });
         result
     }

@@ -46,10 +46,12 @@ impl Watcher {
         if request.range.start().is_empty() {
             return Err(Error::EmptyKey);
         }
+
         let signal = shared.signal.subscribe();
         let seen = *signal.borrow();
         let paused_key = shared.paused_key.subscribe();
         let position = request.from.unwrap_or_else(|| shared.state.read().revision().next());
+
         let WatchRequest { range, prev, .. } = request;
         Ok(Watcher { shared, signal, paused_key, range, prev, position, seen, ended: false })
     }
@@ -78,6 +80,7 @@ impl Watcher {
             if signal.epoch != self.seen.epoch {
                 return Err(Error::LeaderLost);
             }
+
             match self.scan()? {
                 Scan::Events(events) => return Ok(WatchUpdate::Events(events)),
                 Scan::Lagging => yield_now().await,
@@ -96,27 +99,33 @@ impl Watcher {
         if self.position < state.compacted {
             return Err(Error::Compacted { revision: state.compacted });
         }
+
         let mut events = Vec::new();
-        let mut seen = Revision::ZERO;
-        for (looked, change) in state.history.since(self.position).enumerate() {
-            let full = events.len() >= EVENTS_PER_BATCH || looked >= CHANGES_PER_SCAN;
-            if full && change.revision() != seen {
+        let mut last_revision = Revision::ZERO;
+        for (scanned, change) in state.history.since(self.position).enumerate() {
+            let is_full = events.len() >= EVENTS_PER_BATCH || scanned >= CHANGES_PER_SCAN;
+            if is_full && change.revision() != last_revision {
                 self.position = change.revision();
                 return Ok(if events.is_empty() { Scan::Lagging } else { Scan::Events(events) });
             }
-            seen = change.revision();
+
+            last_revision = change.revision();
             if self.range.contains(&change.after.key) {
                 events.push(event(change, self.prev));
             }
         }
+
         self.position = self.position.max(state.revision().next());
         Ok(if events.is_empty() { Scan::CaughtUp(state.revision()) } else { Scan::Events(events) })
     }
 }
 
-fn event(change: &Change, prev: bool) -> Event {
-    let before = change.before.as_ref().filter(|_| prev);
-    let prev = before.and_then(|version| version.key_value(Select::Values));
+fn event(change: &Change, with_prev: bool) -> Event {
+    let prev = match &change.before {
+        Some(before) if with_prev => before.key_value(Select::Values),
+        _ => None,
+    };
+
     match change.after.key_value(Select::Values) {
         Some(kv) => Event::Put { kv, prev },
         None => Event::Delete { key: change.after.key.clone(), revision: change.revision(), prev },

@@ -19,11 +19,12 @@ pub fn free_ports(count: usize) -> io::Result<Vec<u16>> {
 }
 
 fn free_port() -> io::Result<u16> {
-    static ASKED: AtomicU32 = AtomicU32::new(0);
+    static PORTS_TRIED: AtomicU32 = AtomicU32::new(0);
     // Processes that run at the same time start at different ports.
     let first = std::process::id().wrapping_mul(64);
+
     for _ in PORTS {
-        let offset = first.wrapping_add(ASKED.fetch_add(1, Ordering::Relaxed)) % PORTS.len() as u32;
+        let offset = first.wrapping_add(PORTS_TRIED.fetch_add(1, Ordering::Relaxed)) % PORTS.len() as u32;
         let port = PORTS.start + offset as u16;
         match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
             Ok(_) => return Ok(port),

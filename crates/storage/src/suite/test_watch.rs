@@ -61,6 +61,7 @@ impl TestWatch {
     pub(super) async fn all_events_and_progress(&mut self, storage: &dyn Storage) -> (Vec<Event>, Revision) {
         let goal = revision(storage).await;
         let mut events = Vec::new();
+
         for _ in 0..40 {
             storage.request_progress().await.expect("progress can be requested");
             while let Ok(update) = timeout(PROGRESS_RETRY, self.stream.next()).await {
@@ -103,6 +104,7 @@ impl TestWatch {
                 return None;
             }
         };
+
         assert!(!events.is_empty(), "a batch is not empty");
         assert!(
             events[0].revision() > self.delivered,
@@ -111,6 +113,7 @@ impl TestWatch {
             events[0]
         );
         assert!(events.is_sorted_by_key(Event::revision), "events are in order: {events:?}");
+
         self.delivered = reached;
         Some(events)
     }

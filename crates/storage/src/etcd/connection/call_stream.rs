@@ -102,16 +102,16 @@ impl CallStream {
 
     /// Closes the request side for good. The member still responds to the calls that it has.
     pub(super) fn close(&self) {
-        let before = std::mem::replace(&mut *self.0.lock(), Phase::Closed);
-        if let Phase::Open(calls) = before {
+        let previous = std::mem::replace(&mut *self.0.lock(), Phase::Closed);
+        if let Phase::Open(calls) = previous {
             calls.stop_sending();
         }
     }
 
     /// Passes the responses to the callers.
     async fn serve(&self, mut client: BatchClient<Transport>) -> Result<(), Status> {
-        let ending = EndWhenDropped { stream: self, calls: Arc::new(Calls::new()) };
-        let calls = &ending.calls;
+        let end_guard = EndWhenDropped { stream: self, calls: Arc::new(Calls::new()) };
+        let calls = &end_guard.calls;
         let mut responses = client.calls(stream_request(requests(calls))).await?.into_inner();
 
         // Headers prove nothing: etcd sends them for an unknown service, too.
@@ -119,6 +119,8 @@ impl CallStream {
         else {
             return Err(Status::internal("the first response does not open the stream"));
         };
+
+        // Only now can calls be queued, so a member that rejects the stream fails none of them.
         match &mut *self.0.lock() {
             Phase::Closed => return Ok(()),
             phase => *phase = Phase::Open(Arc::clone(calls)),
@@ -165,11 +167,13 @@ impl CallSlot {
             Request::Txn(_) => &self.calls.writes,
             Request::Range(_) => &self.calls.reads,
         };
+
         let (reply, response) = oneshot::channel();
         let call = QueuedCall { request, caller: Caller { reply, _slot: self.slot } };
         let _writer = batcher.push(call).ok_or_else(|| local_status(TransportError::NotStarted))?;
 
-        response.await.unwrap_or(Err(TransportError::StreamEnded)).map_err(local_status)
+        let outcome = response.await.unwrap_or(Err(TransportError::StreamEnded));
+        outcome.map_err(local_status)
     }
 }
 
@@ -186,6 +190,7 @@ impl Calls {
     /// Numbers the calls whose callers still wait. From now on they may reach the member.
     fn register(&self, batch: Vec<QueuedCall>) -> Vec<CallRequest> {
         let mut requests = Vec::with_capacity(batch.len());
+        // `end` takes the same lock, so a call is either among the callers that it returns, or never sent.
         let mut sent = self.sent.lock();
         for QueuedCall { request, caller } in batch {
             if sent.has_ended || caller.reply.is_closed() {
@@ -237,6 +242,7 @@ struct EndWhenDropped<'a> {
 impl Drop for EndWhenDropped<'_> {
     fn drop(&mut self) {
         self.stream.close();
+        // These calls may have reached the member, so their callers get an unknown outcome.
         drop(self.calls.end());
     }
 }

@@ -43,20 +43,24 @@ async fn reconnect(pool: &Pool, index: usize) -> Infallible {
     let mut call_streams = JoinSet::new();
     loop {
         while call_streams.try_join_next().is_some() {}
+
         match timeout(pool.session_options.connect_timeout, connect(pool, index, &mut call_streams)).await {
             Ok(Ok((session, driver))) => {
                 backoff.reset();
                 member.responded();
                 member.state.lock().session = Some(Arc::clone(&session));
                 pool.changed.send_modify(|count| *count += 1);
+
                 let ended = tokio::select! {
                     ended = driver => ended,
-                    never = lag::compare(pool, &session) => match never {},
+                    never = lag::monitor(pool, &session) => match never {},
                 };
                 drop(session);
-                let reason = ended
-                    .err()
-                    .map_or_else(|| "the connection was closed".into(), |error| error_chain(&error).into());
+
+                let reason: Box<str> = match ended {
+                    Ok(()) => "the connection was closed".into(),
+                    Err(error) => error_chain(&error).into(),
+                };
                 tracing::info!(endpoint = %member.address, %reason, "etcd connection closed; reconnecting");
                 let mut state = member.state.lock();
                 state.session = None;
@@ -65,6 +69,7 @@ async fn reconnect(pool: &Pool, index: usize) -> Infallible {
             Ok(Err(reason)) => member.failed(reason),
             Err(_) => member.failed("connection timed out".into()),
         }
+
         pool.changed.send_modify(|count| *count += 1);
         // With jitter, so that clients do not reconnect in step.
         sleep(backoff.next_delay().mul_f64(rand::random_range(0.5..=1.0))).await;
@@ -80,8 +85,9 @@ async fn connect(
 ) -> Result<(Arc<Session>, Driver), Box<str>> {
     let member = &pool.members[index];
     let (transport, mut driver) = pool.dial(&member.address).await.map_err(|error| error_chain(&error))?;
+
     let open = async {
-        let Offer { version, has_batch } = ask_status(member, &transport).await?;
+        let MemberFeatures { version, has_batch } = fetch_status(member, &transport).await?;
         let progress = progress_is_trusted(&version);
         let session = Session::new(index, &transport, &member.address.origin, pool.session_options, progress);
         pool.continuity.verify_member(&member.address, &session).await?;
@@ -96,24 +102,30 @@ async fn connect(
         tracing::info!(endpoint = %member.address, %version, progress, "connected to etcd");
         Ok::<_, Box<str>>(session)
     };
+
+    // The requests of `open` only make progress while the driver is polled.
     let session = tokio::select! {
         session = open => session?,
         ended = &mut driver => {
-            return Err(ended.err().map_or_else(|| "it does not support HTTP/2".into(), |error| error_chain(&error).into()));
+            let reason: Box<str> = match ended {
+                Ok(()) => "it does not support HTTP/2".into(),
+                Err(error) => error_chain(&error).into(),
+            };
+            return Err(reason);
         }
     };
     Ok((session, driver))
 }
 
-/// What a member says that it supports.
-struct Offer {
+/// Features that a member reports in its status.
+struct MemberFeatures {
     /// Empty if it is unknown.
     version: String,
     has_batch: bool,
 }
 
 /// Requests the member's status.
-async fn ask_status(member: &Member, transport: &Transport) -> Result<Offer, Box<str>> {
+async fn fetch_status(member: &Member, transport: &Transport) -> Result<MemberFeatures, Box<str>> {
     let mut maintenance = MaintenanceClient::with_origin(transport.clone(), member.address.origin.clone());
     let response = match maintenance.status(StatusRequest {}).await {
         Ok(response) => response,
@@ -125,13 +137,14 @@ async fn ask_status(member: &Member, transport: &Transport) -> Result<Offer, Box
             _ => return Err(error_chain(&status).into()),
         },
     };
+
     let has_batch = offers_batch(response.metadata());
     let status = response.into_inner();
 
     let mut state = member.state.lock();
     state.learner = status.is_learner;
     state.suspect_until = if status.leader == 0 { Some(Instant::now() + SUSPECT_TIME) } else { None };
-    Ok(Offer { version: status.version, has_batch })
+    Ok(MemberFeatures { version: status.version, has_batch })
 }
 
 /// Whether the metadata of a status response offers the stream for calls, and has no sign of an HTTP proxy. Those limit

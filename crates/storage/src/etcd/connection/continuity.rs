@@ -143,14 +143,14 @@ impl Continuity {
     /// Records the events of a watch.
     pub(in crate::etcd) fn observe_events(&self, events: &[Event]) {
         let Some(last) = events.last() else { return };
+        // The revision is raised first; `compare_member` reads the two in the opposite order.
         self.revision.fetch_max(last.revision().get(), Ordering::SeqCst);
 
         let mut last_changes = self.last_changes.lock();
-        keep_later(&mut last_changes.put, events.iter().rfind(|event| matches!(event, Event::Put { .. })));
-        keep_later(
-            &mut last_changes.delete,
-            events.iter().rfind(|event| matches!(event, Event::Delete { .. })),
-        );
+        let last_put = events.iter().rfind(|event| matches!(event, Event::Put { .. }));
+        keep_later(&mut last_changes.put, last_put);
+        let last_delete = events.iter().rfind(|event| matches!(event, Event::Delete { .. }));
+        keep_later(&mut last_changes.delete, last_delete);
     }
 
     /// Records the response to a linearizable request that started when the highest revision was `seen`.
@@ -228,6 +228,8 @@ impl Continuity {
         if choice == Choice::BestAvailable {
             tracing::warn!(%endpoint, "no majority of the etcd endpoints has confirmed the data of this member; using it");
         }
+
+        // The choice is published last, so a member that sees it is compared with this cluster ID and revision.
         self.cluster.store(header.cluster_id, Ordering::SeqCst);
         self.accept(session, header);
         *undecided = None;
@@ -341,8 +343,11 @@ impl Continuity {
     }
 
     fn mark_broken(&self, next: Expected, divergence: Divergence) {
+        // `successor` reads this as soon as the break is published.
         self.next.get_or_init(|| next);
-        if !self.is_broken.send_replace(true) {
+
+        let was_broken = self.is_broken.send_replace(true);
+        if !was_broken {
             tracing::error!(%divergence, "storage was restored or replaced; nothing that was read from it is valid");
         }
     }
@@ -352,9 +357,9 @@ fn revision_of(header: &wire::ResponseHeader) -> Revision {
     header_revision(Some(header)).unwrap_or_default()
 }
 
-fn keep_later(kept: &mut Option<Event>, event: Option<&Event>) {
-    if event.map(Event::revision) > kept.as_ref().map(Event::revision) {
-        *kept = event.cloned();
+fn keep_later(latest: &mut Option<Event>, event: Option<&Event>) {
+    if event.map(Event::revision) > latest.as_ref().map(Event::revision) {
+        *latest = event.cloned();
     }
 }
 

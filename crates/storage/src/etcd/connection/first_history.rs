@@ -70,7 +70,8 @@ impl Candidates {
 
         let is_empty_minority = revision.get() <= EMPTY_REVISION && 2 * support < self.endpoints;
         let timeout = if is_empty_minority { EMPTY_MINORITY_TIMEOUT } else { MAJORITY_TIMEOUT };
-        if now - *self.first_report.get_or_insert(now) < timeout {
+        let first_report = *self.first_report.get_or_insert(now);
+        if now - first_report < timeout {
             return None;
         }
 

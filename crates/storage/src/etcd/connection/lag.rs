@@ -11,18 +11,19 @@ use super::pool::Pool;
 use super::session::Session;
 
 /// Number of status requests within the lag timeout.
-const LOOKS: u32 = 3;
+const CHECKS_PER_TIMEOUT: u32 = 3;
 
 /// Regularly compares the member's revision with that of the cluster one lag timeout ago.
-pub(super) async fn compare(pool: &Pool, session: &Session) -> Infallible {
-    let pause = pool.session_options.lag_timeout / LOOKS;
+pub(super) async fn monitor(pool: &Pool, session: &Session) -> Infallible {
+    let interval = pool.session_options.lag_timeout / CHECKS_PER_TIMEOUT;
     // Revisions of the cluster, oldest first.
-    let mut reached = VecDeque::from(vec![0; LOOKS as usize]);
+    let mut cluster_revisions = VecDeque::from(vec![0; CHECKS_PER_TIMEOUT as usize]);
     let mut applied = 0;
+
     loop {
-        sleep(pause).await;
+        sleep(interval).await;
         let mut maintenance = session.maintenance.clone();
-        let response = timeout(pause, maintenance.status(StatusRequest {})).await;
+        let response = timeout(interval, maintenance.status(StatusRequest {})).await;
         if response.is_ok() {
             // A member that was silent gets no calls by which it could show that it is back.
             pool.member(session).responded();
@@ -30,10 +31,11 @@ pub(super) async fn compare(pool: &Pool, session: &Session) -> Infallible {
         if let Ok(Ok(status)) = response {
             applied = status.into_inner().header.map_or(applied, |header| header.revision.max(applied));
         }
-        reached.push_back(pool.note_revision(applied));
-        let behind = reached.pop_front().is_some_and(|reached| applied < reached);
-        let turned = session.lag.set(behind);
-        if turned && behind {
+
+        cluster_revisions.push_back(pool.note_revision(applied));
+        let is_lagging = cluster_revisions.pop_front().is_some_and(|oldest| applied < oldest);
+        let has_changed = session.lag.set(is_lagging);
+        if has_changed && is_lagging {
             tracing::warn!(endpoint = %pool.member(session).address(), applied, "etcd member is lagging; moving its watches");
         }
     }

@@ -29,7 +29,7 @@ pub(in crate::etcd) struct Member {
 #[derive(Default)]
 pub(super) struct State {
     pub(super) session: Option<Arc<Session>>,
-    attempts: Attempts,
+    attempts: FailedAttempts,
     pub(super) failure: Option<Box<str>>,
     pub(super) suspect_until: Option<Instant>,
     /// Start of the first call after the last response.
@@ -50,13 +50,13 @@ impl std::fmt::Debug for State {
 
 /// Number of failed connection attempts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Attempts(u64);
+pub(super) struct FailedAttempts(u64);
 
 /// Counts a call or stream while it is held.
 #[derive(Debug)]
-pub(in crate::etcd) struct Use<'a>(&'a AtomicUsize);
+pub(in crate::etcd) struct InFlight<'a>(&'a AtomicUsize);
 
-impl Drop for Use<'_> {
+impl Drop for InFlight<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
@@ -69,10 +69,10 @@ impl Member {
     }
 
     /// Counts a call until the result is dropped.
-    pub(in crate::etcd) fn call(&self) -> Use<'_> {
+    pub(in crate::etcd) fn call(&self) -> InFlight<'_> {
         self.state.lock().silent_since.get_or_insert_with(Instant::now);
         self.calls.fetch_add(1, Ordering::Relaxed);
-        Use(&self.calls)
+        InFlight(&self.calls)
     }
 
     /// Notes that the member has responded to any call.
@@ -81,9 +81,9 @@ impl Member {
     }
 
     /// Counts a stream until the result is dropped.
-    pub(in crate::etcd) fn stream(&self) -> Use<'_> {
+    pub(in crate::etcd) fn stream(&self) -> InFlight<'_> {
         self.streams.fetch_add(1, Ordering::Relaxed);
-        Use(&self.streams)
+        InFlight(&self.streams)
     }
 
     pub(super) fn address(&self) -> &Endpoint {
@@ -94,14 +94,18 @@ impl Member {
         self.state.lock().session.clone()
     }
 
-    pub(super) fn attempts(&self) -> Attempts {
+    pub(super) fn attempts(&self) -> FailedAttempts {
         self.state.lock().attempts
     }
 
     /// Error of the last connection attempt, if the member is not connected.
     pub(super) fn failure(&self) -> Option<String> {
         let state = self.state.lock();
-        let failure = state.failure.as_ref().filter(|_| state.session.is_none())?;
+        if state.session.is_some() {
+            return None;
+        }
+
+        let failure = state.failure.as_ref()?;
         Some(format!("{}: {failure}", self.address))
     }
 
@@ -121,21 +125,21 @@ impl Member {
         if state.suspect_until.is_some_and(|until| until <= Instant::now()) {
             state.suspect_until = None;
         }
-        let is_behind = state.session.as_ref().is_some_and(|session| session.lag.is_lagging());
-        state.learner || is_behind || state.suspect_until.is_some()
+
+        let is_lagging = state.session.as_ref().is_some_and(|session| session.lag.is_lagging());
+        state.learner || is_lagging || state.suspect_until.is_some()
     }
 
     pub(super) fn suspect(&self) {
         self.state.lock().suspect_until = Some(Instant::now() + SUSPECT_TIME);
     }
-}
 
-impl Member {
     pub(super) fn failed(&self, reason: Box<str>) {
         let mut state = self.state.lock();
         state.attempts.0 += 1;
         let is_first = state.failure.replace(reason.clone()).is_none();
         drop(state);
+
         // Calls wait for a connection, so this log line is the first sign of a problem.
         if is_first {
             tracing::warn!(endpoint = %self.address, %reason, "etcd connection failed; retrying");

@@ -7,7 +7,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
 use super::continuity::Continuity;
-use super::member::{Attempts, Member};
+use super::member::{FailedAttempts, Member};
 use super::session::{Session, SessionOptions};
 use crate::dial::{
     ConfigError, Connector, DialError, Driver, Endpoint, MemberTls, Transport, dial, http2_handshake,
@@ -19,6 +19,9 @@ use crate::{Error, Reason, Result};
 /// Number of concurrent calls on a member before the next one is used. Up to it they share a connection, because calls
 /// that are sent together cost less.
 const CALLS_PER_MEMBER: usize = 64;
+
+/// Number of bits in [`TriedMembers`].
+const MAX_MEMBERS: usize = 64;
 
 /// Members of a cluster. Each client starts with a random one, to spread the load.
 #[derive(Debug)]
@@ -80,11 +83,14 @@ impl Pool {
             let reason = "more than 64 endpoints are configured";
             return Err(ConfigError::Endpoint { endpoint: one_too_many.clone(), reason });
         }
-        let tls = addresses.iter().any(Endpoint::uses_tls).then(|| MemberTls::load(options.tls.clone()));
+
+        let uses_tls = addresses.iter().any(Endpoint::uses_tls);
+        let tls = if uses_tls { Some(Arc::new(MemberTls::load(options.tls.clone())?)) } else { None };
+
         Ok(Pool {
             first: rand::random_range(0..addresses.len()),
             members: addresses.into_iter().map(Member::new).collect(),
-            tls: tls.transpose()?.map(Arc::new),
+            tls,
             connector: None,
             session_options: SessionOptions::of(options),
             changed: watch::Sender::new(0),
@@ -130,18 +136,22 @@ impl Pool {
         if let Some(session) = self.connected(purpose, tried) {
             return Ok(session);
         }
+
+        // Subscribed before the members are checked again, so that no new connection is missed.
         let mut changed = self.changed.subscribe();
-        let before: Vec<Attempts> = self.members.iter().map(Member::attempts).collect();
+        let attempts_before: Vec<FailedAttempts> = self.members.iter().map(Member::attempts).collect();
         loop {
             self.continuity.check().map_err(Error::NotApplied)?;
             if let Some(session) = self.connected(purpose, tried) {
                 return Ok(session);
             }
-            let mut untried =
-                self.members.iter().zip(&before).enumerate().filter(|(i, _)| !tried.contains(*i));
-            if untried.all(|(_, (member, before))| member.attempts() != *before) {
+
+            let has_failed_again = |index: usize| self.members[index].attempts() != attempts_before[index];
+            let mut untried = (0..self.members.len()).filter(|index| !tried.contains(*index));
+            if untried.all(has_failed_again) {
                 return Err(Error::NotApplied(Reason::Unavailable(self.failures())));
             }
+
             match timeout_at(deadline, changed.changed()).await {
                 Ok(Ok(())) => {}
                 Ok(Err(_)) | Err(_) => return Err(Error::NotApplied(Reason::Unavailable(self.failures()))),
@@ -162,8 +172,10 @@ impl Pool {
                     Purpose::Call => member.calls.load(Ordering::Relaxed) / CALLS_PER_MEMBER,
                     Purpose::Stream => member.streams.load(Ordering::Relaxed),
                 };
+
                 // During an election the others fail or wait too, but the lost leader was silent first.
-                Some(((member.overdue(), member.is_suspect(), load), session))
+                let rank = (member.overdue(), member.is_suspect(), load);
+                Some((rank, session))
             })
             .min_by_key(|(rank, _)| *rank)
             .map(|(_, session)| session)
@@ -210,6 +222,3 @@ impl Pool {
         }
     }
 }
-
-/// Number of bits in [`TriedMembers`].
-const MAX_MEMBERS: usize = 64;

@@ -55,16 +55,17 @@ impl Session {
         session_options: SessionOptions,
         progress: bool,
     ) -> Arc<Session> {
-        let most = session_options.response_bytes;
+        let size_max = session_options.response_bytes;
         Arc::new(Session {
             member,
-            kv: KvClient::with_origin(transport.clone(), origin.clone()).max_decoding_message_size(most),
+            kv: KvClient::with_origin(transport.clone(), origin.clone()).max_decoding_message_size(size_max),
             lease: LeaseClient::with_origin(transport.clone(), origin.clone())
-                .max_decoding_message_size(most),
+                .max_decoding_message_size(size_max),
             watch: WatchClient::with_origin(transport.clone(), origin.clone())
-                .max_decoding_message_size(most),
+                .max_decoding_message_size(size_max),
             maintenance: MaintenanceClient::with_origin(transport.clone(), origin.clone()),
-            scan: ScanClient::with_origin(transport.clone(), origin.clone()).max_decoding_message_size(most),
+            scan: ScanClient::with_origin(transport.clone(), origin.clone())
+                .max_decoding_message_size(size_max),
             calls: Arc::default(),
             progress,
             lag: LagStatus::none(),
@@ -102,15 +103,15 @@ impl LagStatus {
     }
 
     /// Sets the status. Returns whether it changed.
-    pub(super) fn set(&self, behind: bool) -> bool {
-        self.0.send_if_modified(|was| std::mem::replace(was, behind) != behind)
+    pub(super) fn set(&self, is_lagging: bool) -> bool {
+        self.0.send_if_modified(|was_lagging| std::mem::replace(was_lagging, is_lagging) != is_lagging)
     }
 
     /// Waits until the member begins to lag. One that lags already was chosen because no other was better.
     pub(super) async fn wait_until_lagging(&self) {
-        let mut behind = self.0.subscribe();
-        while behind.changed().await.is_ok() {
-            if *behind.borrow() {
+        let mut status = self.0.subscribe();
+        while status.changed().await.is_ok() {
+            if *status.borrow() {
                 return;
             }
         }

@@ -16,7 +16,7 @@ pub fn range_request(request: RangeRequest) -> wire::RangeRequest {
         key,
         range_end,
         limit: wire_number(request.limit),
-        revision: request.revision.map_or(0, asked_for),
+        revision: request.revision.map_or(0, wire_revision),
         serializable: request.consistency == Consistency::Serializable,
         keys_only: request.select == Select::Keys,
         count_only: request.select == Select::Count,
@@ -27,7 +27,7 @@ pub fn range_request(request: RangeRequest) -> wire::RangeRequest {
 /// Converts a scan request.
 pub fn scan_request(range: &KeyRange, revision: Revision) -> ScanRequest {
     let (key, range_end) = range.to_etcd();
-    ScanRequest { key, range_end, revision: asked_for(revision) }
+    ScanRequest { key, range_end, revision: wire_revision(revision) }
 }
 
 /// Converts a transaction.
@@ -51,7 +51,7 @@ pub fn watch_create(
     wire::WatchCreateRequest {
         key,
         range_end,
-        start_revision: from.map_or(0, asked_for),
+        start_revision: from.map_or(0, wire_revision),
         progress_notify: true,
         filters: Vec::new(),
         prev_kv: prev,
@@ -67,7 +67,7 @@ pub fn wire_number(number: u64) -> i64 {
 
 /// Converts a revision. Revision 0 reads an empty store, but means the current revision in etcd. Revision 1 is also
 /// empty.
-fn asked_for(revision: Revision) -> i64 {
+fn wire_revision(revision: Revision) -> i64 {
     wire_number(revision.get()).max(1)
 }
 
@@ -83,12 +83,14 @@ fn compare(compare: Compare) -> wire::Compare {
         Target::Value(value) => (CompareTarget::Value, TargetUnion::Value(value)),
         Target::Lease(lease) => (CompareTarget::Lease, TargetUnion::Lease(lease_number(lease))),
     };
+
     let result = match compare.relation {
         Relation::Equal => CompareResult::Equal,
         Relation::NotEqual => CompareResult::NotEqual,
         Relation::Greater => CompareResult::Greater,
         Relation::Less => CompareResult::Less,
     };
+
     let (key, range_end) = compare.range.to_etcd();
     wire::Compare { result: result.into(), target: target.into(), key, range_end, target_union: Some(union) }
 }

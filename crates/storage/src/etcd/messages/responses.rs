@@ -73,7 +73,7 @@ pub fn status(response: wire::StatusResponse) -> Result<Status, MalformedRespons
         version: Cow::Owned(response.version),
         size: count(response.db_size),
         size_in_use: count(response.db_size_in_use),
-        leader: (response.leader != 0).then_some(response.leader),
+        leader: if response.leader == 0 { None } else { Some(response.leader) },
         learner: response.is_learner,
     })
 }
@@ -105,10 +105,11 @@ fn kv(kv: mvccpb::KeyValue) -> KeyValue {
 }
 
 fn event(event: mvccpb::Event) -> Result<Event, MalformedResponse> {
-    let deletes = event.r#type() == EventType::Delete;
+    let is_delete = event.r#type() == EventType::Delete;
     let changed = event.kv.ok_or(MalformedResponse("key"))?;
     let prev = event.prev_kv.map(kv);
-    Ok(if deletes {
+
+    Ok(if is_delete {
         Event::Delete { revision: revision(changed.mod_revision), key: changed.key, prev }
     } else {
         Event::Put { kv: kv(changed), prev }

@@ -68,12 +68,14 @@ impl EventQueue {
                 state.overflowed = true;
                 return false;
             }
+
             if let (Some(first), Some(last)) = (events.first(), events.last()) {
                 if first.revision() <= state.reached {
                     let event = first.revision();
                     let reached = state.reached;
                     tracing::error!(%event, %reached, "etcd sent an event after a later revision; it may be delivered twice");
                 }
+
                 state.reached = state.reached.max(last.revision());
                 state.bytes += bytes;
                 state.updates.push_back((WatchUpdate::Events(events), bytes));
@@ -85,10 +87,13 @@ impl EventQueue {
     /// Queues a progress notification.
     pub(super) fn progress(&self, revision: Revision) {
         self.change(|state| {
+            // After a gap, progress would move `reached` past the events that were dropped.
             if state.overflowed || revision < state.reached {
                 return;
             }
+
             state.reached = revision;
+
             // Only the latest one is needed.
             if matches!(state.updates.back(), Some((WatchUpdate::Progress(_), _))) {
                 state.updates.pop_back();
@@ -128,21 +133,26 @@ impl EventQueue {
             state.bytes -= bytes;
             return Poll::Ready(QueueItem::Update(update));
         }
+
         if let Some(error) = state.end.clone() {
             return Poll::Ready(QueueItem::End(error));
         }
-        if std::mem::take(&mut state.overflowed) {
+
+        if state.overflowed {
+            state.overflowed = false;
             return Poll::Ready(QueueItem::Overflowed);
         }
+
         state.reader = Some(context.waker().clone());
         Poll::Pending
     }
 
     fn change<A>(&self, change: impl FnOnce(&mut State) -> A) -> A {
-        let (result, reader) = {
-            let mut state = self.state.lock();
-            (change(&mut state), state.reader.take())
-        };
+        let mut state = self.state.lock();
+        let result = change(&mut state);
+        let reader = state.reader.take();
+        drop(state);
+
         if let Some(reader) = reader {
             reader.wake();
         }
@@ -173,7 +183,7 @@ mod tests {
 
     fn receive(queue: &EventQueue) -> Option<QueueItem> {
         match queue.poll(&mut Context::from_waker(Waker::noop())) {
-            Poll::Ready(taken) => Some(taken),
+            Poll::Ready(item) => Some(item),
             Poll::Pending => None,
         }
     }
@@ -185,6 +195,7 @@ mod tests {
         assert!(!queue.offer(events(6)));
         queue.progress(Revision::new(6));
         assert!(!queue.offer(events(7)), "no event is queued after a gap");
+
         assert_eq!(queue.resume_from(), Revision::new(6));
         assert_eq!(receive(&queue), Some(QueueItem::Update(WatchUpdate::Events(events(5)))));
         assert_eq!(receive(&queue), Some(QueueItem::Overflowed));

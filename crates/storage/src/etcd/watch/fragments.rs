@@ -7,31 +7,33 @@ use crate::{Event, Revision};
 /// Events of a revision that may continue in the next fragment.
 #[derive(Debug, Default)]
 pub(super) struct Fragments {
-    held: Vec<Event>,
+    incomplete: Vec<Event>,
     bytes: usize,
 }
 
 impl Fragments {
     /// Adds events; `more` means that another fragment follows. Returns the events of complete revisions.
     pub(super) fn join(&mut self, received: Vec<Event>, more: bool) -> Vec<Event> {
-        let mut events = std::mem::take(&mut self.held);
+        let mut events = std::mem::take(&mut self.incomplete);
         if events.is_empty() {
             events = received;
         } else {
             events.extend(received);
         }
+
         if more {
-            let last = events.last().map_or(Revision::ZERO, Event::revision);
-            let complete = events.partition_point(|event| event.revision() < last);
-            self.held = events.split_off(complete);
+            let last_revision = events.last().map_or(Revision::ZERO, Event::revision);
+            let complete_count = events.partition_point(|event| event.revision() < last_revision);
+            self.incomplete = events.split_off(complete_count);
         }
-        self.bytes = self.held.iter().map(event_bytes).sum();
+
+        self.bytes = self.incomplete.iter().map(event_bytes).sum();
         events
     }
 
     /// Whether a fragment is missing. Progress notifications are ignored until it arrives.
     pub(super) fn is_incomplete(&self) -> bool {
-        !self.held.is_empty()
+        !self.incomplete.is_empty()
     }
 
     /// Size of the incomplete revision in bytes.

@@ -71,8 +71,10 @@ impl GrpcStream {
         if state.ended || state.watches.len() >= self.limits.watches {
             return None;
         }
+
         let reached = request.from.map_or(0, |from| from.get().saturating_sub(1));
         let queue = Arc::new(EventQueue::new(self.limits.queue_bytes, Revision::new(reached)));
+
         state.last_key += 1;
         let key = WatchKey(state.last_key);
         let watch = Watch {
@@ -83,6 +85,7 @@ impl GrpcStream {
             phase: WatchPhase::Paused,
             fragments: Fragments::default(),
         };
+
         state.watches.insert(key, watch);
         self.create(&mut state, key);
         Some((key, queue))
@@ -94,6 +97,7 @@ impl GrpcStream {
         if state.ended {
             return;
         }
+
         if let Some(watch) = state.watches.get_mut(&key) {
             watch.from = Some(watch.queue.resume_from());
             self.create(&mut state, key);
@@ -104,12 +108,15 @@ impl GrpcStream {
     pub(super) fn close(&self, key: WatchKey) {
         let mut state = self.state.lock();
         let Some(watch) = state.watches.remove(&key) else { return };
+
         match watch.phase {
             WatchPhase::Creating { id, .. } => {
                 state.ids.remove(&id);
-                if self.withdraw(id) {
+                let is_withdrawn = self.withdraw(id);
+                if is_withdrawn {
                     state.creating.retain(|creating| *creating != id);
                 } else {
+                    // The member will confirm the watch, so its ID stays in `creating` to keep the order.
                     self.cancel(id);
                 }
             }
@@ -119,6 +126,7 @@ impl GrpcStream {
             }
             WatchPhase::Paused => {}
         }
+
         if state.watches.is_empty() {
             state.ended = true;
             self.unused.notify_one();
@@ -131,12 +139,14 @@ impl GrpcStream {
         if !self.progress || state.ended {
             return;
         }
+
         let is_progress = |request: &wire::WatchRequest| {
             matches!(request.request_union, Some(RequestUnion::ProgressRequest(_)))
         };
         if self.requests.unsent(|requests| requests.back().is_some_and(is_progress)) {
             return;
         }
+
         state.progress.sent();
         self.send(RequestUnion::ProgressRequest(wire::WatchProgressRequest {}));
     }
@@ -178,16 +188,22 @@ impl GrpcStream {
         if response.events.is_empty() && !response.fragment {
             return state.progressed(&response, self.progress);
         }
+
+        // The member may still send events of a watch that was cancelled.
         let Some(key) = state.ids.get(&response.watch_id).copied() else { return Ok(()) };
         let Some(watch) = state.watches.get_mut(&key) else { return Ok(()) };
+
         let received = events(response.events).map_err(|_| ProtocolError("a watch event has no key"))?;
         let complete = watch.fragments.join(received, response.fragment);
-        let overflowed = !complete.is_empty() && !watch.queue.offer(complete);
-        let too_large = watch.fragments.bytes() > self.limits.revision_bytes;
-        if too_large {
+        let is_queued = complete.is_empty() || watch.queue.offer(complete);
+
+        let is_too_large = watch.fragments.bytes() > self.limits.revision_bytes;
+        if is_too_large {
             watch.queue.end(Error::TooLarge);
         }
-        if overflowed || too_large {
+
+        // The stream can't wait for one reader, so the watch is cancelled. After an overflow, `resume` reopens it.
+        if !is_queued || is_too_large {
             watch.fragments = Fragments::default();
             watch.phase = WatchPhase::Paused;
             state.ids.remove(&response.watch_id);
@@ -203,6 +219,7 @@ impl GrpcStream {
         watch.phase = WatchPhase::Creating { id, outstanding: state.progress.outstanding() };
         let fragment = self.fragments.load(Ordering::Relaxed);
         let request = watch_create(id, &watch.range, watch.from, watch.prev, fragment);
+
         state.ids.insert(id, key);
         state.creating.push_back(id);
         self.send(RequestUnion::CreateRequest(request));
@@ -219,11 +236,12 @@ impl GrpcStream {
     /// Removes the create request of a watch if it has not been sent.
     fn withdraw(&self, id: i64) -> bool {
         self.requests.unsent(|requests| {
-            let creates = |request: &wire::WatchRequest| {
+            let is_create_request = |request: &wire::WatchRequest| {
                 matches!(&request.request_union, Some(RequestUnion::CreateRequest(create)) if create.watch_id == id)
             };
-            let index = requests.iter().position(creates);
-            index.and_then(|index| requests.remove(index)).is_some()
+            let Some(index) = requests.iter().position(is_create_request) else { return false };
+            requests.remove(index);
+            true
         })
     }
 }

@@ -72,10 +72,12 @@ impl WatchStreams {
         if request.range.start().is_empty() {
             return Err(Error::EmptyKey);
         }
+
         let mut attempts = Attempts::new(Purpose::Stream, timeout);
         loop {
             let stream = self.stream(pool, tasks, &mut attempts).await?;
             let Some((key, queue)) = stream.open(&request) else { continue };
+
             // From here on, dropping the future closes the watch.
             let watch = Watch { pool: Arc::clone(pool), stream, key, queue, ended: false };
             match timeout_at(attempts.deadline(), watch.opened()).await {
@@ -105,12 +107,14 @@ impl WatchStreams {
         if let Some(stream) = self.find_usable(attempts) {
             return Ok(stream);
         }
+
         let session = attempts.next(pool).await?;
         // Another caller may have created a stream while this one waited for the session.
         let mut streams = self.streams.lock();
         if let Some(stream) = streams.iter().find(|stream| is_usable(stream, attempts)) {
             return Ok(Arc::clone(stream));
         }
+
         let stream = Arc::new(GrpcStream::new(
             session.member(),
             session.progress,
@@ -154,6 +158,7 @@ impl Stream for Watch {
         if self.ended {
             return Poll::Ready(None);
         }
+
         loop {
             match self.queue.poll(context) {
                 Poll::Ready(QueueItem::Update(update)) => {
@@ -191,7 +196,8 @@ impl Drop for EndWhenDropped {
 
 async fn serve(stream: Arc<GrpcStream>, session: Arc<Session>, pool: Arc<Pool>) {
     let stream = EndWhenDropped(stream);
-    let _under_way = pool.member(&session).stream();
+    let _in_flight = pool.member(&session).stream();
+
     tokio::select! {
         failed = receive(&stream.0, &session) => {
             // During an outage, every attempt to open a watch ends here.
@@ -200,13 +206,17 @@ async fn serve(stream: Arc<GrpcStream>, session: Arc<Session>, pool: Arc<Pool>) 
             } else {
                 tracing::debug!(error = %failed.error, "etcd watch stream could not be opened");
             }
+
             pool.record_error(&session, &failed.error);
-            stream.0.fragments.fetch_or(failed.response_too_large, Ordering::Relaxed);
+            if failed.response_too_large {
+                stream.0.fragments.store(true, Ordering::Relaxed);
+            }
+
             let reason = match &failed.error {
                 Error::NotApplied(reason) | Error::Unknown(reason) => reason.clone(),
                 other => Reason::Unavailable(other.to_string().into()),
             };
-            // Nothing else sets it.
+            // Set before the stream ends, because the watches that are being opened then read it.
             let _ = stream.0.failure.set(failed);
             stream.0.end(&reason);
         }
@@ -222,11 +232,12 @@ async fn receive(stream: &GrpcStream, session: &Session) -> CallError {
         Ok(responses) => responses.into_inner(),
         Err(status) => return Effect::Read.call_error(&status),
     };
+
     loop {
         match responses.message().await {
             Ok(Some(response)) => {
-                if let Err(broken) = stream.receive(response) {
-                    return Error::NotApplied(Reason::Unavailable(broken.to_string().into())).into();
+                if let Err(violation) = stream.receive(response) {
+                    return Error::NotApplied(Reason::Unavailable(violation.to_string().into())).into();
                 }
             }
             Ok(None) => return CallError::transient(Error::NotApplied(closed())),

@@ -43,8 +43,9 @@ impl ProgressFilter {
     /// Creates the filter of a watch that starts at `from`. It was created at `created` or before, after `outstanding`
     /// pending requests.
     pub(super) fn new(from: Option<Revision>, created: Revision, outstanding: u64) -> ProgressFilter {
-        let replays = from.is_some_and(|from| from <= created);
-        ProgressFilter { created, stale: if replays { outstanding } else { 0 } }
+        let replays_past_events = from.is_some_and(|from| from <= created);
+        let stale = if replays_past_events { outstanding } else { 0 };
+        ProgressFilter { created, stale }
     }
 
     /// Whether a notification with this revision is valid.
@@ -52,6 +53,7 @@ impl ProgressFilter {
         if revision > self.created {
             self.stale = 0;
         }
+
         if self.stale > 0 {
             self.stale -= 1;
             return false;
@@ -92,6 +94,7 @@ mod tests {
             requests.sent();
         }
         assert_eq!(requests.outstanding(), MAX_OUTSTANDING);
+
         requests.response_received();
         assert_eq!(requests.outstanding(), MAX_OUTSTANDING - 1);
     }

@@ -72,18 +72,21 @@ impl State {
         if !response.canceled && response.watch_id != id {
             return Err(ProtocolError("etcd created a watch with a wrong ID"));
         }
+
+        // The reader may have closed the watch in the meantime.
         let Some(key) = self.ids.get(&id).copied() else { return Ok(()) };
         if response.canceled {
             self.ids.remove(&id);
             self.finish(key, response);
             return Ok(());
         }
-        let at = header_revision(response.header.as_ref())
+
+        let created_at = header_revision(response.header.as_ref())
             .map_err(|_| ProtocolError("a watch response has no header"))?;
         if let Some(watch) = self.watches.get_mut(&key) {
             if let WatchPhase::Creating { outstanding, .. } = watch.phase {
                 watch.phase =
-                    WatchPhase::Open { id, filter: ProgressFilter::new(watch.from, at, outstanding) };
+                    WatchPhase::Open { id, filter: ProgressFilter::new(watch.from, created_at, outstanding) };
             }
             watch.queue.opened(Ok(()));
         }
@@ -100,14 +103,17 @@ impl State {
     fn finish(&mut self, key: WatchKey, response: &wire::WatchResponse) {
         let Some(watch) = self.watches.get_mut(&key) else { return };
         let phase = std::mem::replace(&mut watch.phase, WatchPhase::Paused);
+
         let compacted = Error::Compacted { revision: Revision::ZERO };
         if response.compact_revision > 0 || response.cancel_reason == compacted.to_string() {
             let reported = u64::try_from(response.compact_revision).unwrap_or(0);
             let revision = Revision::new(reported).max(watch.queue.resume_from());
+            // A watch from a compacted revision opens, and then ends with this error.
             watch.queue.opened(Ok(()));
             watch.queue.end(Error::Compacted { revision });
             return;
         }
+
         let reason = &response.cancel_reason;
         // A watch that is rejected returns the reason to its caller, who may try again and again.
         if matches!(phase, WatchPhase::Open { .. }) {
@@ -125,8 +131,10 @@ impl State {
         trusted: bool,
     ) -> std::result::Result<(), ProtocolError> {
         const ALL: i64 = -1;
+
         let revision = header_revision(response.header.as_ref())
             .map_err(|_| ProtocolError("a watch response has no header"))?;
+
         if response.watch_id == ALL {
             if !trusted {
                 return Ok(());
@@ -147,6 +155,7 @@ impl State {
 
 impl Watch {
     fn all_progressed(&mut self, revision: Revision) {
+        // The filter comes first, because it has to count each notification.
         if let WatchPhase::Open { filter, .. } = &mut self.phase
             && filter.accepts(revision)
             && !self.fragments.is_incomplete()

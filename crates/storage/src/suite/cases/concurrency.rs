@@ -19,6 +19,7 @@ fn rounds(subject: &dyn Subject) -> usize {
 pub(super) async fn concurrent_increments_are_not_lost(subject: &dyn Subject) {
     let rounds = rounds(subject);
     put(&*subject.storage(), "/counter", "0").await;
+
     let mut tasks = JoinSet::new();
     for _ in 0..TASKS {
         let storage = subject.storage();
@@ -29,6 +30,7 @@ pub(super) async fn concurrent_increments_are_not_lost(subject: &dyn Subject) {
         });
     }
     tasks.join_all().await;
+
     let storage = subject.storage();
     assert_eq!(value(&*storage, "/counter").await, (TASKS * rounds).to_string());
     let kv = get(&*storage, "/counter").await.expect("it exists");
@@ -47,9 +49,11 @@ pub(super) async fn one_of_many_concurrent_creates_succeeds(subject: &dyn Subjec
                 yield_now().await;
                 let create =
                     Txn::new().when(Compare::absent(key.clone())).then(put_op(&key, &task.to_string()));
-                txn(&*storage, create).await.succeeded.then_some(task)
+                let response = txn(&*storage, create).await;
+                if response.succeeded { Some(task) } else { None }
             });
         }
+
         let winners: Vec<_> = tasks.join_all().await.into_iter().flatten().collect();
         assert_eq!(winners.len(), 1, "{winners:?} all created {key}");
         assert_eq!(value(&*subject.storage(), &key).await, winners[0].to_string());
@@ -59,6 +63,7 @@ pub(super) async fn one_of_many_concurrent_creates_succeeds(subject: &dyn Subjec
 pub(super) async fn concurrent_writes_have_different_revisions(subject: &dyn Subject) {
     let rounds = rounds(subject);
     let before = revision(&*subject.storage()).await.get();
+
     let mut tasks = JoinSet::new();
     for task in 0..TASKS {
         let storage = subject.storage();
@@ -72,8 +77,9 @@ pub(super) async fn concurrent_writes_have_different_revisions(subject: &dyn Sub
             revisions
         });
     }
-    let all: BTreeSet<u64> = tasks.join_all().await.into_iter().flatten().map(Revision::get).collect();
-    assert!(all.into_iter().eq(before + 1..=before + (TASKS * rounds) as u64));
+
+    let revisions: BTreeSet<u64> = tasks.join_all().await.into_iter().flatten().map(Revision::get).collect();
+    assert!(revisions.into_iter().eq(before + 1..=before + (TASKS * rounds) as u64));
 }
 
 pub(super) async fn reads_are_atomic_across_keys(subject: &dyn Subject) {
@@ -89,6 +95,7 @@ pub(super) async fn reads_are_atomic_across_keys(subject: &dyn Subject) {
             }
         });
     }
+
     let storage = subject.storage();
     while !writers.is_empty() {
         while writers.try_join_next().is_some_and(|ended| ended.is_ok()) {}
@@ -107,6 +114,7 @@ pub(super) async fn concurrent_watches_deliver_events_in_the_same_order(subject:
     for _ in 0..3 {
         watches.push(TestWatch::open(&*storage, WatchRequest::new(KeyRange::all())).await);
     }
+
     let mut tasks = JoinSet::new();
     for task in 0..TASKS {
         let storage = subject.storage();
@@ -118,6 +126,7 @@ pub(super) async fn concurrent_watches_deliver_events_in_the_same_order(subject:
         });
     }
     tasks.join_all().await;
+
     let mut seen = Vec::new();
     for watch in &mut watches {
         seen.push(lines(&watch.events(TASKS * rounds).await));
@@ -139,6 +148,7 @@ async fn increment(storage: &dyn Storage, key: &str) {
         if response.succeeded {
             return;
         }
+
         let read = response.responses.into_iter().find_map(OpResponse::into_range);
         current = read.and_then(|mut read| read.kvs.pop()).expect("the counter exists");
     }

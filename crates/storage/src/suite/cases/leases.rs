@@ -21,8 +21,10 @@ pub(super) async fn granted_ttl_is_at_least_the_requested(subject: &dyn Subject)
     let storage = subject.storage();
     let lease = grant(&*storage, LONG).await;
     assert_eq!(lease.ttl, LONG);
+
     let shortest = grant(&*storage, Duration::from_millis(1)).await;
     assert!(shortest.ttl >= Duration::from_secs(1));
+
     let uneven = grant(&*storage, Duration::from_millis(60_500)).await;
     assert_eq!(uneven.ttl, Duration::from_secs(61));
 }
@@ -40,6 +42,7 @@ pub(super) async fn existing_lease_id_is_rejected(subject: &dyn Subject) {
     let lease = grant(&*storage, LONG).await;
     let again = storage.lease_grant(LONG, Some(lease.id)).await;
     assert_eq!(again, Err(Error::LeaseExists));
+
     storage.lease_revoke(lease.id).await.expect("it is revoked");
     assert!(storage.lease_grant(LONG, Some(lease.id)).await.is_ok());
 }
@@ -72,10 +75,11 @@ pub(super) async fn time_to_live_returns_keys_on_request(subject: &dyn Subject) 
     put_leased(&*storage, "/a", "2", lease).await;
     put(&*storage, "/c", "1").await;
     assert_eq!(attached(&*storage, lease).await, ["/a", "/b"]);
-    let without = storage.lease_time_to_live(lease.id, false).await.expect("it is known");
-    assert!(without.keys.is_empty());
-    assert_eq!((without.id, without.granted), (lease.id, LONG));
-    assert!(without.remaining <= LONG && without.remaining > LONG / 2);
+
+    let without_keys = storage.lease_time_to_live(lease.id, false).await.expect("it is known");
+    assert!(without_keys.keys.is_empty());
+    assert_eq!((without_keys.id, without_keys.granted), (lease.id, LONG));
+    assert!(without_keys.remaining <= LONG && without_keys.remaining > LONG / 2);
 }
 
 pub(super) async fn revoke_deletes_keys_at_one_revision(subject: &dyn Subject) {
@@ -86,8 +90,10 @@ pub(super) async fn revoke_deletes_keys_at_one_revision(subject: &dyn Subject) {
     }
     let mut watch = TestWatch::open(&*storage, WatchRequest::new(KeyRange::all())).await;
     let before = revision(&*storage).await;
+
     let at = storage.lease_revoke(lease.id).await.expect("it is revoked");
     assert_eq!(at, before.next());
+
     let expected = [format!("delete /a @{at}"), format!("delete /b @{at}"), format!("delete /c @{at}")];
     assert_eq!(lines(&watch.batch().await), expected);
     assert_eq!(all_keys(&*storage).await, [""; 0]);
@@ -103,12 +109,13 @@ pub(super) async fn revoke_without_keys_does_not_increment_revision(subject: &dy
 
 pub(super) async fn revoke_keeps_other_keys(subject: &dyn Subject) {
     let storage = subject.storage();
-    let goes = grant(&*storage, LONG).await;
-    let stays = grant(&*storage, LONG).await;
-    put_leased(&*storage, "/goes", "1", goes).await;
-    put_leased(&*storage, "/stays", "1", stays).await;
+    let revoked = grant(&*storage, LONG).await;
+    let kept = grant(&*storage, LONG).await;
+    put_leased(&*storage, "/goes", "1", revoked).await;
+    put_leased(&*storage, "/stays", "1", kept).await;
     put(&*storage, "/free", "1").await;
-    storage.lease_revoke(goes.id).await.expect("it is revoked");
+
+    storage.lease_revoke(revoked.id).await.expect("it is revoked");
     assert_eq!(all_keys(&*storage).await, ["/free", "/stays"]);
 }
 
@@ -126,8 +133,10 @@ pub(super) async fn put_without_lease_detaches_key(subject: &dyn Subject) {
     let lease = grant(&*storage, LONG).await;
     put_leased(&*storage, "/a", "1", lease).await;
     put(&*storage, "/a", "2").await;
+
     assert_eq!(get(&*storage, "/a").await.expect("it exists").lease, None);
     assert_eq!(attached(&*storage, lease).await, [""; 0]);
+
     storage.lease_revoke(lease.id).await.expect("it is revoked");
     assert_eq!(all_keys(&*storage).await, ["/a"]);
 }
@@ -138,10 +147,13 @@ pub(super) async fn put_with_another_lease_moves_key(subject: &dyn Subject) {
     let to = grant(&*storage, LONG).await;
     put_leased(&*storage, "/a", "1", from).await;
     put_leased(&*storage, "/a", "2", to).await;
+
     assert_eq!(attached(&*storage, from).await, [""; 0]);
     assert_eq!(attached(&*storage, to).await, ["/a"]);
+
     storage.lease_revoke(from.id).await.expect("it is revoked");
     assert_eq!(all_keys(&*storage).await, ["/a"]);
+
     storage.lease_revoke(to.id).await.expect("it is revoked");
     assert_eq!(all_keys(&*storage).await, [""; 0]);
 }
@@ -152,6 +164,7 @@ pub(super) async fn delete_detaches_key(subject: &dyn Subject) {
     put_leased(&*storage, "/a", "1", lease).await;
     delete(&*storage, "/a").await;
     assert_eq!(attached(&*storage, lease).await, [""; 0]);
+
     put(&*storage, "/a", "2").await;
     storage.lease_revoke(lease.id).await.expect("it is revoked");
     assert_eq!(all_keys(&*storage).await, ["/a"]);
@@ -160,10 +173,11 @@ pub(super) async fn delete_detaches_key(subject: &dyn Subject) {
 pub(super) async fn remaining_ttl_decreases(subject: &dyn Subject) {
     let storage = subject.storage();
     let lease = grant(&*storage, LONG).await;
+
     subject.advance(Duration::from_secs(3)).await;
-    let left = storage.lease_time_to_live(lease.id, false).await.expect("it is alive");
-    assert!(left.remaining <= LONG - Duration::from_secs(2), "{left:?}");
-    assert_eq!(left.granted, LONG);
+    let time_to_live = storage.lease_time_to_live(lease.id, false).await.expect("it is alive");
+    assert!(time_to_live.remaining <= LONG - Duration::from_secs(2), "{time_to_live:?}");
+    assert_eq!(time_to_live.granted, LONG);
 }
 
 pub(super) async fn expiry_deletes_keys(subject: &dyn Subject) {
@@ -185,14 +199,16 @@ pub(super) async fn expiry_deletes_keys(subject: &dyn Subject) {
 pub(super) async fn expiry_deletes_keys_at_one_revision(subject: &dyn Subject) {
     let storage = subject.storage();
     let lease = grant(&*storage, SHORT).await;
-    let watched = WatchRequest::new(KeyRange::all()).with_prev();
+    let request = WatchRequest::new(KeyRange::all()).with_prev();
     for key in ["/c", "/a", "/b"] {
         put_leased(&*storage, key, key, lease).await;
     }
-    let mut watch = TestWatch::open(&*storage, watched).await;
+    let mut watch = TestWatch::open(&*storage, request).await;
     let at = revision(&*storage).await.next();
+
     subject.advance(PAST_SHORT).await;
     let events = watch.batch().await;
+
     let expected = [format!("delete /a @{at}"), format!("delete /b @{at}"), format!("delete /c @{at}")];
     assert_eq!(lines(&events), expected);
     assert!(events.iter().all(|event| event.prev().is_some_and(|prev| prev.bytes() == Ok(event.key()))));
@@ -203,8 +219,10 @@ pub(super) async fn expired_lease_is_not_found(subject: &dyn Subject) {
     let storage = subject.storage();
     let lease = grant(&*storage, SHORT).await;
     put_leased(&*storage, "/a", "1", lease).await;
+
     subject.advance(PAST_SHORT).await;
     until_deleted(&*storage, "/a").await;
+
     assert_eq!(storage.lease_keep_alive(lease.id).await, Err(Error::LeaseNotFound));
     assert_eq!(storage.lease_revoke(lease.id).await, Err(Error::LeaseNotFound));
     assert_eq!(storage.lease_time_to_live(lease.id, false).await, Err(Error::LeaseNotFound));
@@ -239,10 +257,11 @@ pub(super) async fn reused_lease_id_has_full_ttl(subject: &dyn Subject) {
     storage.lease_revoke(lease.id).await.expect("it is revoked");
     let again = storage.lease_grant(LONG, Some(lease.id)).await.expect("its id is free");
     put_leased(&*storage, "/stays", "1", again).await;
+
     subject.advance(PAST_SHORT).await;
     assert_eq!(all_keys(&*storage).await, ["/stays"]);
-    let left = storage.lease_time_to_live(again.id, false).await.expect("it is alive");
-    assert!(left.remaining > LONG / 2, "{left:?}");
+    let time_to_live = storage.lease_time_to_live(again.id, false).await.expect("it is alive");
+    assert!(time_to_live.remaining > LONG / 2, "{time_to_live:?}");
 }
 
 /// Whether a [`SHORT`] lease that was granted or renewed after `sent` has had its time. A busy machine can stall a test
@@ -256,8 +275,8 @@ async fn grant(storage: &dyn Storage, ttl: Duration) -> Lease {
 }
 
 async fn attached(storage: &dyn Storage, lease: Lease) -> Vec<String> {
-    let known = storage.lease_time_to_live(lease.id, true).await.expect("the lease is alive");
-    let mut keys: Vec<_> = known.keys.iter().map(text).collect();
+    let time_to_live = storage.lease_time_to_live(lease.id, true).await.expect("the lease is alive");
+    let mut keys: Vec<_> = time_to_live.keys.iter().map(text).collect();
     keys.sort();
     keys
 }
@@ -268,6 +287,7 @@ async fn until_deleted(storage: &dyn Storage, key: &'static str) {
     if get(storage, key).await.is_none() {
         return;
     }
+
     let mut watch = TestWatch::open(storage, WatchRequest::new(KeyRange::key(key)).from(now.next())).await;
     let deleted = watch.batch().await;
     assert_eq!(lines(&deleted), [format!("delete {key} @{}", deleted[0].revision())]);

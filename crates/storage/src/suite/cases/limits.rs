@@ -14,6 +14,7 @@ pub(super) async fn value_below_request_limit_is_accepted(subject: &dyn Subject)
     let storage = subject.storage();
     let value = vec![b'x'; REQUEST_BYTES - 4096];
     txn(&*storage, Txn::new().then(Op::put("/a", value.clone()))).await;
+
     let kv = get(&*storage, "/a").await.expect("it exists");
     assert_eq!(kv.bytes().map(|bytes| bytes.len()), Ok(value.len()));
 }
@@ -22,6 +23,7 @@ pub(super) async fn value_above_request_limit_is_rejected(subject: &dyn Subject)
     let storage = subject.storage();
     let before = revision(&*storage).await;
     let value = vec![b'x'; REQUEST_BYTES + 1];
+
     let error = txn_error(&*storage, Txn::new().then(Op::put("/a", value))).await;
     assert_eq!(error, Error::TooLarge);
     assert_eq!(error.to_string(), "etcdserver: request is too large");
@@ -34,6 +36,7 @@ pub(super) async fn maximum_number_of_operations_is_accepted(subject: &dyn Subje
     for number in 0..TXN_OPS {
         write = write.when(Compare::absent(format!("/{number}"))).otherwise(Op::get("/1"));
     }
+
     assert!(txn(&*storage, write).await.succeeded);
     assert_eq!(all_keys(&*storage).await.len(), TXN_OPS);
 }
@@ -57,6 +60,7 @@ pub(super) async fn nested_transactions_share_the_limit_with_their_path(subject:
     let storage = subject.storage();
     let error = txn_error(&*storage, Txn::new().then(Op::Txn(puts(TXN_OPS)))).await;
     assert_eq!(error, Error::TooManyOps);
+
     let twice = Txn::new().then(Op::Txn(puts(1))).then(Op::Txn(puts(2)));
     assert_eq!(txn_error(&*storage, twice).await, Error::DuplicateKey);
 
@@ -65,6 +69,7 @@ pub(super) async fn nested_transactions_share_the_limit_with_their_path(subject:
         Txn::new().when(Compare::absent("/a")).then(Op::put("/b", "")).otherwise(Op::put("/b", "2"));
     let write = Txn::new().then(Op::put("/a", "")).then(Op::Txn(after_put)).then(Op::Txn(puts(TXN_OPS - 3)));
     let response = txn(&*storage, write).await;
+
     assert_eq!(response.responses[1], OpResponse::Txn { succeeded: true, responses: vec![OpResponse::Put] });
     assert_eq!(all_keys(&*storage).await.len(), TXN_OPS - 1);
     assert_eq!(get(&*storage, "/b").await.map(|kv| kv.mod_revision), Some(response.revision));
@@ -73,6 +78,7 @@ pub(super) async fn nested_transactions_share_the_limit_with_their_path(subject:
 pub(super) async fn status_describes_the_member(subject: &dyn Subject) {
     let storage = subject.storage();
     let at = put(&*storage, "/a", "1").await;
+
     let status = storage.status().await.expect("the member responds");
     assert!(status.version.starts_with("3.6."), "{}", status.version);
     assert!(status.revision <= at);

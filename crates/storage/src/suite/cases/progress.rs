@@ -16,10 +16,12 @@ pub(super) async fn progress_arrives_after_all_events(subject: &dyn Subject) {
     let storage = subject.storage();
     let mut watch = TestWatch::open(&*storage, WatchRequest::new(KeyRange::all())).await;
     let rounds = if subject.uses_short_form() { 8 } else { 20 };
+
     for round in 0..rounds {
         for number in 0..round {
             put(&*storage, "/a", &number.to_string()).await;
         }
+
         let (events, reached) = watch.all_events_and_progress(&*storage).await;
         assert_eq!(events.len(), round);
         assert_eq!(reached, revision(&*storage).await);
@@ -29,22 +31,24 @@ pub(super) async fn progress_arrives_after_all_events(subject: &dyn Subject) {
 pub(super) async fn progress_includes_revisions_of_other_keys(subject: &dyn Subject) {
     let storage = subject.storage();
     let mut watch = TestWatch::open(&*storage, WatchRequest::new(KeyRange::key("/a"))).await;
-    let mine = put(&*storage, "/a", "1").await;
+    let watched = put(&*storage, "/a", "1").await;
     let other = put(&*storage, "/b", "1").await;
+
     let (events, reached) = watch.all_events_and_progress(&*storage).await;
-    assert_eq!(lines(&events), [format!("put /a=1 @{mine}")]);
+    assert_eq!(lines(&events), [format!("put /a=1 @{watched}")]);
     assert_eq!(reached, other);
 }
 
 pub(super) async fn all_watches_get_progress(subject: &dyn Subject) {
     let storage = subject.storage();
     let first = put(&*storage, "/a", "1").await;
-    let mut replays = TestWatch::all_from(&*storage, first).await;
-    let mut idles = TestWatch::open(&*storage, WatchRequest::new(KeyRange::key("/b"))).await;
+    let mut replaying = TestWatch::all_from(&*storage, first).await;
+    let mut idle = TestWatch::open(&*storage, WatchRequest::new(KeyRange::key("/b"))).await;
     let at = put(&*storage, "/a", "2").await;
-    let (events, reached) = replays.all_events_and_progress(&*storage).await;
+
+    let (events, reached) = replaying.all_events_and_progress(&*storage).await;
     assert_eq!((events.len(), reached), (2, at));
-    assert_eq!(idles.all_events_and_progress(&*storage).await, (vec![], at));
+    assert_eq!(idle.all_events_and_progress(&*storage).await, (vec![], at));
 }
 
 pub(super) async fn progress_can_be_requested_repeatedly(subject: &dyn Subject) {

@@ -13,8 +13,10 @@ pub(super) async fn get_returns_revisions_and_version(subject: &dyn Subject) {
     let storage = subject.storage();
     let at = put(&*storage, "/a", "1").await;
     let last = put(&*storage, "/b", "1").await;
+
     let response = range(&*storage, RangeRequest::new(KeyRange::key("/a"))).await;
     assert_eq!((response.revision, response.count, response.more), (last, 1, false));
+
     let kv = &response.kvs[0];
     assert_eq!((kv.create_revision, kv.mod_revision, kv.version), (at, at, 1));
     assert_eq!(text(kv.bytes().expect("readable")), "1");
@@ -43,6 +45,7 @@ pub(super) async fn prefix_range_excludes_other_keys(subject: &dyn Subject) {
     for key in ["/a", "/a/", "/a/1", "/a/\u{10ffff}", "/a0", "/ab/1"] {
         put(&*storage, key, "1").await;
     }
+
     let request = RangeRequest::new(KeyRange::prefix("/a/"));
     assert_eq!(keys(&*storage, request).await, ["/a/", "/a/1", "/a/\u{10ffff}"]);
 }
@@ -69,6 +72,7 @@ pub(super) async fn range_with_end_before_start_is_empty(subject: &dyn Subject) 
         let response = range(&*storage, RangeRequest::new(KeyRange::between(start, end))).await;
         assert_eq!((response.count, response.kvs.len(), response.more), (0, 0, false), "{start}..{end}");
     }
+
     let nothing = Txn::new().then(Op::delete_range(KeyRange::between("/d", "")));
     storage.txn(nothing).await.expect("deleting nothing succeeds");
     assert_eq!(all_keys(&*storage).await.len(), 5);
@@ -77,6 +81,7 @@ pub(super) async fn range_with_end_before_start_is_empty(subject: &dyn Subject) 
 pub(super) async fn limit_truncates_and_sets_more(subject: &dyn Subject) {
     let storage = subject.storage();
     fill(&*storage).await;
+
     let response = range(&*storage, everything().limit(2)).await;
     let found: Vec<_> = response.kvs.iter().map(|kv| text(&kv.key)).collect();
     assert_eq!(found, ["/a", "/b"]);
@@ -97,9 +102,11 @@ pub(super) async fn pages_at_a_revision_exclude_later_writes(subject: &dyn Subje
     fill(&*storage).await;
     let first = range(&*storage, everything().limit(2)).await;
     let at = first.revision;
+
     put(&*storage, "/bb", "new").await;
     delete(&*storage, "/d").await;
     put(&*storage, "/e", "changed").await;
+
     let rest = RangeRequest::new(KeyRange::starting_at(successor(&first.kvs[1].key))).at(at);
     let second = range(&*storage, rest.limit(10)).await;
     let found: Vec<_> = second.kvs.iter().map(|kv| text(kv.bytes().expect("readable"))).collect();
@@ -111,6 +118,7 @@ pub(super) async fn pages_at_a_revision_exclude_later_writes(subject: &dyn Subje
 pub(super) async fn keys_only_returns_no_values(subject: &dyn Subject) {
     let storage = subject.storage();
     let at = put(&*storage, "/a", "1").await;
+
     let response = range(&*storage, everything().keys_only()).await;
     let kv = &response.kvs[0];
     assert_eq!((text(&kv.key), kv.mod_revision, kv.version), ("/a".to_owned(), at, 1));
@@ -132,21 +140,24 @@ pub(super) async fn past_revisions_can_be_read(subject: &dyn Subject) {
     let one = put(&*storage, "/a", "1").await;
     let two = put(&*storage, "/a", "2").await;
     let three = put(&*storage, "/b", "1").await;
+
     for (at, expected) in [(one, "1"), (two, "2"), (three, "2")] {
         let response = range(&*storage, RangeRequest::new(KeyRange::key("/a")).at(at)).await;
         assert_eq!(text(response.kvs[0].bytes().expect("readable")), expected);
         assert_eq!(response.revision, three, "the response has the current revision");
     }
+
     assert_eq!(range(&*storage, everything().at(Revision::FIRST)).await.count, 0);
     assert_eq!(range(&*storage, everything().at(two).count_only()).await.count, 1);
 }
 
 pub(super) async fn deleted_key_can_be_read_at_past_revision(subject: &dyn Subject) {
     let storage = subject.storage();
-    let there = put(&*storage, "/a", "1").await;
-    let gone = delete(&*storage, "/a").await;
-    let back = put(&*storage, "/a", "2").await;
-    for (at, expected) in [(there, 1), (gone, 0), (back, 1)] {
+    let created = put(&*storage, "/a", "1").await;
+    let deleted = delete(&*storage, "/a").await;
+    let recreated = put(&*storage, "/a", "2").await;
+
+    for (at, expected) in [(created, 1), (deleted, 0), (recreated, 1)] {
         assert_eq!(range(&*storage, everything().at(at)).await.count, expected, "at {at}");
     }
 }
@@ -154,6 +165,7 @@ pub(super) async fn deleted_key_can_be_read_at_past_revision(subject: &dyn Subje
 pub(super) async fn read_at_future_revision_is_rejected(subject: &dyn Subject) {
     let storage = subject.storage();
     let at = put(&*storage, "/a", "1").await;
+
     let error = range_error(&*storage, everything().at(at.next())).await;
     assert_eq!(error, Error::FutureRevision);
     assert_eq!(error.to_string(), "etcdserver: mvcc: required revision is a future revision");
@@ -176,15 +188,17 @@ pub(super) async fn value_may_be_empty(subject: &dyn Subject) {
 
 pub(super) async fn keys_may_contain_any_bytes(subject: &dyn Subject) {
     let storage = subject.storage();
-    let odd: [&[u8]; 5] = [b"\0", b"\0\0", b"a\0b", b"\xff", b"\xff\xff"];
-    for key in odd {
+    let binary_keys: [&[u8]; 5] = [b"\0", b"\0\0", b"a\0b", b"\xff", b"\xff\xff"];
+    for key in binary_keys {
         let put = Txn::new().then(Op::put(key, key));
         storage.txn(put).await.expect("a key may contain any bytes");
     }
+
     let response = range(&*storage, everything()).await;
     let found: Vec<_> = response.kvs.iter().map(|kv| &kv.key[..]).collect();
-    assert_eq!(found, odd);
+    assert_eq!(found, binary_keys);
     assert!(response.kvs.iter().all(|kv| kv.bytes() == Ok(&kv.key)));
+
     let last = range(&*storage, RangeRequest::new(KeyRange::prefix(&b"\xff"[..]))).await;
     assert_eq!(last.count, 2);
 }
@@ -205,23 +219,25 @@ pub(super) async fn scan_returns_each_key_once_at_its_revision(subject: &dyn Sub
         let value = round.to_string();
         join_all(keys.iter().map(|key| put(&*storage, key, &value))).await;
     }
+
     delete(&*storage, "/a/007").await;
-    let then = put(&*storage, "/a/008", "then").await;
+    let at = put(&*storage, "/a/008", "then").await;
     put(&*storage, "/a/008", "later").await;
     put(&*storage, "/a/new", "later").await;
     put(&*storage, "/b", "elsewhere").await;
-    for (wanted, then) in [
-        (KeyRange::prefix("/a/"), then),
-        (KeyRange::key("/a/008"), then),
-        (KeyRange::starting_at("/a/0"), then),
+
+    for (key_range, at) in [
+        (KeyRange::prefix("/a/"), at),
+        (KeyRange::key("/a/008"), at),
+        (KeyRange::starting_at("/a/0"), at),
         // No key existed at that revision.
         (KeyRange::prefix("/a/"), Revision::ZERO),
     ] {
-        let Some(scan) = storage.scan(wanted.clone(), then).await.expect("it can be read") else { return };
+        let Some(scan) = storage.scan(key_range.clone(), at).await.expect("it can be read") else { return };
         let parts: Vec<Vec<KeyValue>> = scan.try_collect().await.expect("it can be read");
         let mut scanned = parts.concat();
-        scanned.sort_by(|one, other| one.key.cmp(&other.key));
-        assert_eq!(scanned, range(&*storage, RangeRequest::new(wanted).at(then)).await.kvs);
+        scanned.sort_by(|a, b| a.key.cmp(&b.key));
+        assert_eq!(scanned, range(&*storage, RangeRequest::new(key_range).at(at)).await.kvs);
     }
 }
 
@@ -231,7 +247,8 @@ pub(super) async fn scan_rejects_the_same_requests_as_range(subject: &dyn Subjec
     fill(&*storage).await;
     let last = revision(&*storage).await;
     storage.compact(last).await.expect("it can be compacted");
-    for (key, at, wanted) in [
+
+    for (key, at, expected) in [
         ("/a", Revision::new(last.get() - 1), "compacted"),
         ("/a", last.next(), "future"),
         ("", last, "empty"),
@@ -241,7 +258,8 @@ pub(super) async fn scan_rejects_the_same_requests_as_range(subject: &dyn Subjec
             Ok(Some(scan)) => scan.try_collect::<Vec<_>>().await.map(drop),
             Err(error) => Err(error),
         };
-        match wanted {
+
+        match expected {
             "compacted" => assert!(matches!(outcome, Err(Error::Compacted { .. })), "{outcome:?}"),
             "future" => assert_eq!(outcome, Err(Error::FutureRevision)),
             _ => assert_eq!(outcome, Err(Error::EmptyKey)),

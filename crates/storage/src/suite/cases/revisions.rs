@@ -23,6 +23,7 @@ pub(super) async fn each_write_increments_revision(subject: &dyn Subject) {
     let first = put(&*storage, "/a", "1").await;
     let second = put(&*storage, "/b", "1").await;
     let third = delete(&*storage, "/a").await;
+
     assert_eq!(first, before.next());
     assert_eq!(second, first.next());
     assert_eq!(third, second.next());
@@ -32,8 +33,10 @@ pub(super) async fn each_write_increments_revision(subject: &dyn Subject) {
 pub(super) async fn all_changes_of_a_txn_have_one_revision(subject: &dyn Subject) {
     let storage = subject.storage();
     let before = put(&*storage, "/gone", "1").await;
+
     let write = Txn::new().then(put_op("/a", "1")).then(put_op("/b", "1")).then(Op::delete("/gone"));
     let at = txn(&*storage, write).await.revision;
+
     assert_eq!(at, before.next());
     for kv in range(&*storage, everything()).await.kvs {
         assert_eq!((kv.create_revision, kv.mod_revision), (at, at));
@@ -44,6 +47,7 @@ pub(super) async fn all_changes_of_a_txn_have_one_revision(subject: &dyn Subject
 pub(super) async fn reads_do_not_increment_revision(subject: &dyn Subject) {
     let storage = subject.storage();
     let before = put(&*storage, "/a", "1").await;
+
     let read = Txn::new().when(Compare::absent("/b")).then(Op::get("/a"));
     assert_eq!(txn(&*storage, read).await.revision, before);
     range(&*storage, everything()).await;
@@ -72,6 +76,7 @@ pub(super) async fn version_counts_writes_of_a_key(subject: &dyn Subject) {
     let created = put(&*storage, "/a", "1").await;
     put(&*storage, "/b", "1").await;
     let modified = put(&*storage, "/a", "2").await;
+
     let kv = get(&*storage, "/a").await.expect("it exists");
     assert_eq!((kv.create_revision, kv.mod_revision, kv.version), (created, modified, 2));
     assert_eq!((kv.lease, kv.stale), (None, false));
@@ -82,7 +87,8 @@ pub(super) async fn version_restarts_after_deletion(subject: &dyn Subject) {
     put(&*storage, "/a", "1").await;
     put(&*storage, "/a", "2").await;
     delete(&*storage, "/a").await;
-    let returned = put(&*storage, "/a", "3").await;
+    let recreated = put(&*storage, "/a", "3").await;
+
     let kv = get(&*storage, "/a").await.expect("it exists");
-    assert_eq!((kv.create_revision, kv.mod_revision, kv.version), (returned, returned, 1));
+    assert_eq!((kv.create_revision, kv.mod_revision, kv.version), (recreated, recreated, 1));
 }
