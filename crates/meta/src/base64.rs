@@ -31,9 +31,12 @@ pub fn decode(text: &[u8]) -> Result<Vec<u8>, Base64Error> {
     if let Ok(bytes) = ENGINE.decode(text) {
         return Ok(bytes);
     }
+
     if let Some(offset) = first_error(text) {
         return Err(Base64Error { offset });
     }
+
+    // The text is valid apart from line breaks, which the fast decoder does not skip.
     let joined: Vec<u8> = text.iter().copied().filter(|byte| !is_break(*byte)).collect();
     ENGINE.decode(joined).map_err(|_| Base64Error { offset: text.len() })
 }
@@ -54,21 +57,24 @@ fn first_error(text: &[u8]) -> Option<usize> {
             _ => return Some(at),
         }
     }
-    (digits > 0).then(|| text.len() - digits)
+
+    if digits == 0 { None } else { Some(text.len() - digits) }
 }
 
 /// Checks the text from the first `=` on, which is valid only after two or three digits of a quantum.
 fn padding_error(text: &[u8], first: usize, digits: usize) -> Option<usize> {
-    let next = |from: usize| (from..text.len()).find(|at| !is_break(text[*at])).unwrap_or(text.len());
-    let mut at = next(first + 1);
+    let skip_breaks = |from: usize| (from..text.len()).find(|at| !is_break(text[*at])).unwrap_or(text.len());
+    let mut at = skip_breaks(first + 1);
+
     if digits == 2 {
         match text.get(at) {
             None => return Some(text.len()),
-            Some(b'=') => at = next(at + 1),
+            Some(b'=') => at = skip_breaks(at + 1),
             Some(_) => return Some(at - 1),
         }
     }
-    (at < text.len()).then_some(at)
+
+    if at < text.len() { Some(at) } else { None }
 }
 
 fn is_break(byte: u8) -> bool {
@@ -78,6 +84,7 @@ fn is_break(byte: u8) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::xorshift::pick;
 
     #[test]
     fn encoded_bytes_decode_to_the_same_bytes() {
@@ -120,15 +127,9 @@ mod tests {
     fn decoding_fails_when_there_is_an_error_offset() {
         let alphabet = b"AZaz09+/=\n !\xff";
         let mut seed = 0x1234_5678_9abc_def1_u64;
+
         for turn in 0..20_000_usize {
-            let bytes: Vec<u8> = (0..turn % 10)
-                .map(|_| {
-                    seed ^= seed << 13;
-                    seed ^= seed >> 7;
-                    seed ^= seed << 17;
-                    alphabet[(seed % alphabet.len() as u64) as usize]
-                })
-                .collect();
+            let bytes: Vec<u8> = (0..turn % 10).map(|_| pick(&mut seed, alphabet)).collect();
             let failed = decode(&bytes).is_err();
             assert_eq!(failed, first_error(&bytes).is_some(), "{:?}", String::from_utf8_lossy(&bytes));
         }

@@ -47,7 +47,7 @@ impl FieldErrorKind {
         }
     }
 
-    fn words(self) -> &'static str {
+    fn description(self) -> &'static str {
         match self {
             FieldErrorKind::NotFound => "Not found",
             FieldErrorKind::Required => "Required value",
@@ -100,11 +100,13 @@ pub fn go_float(number: impl fmt::Display + fmt::LowerExp) -> String {
 /// Joins errors as Go prints an aggregate: a single one as it is, several in brackets, and equal ones only once.
 pub fn aggregate(errors: impl IntoIterator<Item = impl ToString>) -> String {
     let texts: Vec<String> = errors.into_iter().map(|error| error.to_string()).collect();
+
     // A set, because a selector or an object can have a hundred thousand errors.
     let mut seen = HashSet::new();
-    let once: Vec<&str> = texts.iter().map(String::as_str).filter(|text| seen.insert(*text)).collect();
-    match once.as_slice() {
-        [one] => (*one).to_owned(),
+    let unique: Vec<&str> = texts.iter().map(String::as_str).filter(|text| seen.insert(*text)).collect();
+
+    match unique.as_slice() {
+        [only] => (*only).to_owned(),
         many => format!("[{}]", many.join(", ")),
     }
 }
@@ -180,8 +182,10 @@ impl FieldError {
 
     /// The message without the path, as in `details.causes`.
     pub fn body(&self) -> String {
-        let mut text = self.kind.words().to_owned();
-        if let Some(shown) = self.shown.as_ref().filter(|_| self.kind.shows_value()) {
+        let mut text = self.kind.description().to_owned();
+        if self.kind.shows_value()
+            && let Some(shown) = &self.shown
+        {
             text = format!("{text}: {shown}");
         }
         if !self.detail.is_empty() {
@@ -193,7 +197,8 @@ impl FieldError {
 
 impl fmt::Display for FieldError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", if self.path.is_empty() { "[]" } else { &self.path }, self.body())
+        let path = if self.path.is_empty() { "[]" } else { self.path.as_str() };
+        write!(f, "{path}: {}", self.body())
     }
 }
 
@@ -208,13 +213,16 @@ mod tests {
             unsupported.to_string(),
             "fieldValidation: Unsupported value: \"bogus\": supported values: \"\", \"Ignore\""
         );
+
         assert_eq!(FieldError::too_long("", 5).to_string(), "[]: Too long: may not be more than 5 bytes");
+
         let invalid =
             FieldError::invalid("spec.replicas", &Value::Int(-1), "must be greater than or equal to 0");
         assert_eq!(
             invalid.to_string(),
             "spec.replicas: Invalid value: -1: must be greater than or equal to 0"
         );
+
         assert_eq!(FieldError::required("metadata.name", "").to_string(), "metadata.name: Required value");
     }
 

@@ -40,7 +40,8 @@ pub fn is_printable(c: char) -> bool {
 
 fn escape_unicode(c: char, out: &mut String) {
     let code = u32::from(c);
-    out.push_str(&if code < 0x10000 { format!("\\u{code:04x}") } else { format!("\\U{code:08x}") });
+    let escape = if code < 0x10000 { format!("\\u{code:04x}") } else { format!("\\U{code:08x}") };
+    out.push_str(&escape);
 }
 
 #[cfg(test)]

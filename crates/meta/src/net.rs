@@ -64,26 +64,28 @@ impl Cidr {
     pub fn parse(text: &str) -> Option<Cidr> {
         let (address, prefix) = text.split_once('/')?;
         let address = parse_ip(address)?;
+
         if prefix.is_empty() || !prefix.bytes().all(|byte| byte.is_ascii_digit()) {
             return None;
         }
+
         let prefix = match prefix.trim_start_matches('0') {
             "" => 0,
             digits => digits.parse().ok()?,
         };
-        (prefix <= bits(address)).then_some(Cidr { address, prefix })
+        if prefix <= bits(address) { Some(Cidr { address, prefix }) } else { None }
     }
 
     /// The network: the address with all bits after the prefix set to zero.
     #[must_use]
     pub fn network(self) -> Cidr {
-        let host = u32::from(bits(self.address) - self.prefix);
+        let host_bits = u32::from(bits(self.address) - self.prefix);
         let address = match self.address {
             IpAddr::V4(address) => {
-                IpAddr::V4((address.to_bits() & u32::MAX.checked_shl(host).unwrap_or(0)).into())
+                IpAddr::V4((address.to_bits() & u32::MAX.checked_shl(host_bits).unwrap_or(0)).into())
             }
             IpAddr::V6(address) => {
-                IpAddr::V6((address.to_bits() & u128::MAX.checked_shl(host).unwrap_or(0)).into())
+                IpAddr::V6((address.to_bits() & u128::MAX.checked_shl(host_bits).unwrap_or(0)).into())
             }
         };
         Cidr { address, ..self }
@@ -119,12 +121,14 @@ fn bits(address: IpAddr) -> u8 {
 fn without_leading_zeros(text: &str) -> Cow<'_, str> {
     let is_digit = |byte: &u8| byte.is_ascii_hexdigit();
     let bytes = text.as_bytes();
-    let leads = |at: usize| {
+    let is_leading_zero = |at: usize| {
         bytes[at] == b'0'
             && (at == 0 || !is_digit(&bytes[at - 1]))
             && bytes.get(at + 1).is_some_and(&is_digit)
     };
-    let Some(first) = (0..bytes.len()).find(|at| leads(*at)) else { return Cow::Borrowed(text) };
+
+    let Some(first) = (0..bytes.len()).find(|at| is_leading_zero(*at)) else { return Cow::Borrowed(text) };
+
     let mut bare = text[..first].to_owned();
     for c in text[first..].chars() {
         // A digit replaces the zero before it.
@@ -180,8 +184,8 @@ mod tests {
             ("::/129", None),
             ("::/99999999999999999999", None),
         ] {
-            let made = Cidr::parse(text).map(|cidr| cidr.network().to_canonical().to_string());
-            assert_eq!(made.as_deref(), network, "{text:?}");
+            let parsed = Cidr::parse(text).map(|cidr| cidr.network().to_canonical().to_string());
+            assert_eq!(parsed.as_deref(), network, "{text:?}");
         }
     }
 }

@@ -12,17 +12,19 @@ use std::net::IpAddr;
 /// Go's message: `ParseAddr("1.2.3"): IPv4 address too short`.
 pub fn parse_address(text: &str) -> Result<(IpAddr, &str), String> {
     let (address, zone) = text.split_once('%').unwrap_or((text, ""));
-    let (why, at) = match (text.chars().find(|c| matches!(c, '.' | ':' | '%')), parse_exact_ip(address)) {
+    let separator = text.chars().find(|c| matches!(c, '.' | ':' | '%'));
+    let (reason, at) = match (separator, parse_exact_ip(address)) {
         (Some(':'), _) if zone.is_empty() && address != text => ("zone must be a non-empty string", ""),
         (Some(':'), Some(address)) => return Ok((address, zone)),
-        (Some(':'), None) => ipv6(address),
+        (Some(':'), None) => ipv6_error(address),
         (Some('.'), Some(parsed)) if address == text => return Ok((parsed, "")),
-        (Some('.'), _) => ipv4(text),
+        (Some('.'), _) => ipv4_error(text),
         (Some(_), _) => ("missing IPv6 address", ""),
         (None, _) => ("unable to parse IP", ""),
     };
+
     let at = if at.is_empty() { String::new() } else { format!(" (at {})", go_quote(at)) };
-    Err(format!("ParseAddr({}): {why}{at}", go_quote(text)))
+    Err(format!("ParseAddr({}): {reason}{at}", go_quote(text)))
 }
 
 /// Parses an address with the length of its prefix.
@@ -32,7 +34,7 @@ pub fn parse_address(text: &str) -> Result<(IpAddr, &str), String> {
 /// # Errors
 /// Go's message: `netip.ParsePrefix("1.2.3.4"): no '/'`.
 pub fn parse_prefix(text: &str) -> Result<Cidr, String> {
-    let failed = |why: &str| format!("netip.ParsePrefix({}): {why}", go_quote(text));
+    let failed = |reason: &str| format!("netip.ParsePrefix({}): {reason}", go_quote(text));
     let (address, bits) = text.rsplit_once('/').ok_or_else(|| failed("no '/'"))?;
     let (address, zone) = parse_address(address).map_err(|error| failed(&error))?;
     if !zone.is_empty() {
@@ -48,10 +50,11 @@ pub fn parse_prefix(text: &str) -> Result<Cidr, String> {
 }
 
 /// Why a text that was rejected is no address, and the rest of it from where that was found.
-fn ipv4(text: &str) -> (&'static str, &str) {
+fn ipv4_error(text: &str) -> (&'static str, &str) {
     let mut value = 0;
     let mut digits = 0;
     let mut dots = 0;
+
     for (at, c) in text.char_indices() {
         match c.to_digit(10) {
             Some(_) if digits == 1 && value == 0 => return ("IPv4 field has octet with leading zero", ""),
@@ -75,10 +78,12 @@ fn ipv4(text: &str) -> (&'static str, &str) {
     ("IPv4 address too short", "")
 }
 
-fn ipv6(text: &str) -> (&'static str, &str) {
+/// The same for IPv6.
+fn ipv6_error(text: &str) -> (&'static str, &str) {
     let mut has_gap = text.starts_with("::");
     let mut rest = text.strip_prefix("::").unwrap_or(text);
     let mut groups = 0;
+
     while groups < 8 && !rest.is_empty() {
         let (digits, after) =
             rest.split_at(rest.find(|c: char| !c.is_ascii_hexdigit()).unwrap_or(rest.len()));
@@ -94,7 +99,7 @@ fn ipv6(text: &str) -> (&'static str, &str) {
             [b'.', ..] if groups > 7 => {
                 return ("too many hex fields to fit an embedded IPv4 at the end of the address", rest);
             }
-            [b'.', ..] => return ipv4(rest),
+            [b'.', ..] => return ipv4_error(rest),
             [] => after,
             [b':'] => return ("colon must be followed by more characters", after),
             [b':', b':', ..] if has_gap => return ("multiple :: in address", &after[1..]),
@@ -106,6 +111,7 @@ fn ipv6(text: &str) -> (&'static str, &str) {
             _ => return ("unexpected character, want colon", after),
         };
     }
+
     match rest {
         "" if groups < 8 => ("address string too short", ""),
         "" => ("the :: must expand to at least one field of zeros", ""),

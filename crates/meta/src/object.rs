@@ -113,8 +113,8 @@ pub trait ObjectMut: Object {
     /// Sets a field of `metadata`, and creates `metadata` when it is absent. Does nothing when `metadata` is neither a
     /// map nor null, because decoding rejects such documents.
     fn set_meta(&mut self, key: &str, value: impl Into<Value>) {
-        if let Some(place) = self.document_mut().entry_at(&["metadata", key]) {
-            *place = value.into();
+        if let Some(field) = self.document_mut().entry_at(&["metadata", key]) {
+            *field = value.into();
         }
     }
 
@@ -126,10 +126,10 @@ pub trait ObjectMut: Object {
     /// Sets `kind` and `apiVersion`, which are the first fields.
     fn set_group_version_kind(&mut self, gvk: &GroupVersionKind) {
         let Some(map) = self.document_mut().as_map_mut() else { return };
-        for (at, key, text) in [(0, "kind", gvk.kind.clone()), (1, "apiVersion", gvk.api_version())] {
+        for (index, key, text) in [(0, "kind", gvk.kind.clone()), (1, "apiVersion", gvk.api_version())] {
             match map.get_mut(key) {
-                Some(place) => *place = Value::String(text),
-                None => map.insert_at(at.min(map.len()), key.into(), Value::String(text)),
+                Some(field) => *field = Value::String(text),
+                None => map.insert_at(index.min(map.len()), key.into(), Value::String(text)),
             }
         }
     }
@@ -170,6 +170,7 @@ mod tests {
         object.set_finalizers(["x/y"]);
         assert_eq!(object.name(), "a");
         assert_eq!(object.finalizers().collect::<Vec<_>>(), ["x/y"]);
+
         object.set_finalizers([]);
         assert!(!object.metadata().unwrap().contains_key("finalizers"));
     }

@@ -20,6 +20,7 @@ impl ResourceVersion {
         if text.is_empty() {
             return Ok(ResourceVersion::Unset);
         }
+
         let problem = match text.parse::<u64>() {
             _ if !text.bytes().all(|byte| byte.is_ascii_digit()) => "invalid syntax",
             Err(_) => "value out of range",

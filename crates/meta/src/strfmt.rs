@@ -121,17 +121,18 @@ pub fn is_uuid(text: &str, version: Option<char>) -> bool {
         if index > 0 {
             rest = rest.strip_prefix('-').unwrap_or(rest);
         }
-        let Some((group, behind)) = rest.split_at_checked(length) else { return false };
-        let variant = |c: char| matches!(c.to_ascii_lowercase(), '8' | '9' | 'a' | 'b');
-        let fits = match (index, version) {
+        let Some((group, after)) = rest.split_at_checked(length) else { return false };
+
+        let is_variant = |c: char| matches!(c.to_ascii_lowercase(), '8' | '9' | 'a' | 'b');
+        let has_version_bits = match (index, version) {
             (2, Some(version)) => group.starts_with(version),
-            (3, Some('4' | '5')) => group.starts_with(variant),
+            (3, Some('4' | '5')) => group.starts_with(is_variant),
             _ => true,
         };
-        if !fits || !group.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        if !has_version_bits || !group.bytes().all(|byte| byte.is_ascii_hexdigit()) {
             return false;
         }
-        rest = behind;
+        rest = after;
     }
     rest.is_empty()
 }

@@ -53,9 +53,10 @@ fn parse(text: &str, is_request: bool) -> Result<Url, String> {
         return Err("empty url".to_owned());
     }
 
-    let (scheme, rest) = scheme(text)?;
+    let (scheme, rest) = get_scheme(text)?;
     let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
     let mut url = Url { scheme: scheme.to_ascii_lowercase(), query: query.to_owned(), ..Url::default() };
+
     if !rest.starts_with('/') && text != "*" {
         if !scheme.is_empty() {
             return Ok(Url { opaque: rest.to_owned(), ..url });
@@ -72,16 +73,19 @@ fn parse(text: &str, is_request: bool) -> Result<Url, String> {
     let may_have_host = !scheme.is_empty() || !(is_request || rest.starts_with("///"));
     if may_have_host && let Some(after_slashes) = rest.strip_prefix("//") {
         let end = after_slashes.find('/').unwrap_or(after_slashes.len());
-        (url.user, url.host) = authority(&url.scheme, &after_slashes[..end])?;
+        let (user, host) = parse_authority(&url.scheme, &after_slashes[..end])?;
+        url.user = user;
+        url.host = host;
         path = &after_slashes[end..];
     }
+
     unescape(path)?;
     url.path = path.to_owned();
     Ok(url)
 }
 
 /// Splits a URL into the scheme and the text after its colon.
-fn scheme(text: &str) -> Result<(&str, &str), String> {
+fn get_scheme(text: &str) -> Result<(&str, &str), String> {
     for (at, byte) in text.bytes().enumerate() {
         match byte {
             b'a'..=b'z' | b'A'..=b'Z' => {}
@@ -95,7 +99,7 @@ fn scheme(text: &str) -> Result<(&str, &str), String> {
 }
 
 /// Upstream: url.parseAuthority
-fn authority(scheme: &str, text: &str) -> Result<(Option<String>, String), String> {
+fn parse_authority(scheme: &str, text: &str) -> Result<(Option<String>, String), String> {
     let (user, host) = text.rsplit_once('@').map_or((None, text), |(user, host)| (Some(user), host));
     let host = match host.rfind('[') {
         Some(0) => ip_literal(host)?,
@@ -108,7 +112,7 @@ fn authority(scheme: &str, text: &str) -> Result<(Option<String>, String), Strin
         }
     };
 
-    if user.is_some_and(|user| user.chars().any(|c| !is_of_user(c))) {
+    if user.is_some_and(|user| user.chars().any(|c| !is_userinfo_char(c))) {
         return Err("net/url: invalid userinfo".to_owned());
     }
     for part in user.unwrap_or_default().splitn(2, ':') {
@@ -147,22 +151,22 @@ fn unescape_host(text: &str, is_zone: bool) -> Result<String, String> {
         if c == '%' {
             let byte = escaped_byte(&text[at..])?;
             let may_be_escaped =
-                if is_zone { byte == b' ' || is_of_host(byte.into()) } else { !byte.is_ascii() };
+                if is_zone { byte == b' ' || is_host_char(byte.into()) } else { !byte.is_ascii() };
             if byte != b'%' && !may_be_escaped {
                 return Err(format!("invalid URL escape {}", go_quote(&text[at..at + 3])));
             }
-        } else if c.is_ascii() && !is_of_host(c) {
+        } else if c.is_ascii() && !is_host_char(c) {
             return Err(format!("invalid character {} in host name", go_quote(&c.to_string())));
         }
     }
     Ok(String::from_utf8_lossy(&unescape(text)?).into_owned())
 }
 
-fn is_of_host(c: char) -> bool {
+fn is_host_char(c: char) -> bool {
     c.is_ascii_alphanumeric() || "-_.~!$&'()*+,;=:[]<>\"".contains(c)
 }
 
-fn is_of_user(c: char) -> bool {
+fn is_userinfo_char(c: char) -> bool {
     c.is_ascii_alphanumeric() || "-._:~!$&'()*+,;=%@".contains(c)
 }
 

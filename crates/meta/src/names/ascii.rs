@@ -13,7 +13,7 @@ pub(super) fn ends_and_inner_match(
 ) -> bool {
     match text.as_bytes() {
         [] => false,
-        [one] => outer(*one),
+        [only] => outer(*only),
         [first, middle @ .., last] => outer(*first) && middle.iter().all(|byte| inner(*byte)) && outer(*last),
     }
 }
@@ -67,7 +67,7 @@ mod tests {
         let alphabet = ['a', '0', '-', '.', 'A'];
         for length in 0..=6 {
             for number in 0..alphabet.len().pow(length) {
-                let letter = |place| alphabet[number / alphabet.len().pow(place) % alphabet.len()];
+                let letter = |position| alphabet[number / alphabet.len().pow(position) % alphabet.len()];
                 let text: String = (0..length).map(letter).collect();
                 assert_eq!(is_dns1123_subdomain(&text), text.split('.').all(is_dns1123_label), "{text}");
             }

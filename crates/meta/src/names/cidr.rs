@@ -7,10 +7,13 @@ use crate::net::{Cidr, parse_exact_ip};
 /// Checks a network in canonical form (RFC 5952). IPv4-mapped IPv6 is invalid.
 pub fn cidr(text: &str) -> Vec<String> {
     let errors = legacy_cidr(text);
-    let canonical = Cidr::parse(text).filter(|_| errors.is_empty()).map(|cidr| cidr.to_string());
-    match canonical {
+    if !errors.is_empty() {
+        return errors;
+    }
+
+    match Cidr::parse(text).map(|cidr| cidr.to_string()) {
         Some(canonical) if canonical != text => not_canonical(&canonical),
-        _ => errors,
+        _ => Vec::new(),
     }
 }
 
@@ -28,21 +31,15 @@ pub fn legacy_cidr(text: &str) -> Vec<String> {
 
 /// Checks an address with the prefix length of its network (`10.9.8.7/24`), in canonical form.
 pub fn interface_address(text: &str) -> Vec<String> {
-    match Cidr::parse(text) {
-        None => {
-            vec!["must be a valid address in CIDR form, (e.g. 10.9.8.7/24 or 2001:db8::1/64)".to_owned()]
-        }
-        Some(cidr) => {
-            let address = cidr.address.to_canonical();
-            // Kubernetes subtracts these bits from any prefix longer than an IPv4 address, even if the result is
-            // negative.
-            let mapped = if address.is_ipv4() && cidr.prefix > 32 { 96 } else { 0 };
-            match format!("{address}/{}", i32::from(cidr.prefix) - mapped) {
-                canonical if canonical == text => Vec::new(),
-                canonical => not_canonical(&canonical),
-            }
-        }
-    }
+    let Some(cidr) = Cidr::parse(text) else {
+        return vec!["must be a valid address in CIDR form, (e.g. 10.9.8.7/24 or 2001:db8::1/64)".to_owned()];
+    };
+
+    let address = cidr.address.to_canonical();
+    // Kubernetes subtracts these bits from any prefix longer than an IPv4 address, even if the result is negative.
+    let mapped_bits = if address.is_ipv4() && cidr.prefix > 32 { 96 } else { 0 };
+    let canonical = format!("{address}/{}", i32::from(cidr.prefix) - mapped_bits);
+    if canonical == text { Vec::new() } else { not_canonical(&canonical) }
 }
 
 /// The warnings for a range in a non-standard form in an older field at `path`.
@@ -50,21 +47,24 @@ pub fn cidr_warnings(path: &str, text: &str) -> Vec<String> {
     let Some(cidr) = Cidr::parse(text) else { return Vec::new() };
     let quoted = go_quote(text);
     let network = cidr.network();
-    let better = go_quote(&network.to_canonical().to_string());
+    let canonical = go_quote(&network.to_canonical().to_string());
+
     let mut warnings = Vec::new();
     if cidr != network {
         let bits = if cidr.address.is_ipv4() { 32 } else { 128 };
-        let alone = go_quote(&format!("{}/{bits}", cidr.address.to_canonical()));
+        let single_address = go_quote(&format!("{}/{bits}", cidr.address.to_canonical()));
         warnings.push(format!(
-            "{path}: CIDR value {quoted} is ambiguous in this context (should be {better} or {alone}?)"
+            "{path}: CIDR value {quoted} is ambiguous in this context (should be {canonical} or {single_address}?)"
         ));
     }
+
     if !is_exact(text) || is_mapped(cidr.address) {
-        warnings.push(format!("{path}: non-standard CIDR value {quoted} is invalid: use {better}"));
+        warnings.push(format!("{path}: non-standard CIDR value {quoted} is invalid: use {canonical}"));
     }
+
     if warnings.is_empty() && cidr.to_string() != text {
         warnings.push(format!(
-            "{path}: IPv6 CIDR value {quoted} should be in RFC 5952 canonical format ({better})"
+            "{path}: IPv6 CIDR value {quoted} should be in RFC 5952 canonical format ({canonical})"
         ));
     }
     warnings

@@ -44,6 +44,7 @@ pub fn dns1123_subdomain_with_underscore(text: &str) -> Vec<String> {
     const RULE: &str = "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '_', '-' \
                         or '.', and must start and end with an alphanumeric character";
     const REGEX: &str = r"_?[a-z0-9]([-_a-z0-9]*[a-z0-9])?(\._?[a-z0-9]([-_a-z0-9]*[a-z0-9])?)*";
+
     let mut errors = too_long(text, SUBDOMAIN_MAX);
     let is_label = |label: &str| {
         let bare = label.strip_prefix('_').unwrap_or(label);
@@ -60,6 +61,7 @@ pub fn dns1035_label(text: &str) -> Vec<String> {
     const RULE: &str = "a DNS-1035 label must consist of lower case alphanumeric characters or '-', start with \
                         an alphabetic character, and end with an alphanumeric character";
     const REGEX: &str = "[a-z]([-a-z0-9]*[a-z0-9])?";
+
     let mut errors = too_long(text, LABEL_MAX);
     if !(text.starts_with(|c: char| c.is_ascii_lowercase()) && is_dns1123_label(text)) {
         errors.push(regex_message(RULE, REGEX, &["my-name", "abc-123"]));
@@ -72,6 +74,7 @@ pub fn wildcard_dns1123_subdomain(text: &str) -> Vec<String> {
     const RULE: &str = "a wildcard DNS-1123 subdomain must start with '*.', followed by a valid DNS subdomain, which \
                         must consist of lower case alphanumeric characters, '-' or '.' and end with an \
                         alphanumeric character";
+
     let mut errors = too_long(text, SUBDOMAIN_MAX);
     if !text.strip_prefix("*.").is_some_and(is_dns1123_subdomain) {
         errors.push(regex_message(RULE, &format!(r"\*\.{SUBDOMAIN_REGEX}"), &["*.example.com"]));
@@ -81,39 +84,45 @@ pub fn wildcard_dns1123_subdomain(text: &str) -> Vec<String> {
 
 /// Checks a subdomain of at least three labels.
 pub fn fully_qualified_name(path: &str, text: &str) -> Vec<FieldError> {
-    qualified(path, text, 3, "should be a domain with at least three segments separated by dots")
-        .map_or_else(|error| vec![error], |()| Vec::new())
+    let too_few = "should be a domain with at least three segments separated by dots";
+    match check_domain(path, text, 3, too_few) {
+        Ok(()) => Vec::new(),
+        Err(error) => vec![error],
+    }
 }
 
 /// Checks a subdomain of at least two labels, each valid by itself. A dot at the end is allowed.
 pub fn fully_qualified_domain_name(path: &str, text: &str) -> Vec<FieldError> {
-    let name = if text.is_empty() { text } else { text.strip_suffix('.').unwrap_or(text) };
+    let name = text.strip_suffix('.').unwrap_or(text);
     if text == "." {
         return vec![FieldError::invalid(path, &Value::from(name), dns1123_subdomain(name).join(","))];
     }
-    let few = "should be a domain with at least two segments separated by dots";
-    let bad_label = || {
-        let (label, errors) = name
-            .split('.')
-            .map(|label| (label, dns1123_label(label)))
-            .find(|(_, errors)| !errors.is_empty())?;
-        Some(FieldError::invalid(path, &Value::from(label), errors.join(",")))
-    };
-    match qualified(path, name, 2, few) {
-        Err(error) => vec![error],
-        Ok(()) => bad_label().into_iter().collect(),
+
+    let too_few = "should be a domain with at least two segments separated by dots";
+    if let Err(error) = check_domain(path, name, 2, too_few) {
+        return vec![error];
     }
+
+    for label in name.split('.') {
+        let errors = dns1123_label(label);
+        if !errors.is_empty() {
+            return vec![FieldError::invalid(path, &Value::from(label), errors.join(","))];
+        }
+    }
+    Vec::new()
 }
 
-fn qualified(path: &str, name: &str, segments: usize, too_few: &str) -> Result<(), FieldError> {
+fn check_domain(path: &str, name: &str, segments_min: usize, too_few: &str) -> Result<(), FieldError> {
     if name.is_empty() {
         return Err(FieldError::required(path, ""));
     }
+
     let errors = dns1123_subdomain(name);
     if !errors.is_empty() {
         return Err(FieldError::invalid(path, &Value::from(name), errors.join(",")));
     }
-    if name.split('.').count() < segments {
+
+    if name.split('.').count() < segments_min {
         return Err(FieldError::invalid(path, &Value::from(name), too_few));
     }
     Ok(())

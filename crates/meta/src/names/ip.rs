@@ -7,10 +7,13 @@ use std::net::IpAddr;
 /// Checks an address in canonical form (RFC 5952). IPv4-mapped IPv6 is invalid.
 pub fn ip_address(text: &str) -> Vec<String> {
     let errors = legacy_ip_address(text);
-    let canonical = parse_ip(text).filter(|_| errors.is_empty()).map(|address| address.to_string());
-    match canonical {
+    if !errors.is_empty() {
+        return errors;
+    }
+
+    match parse_ip(text).map(|address| address.to_string()) {
         Some(canonical) if canonical != text => not_canonical(&canonical),
-        _ => errors,
+        _ => Vec::new(),
     }
 }
 
@@ -30,14 +33,16 @@ pub fn ip_address_warning(path: &str, text: &str) -> Option<String> {
     let address = parse_ip(text)?;
     let quoted = go_quote(text);
     if parse_exact_ip(text).is_none_or(is_mapped) {
-        let better = go_quote(&address.to_canonical().to_string());
-        return Some(format!("{path}: non-standard IP address {quoted} is invalid: use {better}"));
+        let canonical = go_quote(&address.to_canonical().to_string());
+        return Some(format!("{path}: non-standard IP address {quoted} is invalid: use {canonical}"));
     }
+
     let canonical = address.to_string();
-    (canonical != text).then(|| {
-        let better = go_quote(&canonical);
-        format!("{path}: IPv6 address {quoted} should be in RFC 5952 canonical format ({better})")
-    })
+    if canonical == text {
+        return None;
+    }
+    let canonical = go_quote(&canonical);
+    Some(format!("{path}: IPv6 address {quoted} should be in RFC 5952 canonical format ({canonical})"))
 }
 
 /// Whether this is an IPv4-mapped IPv6 address, which some software treats as IPv4 and some as IPv6.

@@ -9,6 +9,7 @@ use crate::value::Value;
 /// Checks a key of a ConfigMap or Secret.
 pub fn config_map_key(text: &str) -> Vec<String> {
     const RULE: &str = "a valid config key must consist of alphanumeric characters, '-', '_' or '.'";
+
     let mut errors = Vec::new();
     if text.len() > SUBDOMAIN_MAX {
         errors.push(max_len_message(SUBDOMAIN_MAX));
@@ -16,7 +17,7 @@ pub fn config_map_key(text: &str) -> Vec<String> {
     if !all_match(text, |byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_')) {
         errors.push(regex_message(RULE, "[-._a-zA-Z0-9]+", &["key.name", "KEY_NAME", "key-name"]));
     }
-    errors.extend(parent_directory(text));
+    errors.extend(ch_dir_prefix_error(text));
     errors
 }
 
@@ -38,6 +39,7 @@ pub fn relaxed_env_var_name(text: &str) -> Vec<String> {
 pub fn c_identifier(text: &str) -> Vec<String> {
     const RULE: &str = "a valid C identifier must start with alphabetic character or '_', followed by a string of \
                         alphanumeric characters or '_'";
+
     let first = |byte: u8| byte.is_ascii_alphabetic() || byte == b'_';
     if first_and_rest_match(text, first, |byte| byte.is_ascii_alphanumeric() || byte == b'_') {
         return Vec::new();
@@ -69,15 +71,19 @@ pub fn port_name(text: &str) -> Vec<String> {
     if text.len() > 15 {
         errors.push(max_len_message(15));
     }
+
     if !all_match(text, |byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-') {
         errors.push("must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)".to_owned());
     }
+
     if !text.bytes().any(|byte| byte.is_ascii_lowercase()) {
         errors.push("must contain at least one letter (a-z)".to_owned());
     }
+
     if text.contains("--") {
         errors.push("must not contain consecutive hyphens".to_owned());
     }
+
     if text.starts_with('-') || text.ends_with('-') {
         errors.push("must not begin or end with a hyphen".to_owned());
     }
@@ -94,14 +100,17 @@ pub fn domain_prefixed_path(path: &str, text: &str) -> Vec<FieldError> {
     if text.is_empty() {
         return vec![FieldError::required(path, "")];
     }
-    let invalid = |shown: &str, detail: String| FieldError::invalid(path, &Value::from(shown), detail);
+
+    let invalid = |value: &str, detail: String| FieldError::invalid(path, &Value::from(value), detail);
     let parts = text.split_once('/').filter(|(host, rest)| !host.is_empty() && !rest.is_empty());
     let Some((host, rest)) = parts else {
         let detail = "must be a domain-prefixed path (such as \"acme.io/foo\")";
         return vec![invalid(text, detail.to_owned())];
     };
+
     let mut errors: Vec<FieldError> =
         dns1123_subdomain(host).into_iter().map(|detail| invalid(host, detail)).collect();
+
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~%!$&'()*+,;=:".contains(&byte);
     if !all_match(rest, allowed) {
         errors.push(invalid(rest, regex_message("Invalid path", r"[A-Za-z0-9/\-._~%!$&'()*+,;=:]+", &[])));
@@ -110,7 +119,7 @@ pub fn domain_prefixed_path(path: &str, text: &str) -> Vec<FieldError> {
 }
 
 /// The error of a name that would lead out of the directory to which a volume is written.
-fn parent_directory(text: &str) -> Option<String> {
+fn ch_dir_prefix_error(text: &str) -> Option<String> {
     match text {
         "." => Some("must not be '.'".to_owned()),
         ".." => Some("must not be '..'".to_owned()),

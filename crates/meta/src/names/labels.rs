@@ -15,6 +15,7 @@ pub fn qualified_name(text: &str) -> Vec<String> {
         Some(slash) => (Some(&text[..slash]), &text[slash + 1..]),
         None => (None, text),
     };
+
     let is_valid_name = is_name(name);
     if !is_valid_name && name.contains('/') {
         let rule = regex_message(KEY_RULE, KEY_REGEX, KEY_EXAMPLES);
@@ -29,6 +30,7 @@ pub fn qualified_name(text: &str) -> Vec<String> {
     } else if name.len() > LABEL_MAX {
         errors.push(format!("name part {}", too_long(LABEL_MAX)));
     }
+
     if !is_valid_name {
         errors.push(format!("name part {}", regex_message(KEY_RULE, KEY_REGEX, KEY_EXAMPLES)));
     }
@@ -39,6 +41,7 @@ fn prefix_errors(prefix: &str) -> Vec<String> {
     if prefix.is_empty() {
         return vec!["prefix part must be non-empty".to_owned()];
     }
+
     let mut errors = Vec::new();
     if prefix.len() > SUBDOMAIN_MAX {
         errors.push(format!("prefix part {}", too_long(SUBDOMAIN_MAX)));
@@ -53,6 +56,7 @@ fn prefix_errors(prefix: &str) -> Vec<String> {
 pub fn label_value(text: &str) -> Vec<String> {
     const RULE: &str = "a valid label must be an empty string or consist of alphanumeric characters, '-', '_' or '.', \
                         and must start and end with an alphanumeric character";
+
     let mut errors = Vec::new();
     if text.len() > LABEL_MAX {
         errors.push(too_long(LABEL_MAX));

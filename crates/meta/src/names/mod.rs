@@ -55,20 +55,16 @@ pub fn range_message(low: i64, high: i64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::xorshift::pick;
 
     #[test]
     fn no_rule_panics_on_random_text() {
         let alphabet = ['a', 'Z', '0', '-', '_', '.', '/', '%', '*', '=', ':', ' ', 'é', '\0'];
         let mut seed = 0xdead_beef_cafe_f00d_u64;
+
         for turn in 0..20_000 {
-            let text: String = (0..turn % 9)
-                .map(|_| {
-                    seed ^= seed << 13;
-                    seed ^= seed >> 7;
-                    seed ^= seed << 17;
-                    alphabet[(seed % alphabet.len() as u64) as usize]
-                })
-                .collect();
+            let text: String = (0..turn % 9).map(|_| pick(&mut seed, &alphabet)).collect();
+
             for rule in [
                 dns1035_label,
                 dns1123_label,

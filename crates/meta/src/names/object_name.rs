@@ -37,9 +37,9 @@ pub fn name_is_path_segment(name: &str, prefix: bool) -> Vec<String> {
 /// Checks a prefix of a path segment.
 pub fn path_segment_prefix(name: &str) -> Vec<String> {
     let mut errors = Vec::new();
-    for bad in [b'/', b'%'] {
-        if name.as_bytes().contains(&bad) {
-            errors.push(format!("may not contain '{}'", char::from(bad)));
+    for illegal in [b'/', b'%'] {
+        if name.as_bytes().contains(&illegal) {
+            errors.push(format!("may not contain '{}'", char::from(illegal)));
         }
     }
     errors
@@ -48,8 +48,11 @@ pub fn path_segment_prefix(name: &str) -> Vec<String> {
 /// Replaces a trailing dash of `name`, and the byte before it, by a letter that may be the last one, because the
 /// generated suffix follows it. A name that no rule accepts is returned unchanged.
 pub fn mask_trailing_dash(name: &str) -> Cow<'_, str> {
-    let front = name.strip_suffix('-').and_then(|rest| rest.get(..rest.len().checked_sub(1)?));
-    front.map_or(Cow::Borrowed(name), |front| Cow::Owned(format!("{front}a")))
+    let Some(rest) = name.strip_suffix('-') else { return Cow::Borrowed(name) };
+    match rest.len().checked_sub(1).and_then(|end| rest.get(..end)) {
+        Some(front) => Cow::Owned(format!("{front}a")),
+        None => Cow::Borrowed(name),
+    }
 }
 
 fn masked(name: &str, prefix: bool) -> Cow<'_, str> {

@@ -73,8 +73,10 @@ impl Amount {
         if self.scale >= scale {
             return true;
         }
+
         let (quotient, exact) = divide_up(self.mantissa, scale.abs_diff(self.scale));
-        (self.mantissa, self.scale) = (quotient, scale);
+        self.mantissa = quotient;
+        self.scale = scale;
         exact
     }
 
@@ -97,9 +99,11 @@ impl Amount {
         if self.scale < MILLI {
             return divide_up(self.mantissa, MILLI.abs_diff(self.scale)).0 as i64;
         }
+
         let power = self.scale.abs_diff(MILLI);
         let factor = 10i64.wrapping_pow(power);
         let wrapped = (self.mantissa as i64).wrapping_mul(factor);
+
         // The fast representation multiplies once for common powers. For the others an overflow gives 0.
         if self.wide || matches!(power, 1 | 2 | 3 | 6 | 9) {
             return wrapped;
@@ -116,6 +120,7 @@ impl Amount {
                 return other;
             }
         }
+
         let scale = self.scale.min(other.scale);
         let aligned = |amount: Amount| amount.times_ten(amount.scale.abs_diff(scale));
         let sum = aligned(self).zip(aligned(other)).and_then(|(a, b)| a.checked_add(b));
@@ -146,12 +151,13 @@ impl Amount {
         let (Some(digits_a), Some(digits_b)) = (a.checked_ilog10(), b.checked_ilog10()) else {
             return a.cmp(&b);
         };
-        let place = |digits: u32, scale: i32| i64::from(digits) + i64::from(scale);
-        place(digits_a, self.scale).cmp(&place(digits_b, other.scale)).then_with(|| {
+
+        let position = |digits: u32, scale: i32| i64::from(digits) + i64::from(scale);
+        position(digits_a, self.scale).cmp(&position(digits_b, other.scale)).then_with(|| {
             // The first digits have the same position, so only the number with fewer digits is multiplied.
             let longest = digits_a.max(digits_b);
-            let grown = |number: u128, digits: u32| number.saturating_mul(10u128.pow(longest - digits));
-            grown(a, digits_a).cmp(&grown(b, digits_b))
+            let padded = |number: u128, digits: u32| number.saturating_mul(10u128.pow(longest - digits));
+            padded(a, digits_a).cmp(&padded(b, digits_b))
         })
     }
 }

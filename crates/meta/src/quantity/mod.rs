@@ -142,6 +142,7 @@ impl Quantity {
         if self.amount.is_multiple(exponent) {
             return true;
         }
+
         self.text = None;
         self.amount.round_up(exponent)
     }
@@ -199,6 +200,7 @@ impl Ord for Quantity {
 mod tests {
     use super::*;
     use crate::value::parse as json;
+    use crate::xorshift::advance;
 
     fn quantity(text: &str) -> Quantity {
         Quantity::parse(text).unwrap()
@@ -393,6 +395,7 @@ mod tests {
                 assert_eq!(quantity(a).cmp(&quantity(b)), i.cmp(&j), "{a} {b}");
             }
         }
+
         for (a, b) in [("1", "1000m"), ("1Gi", "1073741824"), ("0", "0Ki"), ("1e3", "1k")] {
             assert_eq!(quantity(a), quantity(b));
         }
@@ -419,19 +422,20 @@ mod tests {
     fn printed_quantities_parse_to_equal_quantities() {
         let alphabet = b"0123456789.+-eEinumkKMGTP";
         let mut seed = 0x0051_a17e_0051_a17e_u64;
+
         for turn in 0..100_000_usize {
             let text: String = (0..turn % 14)
                 .map(|_| {
-                    seed ^= seed << 13;
-                    seed ^= seed >> 7;
-                    seed ^= seed << 17;
+                    advance(&mut seed);
                     let limit = if seed & 64 == 0 { alphabet.len() } else { 11 };
                     char::from(alphabet[(seed >> 8) as usize % limit])
                 })
                 .collect();
+
             let Ok(quantity) = Quantity::parse(&text) else { continue };
-            let again = Quantity::parse(&quantity.to_string()).unwrap();
-            assert_eq!(again, quantity, "{text:?} {quantity}");
+            let reparsed = Quantity::parse(&quantity.to_string()).unwrap();
+            assert_eq!(reparsed, quantity, "{text:?} {quantity}");
+
             let mut sum = quantity.clone();
             sum.add(&Quantity::parse("1Gi").unwrap());
             let _ = (sum.value(), sum.milli_value(), sum.approximate(), sum.to_string());

@@ -12,7 +12,7 @@ use crate::value::Str;
 /// Maximum number of digits of an amount. A longer number is rounded for calculations, but printed in full.
 const DIGITS_MAX: usize = 38;
 /// Maximum number of decimal digits that always fit in an i64.
-const QUICK_DIGITS: i64 = 18;
+const FAST_DIGITS: i64 = 18;
 
 /// Why a text is not a quantity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -44,15 +44,16 @@ pub(super) fn parse(text: &str) -> Result<Quantity, QuantityError> {
     if text.is_empty() {
         return Err(QuantityError::Form);
     }
-    let parts = split(text)?;
+
+    let parts = parse_quantity_string(text)?;
     let (factor, format) = interpret(parts.suffix).ok_or(QuantityError::Suffix)?;
-    match quick(text, &parts, factor, format) {
+    match parse_fast(text, &parts, factor, format) {
         Some(quantity) => Ok(quantity),
-        None => exact(&parts, factor, format),
+        None => parse_exact(&parts, factor, format),
     }
 }
 
-fn split(text: &str) -> Result<Parts<'_>, QuantityError> {
+fn parse_quantity_string(text: &str) -> Result<Parts<'_>, QuantityError> {
     let negative = text.starts_with('-');
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
     let bare = unsigned.trim_start_matches('0');
@@ -61,11 +62,13 @@ fn split(text: &str) -> Result<Parts<'_>, QuantityError> {
         Some(rest) => split_digits(rest),
         None => ("", rest),
     };
+
     let letters = suffix.trim_start_matches(['e', 'E', 'i', 'n', 'u', 'm', 'k', 'K', 'M', 'G', 'T', 'P']);
     let exponent = letters.strip_prefix(['+', '-']).unwrap_or(letters);
     if !exponent.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(QuantityError::Form);
     }
+
     let has_digits = unsigned.len() > bare.len() || !whole.is_empty() || !fraction.is_empty();
     let whole = if whole.is_empty() { "0" } else { whole };
     Ok(Parts { negative, whole, fraction, suffix, has_digits })
@@ -75,22 +78,22 @@ fn split_digits(text: &str) -> (&str, &str) {
     text.split_at(text.bytes().take_while(u8::is_ascii_digit).count())
 }
 
-/// Parses a number that fits in 64 bits without rounding. Returns `None` when only [`exact`] can parse it.
-fn quick(text: &str, parts: &Parts<'_>, factor: Factor, format: Format) -> Option<Quantity> {
+/// Parses a number that fits in 64 bits without rounding. Returns `None` when only [`parse_exact`] can parse it.
+fn parse_fast(text: &str, parts: &Parts<'_>, factor: Factor, format: Format) -> Option<Quantity> {
     let whole = parts.whole.len() as i64;
     let fraction = parts.fraction.len() as i64;
-    let (spare, scale, multiplier) = match factor {
-        Factor::Ten(exponent) => (QUICK_DIGITS - whole - fraction, exponent, 1),
+    let (precision, scale, multiplier) = match factor {
+        Factor::Ten(exponent) => (FAST_DIGITS - whole - fraction, exponent, 1),
         // Ten bits are about three digits.
         Factor::Two(bits) if fraction == 0 => (14 - whole - i64::from(bits * 3 / 10), 0, 1i64 << bits),
         Factor::Two(_) => return None,
     };
     let scale = i32::try_from(i64::from(scale) - fraction).ok()?;
-    if spare < 0 || scale < Scale::Nano.exponent() {
+    if precision < 0 || scale < Scale::Nano.exponent() {
         return None;
     }
 
-    // At most `QUICK_DIGITS` digits, so this can't overflow.
+    // At most `FAST_DIGITS` digits, so this can't overflow.
     let written = parts.whole.bytes().chain(parts.fraction.bytes());
     let digits = written.fold(0, |number: i64, digit| number * 10 + i64::from(digit - b'0'));
     let value = digits.checked_mul(multiplier)?;
@@ -105,10 +108,11 @@ fn quick(text: &str, parts: &Parts<'_>, factor: Factor, format: Format) -> Optio
 }
 
 /// Parses any number, digit by digit and in linear time.
-fn exact(parts: &Parts<'_>, factor: Factor, format: Format) -> Result<Quantity, QuantityError> {
+fn parse_exact(parts: &Parts<'_>, factor: Factor, format: Format) -> Result<Quantity, QuantityError> {
     if !parts.has_digits {
         return Err(QuantityError::Numeric);
     }
+
     let mut digits: Vec<u8> =
         parts.whole.bytes().chain(parts.fraction.bytes()).map(|byte| byte - b'0').collect();
     let mut scale = -(parts.fraction.len() as i64);
@@ -117,11 +121,13 @@ fn exact(parts: &Parts<'_>, factor: Factor, format: Format) -> Result<Quantity, 
         Factor::Two(bits) => multiply(&mut digits, 1 << bits),
     }
     round_up(&mut digits, &mut scale, i64::from(Scale::Nano.exponent()));
+
+    // Without leading and trailing zeros, the length of `digits` is that of the significant digits.
     let first = digits.iter().position(|digit| *digit != 0).unwrap_or(digits.len());
     digits.drain(..first);
-    let kept = digits.iter().rposition(|digit| *digit != 0).map_or(0, |at| at + 1);
-    scale += (digits.len() - kept) as i64;
-    digits.truncate(kept);
+    let length = digits.iter().rposition(|digit| *digit != 0).map_or(0, |at| at + 1);
+    scale += (digits.len() - length) as i64;
+    digits.truncate(length);
     if digits.is_empty() {
         return Ok(Quantity { amount: Amount::wide(0, 0), format, text: None });
     }
@@ -145,6 +151,7 @@ fn exact(parts: &Parts<'_>, factor: Factor, format: Format) -> Result<Quantity, 
     let scale = i32::try_from(scale).map_err(|_| QuantityError::Numeric)?;
     let mantissa = digits.iter().fold(0i128, |number, digit| number * 10 + i128::from(*digit));
     let mut amount = Amount::wide(mantissa, scale);
+
     let mut format = format;
     if format == Format::BinarySi {
         if amount.compare(cap).is_gt() {
@@ -175,13 +182,15 @@ fn multiply(digits: &mut Vec<u8>, factor: u64) {
 /// Removes the digits below ten to the power `finest`. If one of them was not zero, adds one to the remaining number.
 fn round_up(digits: &mut Vec<u8>, scale: &mut i64, finest: i64) {
     let Ok(dropped) = usize::try_from(finest - *scale) else { return };
-    let kept = digits.len().saturating_sub(dropped);
-    let counted = digits[kept..].iter().any(|digit| *digit != 0);
-    digits.truncate(kept);
+    let length = digits.len().saturating_sub(dropped);
+    let has_remainder = digits[length..].iter().any(|digit| *digit != 0);
+    digits.truncate(length);
     *scale = finest;
-    if !counted {
+
+    if !has_remainder {
         return;
     }
+
     for digit in digits.iter_mut().rev() {
         *digit += 1;
         if *digit < 10 {

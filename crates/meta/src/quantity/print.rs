@@ -2,14 +2,14 @@
 
 use super::amount::Amount;
 use super::{Format, suffix};
-use std::cmp::Ordering;
 
 /// Prints `amount` in canonical form.
 pub(super) fn canonical(amount: Amount, format: Format) -> String {
     if amount.is_zero() {
         return "0".to_owned();
     }
-    let whole = (format == Format::BinarySi).then(|| binary_whole(amount)).flatten();
+
+    let whole = if format == Format::BinarySi { binary_whole(amount) } else { None };
     match (whole, format) {
         (Some(whole), _) => binary(whole),
         // A small or fractional binary number would lose precision, so it is printed with a decimal suffix.
@@ -20,12 +20,15 @@ pub(super) fn canonical(amount: Amount, format: Format) -> String {
 
 /// The value of `amount` if it is a whole number with an absolute value of at least 1024.
 fn binary_whole(amount: Amount) -> Option<i128> {
-    let small = |limit: i64, beyond: Ordering| amount.compare(Amount::narrow(limit, 0)) == beyond;
-    if small(1024, Ordering::Less) && small(-1024, Ordering::Greater) {
+    let is_small =
+        amount.compare(Amount::narrow(1024, 0)).is_lt() && amount.compare(Amount::narrow(-1024, 0)).is_gt();
+    if is_small {
         return None;
     }
+
     let mut whole = amount;
-    if !whole.round_up(0) {
+    let is_exact = whole.round_up(0);
+    if !is_exact {
         return None;
     }
     whole.mantissa.checked_mul(10i128.checked_pow(whole.scale.unsigned_abs())?)
@@ -46,9 +49,10 @@ fn decimal(amount: Amount, format: Format) -> String {
 
 /// Prints `digits`, which may have a sign, times ten to the power `scale`.
 pub(super) fn with_suffix(mut digits: String, scale: i64, format: Format) -> String {
-    let kept = digits.trim_end_matches('0').len();
-    let mut exponent = scale + (digits.len() - kept) as i64;
-    digits.truncate(kept);
+    let length = digits.trim_end_matches('0').len();
+    let mut exponent = scale + (digits.len() - length) as i64;
+    digits.truncate(length);
+
     // Suffixes are powers of 1000.
     for _ in 0..exponent.rem_euclid(3) {
         digits.push('0');

@@ -21,16 +21,18 @@ pub(super) fn interpret(text: &str) -> Option<(Factor, Format)> {
     if let Some((_, exponent)) = DECIMAL.iter().find(|(suffix, _)| *suffix == text) {
         return Some((Factor::Ten(*exponent), Format::DecimalSi));
     }
+
     if let Some(power) = BINARY.iter().position(|suffix| *suffix == text) {
         return Some((Factor::Two(10 * power as u32), Format::BinarySi));
     }
+
     let exponent: i64 = text.strip_prefix(['e', 'E'])?.parse().ok()?;
     Some((Factor::Ten(exponent as i32), Format::DecimalExponent))
 }
 
 /// The suffix for ten to the power `exponent`. Powers without a letter are written as exponents.
 pub(super) fn decimal(exponent: i64, format: Format) -> String {
-    let letter = DECIMAL.iter().find(|(_, have)| i64::from(*have) == exponent);
+    let letter = DECIMAL.iter().find(|(_, power)| i64::from(*power) == exponent);
     match letter {
         Some(("", _)) => String::new(),
         Some((letter, _)) if format == Format::DecimalSi => (*letter).to_owned(),

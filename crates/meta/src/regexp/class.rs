@@ -68,16 +68,17 @@ impl Class {
         // As in Go, case is folded before a class is negated.
         let is_in = |named: &Named| cases.iter().any(|case| covers(named.table, *case)) != named.is_negated;
         let is_in_ranges = cases.iter().any(|case| covers(&self.ranges, u32::from(*case)));
-        (is_in_ranges || self.named.iter().any(is_in)) != self.is_negated
+        let is_listed = is_in_ranges || self.named.iter().any(is_in);
+        is_listed != self.is_negated
     }
 
     /// Sorts the parts and merges those that overlap.
     fn normalize(&mut self) {
         self.ranges.sort_unstable();
-        self.ranges.dedup_by(|next, kept| {
-            let overlaps = next.0 <= kept.1;
+        self.ranges.dedup_by(|next, previous| {
+            let overlaps = next.0 <= previous.1;
             if overlaps {
-                kept.1 = kept.1.max(next.1);
+                previous.1 = previous.1.max(next.1);
             }
             overlaps
         });
@@ -109,46 +110,46 @@ pub(super) fn is_word(character: char) -> bool {
 /// the last `:]` to the end of the expression.
 ///
 /// Upstream: regexp/syntax.parser.parseClass
-pub(super) fn brackets(text: &str, last_name_end: Option<usize>) -> Result<(Class, &str), RegexpError> {
+pub(super) fn parse_class(text: &str, last_name_end: Option<usize>) -> Result<(Class, &str), RegexpError> {
     let mut class = Class::default();
     let mut rest = &text[1..];
-    if let Some(behind) = rest.strip_prefix('^') {
+    if let Some(after) = rest.strip_prefix('^') {
         class.is_negated = true;
-        rest = behind;
+        rest = after;
     }
 
     // A `]` in the first place stands for itself.
     loop {
-        let found = match posix(rest, last_name_end)? {
-            None => named(rest)?,
+        let found = match parse_named_class(rest, last_name_end)? {
+            None => parse_perl_class_escape(rest)?,
             found => found,
         };
-        if let Some((named, behind)) = found {
+        if let Some((named, after)) = found {
             class.named.push(named);
-            rest = behind;
+            rest = after;
         } else {
-            let (range, behind) = range(rest, text)?;
+            let (range, after) = parse_range(rest, text)?;
             class.ranges.push(range);
-            rest = behind;
+            rest = after;
         }
 
-        if let Some(behind) = rest.strip_prefix(']') {
+        if let Some(after) = rest.strip_prefix(']') {
             class.normalize();
-            return Ok((class, behind));
+            return Ok((class, after));
         }
     }
 }
 
 /// Range or single character at the start of `text`, and what follows; `whole` is the text from the bracket
 /// on.
-fn range<'a>(text: &'a str, whole: &str) -> Result<((u32, u32), &'a str), RegexpError> {
-    let (first, rest) = code(text, whole)?;
-    let Some(behind) = rest.strip_prefix('-').filter(|behind| !behind.is_empty() && !behind.starts_with(']'))
+fn parse_range<'a>(text: &'a str, whole: &str) -> Result<((u32, u32), &'a str), RegexpError> {
+    let (first, rest) = parse_class_char(text, whole)?;
+    let Some(after) = rest.strip_prefix('-').filter(|after| !after.is_empty() && !after.starts_with(']'))
     else {
         return Ok(((first, first), rest));
     };
 
-    let (last, rest) = code(behind, whole)?;
+    let (last, rest) = parse_class_char(after, whole)?;
     if last < first {
         return Err(error("invalid character class range", between(text, rest)));
     }
@@ -156,9 +157,9 @@ fn range<'a>(text: &'a str, whole: &str) -> Result<((u32, u32), &'a str), Regexp
 }
 
 /// Code point of one character in brackets; `whole` is the text from the bracket on.
-fn code<'a>(text: &'a str, whole: &str) -> Result<(u32, &'a str), RegexpError> {
+fn parse_class_char<'a>(text: &'a str, whole: &str) -> Result<(u32, &'a str), RegexpError> {
     if text.starts_with('\\') {
-        return escaped(text);
+        return parse_escape(text);
     }
     let first = text.chars().next().ok_or_else(|| error("missing closing ]", whole))?;
     Ok((first.into(), &text[first.len_utf8()..]))
@@ -167,72 +168,73 @@ fn code<'a>(text: &'a str, whole: &str) -> Result<(u32, &'a str), RegexpError> {
 /// Class such as `[:alpha:]` at the start of `text`, and what follows; `None` if there is none.
 ///
 /// Upstream: regexp/syntax.parser.parseNamedClass
-fn posix(text: &str, last_name_end: Option<usize>) -> Result<Option<(Named, &str)>, RegexpError> {
+fn parse_named_class(text: &str, last_name_end: Option<usize>) -> Result<Option<(Named, &str)>, RegexpError> {
     let Some(inner) = text.strip_prefix("[:") else { return Ok(None) };
     // Otherwise each `[:` without an end would search the rest of the expression.
     if last_name_end.is_none_or(|bytes| bytes > inner.len()) {
         return Ok(None);
     }
-    let Some((name, behind)) = inner.split_once(":]") else { return Ok(None) };
+    let Some((name, after)) = inner.split_once(":]") else { return Ok(None) };
 
     let is_negated = name.starts_with('^');
     let name = &name[usize::from(is_negated)..];
     match POSIX.into_iter().find(|(known, _)| *known == name) {
-        Some((_, table)) => Ok(Some((Named { table, is_negated }, behind))),
-        None => Err(error("invalid character class range", between(text, behind))),
+        Some((_, table)) => Ok(Some((Named { table, is_negated }, after))),
+        None => Err(error("invalid character class range", between(text, after))),
     }
 }
 
 /// Class such as `\d` or `\p{Greek}` at the start of `text`, and what follows; `None` if there is none.
 ///
 /// Upstream: regexp/syntax.parser.parsePerlClassEscape
-pub(super) fn named(text: &str) -> Result<Option<(Named, &str)>, RegexpError> {
+pub(super) fn parse_perl_class_escape(text: &str) -> Result<Option<(Named, &str)>, RegexpError> {
     let [b'\\', letter, ..] = text.as_bytes() else { return Ok(None) };
     let is_negated = letter.is_ascii_uppercase();
     let table = match letter.to_ascii_lowercase() {
         b'd' => DIGITS,
         b's' => SPACES,
         b'w' => WORD,
-        b'p' => return of_unicode(text, is_negated).map(Some),
+        b'p' => return parse_unicode_class(text, is_negated).map(Some),
         _ => return Ok(None),
     };
     Ok(Some((Named { table, is_negated }, &text[2..])))
 }
 
 /// Upstream: regexp/syntax.parser.parseUnicodeClass
-fn of_unicode(text: &str, is_negated: bool) -> Result<(Named, &str), RegexpError> {
+fn parse_unicode_class(text: &str, is_negated: bool) -> Result<(Named, &str), RegexpError> {
     let invalid = |part: &str| error("invalid character class range", part);
     let inner = &text[2..];
-    let (name, behind) = match inner.strip_prefix('{') {
+    let (name, after) = match inner.strip_prefix('{') {
         Some(inner) => inner.split_once('}').ok_or_else(|| invalid(text))?,
         None => inner.split_at(inner.chars().next().map_or(0, char::len_utf8)),
     };
 
     let has_caret = name.starts_with('^');
     let table =
-        unicode::table(&name[usize::from(has_caret)..]).ok_or_else(|| invalid(between(text, behind)))?;
-    Ok((Named { table, is_negated: is_negated != has_caret }, behind))
+        unicode::table(&name[usize::from(has_caret)..]).ok_or_else(|| invalid(between(text, after)))?;
+    Ok((Named { table, is_negated: is_negated != has_caret }, after))
 }
 
 /// Code point of the escaped character at the start of `text`, and what follows.
 ///
 /// Upstream: regexp/syntax.parser.parseEscape
-pub(super) fn escaped(text: &str) -> Result<(u32, &str), RegexpError> {
+pub(super) fn parse_escape(text: &str) -> Result<(u32, &str), RegexpError> {
     let mut characters = text[1..].chars();
     let Some(first) = characters.next() else {
         return Err(error("trailing backslash at end of expression", ""));
     };
     let rest = characters.as_str();
-    let bad = |rest: &str| Err(error("invalid escape sequence", between(text, rest)));
+
+    let invalid = |rest: &str| Err(error("invalid escape sequence", between(text, rest)));
     let is_octal = |text: &str| text.starts_with(|c: char| matches!(c, '0'..='7'));
     let code = match first {
-        '1'..='7' if !is_octal(rest) => return bad(rest),
+        '1'..='7' if !is_octal(rest) => return invalid(rest),
         '0'..='7' => {
-            let more = rest.bytes().take(2).take_while(|byte| matches!(byte, b'0'..=b'7')).count();
-            let digits = &text[1..2 + more];
-            return Ok((u32::from_str_radix(digits, 8).unwrap_or_default(), &rest[more..]));
+            let more_digits = rest.bytes().take(2).take_while(|byte| matches!(byte, b'0'..=b'7')).count();
+            let digits = &text[1..2 + more_digits];
+            return Ok((u32::from_str_radix(digits, 8).unwrap_or_default(), &rest[more_digits..]));
         }
-        'x' => return hexadecimal(rest).or_else(bad),
+        'x' => return parse_hexadecimal(rest).or_else(invalid),
         'a' => 7,
         'f' => 12,
         'n' => 10,
@@ -240,18 +242,19 @@ pub(super) fn escaped(text: &str) -> Result<(u32, &str), RegexpError> {
         't' => 9,
         'v' => 11,
         other if other.is_ascii() && !other.is_ascii_alphanumeric() => other.into(),
-        _ => return bad(rest),
+        _ => return invalid(rest),
     };
     Ok((code, rest))
 }
 
 /// `41` or `{1F600}`. The error is the text behind the character that is wrong.
-fn hexadecimal(text: &str) -> Result<(u32, &str), &str> {
+fn parse_hexadecimal(text: &str) -> Result<(u32, &str), &str> {
     let mut characters = text.chars();
     let mut next = || {
         let found = characters.next();
         (found, characters.as_str())
     };
+
     let (Some(first), _) = next() else { return Err("") };
     if first != '{' {
         let (second, rest) = next();
@@ -261,6 +264,7 @@ fn hexadecimal(text: &str) -> Result<(u32, &str), &str> {
             _ => Err(rest),
         };
     }
+
     let mut code = 0;
     let mut digits = 0;
     loop {

@@ -46,7 +46,7 @@ impl Program {
         Ok(matcher.search(0, MatchKind::Any)?.is_some())
     }
 
-    /// The first `most` matches that do not overlap. Subtracts the steps from `steps`.
+    /// The first `matches_max` matches that do not overlap. Subtracts the steps from `steps`.
     ///
     /// # Errors
     /// [`OutOfSteps`]; `steps` is 0 then.
@@ -55,7 +55,7 @@ impl Program {
     pub fn find_all<'t>(
         &self,
         text: &'t str,
-        most: usize,
+        matches_max: usize,
         steps: &mut u64,
     ) -> Result<Vec<&'t str>, OutOfSteps> {
         let mut matcher = Matcher::new(self, text, steps)?;
@@ -63,7 +63,7 @@ impl Program {
         let mut position = 0;
         let mut previous_end = None;
 
-        while matches.len() < most && position <= text.len() {
+        while matches.len() < matches_max && position <= text.len() {
             let Some(found) = matcher.search(position, MatchKind::Preferred)? else { break };
             // An empty match right after another match does not count.
             if previous_end != Some(found.end) {
@@ -126,6 +126,7 @@ impl Transitions {
         if let Some(index) = self.indexes.get(threads) {
             return *index;
         }
+
         let set: Rc<[Thread]> = threads.into();
         self.indexes.insert(Rc::clone(&set), self.sets.len());
         self.sets.push(set);
@@ -173,7 +174,7 @@ impl<'a> Matcher<'a> {
     }
 
     /// Match that starts at `position` or later.
-    fn search(&mut self, mut position: usize, wanted: MatchKind) -> Result<Option<Range<usize>>, OutOfSteps> {
+    fn search(&mut self, mut position: usize, kind: MatchKind) -> Result<Option<Range<usize>>, OutOfSteps> {
         let start = self.program.start;
         let is_anchored = self.is_anchored();
         let mut found = None;
@@ -189,7 +190,7 @@ impl<'a> Matcher<'a> {
             let character = self.text[position..].chars().next();
             if let Some(start) = self.advance(position, character)? {
                 found = Some(start..position);
-                if wanted == MatchKind::Any {
+                if kind == MatchKind::Any {
                     return Ok(found);
                 }
             }
@@ -203,18 +204,18 @@ impl<'a> Matcher<'a> {
     /// before, so `[a-f]{256}` takes no more steps in a long text than `a`.
     fn search_remembering(&mut self) -> Result<bool, OutOfSteps> {
         let text = self.text;
-        let mut known = Transitions::default();
-        let mut current = known.index(&[]);
+        let mut transitions = Transitions::default();
+        let mut current = transitions.index(&[]);
 
         for (position, character) in text.char_indices() {
             spend(self.steps, LOOKUP)?;
             let transition = (current, Before::of(&text[..position]), character);
-            if let Some(next) = known.next.get(&transition) {
+            if let Some(next) = transitions.next.get(&transition) {
                 current = *next;
                 continue;
             }
 
-            if self.matches_from(&known.sets[current], position, Some(character))? {
+            if self.matches_from(&transitions.sets[current], position, Some(character))? {
                 return Ok(true);
             }
             if self.waiting.is_empty() && self.is_anchored() {
@@ -223,16 +224,16 @@ impl<'a> Matcher<'a> {
 
             let size = REMEMBER + self.waiting.len();
             spend(self.steps, size)?;
-            known.size += size;
-            if known.size > REMEMBERED_MAX {
-                known = Transitions::default();
-                current = known.index(&self.waiting);
+            transitions.size += size;
+            if transitions.size > REMEMBERED_MAX {
+                transitions = Transitions::default();
+                current = transitions.index(&self.waiting);
             } else {
-                current = known.index(&self.waiting);
-                known.next.insert(transition, current);
+                current = transitions.index(&self.waiting);
+                transitions.next.insert(transition, current);
             }
         }
-        self.matches_from(&known.sets[current], text.len(), None)
+        self.matches_from(&transitions.sets[current], text.len(), None)
     }
 
     /// [`Matcher::advance`] for these threads and a new one. Returns whether a match ends at `position`.
@@ -269,13 +270,14 @@ impl<'a> Matcher<'a> {
         while let Some(thread) = self.running.pop() {
             spend(self.steps, 1)?;
             let instruction = &program.instructions[thread.instruction];
-            if !self.reach(instruction.first_state + thread.turns as usize) {
+            let is_new = self.reach(instruction.first_state + thread.turns as usize);
+            if !is_new {
                 continue;
             }
 
             let next = Thread { instruction: instruction.next, ..thread };
             match &instruction.operation {
-                Operation::Character(wanted) if character == Some(*wanted) => self.waiting.push(next),
+                Operation::Character(expected) if character == Some(*expected) => self.waiting.push(next),
                 Operation::Class(class) if character.is_some() => {
                     spend(self.steps, class.tables())?;
                     let cases = if class.ignores_case { cases.as_slice() } else { character.as_slice() };
@@ -324,6 +326,7 @@ impl<'a> Matcher<'a> {
         if *word == 0 {
             self.changed.push(state / 64);
         }
+
         let bit: u64 = 1 << (state % 64);
         let is_new = *word & bit == 0;
         *word |= bit;
@@ -345,7 +348,10 @@ impl<'a> Matcher<'a> {
 }
 
 fn spend(left: &mut u64, steps: usize) -> Result<(), OutOfSteps> {
-    let rest = left.checked_sub(steps as u64);
-    *left = rest.unwrap_or(0);
-    rest.map(drop).ok_or(OutOfSteps)
+    let Some(rest) = left.checked_sub(steps as u64) else {
+        *left = 0;
+        return Err(OutOfSteps);
+    };
+    *left = rest;
+    Ok(())
 }

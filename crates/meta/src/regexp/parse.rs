@@ -74,11 +74,11 @@ pub(super) fn parse(source: &str) -> Result<Node, RegexpError> {
         return Err(error("missing closing )", source));
     }
 
-    Ok(within_limits(parser.group.into_element(), source)?.node)
+    Ok(check_limits(parser.group.into_element(), source)?.node)
 }
 
 /// Upstream: regexp/syntax.parser.checkLimits
-fn within_limits(element: Element, source: &str) -> Result<Element, RegexpError> {
+fn check_limits(element: Element, source: &str) -> Result<Element, RegexpError> {
     if element.size > SIZE_MAX {
         return Err(error("expression too large", source));
     }
@@ -116,6 +116,7 @@ impl Element {
         if parts.len() == 1 {
             return parts.remove(0);
         }
+
         Element {
             repetitions: parts.iter().map(|part| part.repetitions).max().unwrap_or(1),
             size: parts.iter().map(|part| part.size).sum::<u64>().max(1),
@@ -129,6 +130,7 @@ impl Element {
         if repetition.max == Some(0) {
             return Element::joined(Vec::new(), Node::Sequence);
         }
+
         let branches = repetition.max.map_or(1, |max| max - repetition.min);
         Element {
             repetitions: self.repetitions * repetition.turns(),
@@ -186,8 +188,8 @@ impl<'a> Parser<'a> {
     /// Parses the next element or operator. Returns the text from a repetition operator on.
     fn next(&mut self, last_repeat: Option<&'a str>) -> Result<Option<&'a str>, RegexpError> {
         let text = self.rest;
-        if let Some((min, max, behind)) = repetition_operator(text) {
-            self.rest = behind;
+        if let Some((min, max, after)) = repetition_operator(text) {
+            self.rest = after;
             self.repeat(text, min, max, last_repeat)?;
             return Ok(Some(text));
         }
@@ -196,7 +198,7 @@ impl<'a> Parser<'a> {
         let Some(first) = characters.next() else { return Ok(None) };
         self.rest = characters.as_str();
         match first {
-            '(' if self.rest.starts_with('?') => self.perl_group(text)?,
+            '(' if self.rest.starts_with('?') => self.parse_perl_flags(text)?,
             '(' => self.open(true),
             '|' => self.group.end_alternative(),
             ')' => self.close()?,
@@ -206,9 +208,9 @@ impl<'a> Parser<'a> {
             '$' => self.push(Node::Assertion(Assertion::TextEnd)),
             '.' => self.push_class(Class::dot(self.flags.dot_matches_newline)),
             '[' => {
-                let (class, behind) = class::brackets(text, self.last_name_end)?;
+                let (class, after) = class::parse_class(text, self.last_name_end)?;
                 self.push_class(class);
-                self.rest = behind;
+                self.rest = after;
             }
             '\\' => self.escape(text)?,
             other => self.push_literal(other.into()),
@@ -242,7 +244,7 @@ impl<'a> Parser<'a> {
         let outer = self.outer_groups.pop().ok_or_else(|| error("unexpected )", self.source))?;
         let inner = std::mem::replace(&mut self.group, outer);
         self.flags = inner.outer_flags;
-        self.group.sequence.push(within_limits(inner.into_element(), self.source)?);
+        self.group.sequence.push(check_limits(inner.into_element(), self.source)?);
         Ok(())
     }
 
@@ -261,9 +263,9 @@ impl<'a> Parser<'a> {
         }
 
         let mut is_greedy = !self.flags.is_lazy;
-        if let Some(behind) = self.rest.strip_prefix('?') {
+        if let Some(after) = self.rest.strip_prefix('?') {
             is_greedy = !is_greedy;
-            self.rest = behind;
+            self.rest = after;
         }
         if let Some(last) = last_repeat {
             return Err(error("invalid nested repetition operator", between(last, self.rest)));
@@ -273,29 +275,31 @@ impl<'a> Parser<'a> {
         let Some(inner) = self.group.sequence.pop() else {
             return Err(error("missing argument to repetition operator", operator));
         };
+
         let repeated = inner.repeated(Repetition { min, max, is_greedy });
         if repeated.repetitions > REPEAT_MAX {
             return Err(error("invalid repeat count", operator));
         }
-        self.group.sequence.push(within_limits(repeated, self.source)?);
+        self.group.sequence.push(check_limits(repeated, self.source)?);
         Ok(())
     }
 
     /// Group or flags at the start of `text`, which begins with `(?`.
     ///
     /// Upstream: regexp/syntax.parser.parsePerlFlags
-    fn perl_group(&mut self, text: &'a str) -> Result<(), RegexpError> {
+    fn parse_perl_flags(&mut self, text: &'a str) -> Result<(), RegexpError> {
         let mut rest = &text[2..];
         let name = rest.strip_prefix("P<").or_else(|| rest.strip_prefix('<')).filter(|name| !name.is_empty());
         if let Some(name) = name {
-            let Some((name, behind)) = name.split_once('>') else {
+            let Some((name, after)) = name.split_once('>') else {
                 return Err(error("invalid named capture", text));
             };
             if name.is_empty() || !name.chars().all(class::is_word) {
-                return Err(error("invalid named capture", between(text, behind)));
+                return Err(error("invalid named capture", between(text, after)));
             }
+
             self.open(true);
-            self.rest = behind;
+            self.rest = after;
             return Ok(());
         }
 
@@ -333,15 +337,16 @@ impl<'a> Parser<'a> {
             Some(b'b') => Assertion::WordBoundary,
             Some(b'B') => Assertion::NoWordBoundary,
             Some(b'Q') => {
-                let (literal, behind) = text[2..].split_once(r"\E").unwrap_or((&text[2..], ""));
+                let (literal, after) = text[2..].split_once(r"\E").unwrap_or((&text[2..], ""));
                 for character in literal.chars() {
                     self.push_literal(character.into());
                 }
-                self.rest = behind;
+                self.rest = after;
                 return Ok(());
             }
             _ => return self.escaped_characters(text),
         };
+
         self.push(Node::Assertion(assertion));
         self.rest = &text[2..];
         Ok(())
@@ -349,15 +354,15 @@ impl<'a> Parser<'a> {
 
     /// Class with a name or escaped character at the start of `text`.
     fn escaped_characters(&mut self, text: &'a str) -> Result<(), RegexpError> {
-        if let Some((named, behind)) = class::named(text)? {
+        if let Some((named, after)) = class::parse_perl_class_escape(text)? {
             self.push_class(Class::from(named));
-            self.rest = behind;
+            self.rest = after;
             return Ok(());
         }
 
-        let (code, behind) = class::escaped(text)?;
+        let (code, after) = class::parse_escape(text)?;
         self.push_literal(code);
-        self.rest = behind;
+        self.rest = after;
         Ok(())
     }
 }
@@ -368,29 +373,33 @@ fn repetition_operator(text: &str) -> Option<(u32, Option<u32>, &str)> {
         b'*' => Some((0, None, &text[1..])),
         b'+' => Some((1, None, &text[1..])),
         b'?' => Some((0, Some(1), &text[1..])),
-        _ => bounds(text),
+        _ => parse_repeat(text),
     }
 }
 
 /// `{2}`, `{2,}` or `{2,3}` at the start of `text`, and what follows. Other braces are literal.
 ///
 /// Upstream: regexp/syntax.parser.parseRepeat
-fn bounds(text: &str) -> Option<(u32, Option<u32>, &str)> {
-    let (low, rest) = number(text.strip_prefix('{')?)?;
+fn parse_repeat(text: &str) -> Option<(u32, Option<u32>, &str)> {
+    let (low, rest) = parse_int(text.strip_prefix('{')?)?;
     if let Some(rest) = rest.strip_prefix('}') {
         return Some((low, Some(low), rest));
     }
+
     let rest = rest.strip_prefix(',')?;
     if let Some(rest) = rest.strip_prefix('}') {
         return Some((low, None, rest));
     }
-    let (high, rest) = number(rest)?;
+    let (high, rest) = parse_int(rest)?;
     Some((low, Some(high), rest.strip_prefix('}')?))
 }
 
 /// Number without leading zeros. Too large ones become the largest.
-fn number(text: &str) -> Option<(u32, &str)> {
+fn parse_int(text: &str) -> Option<(u32, &str)> {
     let (digits, rest) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
-    let valid = !digits.is_empty() && (digits.len() == 1 || !digits.starts_with('0'));
-    valid.then(|| (digits.parse().unwrap_or(u32::MAX), rest))
+    let has_leading_zero = digits.len() > 1 && digits.starts_with('0');
+    if digits.is_empty() || has_leading_zero {
+        return None;
+    }
+    Some((digits.parse().unwrap_or(u32::MAX), rest))
 }

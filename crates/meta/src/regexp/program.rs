@@ -79,6 +79,7 @@ impl Program {
 
     fn repetition(&mut self, body: Node, repetition: Repetition, next: usize, turns: usize) -> usize {
         let inner_turns = turns * repetition.turns() as usize;
+        // The body continues at `end`, and `end` returns to the body, whose index is only known afterwards.
         let end = self.push(Operation::Repeat(repetition, 0), next, inner_turns);
         let body = self.node(body, end, inner_turns);
         self.instructions[end].operation = Operation::Repeat(repetition, body);

@@ -1,6 +1,7 @@
 //! Syntax, matches and limits. The expected values are those of Go.
 
 use super::*;
+use crate::xorshift::pick;
 
 #[track_caller]
 fn check(pattern: &str, matches: &[&str], others: &[&str]) {
@@ -189,14 +190,7 @@ fn random_expressions_match_as_in_the_regex_crate() {
     ];
     let mut seed = 0x9e37_79b9_7f4a_7c15_u64;
     let mut random = |choices: &[&str], length: usize| -> String {
-        let mut text = String::new();
-        for _ in 0..length {
-            seed ^= seed << 13;
-            seed ^= seed >> 7;
-            seed ^= seed << 17;
-            text.push_str(choices[(seed % choices.len() as u64) as usize]);
-        }
-        text
+        (0..length).map(|_| pick(&mut seed, choices)).collect()
     };
 
     let mut compared = 0;

@@ -23,6 +23,8 @@ pub(super) fn table(name: &str) -> Option<Table> {
     if let Some(table) = tables.get(&name) {
         return Some(*table);
     }
+
+    // The leak is bounded: each table is built once, and only for a name that Unicode has.
     let table: Table = ranges(&name)?.leak();
     tables.insert(name, table);
     Some(table)

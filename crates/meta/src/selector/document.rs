@@ -14,6 +14,7 @@ impl LabelSelector {
         if document.is_null() {
             return Ok(LabelSelector::nothing());
         }
+
         let mut requirements = Vec::new();
         if let Some(labels) = document.get("matchLabels").and_then(Value::as_map) {
             for (key, value) in labels.iter() {
@@ -21,11 +22,13 @@ impl LabelSelector {
                 requirements.push(LabelRequirement::new(key.clone(), LabelOperator::Equals, vec![value])?);
             }
         }
+
         if let Some(expressions) = document.get("matchExpressions").and_then(Value::as_list) {
             for expression in expressions {
                 requirements.push(read_expression(expression)?);
             }
         }
+
         Ok(LabelSelector::new(requirements))
     }
 }
@@ -38,6 +41,7 @@ fn read_expression(expression: &Value) -> Result<LabelRequirement, String> {
         "DoesNotExist" => LabelOperator::DoesNotExist,
         other => return Err(format!("{} is not a valid pod selector operator", go_quote(other))),
     };
+
     let values = expression.get("values").and_then(Value::as_list).map_or(&[][..], |list| list);
     LabelRequirement::new(expression.text_at(&["key"]), operator, values.iter().map(text).collect())
 }

@@ -43,6 +43,7 @@ impl FieldSelector {
     pub fn parse(text: &str) -> Result<FieldSelector, String> {
         let mut terms = split_terms(text);
         terms.sort_unstable();
+
         let mut requirements = Vec::new();
         for term in terms.into_iter().filter(|term| !term.is_empty()) {
             let Some((field, negated, value)) = split_term(term) else {
@@ -69,9 +70,10 @@ impl FieldSelector {
 
     /// Whether an object meets all conditions. `text_of` returns the text of a field, which is empty for absent fields.
     pub fn matches<T: AsRef<str>>(&self, mut text_of: impl FnMut(&str) -> T) -> bool {
-        self.requirements
-            .iter()
-            .all(|term| (text_of(&term.field).as_ref() == term.value.as_str()) != term.negated)
+        self.requirements.iter().all(|term| {
+            let is_equal = text_of(&term.field).as_ref() == term.value.as_str();
+            is_equal != term.negated
+        })
     }
 
     /// The only value that `field` may have, if a condition requires one.
@@ -127,6 +129,7 @@ fn split_term(term: &str) -> Option<(&str, bool, &str)> {
     if at > 0 && bytes[at - 1] == b'!' {
         return Some((&term[..at - 1], true, &term[at + 1..]));
     }
+
     let value = &term[at + 1..];
     Some((&term[..at], false, value.strip_prefix('=').unwrap_or(value)))
 }
@@ -135,6 +138,7 @@ fn unescape(value: &str) -> Result<Str, String> {
     if !value.contains(['\\', ',', '=']) {
         return Ok(Str::from(value));
     }
+
     let mut out = Str::new();
     let mut characters = value.chars();
     while let Some(c) = characters.next() {
@@ -184,6 +188,7 @@ impl fmt::Display for FieldSelector {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::xorshift::pick;
 
     #[test]
     fn printing_is_canonical() {
@@ -256,18 +261,12 @@ mod tests {
     fn printed_selectors_can_be_parsed() {
         let alphabet = ['a', '\\', ',', '=', '!', 'é'];
         let mut seed = 0x00c0_ffee_00c0_ffee_u64;
+
         for turn in 0..20_000_usize {
-            let text: String = (0..turn % 10)
-                .map(|_| {
-                    seed ^= seed << 13;
-                    seed ^= seed >> 7;
-                    seed ^= seed << 17;
-                    alphabet[(seed % alphabet.len() as u64) as usize]
-                })
-                .collect();
+            let text: String = (0..turn % 10).map(|_| pick(&mut seed, &alphabet)).collect();
             if let Ok(selector) = FieldSelector::parse(&text) {
-                let again = FieldSelector::parse(&selector.to_string()).unwrap();
-                assert_eq!(again.requirements().len(), selector.requirements().len(), "{text:?}");
+                let reparsed = FieldSelector::parse(&selector.to_string()).unwrap();
+                assert_eq!(reparsed.requirements().len(), selector.requirements().len(), "{text:?}");
             }
         }
     }

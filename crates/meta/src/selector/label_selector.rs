@@ -94,6 +94,7 @@ impl fmt::Display for LabelSelector {
 mod tests {
     use super::*;
     use crate::value::parse;
+    use crate::xorshift::pick;
 
     fn labels(text: &str) -> Map {
         parse(text.as_bytes()).unwrap().as_map().unwrap().clone()
@@ -198,6 +199,7 @@ mod tests {
         ] {
             assert_eq!(LabelSelector::parse(text).unwrap_err(), error, "{text:?}");
         }
+
         let long = format!("x={}", "v".repeat(64));
         assert_eq!(
             LabelSelector::parse(&long).unwrap_err(),
@@ -214,9 +216,11 @@ mod tests {
         assert!(!read("null").unwrap().is_everything());
         assert!(!read("null").unwrap().matches(&Map::new()));
         assert!(read("{}").unwrap().is_everything());
+
         let both = r#"{"matchLabels":{"b":"1"},"matchExpressions":[{"key":"a","operator":"NotIn","values":["x"]},
             {"key":"c","operator":"Exists"},{"key":"d","operator":"DoesNotExist"}]}"#;
         assert_eq!(read(both).unwrap().to_string(), "a notin (x),b=1,c,!d");
+
         for (text, error) in [
             (
                 r#"{"matchExpressions":[{"key":"a","operator":"Odd"}]}"#,
@@ -247,15 +251,9 @@ mod tests {
         let words =
             ["in", "notin", "a", "b", "=", "==", "!", "!=", ">", "<", "(", ")", ",", " ", "1", "\0", "é"];
         let mut seed = 0x0bad_5eed_0bad_5eed_u64;
+
         for turn in 0..50_000_usize {
-            let text: String = (0..turn % 12)
-                .map(|_| {
-                    seed ^= seed << 13;
-                    seed ^= seed >> 7;
-                    seed ^= seed << 17;
-                    words[(seed % words.len() as u64) as usize]
-                })
-                .collect();
+            let text: String = (0..turn % 12).map(|_| pick(&mut seed, &words)).collect();
             if let Ok(selector) = LabelSelector::parse(&text) {
                 let canonical = selector.to_string();
                 assert_eq!(LabelSelector::parse(&canonical).unwrap().to_string(), canonical, "{text:?}");

@@ -68,6 +68,7 @@ impl<'a> Lexer<'a> {
             [b',', ..] => (Token::Comma, 1),
             _ => (Token::Closed, 1),
         };
+
         self.at += length;
         self.skip_zero();
         (token, &rest[..length])
@@ -81,6 +82,7 @@ impl<'a> Lexer<'a> {
             .unwrap_or(rest.len());
         self.at += length;
         self.skip_zero();
+
         let word = &rest[..length];
         let token = match word {
             "in" => Token::In,

@@ -12,12 +12,15 @@ use std::collections::BTreeSet;
 pub(super) fn parse(text: &str) -> Result<Vec<LabelRequirement>, String> {
     let mut parser = Parser { tokens: tokens(text), at: 0 };
     let mut requirements = Vec::new();
+
     loop {
         match parser.peek() {
             (Token::Word | Token::Not, _) => {
-                let requirement =
-                    parser.requirement().map_err(|why| format!("unable to parse requirement: {why}"))?;
+                let requirement = parser
+                    .requirement()
+                    .map_err(|reason| format!("unable to parse requirement: {reason}"))?;
                 requirements.push(requirement);
+
                 match parser.take() {
                     (Token::End, _) => return Ok(requirements),
                     (Token::Comma, _) => parser.expect_another()?,
@@ -71,19 +74,23 @@ impl<'a> Parser<'a> {
         if negated {
             (token, key) = self.take();
         }
+
         if token != Token::Word {
             return Err(format!("found '{key}', expected: identifier"));
         }
+
         // Kubernetes has no path here and prints `<nil>`.
         if let Some(error) = key_error("<nil>", key) {
             return Err(error.to_string());
         }
+
         if negated {
             return LabelRequirement::new(key, LabelOperator::DoesNotExist, Vec::new());
         }
         if matches!(self.peek().0, Token::End | Token::Comma) {
             return LabelRequirement::new(key, LabelOperator::Exists, Vec::new());
         }
+
         let operator = self.operator()?;
         let values = match operator {
             LabelOperator::In | LabelOperator::NotIn => self.value_set()?,
@@ -113,6 +120,7 @@ impl<'a> Parser<'a> {
             (Token::Open, _) => {}
             (_, found) => return Err(format!("found '{found}' expected: '('")),
         }
+
         match self.peek() {
             (Token::Word | Token::Comma, _) => {}
             (Token::Closed, _) => {
@@ -121,6 +129,7 @@ impl<'a> Parser<'a> {
             }
             (_, found) => return Err(format!("found '{found}', expected: ',', ')' or identifier")),
         }
+
         let mut values = BTreeSet::new();
         loop {
             match self.take() {
@@ -151,6 +160,8 @@ impl<'a> Parser<'a> {
                 (_, found) => return Err(format!("found '{found}', expected: ',', or identifier")),
             }
         }
+
+        // The closing parenthesis has only been peeked at.
         self.at += 1;
         Ok(values)
     }

@@ -70,6 +70,7 @@ impl LabelRequirement {
         let key = key.into();
         let mut errors: Vec<FieldError> = key_error("key", &key).into_iter().collect();
         errors.extend(count_error(operator, &values));
+
         let mut bound = 0;
         if matches!(operator, LabelOperator::GreaterThan | LabelOperator::LessThan) {
             for (at, value) in values.iter().enumerate() {
@@ -83,13 +84,15 @@ impl LabelRequirement {
                 }
             }
         }
+
         errors.extend(values.iter().enumerate().filter_map(|(at, value)| value_error(&key, at, value)));
-        if errors.is_empty() {
-            let mut sorted = values.clone();
-            sorted.sort_unstable();
-            return Ok(LabelRequirement { key, operator, values, sorted, bound });
+        if !errors.is_empty() {
+            return Err(crate::field::aggregate(&errors));
         }
-        Err(crate::field::aggregate(&errors))
+
+        let mut sorted = values.clone();
+        sorted.sort_unstable();
+        Ok(LabelRequirement { key, operator, values, sorted, bound })
     }
 
     /// The key of the label.
@@ -134,7 +137,7 @@ impl LabelRequirement {
     pub(super) fn exact(&self) -> Option<&str> {
         use LabelOperator::{DoubleEquals, Equals, In};
         match (self.operator, self.values.as_slice()) {
-            (Equals | DoubleEquals | In, [one]) => Some(one),
+            (Equals | DoubleEquals | In, [only]) => Some(only),
             _ => None,
         }
     }
@@ -147,19 +150,25 @@ fn integer(label: Option<&str>) -> Option<i64> {
 /// The error of a label key, if it is invalid.
 pub(super) fn key_error(path: &str, key: &str) -> Option<FieldError> {
     let errors = names::qualified_name(key);
-    (!errors.is_empty()).then(|| FieldError::invalid(path, &Value::from(key), errors.join("; ")))
+    if errors.is_empty() {
+        return None;
+    }
+    Some(FieldError::invalid(path, &Value::from(key), errors.join("; ")))
 }
 
 fn value_error(key: &str, at: usize, value: &Str) -> Option<FieldError> {
     let errors = names::label_value(value);
-    let path = || format!("values[{at}][{key}]");
-    (!errors.is_empty())
-        .then(|| FieldError::invalid(path(), &Value::String(value.clone()), errors.join("; ")))
+    if errors.is_empty() {
+        return None;
+    }
+
+    let path = format!("values[{at}][{key}]");
+    Some(FieldError::invalid(path, &Value::String(value.clone()), errors.join("; ")))
 }
 
 /// The error of a wrong number of values.
 fn count_error(operator: LabelOperator, values: &[Str]) -> Option<FieldError> {
-    let (fits, detail) = match operator {
+    let (is_valid, detail) = match operator {
         LabelOperator::In | LabelOperator::NotIn => {
             (!values.is_empty(), "for 'in', 'notin' operators, values set can't be empty")
         }
@@ -173,11 +182,15 @@ fn count_error(operator: LabelOperator, values: &[Str]) -> Option<FieldError> {
             (values.len() == 1, "for 'Gt', 'Lt' operators, exactly one value is required")
         }
     };
-    let shown = || match values {
+    if is_valid {
+        return None;
+    }
+
+    let bad_value: Value = match values {
         [] => Value::Null,
         _ => values.iter().cloned().map(Value::String).collect(),
     };
-    (!fits).then(|| FieldError::new(FieldErrorKind::Invalid, "values", detail).showing(&shown()))
+    Some(FieldError::new(FieldErrorKind::Invalid, "values", detail).showing(&bad_value))
 }
 
 /// Prints it as in a selector, with sorted values.

@@ -69,11 +69,11 @@ impl Status {
     pub fn from_document(document: &Value) -> Status {
         let code = document["code"].as_int().unwrap_or_default();
         let code = u16::try_from(code.max(0)).ok().filter(|code| *code < 1000).unwrap_or(500);
+        let details = &document["details"];
+
         Status {
             foreign_reason: document.text_at(&["reason"]).into(),
-            details: document["details"]
-                .as_map()
-                .map(|_| Box::new(Details::from_document(&document["details"]))),
+            details: details.as_map().map(|_| Box::new(Details::from_document(details))),
             ..Status::failure(code, Reason::Unknown, document.text_at(&["message"]))
         }
     }
@@ -88,16 +88,20 @@ impl Status {
         let mut map = Map::new();
         map.insert("kind", "Status");
         map.insert("apiVersion", "v1");
+
         let mut meta = Map::new();
         insert_text(&mut meta, "continue", &self.continue_token);
         map.insert("metadata", meta);
+
         map.insert("status", if self.is_success() { "Success" } else { "Failure" });
         insert_text(&mut map, "message", &self.message);
         let reason = if self.foreign_reason.is_empty() { self.reason.as_str() } else { &self.foreign_reason };
         insert_text(&mut map, "reason", reason);
+
         if let Some(details) = &self.details {
             map.insert("details", details.to_map());
         }
+
         // Kubernetes omits the code of a plain success.
         if self.code != 200 {
             map.insert("code", i64::from(self.code));
@@ -129,6 +133,7 @@ impl Details {
             field: cause.text_at(&["field"]).to_owned(),
         };
         let seconds = document["retryAfterSeconds"].as_int().and_then(|seconds| u32::try_from(seconds).ok());
+
         Details {
             name: text("name"),
             group: text("group"),
@@ -145,6 +150,7 @@ impl Details {
         insert_text(&mut map, "group", &self.group);
         insert_text(&mut map, "kind", &self.kind);
         insert_text(&mut map, "uid", &self.uid);
+
         if !self.causes.is_empty() {
             map.insert("causes", self.causes.iter().map(Cause::to_value).collect::<List>());
         }

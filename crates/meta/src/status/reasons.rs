@@ -111,10 +111,12 @@ impl Status {
 
     /// 403 for one object. The message ends with `why` after "is forbidden".
     pub fn forbidden(resource: &GroupResource, name: &str, why: &str) -> Status {
-        let message = match (resource.resource.is_empty(), name.is_empty()) {
-            (true, _) => format!("forbidden: {why}"),
-            (false, true) => format!("{resource} is forbidden: {why}"),
-            (false, false) => format!("{resource} {} is forbidden: {why}", go_quote(name)),
+        let message = if resource.resource.is_empty() {
+            format!("forbidden: {why}")
+        } else if name.is_empty() {
+            format!("{resource} is forbidden: {why}")
+        } else {
+            format!("{resource} {} is forbidden: {why}", go_quote(name))
         };
         Status::about(403, Reason::Forbidden, message, resource, name)
     }
@@ -211,6 +213,7 @@ impl Status {
             causes: causes.collect(),
             ..Details::default()
         };
+
         let message = match errors {
             [] => format!("{qualified} {} is invalid", go_quote(name)),
             _ => format!("{qualified} {} is invalid: {}", go_quote(name), crate::field::aggregate(errors)),
@@ -257,6 +260,7 @@ impl Status {
             message: "Too large resource version".to_owned(),
             field: String::new(),
         };
+
         let mut status = Status::timeout(text, 1);
         status.details.get_or_insert_default().causes.push(cause);
         status

@@ -27,6 +27,7 @@ impl Civil {
         let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
         let from_march = (5 * day_of_year + 2) / 153;
         let month = if from_march < 10 { from_march + 3 } else { from_march - 9 };
+
         let of_day = seconds.rem_euclid(DAY);
         Civil {
             year: year_of_era + era * 400 + i64::from(month <= 2),
@@ -59,15 +60,14 @@ impl Civil {
             _ => 31,
         }
     }
-}
 
-impl Civil {
     /// `2006-01-02T15:04:05`; `None` if the year does not have four digits.
     pub(super) fn digits(&self) -> Option<[u8; 19]> {
         let Civil { year, month, day, hour, minute, second } = *self;
         if !(0..=9999).contains(&year) {
             return None;
         }
+
         let mut text = *b"0000-00-00T00:00:00";
         let numbers =
             [(0, year / 100), (2, year % 100), (5, month), (8, day), (11, hour), (14, minute), (17, second)];

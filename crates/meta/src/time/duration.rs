@@ -65,24 +65,26 @@ impl Duration {
             Some(b'+') => (false, &text[1..]),
             _ => (false, text),
         };
+
         if rest == "0" {
             return Ok(Duration(0));
         }
         if rest.is_empty() {
             return Err(invalid());
         }
+
         let mut total = 0u64;
         while !rest.is_empty() {
             let (nanos, after) = component(rest, text)?;
             total = total.checked_add(nanos).filter(|sum| *sum <= 1 << 63).ok_or_else(invalid)?;
             rest = after;
         }
-        match (negative, i64::try_from(total)) {
-            (true, Ok(nanos)) => Ok(Duration(-nanos)),
-            (true, Err(_)) => Ok(Duration(i64::MIN)),
-            (false, Ok(nanos)) => Ok(Duration(nanos)),
-            (false, Err(_)) => Err(invalid()),
+
+        if negative {
+            // The only total that does not fit is 2^63, whose negative does.
+            return Ok(Duration(i64::try_from(total).map_or(i64::MIN, |nanos| -nanos)));
         }
+        i64::try_from(total).map(Duration).map_err(|_| invalid())
     }
 }
 
@@ -97,7 +99,8 @@ fn component<'a>(rest: &'a str, text: &str) -> Result<(u64, &'a str), DurationEr
     if whole.is_empty() && fraction.is_empty() {
         return Err(invalid());
     }
-    let number = whole.parse::<u64>().or_else(|_| if whole.is_empty() { Ok(0) } else { Err(invalid()) })?;
+    let number: u64 = if whole.is_empty() { 0 } else { whole.parse().map_err(|_| invalid())? };
+
     let end = after.find(|c: char| c == '.' || c.is_ascii_digit()).unwrap_or(after.len());
     let (unit, after) = after.split_at(end);
     let scale = match unit {
@@ -110,6 +113,7 @@ fn component<'a>(rest: &'a str, text: &str) -> Result<(u64, &'a str), DurationEr
         "h" => 3_600 * SECOND,
         _ => return Err(DurationError::UnknownUnit { unit: unit.to_owned(), text: text.to_owned() }),
     };
+
     let nanos = number.checked_mul(scale).filter(|nanos| *nanos <= 1 << 63).ok_or_else(invalid)?;
     Ok((nanos + fraction_nanos(fraction, scale), after))
 }
@@ -127,6 +131,7 @@ fn fraction_nanos(digits: &str, unit: u64) -> u64 {
         }
         scale *= 10.0;
     }
+
     (number as f64 * (unit as f64 / scale)) as u64
 }
 
@@ -141,6 +146,7 @@ impl fmt::Display for Duration {
         if self.0 < 0 {
             f.write_str("-")?;
         }
+
         match nanos {
             0 => f.write_str("0s"),
             1..1_000 => write!(f, "{nanos}ns"),
@@ -166,6 +172,7 @@ fn write_scaled(f: &mut fmt::Formatter<'_>, nanos: u64, unit: u64, name: &str) -
     if fraction == 0 {
         return write!(f, "{whole}{name}");
     }
+
     let width = unit.ilog10() as usize;
     let digits = format!("{fraction:0width$}");
     write!(f, "{whole}.{}{name}", digits.trim_end_matches('0'))

@@ -9,6 +9,7 @@ pub fn human_duration(duration: Duration) -> String {
     let hours = seconds / 3_600;
     let days = hours / 24;
     let years = hours / 24 / 365;
+
     match seconds {
         ..-1 => "<invalid>".to_owned(),
         -1 => "0s".to_owned(),
@@ -41,7 +42,8 @@ mod tests {
         let hour = 3_600;
         let day = 86_400;
         let year = 365 * 86_400;
-        for (seconds, wanted) in [
+
+        for (seconds, expected) in [
             (-2, "<invalid>"),
             (-1, "0s"),
             (0, "0s"),
@@ -62,7 +64,7 @@ mod tests {
             (8 * year + 12 * day, "8y"),
         ] {
             let duration = Duration::from_seconds(seconds).unwrap();
-            assert_eq!(human_duration(duration), wanted);
+            assert_eq!(human_duration(duration), expected);
         }
         assert_eq!(human_duration(Duration::from_nanos(-1)), "0s");
     }

@@ -182,6 +182,7 @@ impl fmt::Display for MicroTime {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::xorshift::advance;
 
     #[test]
     fn times_print_in_utc() {
@@ -269,16 +270,16 @@ mod tests {
     fn random_text_does_not_panic() {
         let good = "2024-02-28T12:30:45.123456+01:00";
         let mut seed = 0x7157_beef_7157_beef_u64;
+
         for _ in 0..50_000 {
-            seed ^= seed << 13;
-            seed ^= seed >> 7;
-            seed ^= seed << 17;
+            advance(&mut seed);
             let mut text: Vec<char> = good.chars().collect();
             text[(seed % 32) as usize] = ['0', '9', ':', 'é', '-', 'Z', '+', '.'][(seed >> 8) as usize % 8];
             text.truncate((seed >> 16) as usize % 34);
             let text: String = text.into_iter().collect();
             let _ = (Time::parse(&text), MicroTime::parse(&text), Duration::parse(&text));
         }
+
         for seconds in [i64::MIN, i64::MAX, 0] {
             let _ = (Time::from_unix(seconds).to_string(), MicroTime::from_unix_micros(seconds).to_string());
         }

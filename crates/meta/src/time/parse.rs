@@ -57,13 +57,12 @@ pub(super) fn parse(text: &str, layout: Layout) -> Result<(i64, i64), TimeError>
             ))
         }
     })?;
-    match reader.rest {
-        [] => {}
-        rest => {
-            let extra = quote(&text[text.len() - rest.len()..]);
-            return Err(TimeError(format!("parsing time {}: extra text: {extra}", quote(text))));
-        }
+
+    if !reader.rest.is_empty() {
+        let extra = quote(&text[text.len() - reader.rest.len()..]);
+        return Err(TimeError(format!("parsing time {}: extra text: {extra}", quote(text))));
     }
+
     let (civil, micros, offset) = parsed;
     if civil.day < 1 || civil.day > civil.days_in_month() {
         return Err(TimeError(format!("parsing time {}: day out of range", quote(text))));
@@ -97,6 +96,7 @@ impl Reader<'_> {
         self.literal(":")?;
         let second = self.two_digits("05")?;
         in_range(second < 60, "second")?;
+
         let micros = if layout == Layout::Micros { self.six_digits()? } else { self.skip_fraction() };
         let offset = if layout == Layout::Local { 0 } else { self.offset()? };
         Ok((Civil { year, month, day, hour, minute, second }, micros, offset))
@@ -129,9 +129,9 @@ impl Reader<'_> {
     /// Parses the hour, which may have one digit, as in Go.
     fn hour(&mut self) -> Result<i64, Problem> {
         match self.rest {
-            [one, rest @ ..] if one.is_ascii_digit() && !rest.first().is_some_and(u8::is_ascii_digit) => {
+            [only, rest @ ..] if only.is_ascii_digit() && !rest.first().is_some_and(u8::is_ascii_digit) => {
                 self.rest = rest;
-                Ok(digit(*one))
+                Ok(digit(*only))
             }
             _ => self.two_digits("15"),
         }
@@ -156,9 +156,11 @@ impl Reader<'_> {
             [sign @ (b'+' | b'-'), unsigned @ ..] => (*sign == b'-', unsigned),
             all => (false, all),
         };
+
         if !matches!(point, b'.' | b',') || !unsigned.iter().all(u8::is_ascii_digit) {
             return Err(Problem::Malformed(".000000"));
         }
+
         let micros = unsigned.iter().fold(0, |number, byte| number * 10 + digit(*byte));
         in_range(!negative || micros == 0, "fractional second")?;
         self.rest = rest;
@@ -171,17 +173,20 @@ impl Reader<'_> {
             self.rest = rest;
             return Ok(0);
         }
+
         let [sign, h1, h2, b':', m1, m2, rest @ ..] = self.rest else {
             return Err(Problem::Malformed("Z07:00"));
         };
         if ![h1, h2, m1, m2].iter().all(|byte| byte.is_ascii_digit()) {
             return Err(Problem::Malformed("Z07:00"));
         }
+
         let hours = digit(*h1) * 10 + digit(*h2);
         let minutes = digit(*m1) * 10 + digit(*m2);
         // Go accepts offsets of 24 hours and of 60 minutes.
         in_range(hours <= 24, "time zone offset hour")?;
         in_range(minutes <= 60, "time zone offset minute")?;
+
         let seconds = (hours * 60 + minutes) * 60;
         let offset = match sign {
             b'+' => seconds,
@@ -193,8 +198,8 @@ impl Reader<'_> {
     }
 }
 
-fn in_range(fits: bool, what: &'static str) -> Result<(), Problem> {
-    if fits { Ok(()) } else { Err(Problem::Range(what)) }
+fn in_range(is_in_range: bool, what: &'static str) -> Result<(), Problem> {
+    if is_in_range { Ok(()) } else { Err(Problem::Range(what)) }
 }
 
 fn digit(byte: u8) -> i64 {

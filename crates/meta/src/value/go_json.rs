@@ -15,9 +15,11 @@ pub fn syntax_error(bytes: &[u8]) -> Option<String> {
             return Some(invalid_character(*byte, context));
         }
     }
+
     if scanner.state == State::Done {
         return None;
     }
+
     // Go ends a number by reading one more space, so the error of `tru` is an invalid ' ', not an early end.
     match scanner.step(b' ') {
         Err(context) => Some(invalid_character(b' ', context)),
@@ -219,10 +221,10 @@ impl Scanner {
     }
 
     fn word(&mut self, byte: u8, literal: Literal, read: u8) -> Step {
-        let (word, complaints) = literal.spelling();
+        let (word, messages) = literal.spelling();
         let at = usize::from(read);
         if word.as_bytes().get(at) != Some(&byte) {
-            return Err(complaints[at - 1]);
+            return Err(messages[at - 1]);
         }
         self.go(if at + 1 == word.len() { State::AfterValue } else { State::Word(literal, read + 1) })
     }
@@ -269,6 +271,7 @@ fn is_space(byte: u8) -> bool {
 mod tests {
     use super::*;
     use crate::value::parse;
+    use crate::xorshift::pick;
 
     #[test]
     fn errors_match_go() {
@@ -341,15 +344,14 @@ mod tests {
     fn go_accepts_what_our_parser_accepts() {
         let alphabet = b"{}[]:,\"\\ut1e-.0nulfasr \n\x01\xc3";
         let mut seed = 0x9e37_79b9_7f4a_7c15_u64;
+
         for _ in 0..50_000 {
             let mut bytes = Vec::new();
             for _ in 0..(seed % 12) {
-                seed ^= seed << 13;
-                seed ^= seed >> 7;
-                seed ^= seed << 17;
-                bytes.push(alphabet[(seed % alphabet.len() as u64) as usize]);
+                bytes.push(pick(&mut seed, alphabet));
             }
             seed = seed.wrapping_mul(0x2545_f491_4f6c_dd1d).wrapping_add(1);
+
             let error = syntax_error(&bytes);
             if parse(&bytes).is_ok() {
                 assert_eq!(error, None, "{:?}", String::from_utf8_lossy(&bytes));

@@ -81,6 +81,7 @@ pub fn check_depth(bytes: &[u8]) -> Result<(), ParseError> {
 }
 
 pub(super) fn check_levels(bytes: &[u8], levels: usize) -> Result<(), ParseError> {
+    // Each level takes at least one byte.
     if bytes.len() <= levels {
         return Ok(());
     }
@@ -167,18 +168,14 @@ impl<'de> Visitor<'de> for ValueVisitor {
 mod tests {
     use super::*;
     use crate::value::to_json;
+    use crate::xorshift::advance;
 
     /// Seeded variants of `json`, each with up to three pieces inserted or removed.
     fn variants(json: &str) -> impl Iterator<Item = Vec<u8>> {
         let pieces: Vec<&str> =
             r#"" \ \" \\ \n \u00e9 \ud83d é < , : { } {} [ ] 0 - . e 9 a b null "a":{}, "#.split(' ').collect();
         let mut seed = 0x7157_beef_7157_beef_u64;
-        let mut below = move |limit: usize| {
-            seed ^= seed << 13;
-            seed ^= seed >> 7;
-            seed ^= seed << 17;
-            (seed >> 8) as usize % limit
-        };
+        let mut below = move |limit: usize| (advance(&mut seed) >> 8) as usize % limit;
 
         (0..20_000).map(move |_| {
             let mut bytes = json.as_bytes().to_vec();

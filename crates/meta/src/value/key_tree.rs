@@ -130,8 +130,8 @@ impl<'a> Scanner<'a> {
 /// Whether the text of `first` sorts before that of `second`.
 fn is_before(first: &[u8], second: &[u8]) -> bool {
     let unescaped = |byte: u8| if byte == b'\\' { b'"' } else { byte };
-    match first.iter().zip(second).find(|(one, other)| one != other) {
-        Some((one, other)) => unescaped(*one) < unescaped(*other),
+    match first.iter().zip(second).find(|(a, b)| a != b) {
+        Some((a, b)) => unescaped(*a) < unescaped(*b),
         None => first.len() < second.len(),
     }
 }

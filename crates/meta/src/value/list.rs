@@ -23,15 +23,15 @@ impl List {
         self.0.as_ptr() == other.0.as_ptr() && self.0.len() == other.0.len()
     }
 
-    /// A copy in which `other` replaces items, or `None` when it replaces none.
-    pub fn replaced(&self, mut other: impl FnMut(&Value) -> Option<Value>) -> Option<List> {
-        let mut made: Option<List> = None;
-        for (at, item) in self.iter().enumerate() {
-            if let Some(item) = other(item) {
-                made.get_or_insert_with(|| self.clone()).make_mut()[at] = item;
+    /// A copy in which `replace` replaces items, or `None` when it replaces none.
+    pub fn replaced(&self, mut replace: impl FnMut(&Value) -> Option<Value>) -> Option<List> {
+        let mut copy: Option<List> = None;
+        for (index, item) in self.iter().enumerate() {
+            if let Some(item) = replace(item) {
+                copy.get_or_insert_with(|| self.clone()).make_mut()[index] = item;
             }
         }
-        made
+        copy
     }
 
     /// An empty list.

@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 pub(super) const ORDERED_MAX: usize = 64;
 
 /// Up to this number of entries, inserting them one by one is cheaper than making a new map.
-const FEW: usize = 8;
+const INSERTED_SINGLY_MAX: usize = 8;
 
 /// Up to this number of entries, comparing all keys is cheaper than hashing them.
 const COMPARED_MAX: usize = 32;
@@ -221,7 +221,7 @@ impl Map {
         if entries.len() > ORDERED_MAX {
             return search(entries, key).ok().map(|at| &entries[at].1);
         }
-        entries.iter().find(|(have, _)| same_text(have, key)).map(|(_, value)| value)
+        entries.iter().find(|(entry_key, _)| same_text(entry_key, key)).map(|(_, value)| value)
     }
 
     /// The value of `key` for editing. Copies the map first when it is shared.
@@ -309,7 +309,7 @@ impl Map {
     /// Sets many keys in linear time, which inserting one by one into a large map would not.
     pub fn extend(&mut self, entries: impl IntoIterator<Item = (Str, Value)>) {
         let entries: Vec<(Str, Value)> = entries.into_iter().collect();
-        if entries.len() <= FEW {
+        if entries.len() <= INSERTED_SINGLY_MAX {
             for (key, value) in entries {
                 self.insert(key, value);
             }
@@ -318,7 +318,8 @@ impl Map {
 
         let mut all: Vec<(Str, Value)> = self.take().collect();
         all.extend(entries);
-        *self.edit() = std::mem::take(Map::from_entries(all, |_| {}).edit());
+        let mut combined = Map::from_entries(all, |_| {});
+        *self.edit() = std::mem::take(combined.edit());
     }
 
     /// Keeps only the entries for which `keep` returns true.
@@ -367,15 +368,15 @@ impl Map {
         }
     }
 
-    /// A copy in which `other` replaces values, or `None` when it replaces none.
-    pub fn replaced(&self, mut other: impl FnMut(&str, &Value) -> Option<Value>) -> Option<Map> {
-        let mut made: Option<Map> = None;
+    /// A copy in which `replace` replaces values, or `None` when it replaces none.
+    pub fn replaced(&self, mut replace: impl FnMut(&str, &Value) -> Option<Value>) -> Option<Map> {
+        let mut copy: Option<Map> = None;
         for (at, (key, value)) in self.iter().enumerate() {
-            if let Some(value) = other(key, value) {
-                made.get_or_insert_with(|| self.clone()).edit().make_mut()[at].1 = value;
+            if let Some(value) = replace(key, value) {
+                copy.get_or_insert_with(|| self.clone()).edit().make_mut()[at].1 = value;
             }
         }
-        made
+        copy
     }
 
     /// Sorts the entries by key, as Go prints a map.
@@ -476,7 +477,7 @@ impl Map {
         if entries.len() > ORDERED_MAX {
             return search(entries, key);
         }
-        entries.iter().position(|(have, _)| same_text(have, key)).ok_or(entries.len())
+        entries.iter().position(|(entry_key, _)| same_text(entry_key, key)).ok_or(entries.len())
     }
 
     /// Inserts a key that must be absent and returns its index.
@@ -493,11 +494,12 @@ impl Map {
 
     /// [`Map::put`] for a map that is large, or becomes so.
     fn put_sorted(&mut self, key: Str, value: Value) -> usize {
+        // With this entry the map becomes large, and lookups begin to rely on its order.
         if self.len() == ORDERED_MAX {
             self.sort();
         }
 
-        let at = search(self.entries(), &key).unwrap_or_else(|place| place);
+        let at = search(self.entries(), &key).unwrap_or_else(|index| index);
         self.edit().insert(at, (key, value));
         at
     }
@@ -506,7 +508,7 @@ impl Map {
 /// Binary search in the entries of a large map.
 #[inline(never)]
 fn search(entries: &[Entry], key: &str) -> Result<usize, usize> {
-    entries.binary_search_by(|(have, _)| have.as_str().cmp(key))
+    entries.binary_search_by(|(entry_key, _)| entry_key.as_str().cmp(key))
 }
 
 /// Whether no key occurs twice.
@@ -529,20 +531,20 @@ pub(super) fn has_unique_keys(entries: &[Entry]) -> bool {
 /// The entries with each key once: at its first position, with its last value.
 fn merged(entries: Vec<Entry>, duplicate: &mut dyn FnMut(&str)) -> Vec<Entry> {
     let mut positions: HashMap<Str, usize> = HashMap::with_capacity(entries.len());
-    let mut kept: Vec<Entry> = Vec::with_capacity(entries.len());
+    let mut unique: Vec<Entry> = Vec::with_capacity(entries.len());
     for (key, value) in entries {
         match positions.get(&key) {
             Some(&at) => {
                 duplicate(&key);
-                kept[at].1 = value;
+                unique[at].1 = value;
             }
             None => {
-                positions.insert(key.clone(), kept.len());
-                kept.push((key, value));
+                positions.insert(key.clone(), unique.len());
+                unique.push((key, value));
             }
         }
     }
-    kept
+    unique
 }
 
 /// For entries with other owners, dropping only decrements a counter.
@@ -630,6 +632,7 @@ mod tests {
     fn small_maps_keep_their_order_and_large_ones_are_sorted() {
         let small = numbered([3, 1, 2].into_iter());
         assert_eq!(small.keys().map(Str::as_str).collect::<Vec<_>>(), ["k3", "k1", "k2"]);
+
         let mut growing = Map::new();
         for n in (0..200).rev() {
             growing.insert(format!("k{n:03}"), n);
@@ -645,6 +648,7 @@ mod tests {
             let mut entries =
                 vec![("a".into(), Value::Int(1)), ("b".into(), Value::Int(2)), ("a".into(), Value::Int(3))];
             entries.extend((0..extra).map(|n| (Str::from(format!("x{n}")), Value::Null)));
+
             let mut seen = Vec::new();
             let map = Map::from_entries(entries, |key| seen.push(key.to_owned()));
             assert_eq!(seen, ["a"]);
@@ -658,6 +662,7 @@ mod tests {
             let mut map = numbered(0..size);
             map.remove_all(["k3", "none", "k0", "k3"]);
             assert_eq!(map, numbered((0..size).filter(|n| ![0, 3].contains(n))));
+
             map.extend(numbered([3, 5].into_iter()).take());
             map.extend(numbered(0..20).take());
             assert_eq!(map, numbered(0..size.max(20)));

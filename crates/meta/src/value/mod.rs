@@ -1,8 +1,8 @@
 //! `Value`: the type of documents in all requests.
 //!
 //! Containers are shared and copied on write. A clone only increments a counter, and an edit copies only the containers
-//! that lead to it. Trees of any depth are dropped with a small stack. Numbers are as in Go: integers that fit in an i64 are `Int`,
-//! all others are `Float`.
+//! that lead to it. Trees of any depth are dropped with a small stack. Numbers are as in Go: integers that fit in an
+//! i64 are `Int`, all others are `Float`.
 
 mod go_json;
 mod json;
@@ -304,6 +304,7 @@ mod tests {
         let mut pod = parse(br#"{"metadata":{"labels":{"a":"1"}}}"#).unwrap();
         let before = pod.clone();
         *pod.entry_at(&["metadata", "labels", "a"]).unwrap() = "2".into();
+
         assert_eq!(before.text_at(&["metadata", "labels", "a"]), "1");
         assert_eq!(pod.text_at(&["metadata", "labels", "a"]), "2");
     }

@@ -65,10 +65,11 @@ pub fn to_pretty_json(value: &Value) -> Vec<u8> {
 
 /// Prints a number as Go's encoding/json prints a float64: without an exponent from 1e-6 up to 1e21.
 pub fn float_text(number: f64) -> String {
-    let size = number.abs();
-    if size == 0.0 || (1e-6..1e21).contains(&size) {
+    let magnitude = number.abs();
+    if magnitude == 0.0 || (1e-6..1e21).contains(&magnitude) {
         return format!("{number}");
     }
+
     let text = format!("{number:e}");
     match text.split_once("e-") {
         Some((digits, exponent)) => format!("{digits}e-{exponent:0>2}"),
@@ -100,6 +101,7 @@ pub fn write_json_utf8(text: &[u8], out: &mut Vec<u8>) -> Option<()> {
         write_json_string(std::str::from_utf8(text).ok()?, out);
         return Some(());
     }
+
     out.reserve(text.len() + 2);
     out.push(b'"');
     out.extend_from_slice(text);
@@ -149,20 +151,19 @@ fn write_with_escapes(text: &str, out: &mut Vec<u8>) {
 }
 
 fn write_escaped(character: char, out: &mut Vec<u8>) {
-    let short: &[u8] = match character {
-        '"' => br#"\""#,
-        '\\' => br"\\",
-        '\u{8}' => br"\b",
-        '\t' => br"\t",
-        '\n' => br"\n",
-        '\u{c}' => br"\f",
-        '\r' => br"\r",
+    match character {
+        '"' => out.extend_from_slice(br#"\""#),
+        '\\' => out.extend_from_slice(br"\\"),
+        '\u{8}' => out.extend_from_slice(br"\b"),
+        '\t' => out.extend_from_slice(br"\t"),
+        '\n' => out.extend_from_slice(br"\n"),
+        '\u{c}' => out.extend_from_slice(br"\f"),
+        '\r' => out.extend_from_slice(br"\r"),
         '\0'..='\u{1f}' | '<' | '>' | '&' | '\u{2028}' | '\u{2029}' => {
-            return write_all(format_args!("\\u{:04x}", u32::from(character)), out);
+            write_all(format_args!("\\u{:04x}", u32::from(character)), out);
         }
-        plain => return out.extend_from_slice(plain.encode_utf8(&mut [0; 4]).as_bytes()),
-    };
-    out.extend_from_slice(short);
+        plain => out.extend_from_slice(plain.encode_utf8(&mut [0; 4]).as_bytes()),
+    }
 }
 
 fn write_integer(number: i64, out: &mut Vec<u8>) {
@@ -178,15 +179,17 @@ fn write_integer(number: i64, out: &mut Vec<u8>) {
         digits[start] += (rest % 10) as u8;
         rest /= 10;
         if rest == 0 {
-            return out.extend_from_slice(&digits[start..]);
+            break;
         }
     }
+    out.extend_from_slice(&digits[start..]);
 }
 
 /// `indent` is the indentation of the value.
 fn write_indented(value: &Value, indent: usize, out: &mut Vec<u8>) {
     if indent >= 2 * INDENTED_LEVELS_MAX {
-        return write_json(value, out);
+        write_json(value, out);
+        return;
     }
 
     match value {
@@ -247,7 +250,7 @@ mod tests {
     use super::*;
     use crate::value::parse;
 
-    fn round(text: &str) -> String {
+    fn round_trip(text: &str) -> String {
         String::from_utf8(to_json(&parse(text.as_bytes()).unwrap())).unwrap()
     }
 
@@ -271,7 +274,7 @@ mod tests {
             (r#""a<b>&\u2028\u00e9\t\u0001""#, "\"a\\u003cb\\u003e\\u0026\\u2028é\\t\\u0001\""),
             (r#"{"b":[1,{}],"a":null}"#, r#"{"b":[1,{}],"a":null}"#),
         ] {
-            assert_eq!(round(input), output);
+            assert_eq!(round_trip(input), output);
         }
     }
 

@@ -18,7 +18,8 @@ pub(super) fn release<T>(mut contents: T, detach: impl FnOnce(&mut T, &mut Vec<V
     if depth >= RECURSION_MAX {
         let mut pending = Vec::new();
         detach(&mut contents, &mut pending);
-        return drain(pending);
+        drain(pending);
+        return;
     }
 
     DEPTH.set(depth + 1);

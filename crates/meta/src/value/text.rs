@@ -8,12 +8,13 @@ const REPLACEMENT: &[u8] = "\u{fffd}".as_bytes();
 ///
 /// JavaScript produces such escapes when it cuts a text inside an emoji.
 pub fn replace_invalid_text(json: &[u8]) -> Option<Vec<u8>> {
-    let mut made: Option<Vec<u8>> = None;
+    let mut repaired: Option<Vec<u8>> = None;
     let mut at = 0;
     let mut copied = 0;
     let mut in_string = false;
+
     while let Some(byte) = json.get(at) {
-        let (length, is_text) = match byte {
+        let (length, is_valid) = match byte {
             b'"' => {
                 in_string = !in_string;
                 (1, true)
@@ -22,18 +23,18 @@ pub fn replace_invalid_text(json: &[u8]) -> Option<Vec<u8>> {
             0x80.. if in_string => character(&json[at..]),
             _ => (1, true),
         };
-        if !is_text {
-            let made = made.get_or_insert_with(|| Vec::with_capacity(json.len()));
-            made.extend_from_slice(&json[copied..at]);
-            made.extend_from_slice(REPLACEMENT);
+        if !is_valid {
+            let repaired = repaired.get_or_insert_with(|| Vec::with_capacity(json.len()));
+            repaired.extend_from_slice(&json[copied..at]);
+            repaired.extend_from_slice(REPLACEMENT);
             copied = at + length;
         }
         at += length;
     }
-    made.map(|mut made| {
-        made.extend_from_slice(&json[copied.min(json.len())..]);
-        made
-    })
+
+    let mut repaired = repaired?;
+    repaired.extend_from_slice(&json[copied.min(json.len())..]);
+    Some(repaired)
 }
 
 /// The length of the escape sequence at the start of `json`, and whether it is a valid character.
@@ -68,15 +69,16 @@ mod tests {
 
     #[test]
     fn invalid_characters_become_the_replacement_character() {
-        for (json, want) in [
+        for (json, expected) in [
             (&br#""cut \ud83d""#[..], "cut \u{fffd}"),
             (br#""\ud83d\ud83d\ude00\udc00x""#, "\u{fffd}\u{1f600}\u{fffd}x"),
             (br#""\uD83D\n\\ud83d""#, "\u{fffd}\n\\ud83d"),
             (b"\"a\xffb\xe2\x82\"", "a\u{fffd}b\u{fffd}\u{fffd}"),
             (b"\"\xed\xa0\x80\xc3\xa9\xf0\x9f\x98\x80\"", "\u{fffd}\u{fffd}\u{fffd}\u{e9}\u{1f600}"),
         ] {
-            assert_eq!(parse(json).unwrap().as_str(), Some(want));
+            assert_eq!(parse(json).unwrap().as_str(), Some(expected));
         }
+
         let object = parse(br#"{"\ud83d":["\ud83d"],"b":1}"#).unwrap();
         assert_eq!(to_json(&object), "{\"\u{fffd}\":[\"\u{fffd}\"],\"b\":1}".as_bytes());
     }

@@ -14,15 +14,16 @@ pub fn same_text(first: &str, second: &str) -> bool {
         return false;
     }
 
+    // The last word may overlap the one before it, so no bytes remain to be compared singly.
     if first.len() >= 8 {
         let mut words = first.as_chunks::<8>().0.iter().zip(second.as_chunks::<8>().0);
-        return first.last_chunk::<8>() == second.last_chunk::<8>() && words.all(|(one, other)| one == other);
+        return first.last_chunk::<8>() == second.last_chunk::<8>() && words.all(|(a, b)| a == b);
     }
     if first.len() >= 4 {
         return first.first_chunk::<4>() == second.first_chunk::<4>()
             && first.last_chunk::<4>() == second.last_chunk::<4>();
     }
-    first.iter().zip(second).all(|(one, other)| one == other)
+    first.iter().zip(second).all(|(a, b)| a == b)
 }
 
 /// Number of bytes at the start of `text` that are ASCII, and that Go's JSON encoder does not escape.
