@@ -39,7 +39,7 @@ fn read_expression(expression: &Value) -> Result<LabelRequirement, String> {
         "NotIn" => LabelOperator::NotIn,
         "Exists" => LabelOperator::Exists,
         "DoesNotExist" => LabelOperator::DoesNotExist,
-        other => return Err(format!("{} is not a valid pod selector operator", go_quote(other))),
+        other => return Err(format!("{} is not a valid label selector operator", go_quote(other))),
     };
 
     let values = expression.get("values").and_then(Value::as_list).map_or(&[][..], |list| list);

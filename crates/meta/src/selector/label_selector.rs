@@ -224,7 +224,7 @@ mod tests {
         for (text, error) in [
             (
                 r#"{"matchExpressions":[{"key":"a","operator":"Odd"}]}"#,
-                "\"Odd\" is not a valid pod selector operator",
+                "\"Odd\" is not a valid label selector operator",
             ),
             (
                 r#"{"matchExpressions":[{"key":"a","operator":"In"}]}"#,

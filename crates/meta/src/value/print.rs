@@ -64,6 +64,8 @@ pub fn to_pretty_json(value: &Value) -> Vec<u8> {
 }
 
 /// Prints a number as Go's encoding/json prints a float64: without an exponent from 1e-6 up to 1e21.
+///
+/// Unlike there, an exponent has at least two digits, as in the keys of managed fields. Stored raw JSON depends on it.
 pub fn float_text(number: f64) -> String {
     let magnitude = number.abs();
     if magnitude == 0.0 || (1e-6..1e21).contains(&magnitude) {

@@ -98,7 +98,10 @@ pub(super) async fn reads_are_atomic_across_keys(subject: &dyn Subject) {
 
     let storage = subject.storage();
     while !writers.is_empty() {
-        while writers.try_join_next().is_some_and(|ended| ended.is_ok()) {}
+        if let Some(ended) = writers.try_join_next() {
+            ended.expect("all writes succeed");
+        }
+
         let pair = range(&*storage, RangeRequest::new(KeyRange::prefix("/p/"))).await;
         if let [x, y] = &pair.kvs[..] {
             assert_eq!((&x.payload, x.mod_revision), (&y.payload, y.mod_revision));
