@@ -50,7 +50,8 @@ fn estimates_of_loops_depend_on_sizes() {
     assert_eq!(estimate("has(self.list)"), Range::fixed(1));
     assert_eq!(estimate("true && 1 == 1"), Range { min: 0, max: 1 });
     assert_eq!(estimate("self.list.size() == 1 && true && true"), Range::fixed(4));
-    // 2 for the list; in each iteration 3 for the condition and 1 + 1 + 10 for the comparison; 1 for the result.
+    // 2 for the list; in each iteration 2 for the condition, 1 for the accumulator and 1 + 1 + 10 for the comparison;
+    // 1 for the result.
     assert_eq!(estimate("self.list.all(x, x == x)"), Range { min: 3, max: 3 + 10 * 15 });
 }
 

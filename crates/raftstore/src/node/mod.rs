@@ -366,8 +366,9 @@ impl Node {
         }
 
         // The last writes of this member are committed by the next leader, and their clients wait for the result.
-        if let Err(error) = self.linearize().await {
-            tracing::info!(%error, "the new leader has not confirmed the last writes; their outcome is unknown");
+        let confirmed = tokio::time::timeout(self.inner.timeouts.election, self.linearize()).await;
+        if !matches!(confirmed, Ok(Ok(()))) {
+            tracing::info!("the new leader has not confirmed the last writes; their outcome may be unknown");
         }
     }
 

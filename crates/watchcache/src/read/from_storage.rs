@@ -73,7 +73,7 @@ impl ResourceView {
             entries.extend(part.map_err(convert_error)?.into_iter().map(|kv| self.transient_entry(kv)));
         }
 
-        // A scan returns keys in the order of their writes.
+        // A scan returns keys in any order.
         entries.sort_unstable_by(|left, right| left.key().cmp(right.key()));
         Ok(Some(Snapshot::of_read(revision, request.range.clone(), entries, 0)))
     }

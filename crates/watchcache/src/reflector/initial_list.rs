@@ -75,7 +75,7 @@ async fn read_part(context: &CacheContext, part: KeyRange, revision: Revision) -
         key_values.extend(kvs?.into_iter().map(|kv| copy_out_of_page(kv, context.buffers)));
     }
 
-    // Scans return keys in the order of their writes. Inserting them in key order is faster.
+    // Scans return keys in any order. Inserting them in key order is faster.
     key_values.sort_unstable_by(|left: &KeyValue, right| left.key.cmp(&right.key));
     Ok(key_values)
 }

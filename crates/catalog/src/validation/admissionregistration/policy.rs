@@ -167,7 +167,7 @@ fn validate_param_kind(field: &FieldValue<'_>, errors: &mut ErrorList) {
 /// Upstream: admissionregistration.validateValidation
 fn validate_validation(validation: &FieldValue<'_>, compiler: &Compiler, errors: &mut ErrorList) {
     let expression = validation.get("expression");
-    // Unlike others, this expression is compiled untrimmed, which shows in the positions of errors.
+    // This expression and `messageExpression` are compiled untrimmed, which shows in the positions of errors.
     if expression.text().trim().is_empty() {
         errors.push(expression.required("expression is not specified"));
     } else if let Err(error) = compiler.compile(expression.text(), Purpose::Condition) {

@@ -70,14 +70,22 @@ fn load(directory: &Path) -> Result<Option<StateMetadata>, LoadError> {
     let volume =
         SledVolume::open_in(directory, CACHE_BYTES).map_err(|error| LoadError::Damaged(error.to_string()))?;
 
-    // As at a start: a crash during a defragmentation leaves an incomplete database after the one in use.
-    while let Some(disk) = volume.open()? {
-        if let Some(metadata) = load_database(disk)? {
-            return Ok(Some(metadata));
+    // As at a start: a crash during a defragmentation leaves an incomplete or damaged database after the one in use.
+    let mut unusable = Ok(None);
+    loop {
+        let loaded = match volume.open() {
+            Ok(None) => return unusable,
+            Ok(Some(disk)) => load_database(disk),
+            Err(error) => Err(error.into()),
+        };
+
+        match loaded {
+            Ok(Some(metadata)) => return Ok(Some(metadata)),
+            Ok(None) => {}
+            Err(error) => unusable = Err(error),
         }
         volume.remove_newest()?;
     }
-    Ok(None)
 }
 
 /// `None` if the database is incomplete.

@@ -16,6 +16,7 @@ use crate::node::{Inner, ResourceLimits};
 use crate::raft::Progress;
 use crate::snapshots::{OlderSnapshot, SnapshotError};
 use crate::store::Store;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -40,6 +41,7 @@ pub(in crate::node) async fn snapshot_and_purge_log(inner: Arc<Inner>) {
         cluster_version: inner.store.cluster_version(),
         inner,
         growth: LogGrowth::default(),
+        covered: CoveredLog::default(),
         last_purge: None,
         snapshot_after: now,
         purge_after: now,
@@ -58,6 +60,7 @@ struct Retention {
     inner: Arc<Inner>,
     cluster_version: u32,
     growth: LogGrowth,
+    covered: CoveredLog,
     /// What the last purge was decided by.
     last_purge: Option<PurgeInputs>,
     /// Earliest times of the next attempts.
@@ -148,10 +151,10 @@ impl Retention {
     fn is_snapshot_due(&mut self) -> bool {
         let sizes = self.sizes();
         let Inner { bounds, disk_quota, .. } = &*self.inner;
+        let purged = self.inner.consensus.progress().purged;
 
         // A damaged one could not be replaced, at the start or later.
-        let is_missing = self.growth.snapshot < self.inner.consensus.progress().purged
-            || self.inner.store.is_newest_snapshot_unusable();
+        let is_missing = self.growth.snapshot < purged || self.inner.store.is_newest_snapshot_unusable();
         let has_changes = is_missing || sizes.grown > 0;
         let is_possible =
             has_changes && disk_quota.has_free_bytes(sizes.stored) && Instant::now() >= self.snapshot_after;
@@ -166,7 +169,7 @@ impl Retention {
             return false;
         }
 
-        let covered = self.inner.log_reader.size_of(0..self.growth.snapshot + 1);
+        let covered = self.covered.measure(&self.inner.log_reader, purged + 1..self.growth.snapshot + 1);
         sizes.is_worth_freeing(bounds, covered, disk_quota.is_low())
     }
 
@@ -320,6 +323,24 @@ impl LogGrowth {
     }
 }
 
+/// Size of the entries that are both in the log and in the newest snapshot. There may be millions, and the log takes
+/// no entry while they are counted.
+#[derive(Debug, Default)]
+struct CoveredLog {
+    entries: Range<u64>,
+    bytes: u64,
+}
+
+impl CoveredLog {
+    fn measure(&mut self, log: &LogReader, entries: Range<u64>) -> u64 {
+        if entries != self.entries {
+            self.bytes = log.size_of(entries.clone());
+            self.entries = entries;
+        }
+        self.bytes
+    }
+}
+
 /// Sizes in bytes that decide whether a snapshot is due.
 #[derive(Clone, Copy, Debug, Default)]
 struct Sizes {
@@ -347,8 +368,9 @@ impl Sizes {
     /// Whether a snapshot is worth its cost while space is short. It is worth more once writes are rejected. `covered`
     /// is the size of the log's entries that the newest snapshot has, before compression.
     fn is_worth_freeing(&self, bounds: &ResourceLimits, covered: u64, is_low: bool) -> bool {
-        // Small entries compress far worse than the state, so the log has a ratio of its own.
-        let grown = scaled(self.grown, self.log, self.grown + covered);
+        // Small entries compress far worse than the state, so the log has a ratio of its own. Preallocated space
+        // can make that exceed 1.
+        let grown = scaled(self.grown, self.log, self.grown + covered).min(self.grown);
 
         // The open segment stays.
         let segment = bounds.log.segment_bytes;
