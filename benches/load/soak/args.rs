@@ -20,8 +20,9 @@ pub(super) const QUANTITIES: [Quantity; 7] = [
 
 /// With default flags, the slowest cycle is that of the Raft log; Events of controllers expire after two of these.
 const DEFAULT_CYCLE_SECONDS: u32 = 1800;
-/// For the server that `--pintle` starts.
-const OWN_CYCLE_SECONDS: u32 = 5;
+/// For the server that `--pintle` starts: the warm-up of two cycles then outlasts its caches. Its disk needs the default,
+/// because sled reuses its file only once that has 10 MB, after about an hour.
+const OWN_CYCLE_SECONDS: u32 = 300;
 
 #[derive(Args, Clone, Debug)]
 #[command(
@@ -33,7 +34,7 @@ Exit status: 0 if all is level, 3 if something rises, 4 if the run can't tell, 1
 Examples:
   pintle-load soak --pid $(pgrep -x pintle) --data-dir /var/lib/pintle --plot soak.html
   pintle-load soak --judge memory,tasks,series
-  pintle-load soak --pintle target/release/pintle --minutes 20 --rate 10"
+  pintle-load soak --pintle target/release/pintle --minutes 40 --rate 10 --judge memory"
 )]
 pub(crate) struct SoakArgs {
     /// Duration of the test
@@ -46,7 +47,7 @@ pub(crate) struct SoakArgs {
     #[arg(long, default_value_t = 2.0, value_parser = rate)]
     pub(super) rate: f64,
     /// Longest time that the server takes to free memory or disk space; a run needs more than six times as long.
-    /// Default: 1800, or 5 with --pintle
+    /// Default: 1800; with --pintle 300, except for the disk
     #[arg(long, value_name = "SECONDS")]
     cycle_seconds: Option<u32>,
     /// What decides the exit status; by default all
@@ -69,8 +70,9 @@ impl SoakArgs {
         if self.judge.is_empty() { &QUANTITIES } else { &self.judge }
     }
 
-    pub(super) fn cycle(&self) -> Duration {
-        let default = if self.pintle.is_some() { OWN_CYCLE_SECONDS } else { DEFAULT_CYCLE_SECONDS };
+    pub(super) fn cycle(&self, quantity: Quantity) -> Duration {
+        let is_short = self.pintle.is_some() && quantity != Quantity::Disk;
+        let default = if is_short { OWN_CYCLE_SECONDS } else { DEFAULT_CYCLE_SECONDS };
         Duration::from_secs(self.cycle_seconds.unwrap_or(default).into())
     }
 

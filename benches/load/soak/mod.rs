@@ -154,7 +154,8 @@ impl Soak<'_> {
         let start = Instant::now();
         let worked = self.work(signals).await;
 
-        let mut report = Report::new(self.sampler.series.clone(), self.args.judged(), self.args.cycle());
+        let cycle = |quantity| self.args.cycle(quantity);
+        let mut report = Report::new(self.sampler.series.clone(), self.args.judged(), cycle);
         if worked.is_err() {
             report.abort();
         }

@@ -24,9 +24,9 @@ pub struct Row {
 
 impl Report {
     /// Judges the quantities in `judged`, and shows the others. See [`Series::trend`] for `cycle`.
-    pub fn new(series: Vec<Series>, judged: &[Quantity], cycle: Duration) -> Report {
+    pub fn new(series: Vec<Series>, judged: &[Quantity], cycle: impl Fn(Quantity) -> Duration) -> Report {
         let row = |series: Series| Row {
-            trend: series.trend(cycle),
+            trend: series.trend(cycle(series.quantity)),
             is_judged: judged.contains(&series.quantity),
             series,
         };
@@ -140,7 +140,7 @@ mod tests {
             series[1].push(at, Some(minute as f64 * 1e6));
             series[2].push(at, None);
         }
-        Report::new(series.into(), judged, Duration::from_secs(300))
+        Report::new(series.into(), judged, |_| Duration::from_secs(300))
     }
 
     #[test]

@@ -19,12 +19,15 @@ pub(crate) fn run_briefly() -> Outcome {
     program::run(Command::new(program::built("pintle-simulation")?).args(flags))
 }
 
-/// Judges everything, with the release build at `server`. The simulation ends after 30 days or `minutes`.
+/// Uses the release build at `server`. The simulation ends after 30 days or `minutes`.
 pub(crate) fn run_long(server: &Path, minutes: u16) -> Outcome {
-    // A third is the warm-up. In it, caches fill for ten minutes, and the storage for hundreds of rounds.
+    // A third is the warm-up. In it, caches fill for ten minutes, and sled's file for an hour.
     let real_minutes = minutes.max(40).to_string();
     let mut load = cargo(&["load", "soak", "--rate=10", "--minutes", &real_minutes, "--pintle"]);
     load.arg(server).arg("--plot").arg(server.with_file_name("soak.html"));
+    if minutes <= 180 {
+        load.arg("--judge=memory,written,descriptors,tasks,series,latency");
+    }
 
     // The kernel counts no bytes that are written to a file system in memory.
     program::run(load.env("TMPDIR", server.with_file_name("")))?;

@@ -108,7 +108,7 @@ async fn work(
         }
     }
 
-    let report = Report::new(series.into(), &QUANTITIES, CYCLE);
+    let report = Report::new(series.into(), &QUANTITIES, |_| CYCLE);
     Ok(SoakOutcome { reached: start.elapsed(), rounds: workload.rounds(), report })
 }
 
