@@ -1,7 +1,7 @@
 //! Faults of stored data: bit flips.
 
 use super::Nemesis;
-use crate::cluster::Cluster;
+use crate::cluster::{Bootstrap, Cluster};
 use crate::failure::Failure;
 use rand::Rng;
 use std::fs::File;
@@ -101,6 +101,7 @@ impl Nemesis {
     ) -> Result<(), Failure> {
         let deadline = Instant::now() + FETCH_MAX;
         let log = cluster.members[index].process.log.clone();
+        let bootstrap = cluster.members[index].bootstrap;
         let mut length = log.length();
         cluster.run(index)?;
 
@@ -112,10 +113,17 @@ impl Nemesis {
                 break;
             }
 
+            // The flags of a member that has begun alone name no others. As its error says, an operator adds them.
+            if bootstrap == Bootstrap::Alone {
+                cluster.members[index].bootstrap = Bootstrap::Together;
+            }
+
             sleep(START_POLL).await;
             length = log.length();
             cluster.run(index)?;
         }
+
+        cluster.members[index].bootstrap = bootstrap;
         Ok(())
     }
 

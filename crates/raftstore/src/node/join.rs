@@ -201,7 +201,7 @@ pub(super) async fn fetch_snapshot(
     let MissingState { needed, damaged } = missing;
     tracing::warn!(needed, "the state is lost; asking the other members for a snapshot");
 
-    let mut why = "there are no other members".to_owned();
+    let mut why = "--initial-cluster names none; if the cluster has other members, add them there".to_owned();
     for (id, member) in others {
         match fetch_from(peers, id, &member, &directory, needed).await {
             Ok(()) => return Ok(()),
