@@ -84,6 +84,8 @@ impl Reader {
         let response = match self.storage.range(request).await {
             Ok(response) => response,
             Err(error) if error.may_retry() => return Ok(()),
+            // A follower without any free space can't receive the entries that this read has to see.
+            Err(Error::NoSpace) if linearizable => return Ok(()),
             Err(error) => return Err(error),
         };
         let ended = self.history.now();
