@@ -189,7 +189,7 @@ fn bodies(segment: &[u8]) -> Vec<(u64, u64)> {
     let mut found = Vec::new();
     let mut at = 0;
     while let Some(head) = segment.get(at..at + 4) {
-        let length = u32::from_le_bytes(head.try_into().expect("four bytes were request for")) as usize;
+        let length = u32::from_le_bytes(head.try_into().expect("the slice has four bytes")) as usize;
         if length == 0 || at + FRAME + length > segment.len() {
             break;
         }

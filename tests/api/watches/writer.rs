@@ -71,7 +71,7 @@ pub(crate) async fn write(
                 let text = String::from_utf8(pintle_meta::value::to_json(&document)).unwrap();
                 world.fault(format!("{method} {path}: {status} {text}"));
             }
-            // No other client writes this object, so a read shows its state.
+            // No other client writes this object, so only this write can still change what a read shows.
             Err(_) => {
                 one.has_pending_write = true;
                 one.exists = client.read(&one.path()).await.0 == 200;
