@@ -3,24 +3,24 @@
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 
 mod args;
-#[path = "../load/client.rs"]
+#[path = "../client.rs"]
 mod client;
-#[path = "../load/control_plane.rs"]
+#[path = "../control_plane.rs"]
 #[allow(dead_code, reason = "this benchmark measures only the API server")]
 mod control_plane;
-#[path = "../load/failure.rs"]
+#[path = "../failure.rs"]
 #[allow(dead_code, reason = "this benchmark writes no reports")]
 mod failure;
 mod fixtures;
-mod flood;
+mod flooder;
 mod phase;
-#[path = "../load/progress.rs"]
+#[path = "../progress.rs"]
 mod progress;
-#[path = "../load/retry.rs"]
+#[path = "../retry.rs"]
 mod retry;
 mod table;
 mod tally;
-#[path = "../src/usage.rs"]
+#[path = "../../src/usage.rs"]
 #[allow(dead_code, reason = "disk usage is only measured by the storage benchmark")]
 mod usage;
 mod victim;

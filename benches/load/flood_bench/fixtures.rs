@@ -18,7 +18,7 @@ pub(crate) const VICTIM: &str = "victim";
 pub(crate) const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/victim/leases/leader";
 pub(crate) const JSON: &str = "application/json";
 
-const POD: &str = include_str!("../api/pod.json");
+const POD: &str = include_str!("../../src/pod.json");
 /// Number of Pods that are created at once.
 const CONCURRENT_CREATES: usize = 16;
 

@@ -16,6 +16,7 @@ mod load;
 mod objects;
 mod report;
 mod rows;
+#[path = "../src/usage.rs"]
 mod usage;
 
 use clap::Parser;

@@ -7,7 +7,7 @@ use crate::failure::Failure;
 use crate::fixtures::Fixtures;
 use crate::progress::bar;
 use crate::tally::{Counts, Tally};
-use crate::{flood, usage, victim};
+use crate::{flooder, usage, victim};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -151,7 +151,7 @@ async fn run_flood(
         lower_thread_priority()?;
 
         tokio::select! {
-            result = flood::run(flood, clients, &fixtures, &tally) => result,
+            result = flooder::run(flood, clients, &fixtures, &tally) => result,
             () = running.ended() => Ok(()),
         }
     })?;

@@ -9,7 +9,7 @@ mod failure;
 mod pod;
 mod rows;
 mod server;
-#[path = "../src/usage.rs"]
+#[path = "../../src/usage.rs"]
 #[allow(dead_code, reason = "memory and disk usage are only measured by the storage benchmark")]
 mod usage;
 
