@@ -3,20 +3,21 @@
 
 use crate::client::{Client, RequestOptions};
 use crate::failure::Failure;
+use pintle_benches::{Member, Process};
 use pintle_storage::suite::free_ports;
 use pintle_transport::{ApiEndpoint, EndpointFlags};
 use rcgen::{CertificateParams, KeyPair, PKCS_RSA_SHA256};
-use rustix::process::{Pid, Resource, Signal, getrlimit, kill_process, setrlimit};
+use rustix::process::{Resource, Signal, getrlimit, setrlimit};
 use rustls::ServerConfig;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use std::fs::{self, File, Permissions};
+use std::fs::{self, Permissions};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 use tempfile::TempDir;
@@ -26,8 +27,6 @@ const START_TIMEOUT: Duration = Duration::from_secs(300);
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// Number of lines that are shown of the log of a failed process.
-const LOG_LINES: usize = 10;
 
 // Paths are relative to the temporary directory.
 const APISERVER_FLAGS: &[&str] = &[
@@ -83,12 +82,6 @@ pub(crate) struct Certificate {
     pub(crate) key_pem: String,
 }
 
-struct Process {
-    name: &'static str,
-    child: Child,
-    log: PathBuf,
-}
-
 impl ControlPlane {
     /// Starts the processes, and waits until the API server is ready.
     pub(crate) async fn start(deployment: &Deployment) -> Result<ControlPlane, Failure> {
@@ -118,7 +111,11 @@ impl ControlPlane {
             Some(storage) => {
                 let mut command = storage.command(&["storage", "--disk-reserve-bytes=0"], "")?;
                 command.args(storage_flags);
-                plane.start_storage(command)?
+
+                let member = Member::new("storage".to_owned())?;
+                member.add_flags(&mut command, Path::new("data"), &[&member]);
+                plane.spawn(&member.name, command)?;
+                format!("--etcd-servers={}", member.client_url)
             }
         };
 
@@ -132,12 +129,12 @@ impl ControlPlane {
     }
 
     pub(crate) fn apiserver_pid(&self) -> u32 {
-        self.processes.last().expect("`start` has spawned the API server").child.id()
+        self.processes.last().expect("`start` has spawned the API server").pid()
     }
 
     /// The API server, and its storage if that is another process.
     pub(crate) fn pids(&self) -> Vec<u32> {
-        self.processes.iter().map(|process| process.child.id()).collect()
+        self.processes.iter().map(Process::pid).collect()
     }
 
     /// Kubeconfig of the administrator, for looking at the server during a benchmark.
@@ -162,20 +159,15 @@ impl ControlPlane {
     }
 
     /// Fails if a process has ended, such as for lack of memory.
-    pub(crate) fn check_running(&mut self) -> Result<(), Failure> {
-        for process in &mut self.processes {
-            if let Some(status) = process.child.try_wait()? {
-                let log = process.end_of_log()?;
-                return Err(Failure::Server(format!("{} has ended with {status}:\n{log}", process.name)));
-            }
-        }
-        Ok(())
+    pub(crate) fn check_running(&mut self) -> io::Result<()> {
+        self.processes.iter_mut().try_for_each(Process::check_running)
     }
 
     /// Stops the API server, and then the storage. A process that takes too long is killed.
     pub(crate) async fn stop(mut self) -> io::Result<()> {
         while let Some(mut process) = self.processes.pop() {
-            process.stop().await?;
+            process.signal(Signal::TERM)?;
+            process.wait(STOP_TIMEOUT).await?;
         }
         Ok(())
     }
@@ -198,33 +190,9 @@ impl ControlPlane {
         fs::write(self.path("server.key"), &self.certificate.key_pem)
     }
 
-    /// Returns the flag with which the API server finds the storage.
-    fn start_storage(&mut self, mut command: Command) -> Result<String, Failure> {
-        let ports = free_ports(2)?;
-        let client_url = format!("http://127.0.0.1:{}", ports[0]);
-        let peer_url = format!("http://127.0.0.1:{}", ports[1]);
-
-        command.args([
-            "--name=storage".to_owned(),
-            "--data-dir=data".to_owned(),
-            format!("--listen-client-urls={client_url}"),
-            format!("--advertise-client-urls={client_url}"),
-            format!("--listen-peer-urls={peer_url}"),
-            format!("--initial-advertise-peer-urls={peer_url}"),
-            format!("--initial-cluster=storage={peer_url}"),
-        ]);
-        self.spawn("storage", command)?;
-
-        Ok(format!("--etcd-servers={client_url}"))
-    }
-
-    fn spawn(&mut self, name: &'static str, mut command: Command) -> Result<(), Failure> {
-        let log = self.path(&format!("{name}.log"));
+    fn spawn(&mut self, name: &str, mut command: Command) -> io::Result<()> {
         command.current_dir(self.directory.path());
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(File::create(&log)?);
-
-        let child = command.spawn()?;
-        self.processes.push(Process { name, child, log });
+        self.processes.push(Process::spawn(name, command, self.directory.path())?);
         Ok(())
     }
 
@@ -265,40 +233,6 @@ impl Certificate {
         let builder = ServerConfig::builder_with_provider(Arc::new(provider));
         let builder = builder.with_safe_default_protocol_versions().map_err(io::Error::other)?;
         builder.with_no_client_auth().with_single_cert(vec![certificate], key).map_err(io::Error::other)
-    }
-}
-
-impl Process {
-    async fn stop(&mut self) -> io::Result<()> {
-        // The ID of a process that has ended may belong to another one.
-        if self.child.try_wait()?.is_none() {
-            kill_process(Pid::from_child(&self.child), Signal::TERM)?;
-        }
-
-        let deadline = Instant::now() + STOP_TIMEOUT;
-        while self.child.try_wait()?.is_none() {
-            if Instant::now() >= deadline {
-                eprintln!("warning: killing {}, which has not stopped; it writes no profile", self.name);
-                break;
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-        Ok(())
-    }
-
-    fn end_of_log(&self) -> io::Result<String> {
-        let log = fs::read(&self.log)?;
-        let log = String::from_utf8_lossy(&log);
-        let lines: Vec<&str> = log.lines().collect();
-        Ok(lines[lines.len().saturating_sub(LOG_LINES)..].join("\n"))
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        // The process may have ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

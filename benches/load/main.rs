@@ -26,9 +26,6 @@ mod report;
 mod requests;
 mod retry;
 mod soak;
-#[path = "../src/usage.rs"]
-#[allow(dead_code, reason = "the other benchmarks measure more")]
-mod usage;
 mod watchers;
 
 use args::{LoadArgs, OutputArgs, Requests, Work};

@@ -1,9 +1,9 @@
 //! Measurements: latencies, failures and resources of processes, in total and over time.
 
 use crate::failure::Failure;
-use crate::usage;
 use hdrhistogram::Histogram;
 use parking_lot::Mutex;
+use pintle_benches::usage;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval};

@@ -1,71 +1,73 @@
 //! Resources of processes, according to the kernel, and of their files.
 
-use crate::failure::Failure;
-use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::Duration;
+use std::{fs, io};
 
 /// Memory of a process, in bytes.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Memory {
+pub struct Memory {
     /// Current resident set size.
-    pub(crate) resident: u64,
+    pub resident: u64,
     /// Peak resident set size.
-    pub(crate) peak: u64,
+    pub peak: u64,
     /// The part of the resident set that is not backed by files.
-    pub(crate) anonymous: u64,
+    pub anonymous: u64,
 }
 
 /// CPU time of all threads, in user mode and in the kernel.
 ///
 /// # Errors
 /// If the process has ended.
-pub(crate) fn cpu(process: u32) -> Result<Duration, Failure> {
-    let stat = fs::read_to_string(format!("/proc/{process}/stat"))?;
-    // The fields follow the name of the program in parentheses: state is field 3, utime 14, stime 15.
-    let fields: Vec<&str> =
-        stat.rsplit_once(')').map(|(_, rest)| rest.split_whitespace().collect()).unwrap_or_default();
-    let ticks = |field: usize| fields.get(field - 3).and_then(|ticks| ticks.parse::<u64>().ok());
-    let ticks = ticks(14).zip(ticks(15)).map(|(user, system)| user + system);
-    let ticks = ticks.ok_or_else(|| Failure::Server(format!("can't parse /proc/{process}/stat")))?;
-    Ok(Duration::from_micros(ticks * 1_000_000 / rustix::param::clock_ticks_per_second()))
+pub fn cpu(pid: u32) -> io::Result<Duration> {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
+
+    // The name of the program may contain spaces, so fields are counted from its closing parenthesis. The first one
+    // after it is field 3; utime is 14, and stime is 15.
+    let after_name = stat.rsplit_once(')').map_or("", |(_, rest)| rest);
+    let field = |number: usize| after_name.split_whitespace().nth(number - 3)?.parse::<u64>().ok();
+    let Some((user, system)) = field(14).zip(field(15)) else {
+        return Err(io::Error::other(format!("can't parse /proc/{pid}/stat")));
+    };
+
+    Ok(Duration::from_micros((user + system) * 1_000_000 / rustix::param::clock_ticks_per_second()))
 }
 
 /// Memory of a process.
 ///
 /// # Errors
 /// If the process has ended.
-pub(crate) fn memory(process: u32) -> Result<Memory, Failure> {
-    let status = fs::read_to_string(format!("/proc/{process}/status"))?;
-    let bytes = |name: &str| {
-        let line = status.lines().find_map(|line| line.strip_prefix(name))?;
-        line.split_whitespace().next()?.parse::<u64>().ok().map(|kilobytes| kilobytes << 10)
-    };
-    Ok(Memory {
-        resident: bytes("VmRSS:").unwrap_or_default(),
-        peak: bytes("VmHWM:").unwrap_or_default(),
-        anonymous: bytes("RssAnon:").unwrap_or_default(),
-    })
+pub fn memory(pid: u32) -> io::Result<Memory> {
+    let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
+    let bytes = |name: &str| number_after(name, &status).unwrap_or_default() * 1024;
+    Ok(Memory { resident: bytes("VmRSS:"), peak: bytes("VmHWM:"), anonymous: bytes("RssAnon:") })
 }
 
 /// Bytes that a process has caused to be written to disks.
 ///
 /// # Errors
 /// If the process has ended.
-pub(crate) fn written(process: u32) -> Result<u64, Failure> {
-    let io = fs::read_to_string(format!("/proc/{process}/io"))?;
-    let bytes = io.lines().find_map(|line| line.strip_prefix("write_bytes:")?.trim().parse().ok());
-    bytes.ok_or_else(|| Failure::Server(format!("can't parse /proc/{process}/io")))
+pub fn written(pid: u32) -> io::Result<u64> {
+    let counters = fs::read_to_string(format!("/proc/{pid}/io"))?;
+    let bytes = number_after("write_bytes:", &counters);
+    bytes.ok_or_else(|| io::Error::other(format!("can't parse /proc/{pid}/io")))
 }
 
 /// Disk usage of a directory, in bytes. Files may be created and removed in the meantime.
-pub(crate) fn disk(directory: &Path) -> u64 {
+pub fn disk(directory: &Path) -> u64 {
     let Ok(entries) = fs::read_dir(directory) else { return 0 };
+
     let size = |entry: fs::DirEntry| match entry.metadata() {
         Ok(metadata) if metadata.is_dir() => disk(&entry.path()),
         Ok(metadata) => metadata.blocks() * 512,
         Err(_) => 0,
     };
     entries.flatten().map(size).sum()
+}
+
+/// The number in the line that begins with `name`.
+fn number_after(name: &str, text: &str) -> Option<u64> {
+    let rest = text.lines().find_map(|line| line.strip_prefix(name))?;
+    rest.split_whitespace().next()?.parse().ok()
 }

@@ -2,7 +2,7 @@
 
 use crate::cluster::Cluster;
 use crate::failure::Failure;
-use crate::usage::Memory;
+use pintle_benches::usage::Memory;
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;

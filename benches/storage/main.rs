@@ -3,9 +3,8 @@
 //!
 //! ```text
 //! cluster  processes of both servers     content  keys and values
-//! load     clients and measurements      usage    CPU time, memory, disk
+//! load     clients and measurements      objects  values like real ones
 //! rows     benchmarks                    report   tables
-//! objects  values like real ones
 //! ```
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 
@@ -16,8 +15,6 @@ mod load;
 mod objects;
 mod report;
 mod rows;
-#[path = "../src/usage.rs"]
-mod usage;
 
 use clap::Parser;
 use cluster::{Cluster, Kind, Programs};

@@ -2,8 +2,6 @@
 //! strategic merge patch of one field. Without network and storage; `cargo api-bench` measures a server with both.
 #![allow(clippy::expect_used, reason = "a benchmark of a rejected write would be wrong")]
 
-#[path = "../load/api_bench/config.rs"]
-mod config;
 mod pod;
 
 use divan::{Bencher, black_box};

@@ -1,7 +1,7 @@
 //! Stored Pod, and the requests that are benchmarked.
 
-use crate::config::CONFIG;
 use bytes::Bytes;
+use pintle_benches::POD_CONFIG;
 use pintle_catalog::catalog;
 use pintle_meta::value::to_json;
 use pintle_meta::{ObjectMut, Value};
@@ -31,8 +31,12 @@ impl Pod {
             .expect("pods are built in");
         let patch =
             br#"{"spec":{"containers":[{"name":"log-shipper","image":"registry.example/log-shipper:5"}]}}"#;
-        let mut pod =
-            Pod { resource, config: CONFIG.as_bytes().to_vec(), patch: patch.to_vec(), stored: Bytes::new() };
+        let mut pod = Pod {
+            resource,
+            config: POD_CONFIG.as_bytes().to_vec(),
+            patch: patch.to_vec(),
+            stored: Bytes::new(),
+        };
         pod.stored = pod.create();
         pod
     }

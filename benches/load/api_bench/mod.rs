@@ -4,19 +4,16 @@
 
 mod admission;
 mod client;
-mod config;
 mod failure;
 mod pod;
 mod rows;
 mod server;
-#[path = "../../src/usage.rs"]
-#[allow(dead_code, reason = "memory and disk usage are only measured by the storage benchmark")]
-mod usage;
 
 use clap::Parser;
 use client::Client;
 use failure::Failure;
 use indicatif::{ProgressBar, ProgressStyle};
+use pintle_benches::usage;
 use rows::{ROWS, Row};
 use server::Server;
 use std::path::PathBuf;

@@ -1,9 +1,9 @@
 //! Pod that is read and written: about 4 KB as JSON, including managed fields.
 
 use crate::client::Client;
-use crate::config::CONFIG;
 use crate::failure::Failure;
 use bytes::Bytes;
+use pintle_benches::POD_CONFIG;
 use pintle_meta::value::{parse, to_json};
 
 pub(crate) const PODS: &str = "/api/v1/namespaces/default/pods";
@@ -24,7 +24,7 @@ pub(crate) async fn create(client: &mut Client) -> Result<usize, Failure> {
         r#"{"apiVersion":"v1","kind":"ServiceAccount","metadata":{"name":"web"}}"#,
     )
     .await?;
-    Ok(apply(client, POD, CONFIG).await?.len())
+    Ok(apply(client, POD, POD_CONFIG).await?.len())
 }
 
 async fn apply(client: &mut Client, path: &str, config: &str) -> Result<Bytes, Failure> {
@@ -44,6 +44,6 @@ pub(crate) async fn owners_size(client: &mut Client) -> Result<usize, Failure> {
 
 /// Creates the Pod as a dry run. The time of a sync to disk varies by more than admission takes.
 pub(crate) async fn try_create(client: &mut Client) -> Result<Bytes, Failure> {
-    let pod = CONFIG.replacen(r#""name":"web""#, r#""name":"other""#, 1);
+    let pod = POD_CONFIG.replacen(r#""name":"web""#, r#""name":"other""#, 1);
     client.request("POST", &format!("{PODS}?dryRun=All"), "application/json", pod.into_bytes()).await
 }

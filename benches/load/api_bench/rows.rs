@@ -2,10 +2,10 @@
 
 use crate::admission::Extensions;
 use crate::client::Client;
-use crate::config::CONFIG;
 use crate::failure::Failure;
 use crate::pod::{MANAGER, POD, PODS};
 use clap::builder::PossibleValuesParser;
+use pintle_benches::POD_CONFIG;
 
 /// Benchmark of one request.
 #[derive(Debug)]
@@ -34,7 +34,7 @@ pub(crate) const ROWS: &[Row] = &[
     Row {
         name: "apply-same",
         about: "apply, no changes",
-        operation: Operation::Patch { content_type: APPLY, body: |_| CONFIG.to_owned() },
+        operation: Operation::Patch { content_type: APPLY, body: |_| POD_CONFIG.to_owned() },
     },
     Row {
         name: "strategic-same",
@@ -68,7 +68,7 @@ pub(crate) const ROWS: &[Row] = &[
         operation: Operation::Patch {
             content_type: APPLY,
             body: |number| {
-                CONFIG.replace(r#""annotations":{"#, &format!(r#""annotations":{{"number":"{number}","#))
+                POD_CONFIG.replace(r#""annotations":{"#, &format!(r#""annotations":{{"number":"{number}","#))
             },
         },
     },

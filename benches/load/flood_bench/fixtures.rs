@@ -8,6 +8,7 @@ use crate::progress::for_each;
 use crate::retry::retry;
 use crate::webhook::SlowWebhook;
 use bytes::Bytes;
+use pintle_benches::POD_CONFIG;
 use pintle_meta::{Value, base64};
 use pintle_transport::ApiEndpoint;
 
@@ -18,7 +19,6 @@ pub(crate) const VICTIM: &str = "victim";
 pub(crate) const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/victim/leases/leader";
 pub(crate) const JSON: &str = "application/json";
 
-const POD: &str = include_str!("../../src/pod.json");
 /// Number of Pods that are created at once.
 const CONCURRENT_CREATES: usize = 16;
 
@@ -68,7 +68,7 @@ impl Fixtures {
 impl PodConfig {
     pub(crate) fn new(namespace: &str, number: usize) -> PodConfig {
         let identity = format!(r#""name":"web-{number}","namespace":"{namespace}""#);
-        let pod = POD.replacen(r#""name":"web","namespace":"default""#, &identity, 1);
+        let pod = POD_CONFIG.replacen(r#""name":"web","namespace":"default""#, &identity, 1);
         let (before, after) = pod.split_once(r#""annotations":{"#).expect("pod.json has annotations");
 
         PodConfig {

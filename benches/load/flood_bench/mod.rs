@@ -20,9 +20,6 @@ mod progress;
 mod retry;
 mod table;
 mod tally;
-#[path = "../../src/usage.rs"]
-#[allow(dead_code, reason = "disk usage is only measured by the storage benchmark")]
-mod usage;
 mod victim;
 mod webhook;
 

@@ -4,7 +4,7 @@
 use super::args::QUANTITIES;
 use crate::failure::Failure;
 use crate::measure::{Meter, used};
-use crate::usage;
+use pintle_benches::usage;
 use pintle_soak::{Metrics, Quantity, Series};
 use std::fs;
 use std::path::PathBuf;

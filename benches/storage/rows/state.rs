@@ -4,10 +4,11 @@ use super::keys::{FILL_OPS, fill};
 use crate::cluster::{Cluster, Kind, Programs};
 use crate::content::{key, value};
 use crate::failure::Failure;
-use crate::usage::Memory;
+use pintle_benches::usage::Memory;
 use pintle_wire::etcdserverpb::kv_client::KvClient;
 use pintle_wire::etcdserverpb::{CompactionRequest, PutRequest};
 use rand::Rng;
+use rustix::process::Signal;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
@@ -62,23 +63,28 @@ pub(crate) async fn measure(
 ) -> Result<State, Failure> {
     let mut cluster = Cluster::start(kind, programs, directory, nodes).await?;
     let mut state = Vec::new();
+
     let begun = Instant::now();
     fill_all(&cluster, volume.objects).await?;
     state.push(phase(&cluster, "created", begun.elapsed(), Duration::ZERO).await?);
+
     if volume.churn > 0 {
         let begun = Instant::now();
         let cpu = cluster.cpu()?;
         write_again(&cluster, volume).await?;
         state.push(phase(&cluster, "updated, compacted", begun.elapsed(), cpu).await?);
     }
-    for (title, in_order) in [("restarted after SIGTERM", true), ("restarted after SIGKILL", false)] {
-        cluster.end(in_order).await?;
+
+    let restarts = [("restarted after SIGTERM", Signal::TERM), ("restarted after SIGKILL", Signal::KILL)];
+    for (title, signal) in restarts {
+        cluster.stop(signal).await?;
         let elapsed = cluster.run().await?;
         let cpu = cluster.cpu()?;
         let mut phase = phase(&cluster, title, elapsed, Duration::ZERO).await?;
         phase.cpu = cpu;
         state.push(phase);
     }
+
     cluster.remove().await?;
     Ok(state)
 }
@@ -109,6 +115,7 @@ async fn write_again(cluster: &Cluster, volume: Volume) -> Result<(), Failure> {
     let channels = cluster.connect(4).await?;
     let progress = Arc::new(Progress { left: AtomicU64::new(volume.churn), revision: AtomicI64::new(0) });
     let mut compact_to = 0;
+
     for part in 1..=volume.compactions {
         let stop_at = volume.churn - volume.churn * part / volume.compactions;
         let mut writing = JoinSet::new();
@@ -116,6 +123,7 @@ async fn write_again(cluster: &Cluster, volume: Volume) -> Result<(), Failure> {
             writing.spawn(write(channel.clone(), Arc::clone(&progress), stop_at, volume.objects));
         }
         join(writing).await?;
+
         if compact_to > 0 {
             let request = CompactionRequest { revision: compact_to, physical: false };
             KvClient::new(channels[0].clone()).compact(request).await?;
