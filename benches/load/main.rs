@@ -27,6 +27,7 @@ mod requests;
 mod retry;
 mod soak;
 mod watchers;
+mod webhook;
 
 use args::{LoadArgs, OutputArgs, Requests, Work};
 use clap::Parser;

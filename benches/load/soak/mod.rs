@@ -6,7 +6,6 @@ mod args;
 mod connection;
 mod output;
 mod sampler;
-mod webhook;
 
 pub(crate) use args::SoakArgs;
 
@@ -15,6 +14,7 @@ use crate::control_plane::{ControlPlane, Deployment, Program};
 use crate::failure::Failure;
 use crate::measure::Meter;
 use crate::progress::bar;
+use crate::webhook::Webhook;
 use pintle_soak::{Options, Report, Workload};
 use pintle_transport::ApiEndpoint;
 use sampler::Sampler;
@@ -26,7 +26,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
-use webhook::Webhook;
 
 /// Most samples of a run, however long it is.
 const SAMPLES: u64 = 600;

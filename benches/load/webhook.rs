@@ -28,14 +28,14 @@ use tokio_rustls::TlsAcceptor;
 const REVIEW_MAX: usize = 1 << 20;
 
 /// Serves until it is dropped. It never closes an idle connection, so that one which the server forgets is a leak.
-pub(super) struct Webhook {
-    pub(super) server: WebhookServer,
+pub(crate) struct Webhook {
+    pub(crate) server: WebhookServer,
     calls: Arc<AtomicU64>,
     _task: JoinSet<()>,
 }
 
 impl Webhook {
-    pub(super) async fn start(address: IpAddr) -> Result<Webhook, Failure> {
+    pub(crate) async fn start(address: IpAddr) -> Result<Webhook, Failure> {
         let listener = TcpListener::bind((address, 0)).await.map_err(|error| {
             Failure::Wrong(format!(
                 "cannot listen on {address}: {error}\nhelp: set --webhook-address to an address of this machine"
@@ -52,7 +52,7 @@ impl Webhook {
         Ok(Webhook { server, calls, _task: task })
     }
 
-    pub(super) fn calls(&self) -> u64 {
+    pub(crate) fn calls(&self) -> u64 {
         self.calls.load(Ordering::Relaxed)
     }
 }
