@@ -1,7 +1,9 @@
 //! Flags of `pintle-load`.
 
+use crate::api_bench::ApiBenchArgs;
 use crate::cluster::ClusterArgs;
 use crate::compare::CompareArgs;
+use crate::flood_bench::FloodArgs;
 use crate::soak::SoakArgs;
 use clap::builder::RangedU64ValueParser;
 use clap::{Args, Parser, Subcommand, ValueEnum};
@@ -71,6 +73,11 @@ pub(crate) struct EndpointArgs {
 }
 
 impl EndpointArgs {
+    /// Whether any of these flags is set. Those that are not checked require --server.
+    pub(crate) fn is_set(&self) -> bool {
+        self.kubeconfig.is_some() || self.context.is_some() || self.server.is_some()
+    }
+
     /// Reads the flags, and a kubeconfig unless --server is set.
     pub(crate) fn endpoint(&self) -> Result<ApiEndpoint, EndpointError> {
         let Some(server) = &self.server else {
@@ -91,7 +98,7 @@ impl EndpointArgs {
 }
 
 /// Output of results
-#[derive(Args, Clone, Debug, Default)]
+#[derive(Args, Clone, Debug, Default, PartialEq)]
 pub(crate) struct OutputArgs {
     /// IDs of processes whose CPU time and memory are measured
     #[arg(long = "pid", global = true, value_name = "PID", value_delimiter = ',')]
@@ -139,6 +146,10 @@ pub(crate) enum Work {
     Soak(SoakArgs),
     /// Start several API servers, and compare the costs of the same requests
     Compare(CompareArgs),
+    /// Start an API server, and measure its CPU time for reads and writes of a Pod
+    ApiBench(ApiBenchArgs),
+    /// Start API servers, and measure the latency of one client while another one floods them
+    FloodBench(FloodArgs),
     /// Delete all namespaces and objects that this program has created
     Clean,
 }

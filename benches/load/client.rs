@@ -1,12 +1,16 @@
-//! HTTP/2 connections to the API server.
+//! The HTTP/2 client of all commands. It never repeats a request, so that each attempt is measured.
 
+use crate::args::Encoding;
 use crate::failure::Failure;
 use bytes::Bytes;
-use http::{HeaderMap, Request, StatusCode, Uri, header};
+use http::{HeaderMap, Request, StatusCode, Uri};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::client::conn::http2::{self, SendRequest};
 use hyper_util::rt::TokioExecutor;
+use pintle_meta::Value;
+use pintle_soak::Call;
+use pintle_soak::media_type::PROTOBUF;
 use pintle_transport::ApiEndpoint;
 use std::sync::Arc;
 use tokio::sync::Mutex;
@@ -16,6 +20,8 @@ use tower_service::Service;
 /// Large enough for a list, and small enough that an unread stream soon blocks.
 const WIDE: Windows = Windows { stream: 1 << 20, connection: 16 << 20 };
 const NARROW: Windows = Windows { stream: 16 << 10, connection: 64 << 10 };
+/// Number of characters that a summary shows of a response.
+const SUMMARY_MAX: usize = 200;
 
 /// Flow-control windows in bytes.
 #[derive(Clone, Copy, Debug)]
@@ -28,6 +34,8 @@ struct Windows {
 #[derive(Debug)]
 pub(crate) struct Client {
     endpoint: ApiEndpoint,
+    /// Added to each request.
+    headers: Arc<HeaderMap>,
     connection: Connection,
     /// The newest connection of all clients that share one. It is replaced with the client certificate.
     newest: Arc<Mutex<Connection>>,
@@ -40,19 +48,6 @@ struct Connection {
     tls_generation: u64,
     /// Task that drives the connection; it ends with the last clone.
     _task: Arc<JoinSet<()>>,
-}
-
-/// Request.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct RequestOptions<'a> {
-    pub(crate) method: &'a str,
-    pub(crate) path: &'a str,
-    pub(crate) accept: &'a str,
-    pub(crate) content_type: &'a str,
-    pub(crate) gzip: bool,
-    /// Additional headers, such as those of impersonation.
-    pub(crate) headers: Option<&'a HeaderMap>,
-    pub(crate) body: Bytes,
 }
 
 /// Response with its whole body.
@@ -85,72 +80,82 @@ impl Client {
         let connection = Connection::open(endpoint, windows).await?;
 
         let newest = Arc::new(Mutex::new(connection.clone()));
-        Ok(Client { endpoint: endpoint.clone(), connection, newest })
+        Ok(Client { endpoint: endpoint.clone(), headers: Arc::default(), connection, newest })
+    }
+
+    /// Adds headers to each request, such as those of impersonation.
+    pub(crate) fn with_headers(self, headers: HeaderMap) -> Client {
+        Client { headers: Arc::new(headers), ..self }
     }
 
     /// Returns another client on the same connection.
     pub(crate) fn share(&self) -> Client {
         Client {
             endpoint: self.endpoint.clone(),
+            headers: Arc::clone(&self.headers),
             connection: self.connection.clone(),
             newest: Arc::clone(&self.newest),
         }
     }
 
-    /// Sends a request, and reads the response regardless of its status.
-    ///
-    /// # Errors
-    /// If there is no response.
-    pub(crate) async fn request(&mut self, options: &RequestOptions<'_>) -> Result<Response, Failure> {
-        let (status, body) = self.open(options).await?;
-        Ok(Response { status, body: body.collect().await?.to_bytes() })
+    /// Sends a request that must succeed, and returns the body.
+    pub(crate) async fn must(&mut self, call: &Call) -> Result<Bytes, Failure> {
+        Ok(self.must_open(call).await?.collect().await?.to_bytes())
     }
 
-    /// Sends a request that must succeed.
-    ///
-    /// # Errors
-    /// The response of the server.
-    pub(crate) async fn must(&mut self, options: &RequestOptions<'_>) -> Result<Bytes, Failure> {
-        Ok(self.must_open(options).await?.collect().await?.to_bytes())
+    /// Sends a request that must succeed, and decodes the body.
+    pub(crate) async fn fetch(&mut self, call: &Call) -> Result<Value, Failure> {
+        let encoding = if call.accept == PROTOBUF { Encoding::Protobuf } else { Encoding::Json };
+        encoding.decode(&self.must(call).await?)
+    }
+
+    /// Sends a request that must succeed, and reads the body without keeping it: a list may have a gigabyte.
+    pub(crate) async fn discard(&mut self, call: &Call) -> Result<(), Failure> {
+        let mut body = self.must_open(call).await?;
+        while let Some(frame) = body.frame().await {
+            frame?;
+        }
+        Ok(())
     }
 
     /// Sends a request that must succeed, and returns the body as a stream.
-    ///
-    /// # Errors
-    /// The response of the server.
-    pub(crate) async fn must_open(&mut self, options: &RequestOptions<'_>) -> Result<Incoming, Failure> {
-        let (status, body) = self.open(options).await?;
+    pub(crate) async fn must_open(&mut self, call: &Call) -> Result<Incoming, Failure> {
+        let (status, body) = self.open(call.to_request()?).await?;
         if status.is_success() {
             return Ok(body);
         }
 
         let body = body.collect().await?.to_bytes();
-        let words = String::from_utf8_lossy(&body);
-        Err(Failure::Server(format!("{} {}: {status}: {}", options.method, options.path, words.trim_end())))
+        let text = String::from_utf8_lossy(&body);
+        Err(Failure::Server(format!("{} {}: {status}: {}", call.method, call.path, text.trim_end())))
     }
 
-    /// Sends a request, and returns the body as a stream.
-    ///
-    /// # Errors
-    /// If there is no response.
-    pub(crate) async fn open(
-        &mut self,
-        options: &RequestOptions<'_>,
-    ) -> Result<(StatusCode, Incoming), Failure> {
-        let mut request = Request::builder().method(options.method).uri(options.path);
-        for (name, value) in [(header::ACCEPT, options.accept), (header::CONTENT_TYPE, options.content_type)]
-        {
-            if !value.is_empty() {
-                request = request.header(name, value);
-            }
+    /// Sends a create that may find its object present.
+    pub(crate) async fn ensure(&mut self, create: &Call) -> Result<(), Failure> {
+        self.tolerate(&[StatusCode::CONFLICT], create).await
+    }
+
+    /// Sends a request that must succeed, or fail with one of these statuses.
+    pub(crate) async fn tolerate(&mut self, statuses: &[StatusCode], call: &Call) -> Result<(), Failure> {
+        let response = self.request(call).await?;
+        if response.status.is_success() || statuses.contains(&response.status) {
+            return Ok(());
         }
-        if options.gzip {
-            request = request.header(header::ACCEPT_ENCODING, "gzip");
+        Err(Failure::Server(format!("{} {}: {}", call.method, call.path, response.summary())))
+    }
+
+    /// Sends a request, and reads the response regardless of its status.
+    pub(crate) async fn request(&mut self, call: &Call) -> Result<Response, Failure> {
+        let (status, body) = self.open(call.to_request()?).await?;
+        Ok(Response { status, body: body.collect().await?.to_bytes() })
+    }
+
+    /// Sends a request, and returns the body as a stream regardless of the status.
+    pub(crate) async fn open(&mut self, request: Request<Bytes>) -> Result<(StatusCode, Incoming), Failure> {
+        let mut request = request.map(Full::new);
+        for (name, value) in self.headers.iter() {
+            request.headers_mut().append(name, value.clone());
         }
-        for (name, value) in options.headers.into_iter().flatten() {
-            request = request.header(name, value);
-        }
-        let mut request = request.body(Full::new(options.body.clone()))?;
 
         let credentials = self.endpoint.credentials().await?;
         self.endpoint.prepare(&mut request, &credentials)?;
@@ -179,6 +184,15 @@ impl Client {
     }
 }
 
+impl Response {
+    /// The status, and the first characters of the body.
+    pub(crate) fn summary(&self) -> String {
+        let body = String::from_utf8_lossy(&self.body);
+        let start: String = body.chars().filter(|char| !char.is_control()).take(SUMMARY_MAX).collect();
+        format!("{}: {start}", self.status)
+    }
+}
+
 impl Connection {
     async fn open(endpoint: &ApiEndpoint, windows: Windows) -> Result<Connection, Failure> {
         let url: Uri = endpoint.url().parse().map_err(http::Error::from)?;
@@ -196,6 +210,7 @@ impl Connection {
         let mut builder = http2::Builder::new(TokioExecutor::new());
         builder.initial_stream_window_size(windows.stream).initial_connection_window_size(windows.connection);
         let (sender, connection) = builder.handshake(stream).await?;
+
         let mut task = JoinSet::new();
         task.spawn(async move {
             // Pending requests report the error.

@@ -1,9 +1,10 @@
 //! Processes of an API server and its storage, in a temporary directory. Both implementations get the same
 //! flags, and keep their defaults for flow control.
 
-use crate::client::{Client, RequestOptions};
+use crate::client::Client;
 use crate::failure::Failure;
 use pintle_benches::{Member, Process};
+use pintle_soak::Call;
 use pintle_storage::suite::free_ports;
 use pintle_transport::{ApiEndpoint, EndpointFlags};
 use rcgen::{CertificateParams, KeyPair, PKCS_RSA_SHA256};
@@ -72,7 +73,7 @@ pub(crate) struct ControlPlane {
     processes: Vec<Process>,
     directory: TempDir,
     url: String,
-    pub(crate) admin_token: String,
+    admin_token: String,
     pub(crate) certificate: Certificate,
 }
 
@@ -142,6 +143,11 @@ impl ControlPlane {
         self.path("kubeconfig")
     }
 
+    /// The API server with the token of the administrator.
+    pub(crate) fn admin_endpoint(&self) -> Result<ApiEndpoint, Failure> {
+        self.endpoint(Some(&self.admin_token))
+    }
+
     /// The API server with a bearer token, or for anonymous requests.
     pub(crate) fn endpoint(&self, token: Option<&str>) -> Result<ApiEndpoint, Failure> {
         let mut flags = EndpointFlags {
@@ -197,8 +203,8 @@ impl ControlPlane {
     }
 
     async fn wait_until_ready(&mut self) -> Result<(), Failure> {
-        let endpoint = self.endpoint(Some(&self.admin_token))?;
-        let readyz = RequestOptions { method: "GET", path: "/readyz", ..RequestOptions::default() };
+        let endpoint = self.admin_endpoint()?;
+        let readyz = Call::get("/readyz");
         let probe = async || Client::connect(&endpoint).await?.must(&readyz).await;
 
         let deadline = Instant::now() + START_TIMEOUT;

@@ -1,7 +1,6 @@
 //! Fan-out of changes to watchers of all objects and of single objects, and idle watchers.
 
 use crate::args::{By, Encoding, Fanout, Idle, Kind};
-use crate::call::Call;
 use crate::client::Client;
 use crate::failure::Failure;
 use crate::frames::Stamp;
@@ -178,8 +177,8 @@ impl Watchers {
         let small = |number: u64| u32::try_from(number).unwrap_or(u32::MAX);
         let stamp = Stamp { object: small(index as u64), change: small(change), sent: self.meter.now() };
 
-        let call = Call::update(object.path(), encoding, &object.document(&stamp.text()))?;
-        self.writers.client(index).must(&call.options()).await?;
+        let call = encoding.update(object.path(), &object.document(&stamp.text()))?;
+        self.writers.client(index).must(&call).await?;
 
         self.sent[index].store(change, Ordering::Relaxed);
         Ok(())
@@ -231,7 +230,7 @@ fn narrow(by: By, object: &TestObject) -> WatchTarget {
 /// Current resourceVersion.
 pub(crate) async fn revision(client: &mut Client, kind: Kind) -> Result<String, Failure> {
     let path = format!("/api/v1/{}?limit=1", kind.plural());
-    let list = Call::get(path, Encoding::Json).fetch(client).await?;
+    let list = client.fetch(&Encoding::Json.get(path)).await?;
     Ok(list.resource_version().to_owned())
 }
 

@@ -1,42 +1,42 @@
 //! Latency of `/livez` while the largest objects that the API accepts are written and listed.
 
 use crate::args::Livez;
-use crate::client::{Client, RequestOptions};
+use crate::client::Client;
 use crate::failure::Failure;
 use crate::measure::{Measured, Meter, measure};
 use crate::namespaces::make_namespaces;
 use crate::progress::bar;
-use crate::requests::short;
 use bytes::Bytes;
 use futures_util::future::try_join_all;
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
+use pintle_soak::Call;
+use pintle_soak::media_type::{APPLY, JSON, JSON_PATCH, MERGE_PATCH, STRATEGIC_PATCH};
 use pintle_transport::ApiEndpoint;
 use std::cell::Cell;
 use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
-/// Interval of probes.
-const PROBE_EVERY: Duration = Duration::from_millis(10);
+const PROBE_INTERVAL: Duration = Duration::from_millis(10);
 /// Number of keys in the ConfigMap that is changed by JSON patches.
-const MOVED_AMONG: usize = 40_000;
+const JSON_PATCH_KEYS: usize = 40_000;
 /// Maximum number of operations that kube-apiserver accepts in a JSON patch.
 const OPERATIONS: usize = 10_000;
 
-const APPLY: &str = "application/apply-patch+yaml";
-const JSON: &str = "application/json";
-const JSON_PATCH: &str = "application/json-patch+json";
-const MERGE_PATCH: &str = "application/merge-patch+json";
-const STRATEGIC_PATCH: &str = "application/strategic-merge-patch+json";
 const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io";
+/// Name in the report, and content type. Each has a client and a ConfigMap of its own.
+const PATCHES: [(&str, &str); 4] = [
+    ("apply", APPLY),
+    ("merge patch", MERGE_PATCH),
+    ("strategic merge patch", STRATEGIC_PATCH),
+    ("JSON patch", JSON_PATCH),
+];
 
-/// Client that repeats the same requests.
-struct Work {
+/// Client that repeats the same requests in turn.
+struct Worker {
     name: &'static str,
     client: Client,
-    path: String,
-    /// Method, content type and body of each request.
-    requests: Requests,
+    calls: Vec<Call>,
     count: u64,
     slowest: Duration,
 }
@@ -48,122 +48,129 @@ struct Work {
 pub(crate) async fn run(args: &Livez, endpoint: &ApiEndpoint, pids: &[u32]) -> Result<Measured, Failure> {
     let mut prober = Client::connect(endpoint).await?;
     let namespace = make_namespaces(&mut prober, 1).await?.remove(0);
-    let mut works = Vec::new();
-    for name in ["apply", "merge patch", "strategic merge patch", "JSON patch"] {
-        let object = format!("large-{}-{:x}", name.replace(' ', "-").to_lowercase(), std::process::id());
-        let (prepared, requests) = requests(name, &object, args.keys);
-        let path = format!("/api/v1/namespaces/{namespace}/configmaps/{object}");
-        let mut work = Work {
-            name,
-            client: Client::connect(endpoint).await?,
-            path,
-            requests,
-            count: 0,
-            slowest: Duration::ZERO,
-        };
-        work.send("PATCH", APPLY, prepared).await?;
-        works.push(work);
-    }
-    let lists = Work {
-        name: "list as table",
-        client: Client::connect(endpoint).await?,
-        path: format!("/api/v1/namespaces/{namespace}/configmaps"),
-        requests: vec![("GET", "", Bytes::new())],
-        count: 0,
-        slowest: Duration::ZERO,
-    };
-    works.push(lists);
+    let mut workers = create_workers(endpoint, &namespace, args.keys).await?;
 
     let meter = Meter::new();
-    let over = Cell::new(false);
-    let length = Duration::from_secs_f64(args.seconds);
+    let is_over = Cell::new(false);
     let load = async {
         let probes = async {
-            let probed = probe(&mut prober, &meter, length).await;
-            over.set(true);
+            let probed = probe(&mut prober, &meter, Duration::from_secs_f64(args.seconds)).await;
+            is_over.set(true);
             probed
         };
-        let writes = try_join_all(works.iter_mut().map(|work| work.repeat(&over)));
-        tokio::try_join!(probes, writes).map(|_| ())
+        let requests = try_join_all(workers.iter_mut().map(|worker| worker.repeat(&is_over)));
+        tokio::try_join!(probes, requests).map(|_| ())
     };
     let title = "GET /livez during requests with the largest objects".to_owned();
     let mut measured = measure(title, "probes", pids, &meter, load).await?;
-    for work in &works {
-        let slowest = work.slowest.as_secs_f64() * 1000.0;
-        measured.facts.push((work.name, format!("{} requests, slowest {slowest:.0} ms", work.count)));
+
+    for worker in &workers {
+        let slowest = worker.slowest.as_secs_f64() * 1000.0;
+        measured.facts.push((worker.name, format!("{} requests, slowest {slowest:.0} ms", worker.count)));
     }
-    let allowed = Duration::from_millis(args.latency_max);
-    let late = measured.latencies.max() > u64::try_from(allowed.as_micros()).unwrap_or(u64::MAX);
-    if late {
-        let words = format!("latency of /livez above {} ms (--latency-max)", args.latency_max);
-        measured.failures.insert(words, 1);
+
+    if Duration::from_micros(measured.latencies.max()) > Duration::from_millis(args.latency_max) {
+        let message = format!("latency of /livez above {} ms (--latency-max)", args.latency_max);
+        measured.failures.insert(message, 1);
     }
     Ok(measured)
 }
 
-async fn probe(client: &mut Client, meter: &Meter, length: Duration) -> Result<(), Failure> {
-    let begun = Instant::now();
-    let mut ticks = interval(PROBE_EVERY);
+/// Connects the workers, and creates their ConfigMaps.
+async fn create_workers(
+    endpoint: &ApiEndpoint,
+    namespace: &str,
+    keys: usize,
+) -> Result<Vec<Worker>, Failure> {
+    let config_maps = format!("/api/v1/namespaces/{namespace}/configmaps");
+    let mut workers = Vec::new();
+
+    for (name, content_type) in PATCHES {
+        let object = format!("large-{}-{:x}", name.replace(' ', "-").to_lowercase(), std::process::id());
+        let path = format!("{config_maps}/{object}");
+        let (config, bodies) = bodies(content_type, &object, keys);
+
+        let calls = bodies.map(|body| patch(&path, content_type, body));
+        let mut worker = Worker::connect(endpoint, name, calls.into()).await?;
+        worker.client.must(&patch(&path, APPLY, config)).await?;
+        workers.push(worker);
+    }
+
+    let list = Call::get(config_maps).accept(TABLE);
+    workers.push(Worker::connect(endpoint, "list as table", vec![list]).await?);
+    Ok(workers)
+}
+
+async fn probe(client: &mut Client, meter: &Meter, duration: Duration) -> Result<(), Failure> {
+    let livez = Call::get("/livez");
+    let mut ticks = interval(PROBE_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let bar = bar(u64::try_from(length.as_millis()).unwrap_or(u64::MAX), "milliseconds");
-    while begun.elapsed() < length {
+    let bar = bar(duration.as_millis() as u64, "milliseconds");
+
+    let started = Instant::now();
+    while started.elapsed() < duration {
         ticks.tick().await;
+
         let sent_at = Instant::now();
-        let response = client
-            .request(&RequestOptions { method: "GET", path: "/livez", ..RequestOptions::default() })
-            .await?;
-        match response.status.is_success() {
-            true => meter.took(sent_at.elapsed(), response.body.len()),
-            false => meter.failed(format!("/livez: {}: {}", response.status, short(&response.body))),
+        let response = client.request(&livez).await?;
+        if response.status.is_success() {
+            meter.took(sent_at.elapsed(), response.body.len());
+        } else {
+            meter.failed(format!("/livez: {}", response.summary()));
         }
-        bar.set_position(u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX));
+        bar.set_position(started.elapsed().as_millis() as u64);
     }
     bar.finish_and_clear();
     Ok(())
 }
 
-impl Work {
-    async fn repeat(&mut self, over: &Cell<bool>) -> Result<(), Failure> {
-        for (method, content_type, body) in self.requests.clone().into_iter().cycle() {
-            if over.get() {
+impl Worker {
+    async fn connect(
+        endpoint: &ApiEndpoint,
+        name: &'static str,
+        calls: Vec<Call>,
+    ) -> Result<Worker, Failure> {
+        let client = Client::connect(endpoint).await?;
+        Ok(Worker { name, client, calls, count: 0, slowest: Duration::ZERO })
+    }
+
+    async fn repeat(&mut self, is_over: &Cell<bool>) -> Result<(), Failure> {
+        for call in self.calls.iter().cycle() {
+            if is_over.get() {
                 break;
             }
+
             let sent_at = Instant::now();
-            self.send(method, content_type, body).await?;
+            self.client.must(call).await?;
             self.count += 1;
             self.slowest = self.slowest.max(sent_at.elapsed());
         }
         Ok(())
     }
-
-    async fn send(&mut self, method: &str, content_type: &str, body: Bytes) -> Result<(), Failure> {
-        let (path, accept) = match method {
-            "GET" => (self.path.clone(), TABLE),
-            "PATCH" if content_type == APPLY => (format!("{}?fieldManager=load&force=true", self.path), JSON),
-            _ => (format!("{}?fieldManager=load", self.path), JSON),
-        };
-        let options =
-            RequestOptions { method, path: &path, accept, content_type, body, ..RequestOptions::default() };
-        self.client.must(&options).await.map(drop)
-    }
 }
 
-type Requests = Vec<(&'static str, &'static str, Bytes)>;
+fn patch(path: &str, content_type: &'static str, body: Bytes) -> Call {
+    let force = if content_type == APPLY { "&force=true" } else { "" };
+    Call::patch(format!("{path}?fieldManager=load{force}"), content_type, body).accept(JSON)
+}
 
-/// Apply configuration that creates the object of a client, and the requests that the client repeats.
-fn requests(name: &str, object: &str, keys: usize) -> (Bytes, Requests) {
+/// The apply configuration that creates a ConfigMap, and two patches of which the second undoes the first.
+fn bodies(content_type: &str, name: &str, keys: usize) -> (Bytes, [Bytes; 2]) {
     let empty = Value::from("");
-    if name == "JSON patch" {
-        let moves = |from, to| ("PATCH", JSON_PATCH, moves(from, to, keys.min(OPERATIONS)));
-        return (config_map(object, keys.min(MOVED_AMONG), &empty), vec![moves("", "z"), moves("z", "")]);
+    if content_type == JSON_PATCH {
+        let config = config_map(name, keys.min(JSON_PATCH_KEYS), &empty);
+        let moved = keys.min(OPERATIONS);
+        return (config, [moves("", "z", moved), moves("z", "", moved)]);
     }
-    let full = config_map(object, keys, &empty);
-    let (content_type, dropped) = match name {
-        "apply" => (APPLY, config_map(object, 1, &empty)),
-        "merge patch" => (MERGE_PATCH, config_map(object, keys, &Value::Null)),
-        _ => (STRATEGIC_PATCH, config_map(object, keys, &Value::Null)),
+
+    // An apply removes the keys that it omits, and the other patches those that are null.
+    let removal = if content_type == APPLY {
+        config_map(name, 1, &empty)
+    } else {
+        config_map(name, keys, &Value::Null)
     };
-    (full.clone(), vec![("PATCH", content_type, dropped), ("PATCH", content_type, full)])
+    let config = config_map(name, keys, &empty);
+    (config.clone(), [removal, config])
 }
 
 /// ConfigMap with this number of keys, each of four characters.

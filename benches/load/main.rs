@@ -1,17 +1,20 @@
 //! Load generator for any Kubernetes API server: requests, lists, leases and watches, with the CPU time and memory of
-//! the server. It has a single thread, to leave the other cores to the server.
+//! the server. It has a single thread, to leave the other cores to the server; only `flood-bench` adds two.
+//!
+//! Every command sends its requests through `client`. Those that start their own servers do so with `control_plane`.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 
+mod api_bench;
 mod args;
 mod call;
 mod client;
 mod cluster;
 mod compare;
-#[allow(dead_code, reason = "only the flood benchmark shows a kubeconfig")]
 mod control_plane;
 mod crds;
 mod failure;
 mod fanout;
+mod flood_bench;
 mod frames;
 mod livez;
 mod machine;
@@ -31,10 +34,11 @@ mod webhook;
 
 use args::{LoadArgs, OutputArgs, Requests, Work};
 use clap::Parser;
-use client::{Client, RequestOptions};
+use client::Client;
 use failure::Failure;
 use machine::Machine;
 use measure::Measured;
+use pintle_soak::Call;
 use pintle_transport::ApiEndpoint;
 use requests::Verb;
 use std::collections::BTreeMap;
@@ -76,18 +80,46 @@ async fn run(args: &LoadArgs) -> Result<ExitCode, Failure> {
         Work::Cluster(cluster) => cluster::run(cluster, &endpoint(args).await?, pids).await?,
         Work::Soak(soak) => return soak::run(soak, args).await,
         Work::Compare(compare) => return compare::run(compare, args).await.map(|()| ExitCode::SUCCESS),
+        Work::ApiBench(bench) => return run_benchmark(api_bench::run(bench), args).await,
+        Work::FloodBench(bench) => return run_benchmark(flood_bench::run(bench), args).await,
         Work::Clean => {
             let namespaces = requests::clean(&endpoint(args).await?).await?;
             println!("deleted the contents of {namespaces} namespaces, which are now terminating");
             return Ok(ExitCode::SUCCESS);
         }
     };
+
     write_report(&measured, &Machine::look(), &args.report)?;
     Ok(ExitCode::SUCCESS)
 }
 
 async fn repeat(verb: Verb, requests: &Requests, args: &LoadArgs) -> Result<Measured, Failure> {
     requests::run(verb, requests, &endpoint(args).await?, &args.report.pids).await
+}
+
+/// Runs a benchmark that starts its own servers, and only prints a table.
+async fn run_benchmark(
+    benchmark: impl Future<Output = Result<(), Failure>>,
+    args: &LoadArgs,
+) -> Result<ExitCode, Failure> {
+    if args.endpoint.is_set() || args.report != OutputArgs::default() {
+        return Err(Failure::Wrong(
+            "this benchmark starts its own servers, and only prints a table\n\
+             help: remove --kubeconfig, --context, --server, --pid, --json-file, --plot and --allow-errors"
+                .to_owned(),
+        ));
+    }
+
+    until_interrupted(benchmark).await?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Ctrl-C drops the work, which stops its servers and deletes their data.
+async fn until_interrupted<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+    tokio::select! {
+        result = work => result,
+        _ = tokio::signal::ctrl_c() => Err(Failure::Wrong("interrupted".to_owned())),
+    }
 }
 
 /// The server that the flags name.
@@ -99,8 +131,7 @@ async fn endpoint(args: &LoadArgs) -> Result<ApiEndpoint, Failure> {
 
 /// Warns about a Pintle server without a build date, which only release builds have.
 async fn warn_if_not_optimized(endpoint: &ApiEndpoint) -> Result<(), Failure> {
-    let options = RequestOptions { method: "GET", path: "/version", ..RequestOptions::default() };
-    let response = Client::connect(endpoint).await?.request(&options).await?;
+    let response = Client::connect(endpoint).await?.request(&Call::get("/version")).await?;
     if let Ok(version) = pintle_meta::value::parse(&response.body)
         && version.text_at(&["gitVersion"]).ends_with("+pintle")
         && version.text_at(&["buildDate"]).is_empty()
@@ -114,12 +145,14 @@ async fn warn_if_not_optimized(endpoint: &ApiEndpoint) -> Result<(), Failure> {
 fn write_report(measured: &Measured, machine: &Machine, to: &OutputArgs) -> Result<(), Failure> {
     let table = report::table(measured, machine);
     print!("{table}");
+
     if let Some(path) = &to.json_file {
         write(path, &report::json(measured, machine))?;
     }
     if let Some(path) = &to.plot {
         write(path, plot::page(measured, &table).as_bytes())?;
     }
+
     check_failures(&measured.failures, to)
 }
 

@@ -1,10 +1,9 @@
-//! The namespaces of this program.
+//! The namespaces of this program, and their service accounts.
 
 use crate::args::Encoding::Json;
-use crate::call::Call;
 use crate::client::Client;
 use crate::failure::Failure;
-use crate::manifests::named;
+use crate::manifests::{manifest, named};
 use crate::objects::{self, NAMESPACE, is_managed};
 use pintle_meta::{Object, Value};
 
@@ -31,15 +30,28 @@ pub(crate) async fn make_namespaces(client: &mut Client, count: usize) -> Result
 
 /// With the service account that Pods need, as the server may have no controller that creates it.
 pub(crate) async fn create_namespace(client: &mut Client, name: &str) -> Result<(), Failure> {
-    Call::create("/api/v1/namespaces".to_owned(), Json, &objects::namespace(name))?.ensure(client).await?;
+    client.ensure(&Json.create("/api/v1/namespaces", &objects::namespace(name))?).await?;
 
     let accounts = format!("/api/v1/namespaces/{name}/serviceaccounts");
-    Call::create(accounts, Json, &named("ServiceAccount", "default"))?.ensure(client).await
+    client.ensure(&Json.create(accounts, &named("ServiceAccount", "default"))?).await
+}
+
+/// Returns a token of a service account, which is valid for a week.
+pub(crate) async fn request_token(
+    client: &mut Client,
+    namespace: &str,
+    name: &str,
+) -> Result<String, Failure> {
+    let path = format!("/api/v1/namespaces/{namespace}/serviceaccounts/{name}/token");
+    let request = manifest(r#"{"spec": {"expirationSeconds": 604800}}"#);
+
+    let response = client.fetch(&Json.create(path, &request)?).await?;
+    Ok(response.text_at(&["status", "token"]).to_owned())
 }
 
 /// Namespaces with a name that this program could have chosen.
 pub(crate) async fn list_namespaces(client: &mut Client) -> Result<Vec<Value>, Failure> {
-    let list = Call::get("/api/v1/namespaces".to_owned(), Json).fetch(client).await?;
+    let list = client.fetch(&Json.get("/api/v1/namespaces")).await?;
     let items = list.items_at(&["items"]).iter();
     Ok(items.filter(|item| item.name().starts_with(NAMESPACE)).cloned().collect())
 }

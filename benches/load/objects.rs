@@ -8,6 +8,7 @@ use pintle_meta::value::{parse, to_json};
 use pintle_meta::{GroupVersion, Object, ObjectMut, Value};
 use pintle_schema::protobuf::{self, Envelope};
 use pintle_schema::{Struct, decode};
+use pintle_soak::media_type::{JSON, PROTOBUF};
 use std::sync::Arc;
 
 /// Prefix of the namespaces that this program creates.
@@ -43,8 +44,8 @@ impl Kind {
 impl Encoding {
     pub(crate) fn media_type(self) -> &'static str {
         match self {
-            Encoding::Json => "application/json",
-            Encoding::Protobuf => "application/vnd.kubernetes.protobuf",
+            Encoding::Json => JSON,
+            Encoding::Protobuf => PROTOBUF,
         }
     }
 

@@ -1,8 +1,7 @@
 //! Concurrent clients that each send one request after the other.
 
-use crate::args::{Encoding, Kind, Lists, Requests};
-use crate::call::Call;
-use crate::client::{Client, RequestOptions};
+use crate::args::{Encoding, Lists, Requests};
+use crate::client::Client;
 use crate::cluster;
 use crate::crds;
 use crate::failure::Failure;
@@ -12,13 +11,13 @@ use crate::namespaces::{list_namespaces, make_namespaces};
 use crate::objects::{self, MANAGED_BY, PROGRAM, STAMP, TestObject, is_managed};
 use crate::pool::Pool;
 use crate::progress::bar;
-use bytes::Bytes;
 use futures_util::future::try_join_all;
+use http::StatusCode;
 use indicatif::ProgressBar;
 use pintle_meta::Object;
-use pintle_soak::ADMISSION_COLLECTIONS;
+use pintle_soak::media_type::MERGE_PATCH;
+use pintle_soak::{ADMISSION_COLLECTIONS, Call};
 use pintle_transport::ApiEndpoint;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -152,73 +151,54 @@ impl Worker {
 
         let TestObject { namespace, name, .. } = &self.object;
         let leases = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases");
-        let create = Call::create(leases, self.encoding, &objects::lease(namespace, name, 0, ""))?;
-        self.resource_version = create.fetch(&mut self.client).await?.resource_version().to_owned();
+        let create = self.encoding.create(leases, &objects::lease(namespace, name, 0, ""))?;
+        self.resource_version = self.client.fetch(&create).await?.resource_version().to_owned();
         Ok(())
     }
 
     async fn work(&mut self, meter: &Meter, limit: &Limit) -> Result<(), Failure> {
         while let Some(number) = limit.next() {
             self.turn += 1;
-            let (method, path, content_type, body) = self.next(meter, number)?;
-            let options = RequestOptions {
-                method,
-                path: &path,
-                accept: self.encoding.media_type(),
-                content_type,
-                body,
-                ..RequestOptions::default()
-            };
+            let call = self.next_call(meter, number)?;
+
             let sent_at = Instant::now();
-            let response = self.client.request(&options).await?;
-            if response.status.is_success() {
-                meter.took(sent_at.elapsed(), response.body.len());
-            } else {
-                meter.failed(format!("{}: {}", response.status, short(&response.body)));
+            let response = self.client.request(&call).await?;
+            if !response.status.is_success() {
+                meter.failed(response.summary());
+                continue;
             }
-            if self.verb == Verb::Lease && response.status.is_success() {
+            meter.took(sent_at.elapsed(), response.body.len());
+
+            if self.verb == Verb::Lease {
                 self.resource_version = self.encoding.decode(&response.body)?.resource_version().to_owned();
             }
         }
         Ok(())
     }
 
-    fn next(
-        &mut self,
-        meter: &Meter,
-        number: u64,
-    ) -> Result<(&'static str, String, &'static str, Bytes), Failure> {
+    fn next_call(&self, meter: &Meter, number: u64) -> Result<Call, Failure> {
+        let Worker { encoding, object, .. } = self;
         let stamp = Stamp { object: 0, change: self.turn, sent: meter.now() }.text();
-        let media_type = self.encoding.media_type();
-        Ok(match self.verb {
-            Verb::Create => {
-                let object =
-                    TestObject { name: format!("{}-{number}", self.object.name), ..self.object.clone() };
-                ("POST", object.collection(), media_type, self.encoding.encode(&object.document(&stamp))?)
-            }
-            Verb::Update => {
-                ("PUT", self.object.path(), media_type, self.encoding.encode(&self.object.document(&stamp))?)
-            }
-            Verb::Patch => {
-                let patch = format!("{{\"metadata\":{{\"annotations\":{{\"{STAMP}\":\"{stamp}\"}}}}}}");
-                ("PATCH", self.object.path(), "application/merge-patch+json", patch.into())
-            }
-            Verb::Get => ("GET", self.object.path(), "", Bytes::new()),
-            Verb::Lease => {
-                let namespace = &self.object.namespace;
-                let name = &self.object.name;
-                let micros = meter.now() / 1000;
-                let lease = objects::lease(namespace, name, micros, &self.resource_version);
-                let path = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{name}");
-                ("PUT", path, media_type, self.encoding.encode(&lease)?)
-            }
-        })
-    }
-}
 
-/// First characters of an error response.
-pub(crate) fn short(body: &[u8]) -> String {
-    String::from_utf8_lossy(body).chars().filter(|char| !char.is_control()).take(200).collect()
+        match self.verb {
+            Verb::Create => {
+                let new = TestObject { name: format!("{}-{number}", object.name), ..object.clone() };
+                encoding.create(new.collection(), &new.document(&stamp))
+            }
+            Verb::Update => encoding.update(object.path(), &object.document(&stamp)),
+            Verb::Patch => {
+                let patch = format!(r#"{{"metadata":{{"annotations":{{"{STAMP}":"{stamp}"}}}}}}"#);
+                Ok(Call::patch(object.path(), MERGE_PATCH, patch).accept(encoding.media_type()))
+            }
+            Verb::Get => Ok(encoding.get(object.path())),
+            Verb::Lease => {
+                let TestObject { namespace, name, .. } = object;
+                let lease = objects::lease(namespace, name, meter.now() / 1000, &self.resource_version);
+                let path = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{name}");
+                encoding.update(path, &lease)
+            }
+        }
+    }
 }
 
 /// Creates an object unless it exists.
@@ -231,9 +211,9 @@ pub(crate) async fn ensure(
     encoding: Encoding,
 ) -> Result<(), Failure> {
     let stamp = Stamp { object: 0, change: 0, sent: 0 }.text();
-    Call::create(object.collection(), encoding, &object.document(&stamp))?.ensure(client).await?;
+    client.ensure(&encoding.create(object.collection(), &object.document(&stamp))?).await?;
 
-    object.take(Call::get(object.path(), encoding).fetch(client).await?);
+    object.take(client.fetch(&encoding.get(object.path())).await?);
     Ok(())
 }
 
@@ -244,73 +224,72 @@ pub(crate) async fn ensure(
 pub(crate) async fn lists(args: &Lists, endpoint: &ApiEndpoint, pids: &[u32]) -> Result<Measured, Failure> {
     let objects = &args.objects;
     let pool = Pool::open(endpoint, objects.connections).await?;
-    let meter = Arc::new(Meter::new());
+    let meter = Meter::new();
     let bar = bar(args.rounds, "lists");
     let taken = AtomicU64::new(0);
+
     let work = async {
-        let workers = (0..objects.clients.max(1)).map(|number| {
-            let mut client = pool.client(number);
-            let meter = &meter;
-            let taken = &taken;
-            let bar = &bar;
-            async move {
-                while taken.fetch_add(1, Ordering::Relaxed) < args.rounds {
-                    let sent_at = Instant::now();
-                    match list(&mut client, args).await? {
-                        Ok(bytes) => meter.took(sent_at.elapsed(), bytes),
-                        Err(message) => meter.failed(message),
-                    }
-                    bar.inc(1);
-                }
-                Ok::<_, Failure>(())
-            }
-        });
-        try_join_all(workers).await?;
+        let start_client = |number| repeat_list(pool.client(number), args, &taken, &meter, &bar);
+        try_join_all((0..objects.clients).map(start_client)).await?;
         bar.finish_and_clear();
         Ok(())
     };
-    let form = objects.encoding.media_type();
+
+    let media_type = objects.encoding.media_type();
     let gzip = if args.gzip { ", gzip" } else { "" };
-    let title = format!("list {}, {form}{gzip}, {} clients", objects.kind.plural(), objects.clients);
+    let title = format!("list {}, {media_type}{gzip}, {} clients", objects.kind.plural(), objects.clients);
     measure(title, "lists", pids, &meter, work).await
 }
 
-/// Lists all pages. Returns the size of the response, or the error of the server.
-async fn list(client: &mut Client, args: &Lists) -> Result<Result<usize, String>, Failure> {
+/// One client, which lists until all clients together have `taken` all rounds.
+async fn repeat_list(
+    mut client: Client,
+    args: &Lists,
+    taken: &AtomicU64,
+    meter: &Meter,
+    bar: &ProgressBar,
+) -> Result<(), Failure> {
+    while taken.fetch_add(1, Ordering::Relaxed) < args.rounds {
+        list(&mut client, args, meter).await?;
+        bar.inc(1);
+    }
+    Ok(())
+}
+
+/// Gets all pages of a list, and records them as one request.
+async fn list(client: &mut Client, args: &Lists, meter: &Meter) -> Result<(), Failure> {
     let encoding = args.objects.encoding;
-    let mut token = String::new();
+    let path = format!("/api/v1/{}?limit={}", args.objects.kind.plural(), args.limit);
+    let mut position = format!("resourceVersion={}", args.resource_version);
     let mut bytes = 0;
+    let sent_at = Instant::now();
+
     loop {
-        let mut path = format!("/api/v1/{}?limit={}", args.objects.kind.plural(), args.limit);
-        if token.is_empty() {
-            path.push_str(&format!("&resourceVersion={}", args.resource_version));
-        } else {
-            path.push_str(&format!("&continue={token}"));
-        }
-        let options = RequestOptions {
-            method: "GET",
-            path: &path,
-            accept: encoding.media_type(),
-            gzip: args.gzip,
-            ..RequestOptions::default()
-        };
-        let response = client.request(&options).await?;
+        let call = Call { gzip: args.gzip, ..encoding.get(format!("{path}&{position}")) };
+        let response = client.request(&call).await?;
         if !response.status.is_success() {
-            return Ok(Err(format!("{}: {}", response.status, short(&response.body))));
+            meter.failed(response.summary());
+            return Ok(());
         }
+
         bytes += response.body.len();
         if args.limit == 0 {
-            return Ok(Ok(bytes));
+            break;
         }
         if args.gzip {
             return Err(Failure::Server("--gzip can not be combined with --limit".to_owned()));
         }
-        let list = encoding.decode(&response.body)?;
-        list.text_at(&["metadata", "continue"]).clone_into(&mut token);
+
+        let page = encoding.decode(&response.body)?;
+        let token = page.text_at(&["metadata", "continue"]);
         if token.is_empty() {
-            return Ok(Ok(bytes));
+            break;
         }
+        position = format!("continue={token}");
     }
+
+    meter.took(sent_at.elapsed(), bytes);
+    Ok(())
 }
 
 /// Deletes everything that this program has created.
@@ -320,44 +299,31 @@ async fn list(client: &mut Client, args: &Lists) -> Result<Result<usize, String>
 pub(crate) async fn clean(endpoint: &ApiEndpoint) -> Result<u64, Failure> {
     let mut client = Client::connect(endpoint).await?;
     crds::clean(&mut client).await?;
+
+    // This program has no objects in a collection that the server lacks, or that the user may not delete.
     for collection in ADMISSION_COLLECTIONS.into_iter().chain(["/api/v1/nodes", cluster::LEASES]) {
-        delete_managed(&mut client, collection).await?;
+        let delete = Encoding::Json.delete(format!("{collection}?labelSelector={MANAGED_BY}%3D{PROGRAM}"));
+        client.tolerate(&[StatusCode::FORBIDDEN, StatusCode::NOT_FOUND], &delete).await?;
     }
 
-    let accept = Encoding::Json.media_type();
     let mut namespaces = list_namespaces(&mut client).await?;
     namespaces.retain(is_managed);
 
     let bar = bar(namespaces.len() as u64, "namespaces");
     for name in namespaces.iter().map(Object::name) {
-        for collection in [
-            format!("/api/v1/namespaces/{name}/{}?gracePeriodSeconds=0", Kind::Pod.plural()),
-            format!("/api/v1/namespaces/{name}/{}", Kind::Configmap.plural()),
+        for path in [
+            format!("/api/v1/namespaces/{name}/pods?gracePeriodSeconds=0"),
+            format!("/api/v1/namespaces/{name}/configmaps"),
             format!("/apis/coordination.k8s.io/v1/namespaces/{name}/leases"),
             format!("/api/v1/namespaces/{name}"),
         ] {
-            let options =
-                RequestOptions { method: "DELETE", path: &collection, accept, ..RequestOptions::default() };
-            let response = client.request(&options).await?;
             // The namespace may be terminating already.
-            if !response.status.is_success() && !matches!(response.status.as_u16(), 404 | 409) {
-                return Err(Failure::Server(format!("DELETE {collection}: {}", short(&response.body))));
-            }
+            client
+                .tolerate(&[StatusCode::NOT_FOUND, StatusCode::CONFLICT], &Encoding::Json.delete(path))
+                .await?;
         }
         bar.inc(1);
     }
     bar.finish_and_clear();
     Ok(namespaces.len() as u64)
-}
-
-/// Deletes the objects of this program in a collection. There are none if the server lacks the collection, or the
-/// user may not delete it.
-async fn delete_managed(client: &mut Client, collection: &str) -> Result<(), Failure> {
-    let call = Call::delete(format!("{collection}?labelSelector={MANAGED_BY}%3D{PROGRAM}"), Encoding::Json);
-    let response = client.request(&call.options()).await?;
-
-    if !response.status.is_success() && !matches!(response.status.as_u16(), 403 | 404) {
-        return Err(Failure::Server(format!("DELETE {collection}: {}", short(&response.body))));
-    }
-    Ok(())
 }

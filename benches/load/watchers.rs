@@ -1,7 +1,6 @@
 //! Watchers that count the events of each object.
 
 use crate::args::Encoding;
-use crate::call::Call;
 use crate::client::Client;
 use crate::failure::Failure;
 use crate::frames::{Frames, Stamp};
@@ -45,7 +44,7 @@ pub(crate) async fn open(
 ) -> Result<Incoming, Failure> {
     let join = if path.contains('?') { '&' } else { '?' };
     let path = format!("{path}{join}watch=true&timeoutSeconds=86400&resourceVersion={since}");
-    client.must_open(&Call::get(path, encoding).options()).await
+    client.must_open(&encoding.get(path)).await
 }
 
 /// Reads events until the watch ends, which is a failure.

@@ -1,96 +1,116 @@
 //! An admission webhook that allows everything.
 
+use crate::args::Encoding::Json;
 use crate::control_plane::Certificate;
 use crate::failure::Failure;
-use base64::Engine;
-use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use http::{Request, Response, header};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
-use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper_util::rt::TokioIo;
-use pintle_meta::Value;
-use pintle_meta::value::{parse, to_json};
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use hyper_util::server::conn::auto;
+use pintle_meta::{Value, base64};
 use pintle_soak::WebhookServer;
+use pintle_soak::media_type::JSON;
 use rustls::crypto::aws_lc_rs::default_provider;
-use std::error::Error;
 use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
+use tokio::time::sleep;
 use tokio_rustls::TlsAcceptor;
 
 /// Size limit of a review, in bytes.
 const REVIEW_MAX: usize = 1 << 20;
+/// Pause after a connection could not be accepted, such as for lack of file descriptors.
+const ACCEPT_BACKOFF: Duration = Duration::from_secs(1);
 
 /// Serves until it is dropped. It never closes an idle connection, so that one which the server forgets is a leak.
 pub(crate) struct Webhook {
     pub(crate) server: WebhookServer,
-    calls: Arc<AtomicU64>,
+    state: Arc<State>,
     _task: JoinSet<()>,
 }
 
-impl Webhook {
-    pub(crate) async fn start(address: IpAddr) -> Result<Webhook, Failure> {
-        let listener = TcpListener::bind((address, 0)).await.map_err(|error| {
-            Failure::Wrong(format!(
-                "cannot listen on {address}: {error}\nhelp: set --webhook-address to an address of this machine"
-            ))
-        })?;
-        let certificate = Certificate::generate(address).map_err(io::Error::other)?;
-        let acceptor = TlsAcceptor::from(Arc::new(certificate.server_config(default_provider())?));
+/// What all connections share.
+struct State {
+    tls: TlsAcceptor,
+    delay: Duration,
+    calls: AtomicU64,
+}
 
+impl Webhook {
+    /// Listens on a free port, and responds to each review after `delay`. `protocols` are offered with ALPN; without
+    /// any, clients use HTTP/1.1.
+    pub(crate) async fn start(address: IpAddr, protocols: &[&str], delay: Duration) -> io::Result<Webhook> {
+        let listener = TcpListener::bind((address, 0)).await?;
         let url = format!("https://{}", listener.local_addr()?);
-        let server = WebhookServer { url, ca_bundle: BASE64_STANDARD.encode(&certificate.pem) };
-        let calls = Arc::default();
+
+        let certificate = Certificate::generate(address).map_err(io::Error::other)?;
+        let mut config = certificate.server_config(default_provider())?;
+        config.alpn_protocols = protocols.iter().map(|name| name.as_bytes().to_vec()).collect();
+        let tls = TlsAcceptor::from(Arc::new(config));
+
+        let state = Arc::new(State { tls, delay, calls: AtomicU64::new(0) });
         let mut task = JoinSet::new();
-        task.spawn(accept(listener, acceptor, Arc::clone(&calls)));
-        Ok(Webhook { server, calls, _task: task })
+        task.spawn(accept(listener, Arc::clone(&state)));
+
+        let server = WebhookServer { url, ca_bundle: base64::encode(certificate.pem.as_bytes()) };
+        Ok(Webhook { server, state, _task: task })
     }
 
     pub(crate) fn calls(&self) -> u64 {
-        self.calls.load(Ordering::Relaxed)
+        self.state.calls.load(Ordering::Relaxed)
     }
 }
 
-async fn accept(listener: TcpListener, acceptor: TlsAcceptor, calls: Arc<AtomicU64>) {
+async fn accept(listener: TcpListener, state: Arc<State>) {
     let mut connections = JoinSet::new();
     loop {
         match listener.accept().await {
-            Ok((stream, _)) => connections.spawn(serve(stream, acceptor.clone(), Arc::clone(&calls))),
-            Err(error) => return eprintln!("warning: the webhook accepts no more connections: {error}"),
-        };
+            Ok((stream, _)) => {
+                connections.spawn(serve(stream, Arc::clone(&state)));
+            }
+            Err(error) => {
+                eprintln!("warning: the webhook can't accept a connection: {error}");
+                sleep(ACCEPT_BACKOFF).await;
+            }
+        }
 
         // A finished task keeps its memory until it is joined. Servers may close connections in any way.
         while connections.try_join_next().is_some() {}
     }
 }
 
-async fn serve(stream: TcpStream, acceptor: TlsAcceptor, calls: Arc<AtomicU64>) -> io::Result<()> {
+async fn serve(stream: TcpStream, state: Arc<State>) -> io::Result<()> {
     stream.set_nodelay(true)?;
-    let stream = TokioIo::new(acceptor.accept(stream).await?);
+    let stream = TokioIo::new(state.tls.accept(stream).await?);
 
-    let service = service_fn(|request| {
-        calls.fetch_add(1, Ordering::Relaxed);
-        allow(request)
+    let service = service_fn(move |request| {
+        state.calls.fetch_add(1, Ordering::Relaxed);
+        allow(request, state.delay)
     });
-    http1::Builder::new().serve_connection(stream, service).await.map_err(io::Error::other)
+    let builder = auto::Builder::new(TokioExecutor::new());
+    builder.serve_connection(stream, service).await.map_err(io::Error::other)
 }
 
-async fn allow(request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Box<dyn Error + Send + Sync>> {
-    let body = Limited::new(request.into_body(), REVIEW_MAX).collect().await?.to_bytes();
-    let review = parse(&body)?;
+async fn allow(request: Request<Incoming>, delay: Duration) -> Result<Response<Full<Bytes>>, Failure> {
+    let body = Limited::new(request.into_body(), REVIEW_MAX).collect().await.map_err(io::Error::other)?;
+    let uid = Json.decode(&body.to_bytes())?.text_at(&["request", "uid"]).to_owned();
 
-    let response =
-        Value::from([("uid", review.text_at(&["request", "uid"]).into()), ("allowed", true.into())]);
+    // A sleep of no time would still wait for the next tick of the timer.
+    if !delay.is_zero() {
+        sleep(delay).await;
+    }
+
     let review = Value::from([
         ("apiVersion", "admission.k8s.io/v1".into()),
         ("kind", "AdmissionReview".into()),
-        ("response", response),
+        ("response", Value::from([("uid", uid.into()), ("allowed", true.into())])),
     ]);
-    Ok(Response::builder().header(header::CONTENT_TYPE, "application/json").body(to_json(&review).into())?)
+    Ok(Response::builder().header(header::CONTENT_TYPE, JSON).body(Full::new(Json.encode(&review)?))?)
 }

@@ -1,17 +1,28 @@
 //! Policies and webhooks whose cost the benchmark measures.
 
 use crate::client::Client;
-
 use crate::failure::Failure;
+use pintle_soak::Call;
 
-const GROUP: &str = "/apis/admissionregistration.k8s.io/v1";
-const POLICIES: &str = "validatingadmissionpolicies";
-const BINDINGS: &str = "validatingadmissionpolicybindings";
-const WEBHOOKS: &str = "validatingwebhookconfigurations";
+const POLICIES: &str = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies";
+const BINDINGS: &str = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings";
+const WEBHOOKS: &str = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
+
+const POLICY: &str = r#"{"metadata": {"name": "p$number"}, "spec": {
+    "matchConstraints": {"resourceRules": [
+        {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}]},
+    "validations": [{"expression": "object.metadata.labels.tier != 'retired-$number'"}]}}"#;
+const BINDING: &str = r#"{"metadata": {"name": "p$number"},
+    "spec": {"policyName": "p$number", "validationActions": ["Deny"]}}"#;
+const DEAD_WEBHOOK: &str = r#"{"metadata": {"name": "w"}, "webhooks": [{
+    "name": "dead.example.com", "clientConfig": {"url": "https://127.0.0.1:1/"},
+    "rules": [
+        {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["$resource"]}],
+    "failurePolicy": "Ignore", "sideEffects": "None", "admissionReviewVersions": ["v1"]}]}"#;
 
 /// What exists during a benchmark.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Extensions {
+pub(super) enum Extensions {
     None,
     /// 100 bound policies for Pods, each with its own expression about a label.
     Policies,
@@ -22,58 +33,34 @@ pub(crate) enum Extensions {
 }
 
 impl Extensions {
-    pub(crate) async fn create(self, client: &mut Client) -> Result<(), Failure> {
+    pub(super) async fn create(self, client: &mut Client) -> Result<(), Failure> {
         match self {
-            Extensions::None => {}
-            Extensions::Policies => {
-                for number in 0..100 {
-                    let name = format!("p{number}");
-                    let rules = rules("pods");
-                    let validation =
-                        format!(r#"{{"expression":"object.metadata.labels.tier != 'retired-{number}'"}}"#);
-                    let policy = format!(
-                        r#""spec":{{"matchConstraints":{{"resourceRules":{rules}}},"validations":[{validation}]}}"#
-                    );
-                    create(client, POLICIES, &name, &policy).await?;
-                    create(
-                        client,
-                        BINDINGS,
-                        &name,
-                        &format!(r#""spec":{{"policyName":"{name}","validationActions":["Deny"]}}"#),
-                    )
-                    .await?;
-                }
-            }
-            Extensions::UnmatchedWebhook => create(client, WEBHOOKS, "w", &dead_webhook("secrets")).await?,
-            Extensions::DeadWebhook => create(client, WEBHOOKS, "w", &dead_webhook("pods")).await?,
+            Extensions::None => Ok(()),
+            Extensions::Policies => create_policies(client).await,
+            Extensions::UnmatchedWebhook => create_dead_webhook(client, "secrets").await,
+            Extensions::DeadWebhook => create_dead_webhook(client, "pods").await,
         }
-        Ok(())
     }
 }
 
-pub(crate) async fn delete_all(client: &mut Client) -> Result<(), Failure> {
-    for resource in [BINDINGS, POLICIES, WEBHOOKS] {
-        client.request("DELETE", &format!("{GROUP}/{resource}"), "application/json", Vec::new()).await?;
+pub(super) async fn delete_all(client: &mut Client) -> Result<(), Failure> {
+    for collection in [BINDINGS, POLICIES, WEBHOOKS] {
+        client.must(&Call::delete(collection)).await?;
     }
     Ok(())
 }
 
-async fn create(client: &mut Client, resource: &str, name: &str, members: &str) -> Result<(), Failure> {
-    let object = format!(r#"{{"metadata":{{"name":"{name}"}},{members}}}"#);
-    client
-        .request("POST", &format!("{GROUP}/{resource}"), "application/json", object.into_bytes())
-        .await
-        .map(drop)
+async fn create_policies(client: &mut Client) -> Result<(), Failure> {
+    for number in 0..100 {
+        for (collection, template) in [(POLICIES, POLICY), (BINDINGS, BINDING)] {
+            let object = template.replace("$number", &number.to_string());
+            client.must(&Call::create(collection, &object)).await?;
+        }
+    }
+    Ok(())
 }
 
-fn rules(resource: &str) -> String {
-    format!(
-        r#"[{{"apiGroups":[""],"apiVersions":["v1"],"operations":["CREATE"],"resources":["{resource}"]}}]"#
-    )
-}
-
-fn dead_webhook(resource: &str) -> String {
-    let settings = r#""failurePolicy":"Ignore","sideEffects":"None","admissionReviewVersions":["v1"]"#;
-    let client = r#""clientConfig":{"url":"https://127.0.0.1:1/"}"#;
-    format!(r#""webhooks":[{{"name":"dead.example.com",{client},"rules":{},{settings}}}]"#, rules(resource))
+async fn create_dead_webhook(client: &mut Client, resource: &str) -> Result<(), Failure> {
+    let configuration = DEAD_WEBHOOK.replace("$resource", resource);
+    client.must(&Call::create(WEBHOOKS, &configuration)).await.map(drop)
 }

@@ -1,43 +1,40 @@
-//! API benchmark: CPU time of an API server per request, with one client, one connection and a Pod of about 4 KB. It
-//! includes TLS, HTTP, all stages of the request and, if the object changes, storage.
-#![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
+//! `pintle-load api-bench`: CPU time of an API server per request, with one client, one connection and a Pod of about
+//! 4 KB. It includes TLS, HTTP, all stages of the request and, if the object changes, storage.
 
 mod admission;
-mod client;
-mod failure;
-mod pod;
 mod rows;
-mod server;
 
-use clap::Parser;
-use client::Client;
-use failure::Failure;
-use indicatif::{ProgressBar, ProgressStyle};
-use pintle_benches::usage;
+use crate::args::Encoding::Json;
+use crate::client::Client;
+use crate::control_plane::{ControlPlane, Deployment, Program};
+use crate::failure::Failure;
+use crate::progress::bar;
+use clap::Args;
+use clap::builder::PossibleValuesParser;
+use pintle_benches::{POD_CONFIG, usage};
+use pintle_meta::value::to_json;
+use pintle_soak::Call;
+use pintle_soak::media_type::APPLY;
 use rows::{ROWS, Row};
-use server::Server;
 use std::path::PathBuf;
-use std::process::ExitCode;
 use std::time::Duration;
 use tokio::time::Instant;
 
 /// Number of requests before the measurement.
 const WARM_UP: u64 = 300;
 
-/// Measure the CPU time of an API server for reads and writes of a Pod
-#[derive(Debug, Parser)]
+#[derive(Args, Debug)]
 #[command(
-    name = "cargo api-bench",
-    after_help = "Each benchmark repeats one request on a single connection. If the object changes, it is written to the
-    embedded storage; the requests named *-same change nothing.
+    after_help = "Each benchmark repeats one request on a single connection. If the object changes, it is \
+written to the embedded storage; the requests named *-same change nothing.
 
 Examples:
   cargo build --release -p pintle && cargo api-bench
-  cargo api-bench --rows apply-same,strategic --seconds 10"
+  pintle-load api-bench --pintle /usr/bin/pintle --rows apply-same,strategic --seconds 10"
 )]
-struct Args {
+pub(crate) struct ApiBenchArgs {
     /// Benchmarks to run; all by default
-    #[arg(long, value_name = "ROWS", value_delimiter = ',', value_parser = rows::names())]
+    #[arg(long, value_name = "ROWS", value_delimiter = ',', value_parser = row_names())]
     rows: Vec<String>,
     /// Duration of each benchmark
     #[arg(long, default_value_t = 5.0)]
@@ -47,69 +44,75 @@ struct Args {
     pintle: PathBuf,
 }
 
-#[tokio::main(flavor = "current_thread")]
-async fn main() -> ExitCode {
-    match run(&Args::parse()).await {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("error: {error}");
-            ExitCode::FAILURE
-        }
+pub(crate) async fn run(args: &ApiBenchArgs) -> Result<(), Failure> {
+    if !args.pintle.exists() {
+        return Err(Failure::Wrong(format!(
+            "{} does not exist\nhelp: build it with `cargo build --release -p pintle`, or set --pintle",
+            args.pintle.display()
+        )));
     }
-}
 
-async fn run(args: &Args) -> Result<(), Failure> {
-    let server = Server::start(&args.pintle)?;
-    let mut client = server.client().await?;
-    let size = pod::create(&mut client).await?;
-    println!(
-        "a Pod of {size} bytes as JSON, {} of them managed fields",
-        pod::owners_size(&mut client).await?
-    );
+    let deployment = Deployment {
+        apiserver: Program::Pintle(args.pintle.clone()),
+        storage: None,
+        wrapper: String::new(),
+        // As in `pintle dev`, where each write also costs the work of the controllers that watch it.
+        flags: vec!["--controllers".to_owned()],
+    };
+    let plane = ControlPlane::start(&deployment).await?;
+    let mut client = Client::connect(&plane.admin_endpoint()?).await?;
+    create_pod(&mut client).await?;
+
     println!("{:<14} {:>9} {:>12} {:>12}  request", "row", "requests", "CPU us each", "median us");
-    for row in ROWS.iter().filter(|row| args.rows.is_empty() || args.rows.iter().any(|name| name == row.name))
-    {
-        row.extensions().create(&mut client).await?;
-        let measured = measure(row, &mut client, &server, args.seconds).await?;
+    let duration = Duration::from_secs_f64(args.seconds.clamp(0.1, 3600.0));
+    let is_wanted = |row: &&Row| args.rows.is_empty() || args.rows.iter().any(|name| name == row.name);
+
+    for row in ROWS.iter().filter(is_wanted) {
+        row.extensions.create(&mut client).await?;
+        measure(row, &mut client, plane.apiserver_pid(), duration).await?;
         admission::delete_all(&mut client).await?;
-        println!(
-            "{:<14} {:>9} {:>12.1} {:>12}  {}",
-            row.name,
-            measured.requests,
-            measured.cpu.as_secs_f64() * 1e6 / measured.requests as f64,
-            measured.median.as_micros(),
-            row.about
-        );
     }
     Ok(())
 }
 
-struct Measured {
-    requests: u64,
-    cpu: Duration,
-    median: Duration,
+/// Creates the Pod and its ServiceAccount, and prints the size of the Pod.
+async fn create_pod(client: &mut Client) -> Result<(), Failure> {
+    let accounts = "/api/v1/namespaces/default/serviceaccounts";
+    client.must(&Call::create(accounts, r#"{"metadata": {"name": "web"}}"#)).await?;
+    let pod = client.must(&rows::patch(APPLY, POD_CONFIG.to_owned())).await?;
+
+    let managed_fields = to_json(&Json.decode(&pod)?["metadata"]["managedFields"]);
+    println!("a Pod of {} bytes as JSON, {} of them managed fields", pod.len(), managed_fields.len());
+    Ok(())
 }
 
-async fn measure(row: &Row, client: &mut Client, server: &Server, seconds: f64) -> Result<Measured, Failure> {
-    let style = ProgressStyle::with_template("{msg} {wide_bar} {percent}%");
-    let bar = ProgressBar::new(1000).with_message(row.name);
-    bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
+/// Repeats the request of a row, and prints its line of the table.
+async fn measure(row: &Row, client: &mut Client, server_pid: u32, duration: Duration) -> Result<(), Failure> {
     for number in 0..WARM_UP {
-        row.send(client, number).await?;
+        client.must(&(row.call)(number)).await?;
     }
-    let before = usage::cpu(server.process())?;
-    let begun = Instant::now();
-    let mut times = Vec::new();
-    let time = Duration::from_secs_f64(seconds.clamp(0.1, 3600.0));
-    while begun.elapsed() < time {
+
+    let progress = bar(duration.as_millis() as u64, row.name);
+    let mut latencies = Vec::new();
+    let cpu_before = usage::cpu(server_pid)?;
+    let started = Instant::now();
+    while started.elapsed() < duration {
         let sent_at = Instant::now();
-        row.send(client, WARM_UP + times.len() as u64).await?;
-        times.push(sent_at.elapsed());
-        bar.set_position((begun.elapsed().as_secs_f64() / time.as_secs_f64() * 1000.0) as u64);
+        client.must(&(row.call)(WARM_UP + latencies.len() as u64)).await?;
+        latencies.push(sent_at.elapsed());
+        progress.set_position(started.elapsed().as_millis() as u64);
     }
-    bar.finish_and_clear();
-    let cpu = usage::cpu(server.process())?.saturating_sub(before);
-    times.sort_unstable();
-    let median = times.get(times.len() / 2).copied().unwrap_or_default();
-    Ok(Measured { requests: times.len() as u64, cpu, median })
+    let cpu = usage::cpu(server_pid)?.saturating_sub(cpu_before);
+    progress.finish_and_clear();
+
+    latencies.sort_unstable();
+    let requests = latencies.len();
+    let median = latencies.get(requests / 2).map_or(0, Duration::as_micros);
+    let cpu_each = cpu.as_secs_f64() * 1e6 / requests as f64;
+    println!("{:<14} {requests:>9} {cpu_each:>12.1} {median:>12}  {}", row.name, row.about);
+    Ok(())
+}
+
+fn row_names() -> PossibleValuesParser {
+    PossibleValuesParser::new(ROWS.iter().map(|row| row.name))
 }

@@ -1,125 +1,77 @@
 //! Table of all benchmarks.
 
-use crate::admission::Extensions;
-use crate::client::Client;
-use crate::failure::Failure;
-use crate::pod::{MANAGER, POD, PODS};
-use clap::builder::PossibleValuesParser;
+use super::admission::Extensions;
 use pintle_benches::POD_CONFIG;
+use pintle_soak::Call;
+use pintle_soak::media_type::{APPLY, JSON_PATCH, MERGE_PATCH, STRATEGIC_PATCH};
+
+const PODS: &str = "/api/v1/namespaces/default/pods";
+const POD: &str = "/api/v1/namespaces/default/pods/web";
 
 /// Benchmark of one request.
 #[derive(Debug)]
-pub(crate) struct Row {
-    pub(crate) name: &'static str,
-    pub(crate) about: &'static str,
-    operation: Operation,
+pub(super) struct Row {
+    pub(super) name: &'static str,
+    pub(super) about: &'static str,
+    pub(super) extensions: Extensions,
+    /// Makes the request with this number.
+    pub(super) call: fn(u64) -> Call,
 }
 
-#[derive(Debug)]
-enum Operation {
-    Get,
-    List,
-    Create(Extensions),
-    Patch { content_type: &'static str, body: fn(u64) -> String },
-}
-
-const APPLY: &str = "application/apply-patch+yaml";
-const STRATEGIC: &str = "application/strategic-merge-patch+json";
-const MERGE: &str = "application/merge-patch+json";
-const JSON: &str = "application/json-patch+json";
-
-pub(crate) const ROWS: &[Row] = &[
-    Row { name: "get", about: "get, for comparison", operation: Operation::Get },
-    Row { name: "list", about: "list of one object", operation: Operation::List },
-    Row {
-        name: "apply-same",
-        about: "apply, no changes",
-        operation: Operation::Patch { content_type: APPLY, body: |_| POD_CONFIG.to_owned() },
-    },
-    Row {
-        name: "strategic-same",
-        about: "strategic merge patch, no changes",
-        operation: Operation::Patch { content_type: STRATEGIC, body: |_| image(0) },
-    },
-    Row {
-        name: "strategic",
-        about: "strategic merge patch, an image changes",
-        operation: Operation::Patch { content_type: STRATEGIC, body: image },
-    },
-    Row {
-        name: "merge",
-        about: "merge patch, a label changes",
-        operation: Operation::Patch {
-            content_type: MERGE,
-            body: |number| format!(r#"{{"metadata":{{"labels":{{"number":"{number}"}}}}}}"#),
-        },
-    },
-    Row {
-        name: "json",
-        about: "JSON patch, a label changes",
-        operation: Operation::Patch {
-            content_type: JSON,
-            body: |number| format!(r#"[{{"op":"add","path":"/metadata/labels/number","value":"{number}"}}]"#),
-        },
-    },
-    Row {
-        name: "apply",
-        about: "apply, an annotation changes",
-        operation: Operation::Patch {
-            content_type: APPLY,
-            body: |number| {
-                POD_CONFIG.replace(r#""annotations":{"#, &format!(r#""annotations":{{"number":"{number}","#))
-            },
-        },
-    },
-    Row { name: "create", about: "create as a dry run", operation: Operation::Create(Extensions::None) },
-    Row {
-        name: "policies",
-        about: "the same, 100 bound policies match",
-        operation: Operation::Create(Extensions::Policies),
-    },
-    Row {
-        name: "other-webhook",
-        about: "the same, a webhook does not match",
-        operation: Operation::Create(Extensions::UnmatchedWebhook),
-    },
-    Row {
-        name: "dead-webhook",
-        about: "the same, a dead webhook is ignored",
-        operation: Operation::Create(Extensions::DeadWebhook),
-    },
+pub(super) static ROWS: [Row; 12] = [
+    Row::new("get", "get, for comparison", |_| Call::get(POD)),
+    Row::new("list", "list of one object", |_| Call::get(PODS)),
+    Row::new("apply-same", "apply, no changes", |_| patch(APPLY, POD_CONFIG.to_owned())),
+    Row::new("strategic-same", "strategic merge patch, no changes", |_| set_image(0)),
+    Row::new("strategic", "strategic merge patch, an image changes", set_image),
+    Row::new("merge", "merge patch, a label changes", merge_label),
+    Row::new("json", "JSON patch, a label changes", add_label),
+    Row::new("apply", "apply, an annotation changes", apply_annotation),
+    Row::create("create", "create as a dry run", Extensions::None),
+    Row::create("policies", "the same, 100 bound policies match", Extensions::Policies),
+    Row::create("other-webhook", "the same, a webhook does not match", Extensions::UnmatchedWebhook),
+    Row::create("dead-webhook", "the same, a dead webhook is ignored", Extensions::DeadWebhook),
 ];
 
-fn image(number: u64) -> String {
-    let image = format!("registry.example/log-shipper:{number}");
-    format!(r#"{{"spec":{{"containers":[{{"name":"log-shipper","image":"{image}"}}]}}}}"#)
-}
-
-pub(crate) fn names() -> PossibleValuesParser {
-    PossibleValuesParser::new(ROWS.iter().map(|row| row.name))
-}
-
 impl Row {
-    /// The policies and webhooks that exist during the benchmark.
-    pub(crate) fn extensions(&self) -> Extensions {
-        if let Operation::Create(extensions) = self.operation { extensions } else { Extensions::None }
+    const fn new(name: &'static str, about: &'static str, call: fn(u64) -> Call) -> Row {
+        Row { name, about, extensions: Extensions::None, call }
     }
 
-    /// Sends one request; `number` varies its body.
-    ///
-    /// # Errors
-    /// If the response is not successful.
-    pub(crate) async fn send(&self, client: &mut Client, number: u64) -> Result<(), Failure> {
-        match &self.operation {
-            Operation::Get => client.request("GET", POD, "application/json", Vec::new()).await?,
-            Operation::List => client.request("GET", PODS, "application/json", Vec::new()).await?,
-            Operation::Create(_) => crate::pod::try_create(client).await?,
-            Operation::Patch { content_type, body } => {
-                let forced = if *content_type == APPLY { "&force=true" } else { "" };
-                let path = format!("{POD}?fieldManager={MANAGER}{forced}");
-                client.request("PATCH", &path, content_type, body(number).into_bytes()).await?
-            }
-        };
-        Ok(())
+    const fn create(name: &'static str, about: &'static str, extensions: Extensions) -> Row {
+        Row { name, about, extensions, call: create_as_dry_run }
     }
+}
+
+/// A patch of the Pod.
+pub(super) fn patch(content_type: &'static str, body: String) -> Call {
+    let force = if content_type == APPLY { "&force=true" } else { "" };
+    Call::patch(format!("{POD}?fieldManager=bench{force}"), content_type, body)
+}
+
+fn set_image(number: u64) -> Call {
+    let image = format!("registry.example/log-shipper:{number}");
+    patch(
+        STRATEGIC_PATCH,
+        format!(r#"{{"spec":{{"containers":[{{"name":"log-shipper","image":"{image}"}}]}}}}"#),
+    )
+}
+
+fn merge_label(number: u64) -> Call {
+    patch(MERGE_PATCH, format!(r#"{{"metadata":{{"labels":{{"number":"{number}"}}}}}}"#))
+}
+
+fn add_label(number: u64) -> Call {
+    patch(JSON_PATCH, format!(r#"[{{"op":"add","path":"/metadata/labels/number","value":"{number}"}}]"#))
+}
+
+fn apply_annotation(number: u64) -> Call {
+    let annotations = format!(r#""annotations":{{"number":"{number}","#);
+    patch(APPLY, POD_CONFIG.replace(r#""annotations":{"#, &annotations))
+}
+
+/// Nothing is stored, because the time of a sync to disk varies by more than admission takes.
+fn create_as_dry_run(_number: u64) -> Call {
+    let pod = POD_CONFIG.replacen(r#""name":"web""#, r#""name":"other""#, 1);
+    Call::create(format!("{PODS}?dryRun=All"), &pod)
 }

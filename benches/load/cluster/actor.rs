@@ -1,12 +1,12 @@
 //! A client with the identity of a component of Kubernetes, on a connection of its own.
 
 use super::objectives::{Recorder, Scope};
-use crate::call::Call;
-use crate::client::{Client, RequestOptions};
+use crate::client::Client;
 use crate::failure::Failure;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, header};
 use hyper::body::Incoming;
+use pintle_soak::Call;
 use pintle_transport::ApiEndpoint;
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -24,7 +24,6 @@ pub(super) enum Role {
 pub(super) struct Actor {
     pub(super) role: Role,
     client: Client,
-    headers: HeaderMap,
     pub(super) recorder: Arc<Recorder>,
 }
 
@@ -34,15 +33,15 @@ impl Actor {
         role: Role,
         recorder: &Arc<Recorder>,
     ) -> Result<Actor, Failure> {
-        let client = Client::connect(endpoint).await?;
         let headers = role.headers().map_err(http::Error::from)?;
-        Ok(Actor { role, client, headers, recorder: Arc::clone(recorder) })
+        let client = Client::connect(endpoint).await?.with_headers(headers);
+        Ok(Actor { role, client, recorder: Arc::clone(recorder) })
     }
 
     /// Sends a request for a single object that must succeed, and records its latency under `name`.
     pub(super) async fn send(&self, name: &'static str, call: &Call) -> Result<Bytes, Failure> {
         let start = Instant::now();
-        let response = self.client.share().request(&self.options(call)).await?;
+        let response = self.client.share().request(call).await?;
         if !response.status.is_success() {
             return Err(Failure::Server(format!("{name}: {}", response.status)));
         }
@@ -53,16 +52,12 @@ impl Actor {
 
     /// Sends a request that must succeed, before the measurement.
     pub(super) async fn send_unrecorded(&self, call: &Call) -> Result<Bytes, Failure> {
-        self.client.share().must(&self.options(call)).await
+        self.client.share().must(call).await
     }
 
     /// Opens a watch.
     pub(super) async fn open(&self, call: &Call) -> Result<Incoming, Failure> {
-        self.client.share().must_open(&self.options(call)).await
-    }
-
-    fn options<'a>(&'a self, call: &'a Call) -> RequestOptions<'a> {
-        RequestOptions { headers: Some(&self.headers), ..call.options() }
+        self.client.share().must_open(call).await
     }
 }
 

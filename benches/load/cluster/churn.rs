@@ -6,13 +6,13 @@ use super::actor::{Actor, Role};
 use super::metadata;
 use super::objectives::Scope;
 use crate::args::Encoding::Protobuf;
-use crate::call::Call;
 use crate::failure::Failure;
 use crate::frames::Stamp;
 use crate::manifests::status::{self, Container};
 use crate::manifests::{self, Reference, manifest, set};
 use crate::objects::STAMP;
 use bytes::Bytes;
+use pintle_soak::Call;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
@@ -82,7 +82,7 @@ impl Pod<'_> {
         let mut pod = layout.pod(self.number);
         set(&mut pod, &["metadata", "annotations", STAMP], stamp.text());
 
-        let create = Call::create(layout.path(self.replica_set, "pods"), Protobuf, &pod)?;
+        let create = Protobuf.create(layout.path(self.replica_set, "pods"), &pod)?;
         self.send_to_watch(controller, "create a Pod", &create, Role::Scheduler, stamp).await
     }
 
@@ -96,7 +96,7 @@ impl Pod<'_> {
         set(&mut binding, &["metadata", "annotations", STAMP], stamp.text());
         set(&mut binding, &["target", "name"], layout.node_name(layout.node_of(self.number)));
 
-        let bind = Call::create(format!("{}/binding", self.path()), Protobuf, &binding)?;
+        let bind = Protobuf.create(format!("{}/binding", self.path()), &binding)?;
         self.send_to_watch(scheduler, "bind a Pod", &bind, self.kubelet.role.clone(), stamp).await.map(drop)
     }
 
@@ -109,11 +109,11 @@ impl Pod<'_> {
         set(&mut request, &["spec", "boundObjectRef", "uid"], uid);
 
         let path = self.cluster.layout.path(self.replica_set, "serviceaccounts/default/token");
-        self.kubelet.send("request a token", &Call::create(path, Protobuf, &request)?).await.map(drop)
+        self.kubelet.send("request a token", &Protobuf.create(path, &request)?).await.map(drop)
     }
 
     async fn delete(&self) -> Result<(), Failure> {
-        let graceful = Call::delete(self.path(), Protobuf);
+        let graceful = Protobuf.delete(self.path());
         let terminating = self.cluster.controller.send("delete a Pod", &graceful).await?;
         self.record_replica_set_event("SuccessfulDelete").await?;
         self.update_replica_set(Progress::OldPodDeleted).await?;
@@ -121,7 +121,7 @@ impl Pod<'_> {
         self.record_pod_event(self.kubelet, metadata::uid(&terminating)?, "Killing").await?;
         self.report_status(Container::Terminated).await?;
 
-        let immediate = Call::delete(format!("{}?gracePeriodSeconds=0", self.path()), Protobuf);
+        let immediate = Protobuf.delete(format!("{}?gracePeriodSeconds=0", self.path()));
         self.kubelet.send("delete a Pod", &immediate).await.map(drop)
     }
 
@@ -132,10 +132,10 @@ impl Pod<'_> {
 
     /// A kubelet gets the Pod before each patch.
     async fn status_patch(&self, container: Container, stamp: Option<&str>) -> Result<Call, Failure> {
-        let pod = self.kubelet.send("get a Pod", &Call::get(self.path(), Protobuf)).await?;
+        let pod = self.kubelet.send("get a Pod", &Protobuf.get(self.path())).await?;
 
         let patch = status::pod(metadata::uid(&pod)?, container, self.number, stamp);
-        Ok(Call::patch(format!("{}/status", self.path()), Protobuf, patch))
+        Ok(Protobuf.patch(format!("{}/status", self.path()), patch))
     }
 
     async fn update_replica_set(&self, progress: Progress) -> Result<(), Failure> {
@@ -151,7 +151,7 @@ impl Pod<'_> {
 
         let name = layout.replica_set_name(self.replica_set);
         let path = format!("{}/{name}/status", layout.replica_sets_path(self.replica_set));
-        let update = Call::update(path, Protobuf, &replica_set)?;
+        let update = Protobuf.update(path, &replica_set)?;
         controller.send("update a ReplicaSet's status", &update).await.map(drop)
     }
 
@@ -175,7 +175,7 @@ impl Pod<'_> {
         let layout = &self.cluster.layout;
         let event = manifests::event(layout.namespace_of(self.replica_set), object, reason);
 
-        let create = Call::create(layout.path(self.replica_set, "events"), Protobuf, &event)?;
+        let create = Protobuf.create(layout.path(self.replica_set, "events"), &event)?;
         actor.send("create an Event", &create).await.map(drop)
     }
 

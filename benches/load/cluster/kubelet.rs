@@ -5,11 +5,11 @@ use super::layout::Layout;
 use super::metadata;
 use super::watch::Target;
 use crate::args::Encoding::Protobuf;
-use crate::call::Call;
 use crate::failure::Failure;
 use crate::manifests::{self, POD_CONFIG_MAP, status};
 use crate::objects;
 use pintle_meta::{ObjectMut, Value};
+use pintle_soak::Call;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
@@ -53,7 +53,7 @@ pub(super) fn watches(layout: &Layout, node: usize) -> Vec<Target> {
 impl Kubelet {
     /// Creates the Lease, which its Node owns.
     pub(super) async fn register(actor: Arc<Actor>, node: String) -> Result<Kubelet, Failure> {
-        let response = actor.send_unrecorded(&Call::get(format!("/api/v1/nodes/{node}"), Protobuf)).await?;
+        let response = actor.send_unrecorded(&Protobuf.get(format!("/api/v1/nodes/{node}"))).await?;
         let owner = Value::from([
             ("apiVersion", "v1".into()),
             ("kind", "Node".into()),
@@ -65,7 +65,7 @@ impl Kubelet {
         lease.set_meta("labels", objects::labels());
         lease.set_meta("ownerReferences", Value::from_iter([owner]));
 
-        let create = Call::create(LEASES.to_owned(), Protobuf, &lease)?;
+        let create = Protobuf.create(LEASES, &lease)?;
         let first_lease = Protobuf.decode(&actor.send_unrecorded(&create).await?)?;
         Ok(Kubelet { actor, replacing: Mutex::new(()), node, first_lease })
     }
@@ -95,10 +95,10 @@ impl Kubelet {
         let path = format!("{LEASES}/{}", self.node);
         let lease = match latest.take() {
             Some(lease) => lease,
-            None => self.fetch("get a Lease", &Call::get(path.clone(), Protobuf)).await?,
+            None => self.fetch("get a Lease", &Protobuf.get(&path)).await?,
         };
 
-        let update = Call::update(path, Protobuf, &manifests::renewed(lease, turn))?;
+        let update = Protobuf.update(path, &manifests::renewed(lease, turn))?;
         *latest = Some(self.fetch("renew a Lease", &update).await?);
         Ok(())
     }
@@ -108,7 +108,7 @@ impl Kubelet {
     }
 
     async fn report_status(&self, turn: usize) -> Result<(), Failure> {
-        let patch = Call::patch(format!("/api/v1/nodes/{}/status", self.node), Protobuf, status::node(turn));
+        let patch = Protobuf.patch(format!("/api/v1/nodes/{}/status", self.node), status::node(turn));
         self.actor.send("patch a Node's status", &patch).await.map(drop)
     }
 }

@@ -16,7 +16,6 @@ mod watch;
 pub(crate) use kubelet::LEASES;
 
 use crate::args::{Encoding, Kind, at_least_one, positive};
-use crate::call::Call;
 use crate::client::Client;
 use crate::control_plane::raise_open_files_limit;
 use crate::failure::Failure;
@@ -229,7 +228,7 @@ impl Cluster {
 
     async fn list(&self, name: &'static str, path: String) -> Result<(), Failure> {
         let start = Instant::now();
-        Call::get(path, Encoding::Protobuf).discard(&mut self.operator.share()).await?;
+        self.operator.share().discard(&Encoding::Protobuf.get(path)).await?;
 
         self.recorder.record(name, Scope::List, start.elapsed(), 0);
         Ok(())

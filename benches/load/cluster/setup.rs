@@ -4,7 +4,6 @@ use super::ClusterArgs;
 use super::layout::{Layout, NODES_PER_NAMESPACE};
 use super::metadata;
 use crate::args::Encoding::{Json, Protobuf};
-use crate::call::Call;
 use crate::client::Client;
 use crate::failure::Failure;
 use crate::manifests::status::{self, Container};
@@ -27,8 +26,8 @@ pub(super) async fn create_objects(args: &ClusterArgs, endpoint: &ApiEndpoint) -
     let namespaces = make_namespaces(&mut pool.client(0), args.nodes.div_ceil(NODES_PER_NAMESPACE)).await?;
     for namespace in &namespaces {
         let config_maps = format!("/api/v1/namespaces/{namespace}/configmaps");
-        let create = Call::create(config_maps, Json, &manifests::config_map(POD_CONFIG_MAP))?;
-        create.ensure(&mut pool.client(0)).await?;
+        let create = Json.create(config_maps, &manifests::config_map(POD_CONFIG_MAP))?;
+        pool.client(0).ensure(&create).await?;
     }
 
     let namespaces_per_node = args.namespaces_per_node.min(args.pods_per_node).min(namespaces.len());
@@ -43,7 +42,7 @@ pub(super) async fn create_objects(args: &ClusterArgs, endpoint: &ApiEndpoint) -
 
     let create_node = async |node| {
         let object = manifests::node(&layout.node_name(node));
-        Call::create("/api/v1/nodes".to_owned(), Protobuf, &object)?.ensure(&mut pool.client(node)).await
+        pool.client(node).ensure(&Protobuf.create("/api/v1/nodes", &object)?).await
     };
     for_each(layout.nodes, CONCURRENT_CREATES, "Nodes", create_node).await?;
 
@@ -58,18 +57,18 @@ pub(super) async fn create_objects(args: &ClusterArgs, endpoint: &ApiEndpoint) -
 
 /// Returns its UID.
 async fn create_replica_set(client: &mut Client, layout: &Layout, number: usize) -> Result<String, Failure> {
-    let create = Call::create(layout.replica_sets_path(number), Protobuf, &layout.replica_set(number))?;
-    let created = client.must(&create.options()).await?;
+    let create = Protobuf.create(layout.replica_sets_path(number), &layout.replica_set(number))?;
+    let created = client.must(&create).await?;
     Ok(metadata::uid(&created)?.to_owned())
 }
 
 async fn create_running_pod(client: &mut Client, layout: &Layout, pod: usize) -> Result<(), Failure> {
     let mut object = layout.pod(pod);
     set(&mut object, &["spec", "nodeName"], layout.node_name(layout.node_of(pod)));
-    let create = Call::create(layout.path(layout.replica_set_of(pod), "pods"), Protobuf, &object)?;
-    let created = client.must(&create.options()).await?;
+    let create = Protobuf.create(layout.path(layout.replica_set_of(pod), "pods"), &object)?;
+    let created = client.must(&create).await?;
 
     let patch = status::pod(metadata::uid(&created)?, Container::Ready, pod, None);
-    let call = Call::patch(format!("{}/status?fieldManager=kubelet", layout.pod_path(pod)), Protobuf, patch);
-    client.must(&call.options()).await.map(drop)
+    let call = Protobuf.patch(format!("{}/status?fieldManager=kubelet", layout.pod_path(pod)), patch);
+    client.must(&call).await.map(drop)
 }

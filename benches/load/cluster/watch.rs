@@ -7,7 +7,6 @@ use super::arrivals::Arrivals;
 use super::metadata::version_of_event;
 use super::objectives::Scope;
 use crate::args::Encoding::Protobuf;
-use crate::call::Call;
 use crate::failure::Failure;
 use crate::frames::{Frames, Stamp};
 use crate::retry::retry;
@@ -86,7 +85,7 @@ impl Watch {
         let separator = if path.contains('?') { '&' } else { '?' };
         let query =
             format!("allowWatchBookmarks=true&resourceVersion={}&timeoutSeconds={seconds}", self.version);
-        let call = Call::get(format!("{path}{separator}{query}&watch=true"), Protobuf);
+        let call = Protobuf.get(format!("{path}{separator}{query}&watch=true"));
 
         let deadline = Instant::now() + Duration::from_secs(seconds);
         Ok(Stream { body: self.actor.open(&call).await?, deadline })

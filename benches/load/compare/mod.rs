@@ -51,11 +51,7 @@ pub(crate) async fn run(args: &CompareArgs, global: &LoadArgs) -> Result<(), Fai
     reject_flags_of_other_commands(global)?;
     let baseline = args.baseline.as_deref().map(Baseline::read).transpose()?;
 
-    // Dropping the comparison stops the servers, and deletes their data.
-    let results = tokio::select! {
-        results = compare(args) => results?,
-        _ = tokio::signal::ctrl_c() => return Err(Failure::Wrong("interrupted".to_owned())),
-    };
+    let results = crate::until_interrupted(compare(args)).await?;
 
     print!("{}", results.table());
     if let Some(path) = &global.report.json_file {
@@ -73,7 +69,7 @@ pub(crate) async fn run(args: &CompareArgs, global: &LoadArgs) -> Result<(), Fai
 
 fn reject_flags_of_other_commands(global: &LoadArgs) -> Result<(), Failure> {
     let LoadArgs { endpoint, report, .. } = global;
-    if endpoint.kubeconfig.is_some() || endpoint.context.is_some() || endpoint.server.is_some() {
+    if endpoint.is_set() {
         return Err(Failure::Wrong(
             "compare starts its own servers\nhelp: name their programs instead of a kubeconfig or --server"
                 .to_owned(),

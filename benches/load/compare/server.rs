@@ -8,14 +8,13 @@ use super::rows::Operation;
 use super::worker::{Worker, pod_name};
 use crate::args::Encoding::Json;
 use crate::args::Fanout;
-use crate::call::Call;
 use crate::client::Client;
 use crate::control_plane::{ControlPlane, Deployment};
 use crate::failure::Failure;
 use crate::fanout;
 use crate::manifests::{self, manifest};
 use crate::measure::{Measured, used};
-use crate::namespaces::create_namespace;
+use crate::namespaces::{create_namespace, request_token};
 use crate::pool::Pool;
 use crate::retry::retry;
 use futures_util::future::try_join_all;
@@ -50,15 +49,15 @@ impl Server {
         };
         let plane = ControlPlane::start(&deployment).await?;
 
-        let mut admin = Client::connect(&plane.endpoint(Some(&plane.admin_token))?).await?;
+        let mut admin = Client::connect(&plane.admin_endpoint()?).await?;
         let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
-        Call::create(crds.to_owned(), Json, &manifests::widget_crd())?.fetch(&mut admin).await?;
+        admin.must(&Json.create(crds, &manifests::widget_crd())?).await?;
         let endpoint = plane.endpoint(Some(&create_user(&mut admin).await?))?;
 
         // This list succeeds once the binding and the CRD are in effect.
         let pool = Pool::open(&endpoint, CONNECTIONS).await?;
-        let widgets = Call::get("/apis/load.example.com/v1/widgets".to_owned(), Json);
-        retry(async || widgets.fetch(&mut pool.client(0)).await.map(drop)).await?;
+        let widgets = Json.get("/apis/load.example.com/v1/widgets");
+        retry(async || pool.client(0).discard(&widgets).await).await?;
 
         let counter = Counter::start(&plane, args).await?;
         Ok(Server { plane, endpoint, pool, counter, namespaces: 0, is_filled: false })
@@ -146,8 +145,8 @@ impl Server {
 
             let create = async |number| {
                 let pod = manifests::pod(&pod_name(number));
-                let call = Call::create(format!("/api/v1/namespaces/{FILLED}/pods"), Json, &pod)?;
-                call.ensure(&mut self.pool.client(number)).await
+                let call = Json.create(format!("/api/v1/namespaces/{FILLED}/pods"), &pod)?;
+                self.pool.client(number).ensure(&call).await
             };
             crate::progress::for_each(args.pods, args.clients, "Pods", create).await?;
             self.is_filled = true;
@@ -170,10 +169,7 @@ async fn create_user(admin: &mut Client) -> Result<String, Failure> {
             "subjects": [{"kind": "ServiceAccount", "namespace": "clients", "name": "default"}]}"#,
     );
     let bindings = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings";
-    Call::create(bindings.to_owned(), Json, &binding)?.fetch(admin).await?;
+    admin.must(&Json.create(bindings, &binding)?).await?;
 
-    let request = manifest(r#"{"spec": {"expirationSeconds": 604800}}"#);
-    let tokens = "/api/v1/namespaces/clients/serviceaccounts/default/token";
-    let response = Call::create(tokens.to_owned(), Json, &request)?.fetch(admin).await?;
-    Ok(response.text_at(&["status", "token"]).to_owned())
+    request_token(admin, "clients", "default").await
 }

@@ -2,12 +2,13 @@
 
 use super::rows::Operation;
 use crate::args::Encoding::{Json, Protobuf};
-use crate::call::Call;
+use crate::call::apply;
 use crate::client::Client;
 use crate::failure::Failure;
 use crate::manifests::status::{self, Container};
 use crate::{manifests, objects};
 use pintle_meta::{Object, Value};
+use pintle_soak::Call;
 use std::ops::Range;
 
 pub(super) struct Worker {
@@ -28,15 +29,15 @@ impl Worker {
     /// Creates the object that the requests change. An apply creates its own.
     pub(super) async fn prepare(&mut self) -> Result<(), Failure> {
         let create = match self.operation {
-            Operation::PatchStatus => Call::create(self.pods(), Json, &manifests::pod(&self.name))?,
+            Operation::PatchStatus => Json.create(self.pods(), &manifests::pod(&self.name))?,
             Operation::RenewLease => {
                 let lease = objects::lease(&self.namespace, &self.name, 0, "");
-                Call::create(self.leases(), Protobuf, &lease)?
+                Protobuf.create(self.leases(), &lease)?
             }
             _ => return Ok(()),
         };
 
-        self.object = create.fetch(&mut self.client).await?;
+        self.object = self.client.fetch(&create).await?;
         Ok(())
     }
 
@@ -46,8 +47,8 @@ impl Worker {
             let call = self.next_call()?;
 
             match self.operation {
-                Operation::RenewLease => self.object = call.fetch(&mut self.client).await?,
-                _ => call.discard(&mut self.client).await?,
+                Operation::RenewLease => self.object = self.client.fetch(&call).await?,
+                _ => self.client.discard(&call).await?,
             }
         }
         Ok(())
@@ -59,37 +60,33 @@ impl Worker {
         let widgets = || self.collection("/apis/load.example.com/v1", "widgets");
 
         match self.operation {
-            Operation::CreateConfigMap => Call::create(
-                self.collection("/api/v1", "configmaps"),
-                Json,
-                &manifests::config_map(&new_name),
-            ),
-            Operation::CreatePod(encoding) => Call::create(self.pods(), encoding, &manifests::pod(&new_name)),
+            Operation::CreateConfigMap => {
+                Json.create(self.collection("/api/v1", "configmaps"), &manifests::config_map(&new_name))
+            }
+            Operation::CreatePod(encoding) => encoding.create(self.pods(), &manifests::pod(&new_name)),
             Operation::PatchStatus => {
                 let container = if turn % 2 == 0 { Container::Waiting } else { Container::Ready };
                 let patch = status::pod(self.object.uid(), container, *turn, None);
-                Ok(Call::patch(format!("{}/{name}/status", self.pods()), Protobuf, patch))
+                Ok(Protobuf.patch(format!("{}/{name}/status", self.pods()), patch))
             }
             Operation::RenewLease => {
                 let lease = manifests::renewed(self.object.clone(), *turn);
-                Call::update(format!("{}/{name}", self.leases()), Protobuf, &lease)
+                Protobuf.update(format!("{}/{name}", self.leases()), &lease)
             }
             Operation::ApplyDeployment => {
                 let deployments = self.collection("/apis/apps/v1", "deployments");
-                Call::apply(&format!("{deployments}/{name}"), &manifests::deployment(name, *turn))
+                Ok(apply(&format!("{deployments}/{name}"), &manifests::deployment(name, *turn)))
             }
-            Operation::CreateCustom => Call::create(widgets(), Json, &manifests::widget(&new_name, 3)),
+            Operation::CreateCustom => Json.create(widgets(), &manifests::widget(&new_name, 3)),
             Operation::ApplyCustom => {
-                Call::apply(&format!("{}/{name}", widgets()), &manifests::widget(name, *turn))
+                Ok(apply(&format!("{}/{name}", widgets()), &manifests::widget(name, *turn)))
             }
             Operation::GetPod => {
                 let name = pod_name(self.pod_numbers.start + turn % self.pod_numbers.len());
-                Ok(Call::get(format!("{}/{name}", self.pods()), Json))
+                Ok(Json.get(format!("{}/{name}", self.pods())))
             }
-            Operation::List(encoding) => Ok(Call::get(self.pods(), encoding)),
-            Operation::ListByLabel => {
-                Ok(Call::get(format!("{}?labelSelector=app%3Dnone", self.pods()), Json))
-            }
+            Operation::List(encoding) => Ok(encoding.get(self.pods())),
+            Operation::ListByLabel => Ok(Json.get(format!("{}?labelSelector=app%3Dnone", self.pods()))),
         }
     }
 

@@ -1,30 +1,28 @@
-//! Flags of the flood benchmark.
+//! Flags of `pintle-load flood-bench`.
 
 use crate::control_plane::{Deployment, Program};
-use clap::{Parser, ValueEnum};
+use clap::{Args, ValueEnum};
 use std::fmt;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
-/// Measure the latency of one client while another one floods the API server
-#[derive(Debug, Parser)]
+#[derive(Args, Debug)]
 #[command(
-    name = "cargo flood-bench",
     after_help = "Each server starts on empty storage in $TMPDIR. The first row of its table is without a flood.
 
 Examples:
   cargo build --release -p pintle && cargo flood-bench
-  cargo flood-bench --servers pintle --floods lists,applies
+  pintle-load flood-bench --pintle /usr/bin/pintle --servers pintle --floods lists,applies
   cargo flood-bench --servers pintle --scale 10 --settle-seconds 30 \\
       --wrapper 'systemd-run --user --scope --quiet -p MemoryMax=1G -p MemorySwapMax=0'"
 )]
 pub(crate) struct FloodArgs {
     /// Servers to measure, one after the other
     #[arg(long, value_delimiter = ',', default_value = "pintle,kube-apiserver")]
-    pub(crate) servers: Vec<Server>,
+    pub(super) servers: Vec<Server>,
     /// Floods to run, one after the other
     #[arg(long, value_delimiter = ',', default_value = "lists,applies,watches,unread,connections,webhook")]
-    pub(crate) floods: Vec<Flood>,
+    pub(super) floods: Vec<Flood>,
     /// Number of concurrent requests of a flood
     #[arg(long, value_name = "COUNT", default_value = "300")]
     clients: NonZeroUsize,
@@ -33,37 +31,37 @@ pub(crate) struct FloodArgs {
     scale: NonZeroUsize,
     /// Number of Pods that a flood lists or watches, each of about 4 KB
     #[arg(long, value_name = "COUNT", default_value = "1000")]
-    pub(crate) pods: NonZeroUsize,
+    pub(super) pods: NonZeroUsize,
     /// Duration of each flood
     #[arg(long, default_value_t = 10)]
-    pub(crate) seconds: u16,
+    pub(super) seconds: u16,
     /// Pause after each flood, before memory is measured again
     #[arg(long, value_name = "SECONDS", default_value_t = 5)]
-    pub(crate) settle_seconds: u16,
+    pub(super) settle_seconds: u16,
     /// Path of pintle
     #[arg(long, value_name = "PATH", default_value = "target/release/pintle")]
-    pub(crate) pintle: PathBuf,
+    pub(super) pintle: PathBuf,
     /// Additional flag of `pintle apiserver`; can be repeated
     #[arg(long = "pintle-flag", value_name = "FLAG", allow_hyphen_values = true)]
-    pub(crate) pintle_flags: Vec<String>,
+    pub(super) pintle_flags: Vec<String>,
     /// Path of kube-apiserver
     #[arg(long, value_name = "PATH", default_value = "kube-apiserver")]
-    pub(crate) kube_apiserver: PathBuf,
+    pub(super) kube_apiserver: PathBuf,
     /// Path of etcd
     #[arg(long, value_name = "PATH", default_value = "etcd")]
-    pub(crate) etcd: PathBuf,
+    pub(super) etcd: PathBuf,
     /// Command that sets limits and then executes the API server in the same process, such as `taskset -c 0`
     #[arg(long, value_name = "COMMAND")]
-    pub(crate) wrapper: Option<String>,
+    pub(super) wrapper: Option<String>,
 }
 
 impl FloodArgs {
     /// Number of concurrent requests of a flood.
-    pub(crate) fn flood_clients(&self) -> usize {
+    pub(super) fn flood_clients(&self) -> usize {
         self.clients.saturating_mul(self.scale).get()
     }
 
-    pub(crate) fn deployment(&self, server: Server) -> Deployment {
+    pub(super) fn deployment(&self, server: Server) -> Deployment {
         let pintle = Program::Pintle(self.pintle.clone());
         let embedded = Deployment {
             apiserver: pintle.clone(),
@@ -87,7 +85,7 @@ impl FloodArgs {
 
 /// API server and its storage.
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
-pub(crate) enum Server {
+pub(super) enum Server {
     /// `pintle apiserver` and `pintle storage`
     Pintle,
     /// `pintle apiserver` with embedded storage
@@ -98,7 +96,7 @@ pub(crate) enum Server {
 
 /// Request that each client of a flood repeats.
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
-pub(crate) enum Flood {
+pub(super) enum Flood {
     /// List all Pods as JSON
     Lists,
     /// Change a Pod with server-side apply

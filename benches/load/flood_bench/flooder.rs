@@ -1,15 +1,17 @@
 //! Clients of a flood. They share the processors with the server, so they never decode or keep a response.
 
-use crate::args::Flood;
-use crate::client::{Client, RequestOptions};
+use super::args::Flood;
+use super::fixtures::{FLOOD, Fixtures, PodConfig, create_config_map, pod_path};
+use super::tally::{Outcome, Tally};
+use crate::args::Encoding::Json;
+use crate::client::Client;
 use crate::failure::Failure;
-use crate::fixtures::{FLOOD, Fixtures, PodConfig, create_config_map, get, pod_path};
-use crate::tally::{Outcome, Tally};
 use bytes::Bytes;
 use http::StatusCode;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use memchr::memmem::Finder;
+use pintle_soak::Call;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -39,7 +41,7 @@ struct Flooder {
 ///
 /// # Errors
 /// If the first connections fail, or the server finds a request invalid.
-pub(crate) async fn run(
+pub(super) async fn run(
     flood: Flood,
     clients: usize,
     fixtures: &Fixtures,
@@ -93,18 +95,18 @@ impl Flooder {
 
     async fn request(&mut self, tally: &Tally) -> Result<StatusCode, Failure> {
         match self.flood {
-            Flood::Lists => discard(&mut self.client, &get(LIST), tally).await,
+            Flood::Lists => discard(&mut self.client, &Json.get(LIST), tally).await,
             Flood::Applies => discard(&mut self.client, &self.pod.apply(), tally).await,
             Flood::Webhook => discard(&mut self.client, &create_config_map(), tally).await,
             Flood::Watches => read_initial_events(&mut self.client, self.fixtures.pods, tally).await,
             Flood::Unread => {
-                let (status, body) = self.client.open(&get(LIST)).await?;
+                let (status, body) = self.client.open(Json.get(LIST).to_request()?).await?;
                 self.unread = Some(body);
                 Ok(status)
             }
             Flood::Connections => {
                 let mut client = Client::connect(&self.fixtures.flooder).await?;
-                discard(&mut client, &get(&pod_path(FLOOD, 0)), tally).await
+                discard(&mut client, &Json.get(pod_path(FLOOD, 0)), tally).await
             }
         }
     }
@@ -118,12 +120,8 @@ async fn connect(flood: Flood, fixtures: &Fixtures) -> Result<Client, Failure> {
     Client::connect(&fixtures.flooder).await
 }
 
-async fn discard(
-    client: &mut Client,
-    options: &RequestOptions<'_>,
-    tally: &Tally,
-) -> Result<StatusCode, Failure> {
-    let (status, mut body) = client.open(options).await?;
+async fn discard(client: &mut Client, call: &Call, tally: &Tally) -> Result<StatusCode, Failure> {
+    let (status, mut body) = client.open(call.to_request()?).await?;
     while let Some(frame) = body.frame().await {
         tally.add_bytes(frame?.data_ref().map_or(0, Bytes::len));
     }
@@ -131,7 +129,7 @@ async fn discard(
 }
 
 async fn read_initial_events(client: &mut Client, pods: usize, tally: &Tally) -> Result<StatusCode, Failure> {
-    let (status, mut body) = client.open(&get(WATCH)).await?;
+    let (status, mut body) = client.open(Json.get(WATCH).to_request()?).await?;
     if !status.is_success() {
         return Ok(status);
     }

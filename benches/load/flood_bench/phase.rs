@@ -1,13 +1,13 @@
 //! One row of the table. The victim and the flood each have a thread and connections of their own, so that
 //! the victim only waits for the server. The main thread probes `/livez`, and serves the webhook.
 
-use crate::args::{Flood, FloodArgs};
+use super::args::{Flood, FloodArgs};
+use super::fixtures::Fixtures;
+use super::tally::{Counts, Tally};
+use super::{flooder, victim};
 use crate::client::Client;
 use crate::failure::Failure;
-use crate::fixtures::Fixtures;
 use crate::progress::bar;
-use crate::tally::{Counts, Tally};
-use crate::{flooder, victim};
 use pintle_benches::usage;
 use std::io;
 use std::sync::Arc;
@@ -20,30 +20,30 @@ const FLOOD_NICE: i32 = 10;
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Measurements with one flood, or without any.
-pub(crate) struct Measurements {
-    pub(crate) flood: Option<Flood>,
-    pub(crate) seconds: f64,
-    pub(crate) renewals: Counts,
-    pub(crate) gets: Counts,
-    pub(crate) probes: Counts,
-    pub(crate) flood_requests: Counts,
+pub(super) struct Measurements {
+    pub(super) flood: Option<Flood>,
+    pub(super) seconds: f64,
+    pub(super) renewals: Counts,
+    pub(super) gets: Counts,
+    pub(super) probes: Counts,
+    pub(super) flood_requests: Counts,
     /// CPU usage of the API server, in cores.
-    pub(crate) server_cpu: f64,
+    pub(super) server_cpu: f64,
     /// CPU usage of this program, in cores.
-    pub(crate) client_cpu: f64,
+    pub(super) client_cpu: f64,
     /// Highest resident memory of the API server, in bytes.
-    pub(crate) peak_memory: u64,
+    pub(super) peak_memory: u64,
     /// Resident memory of the API server after the pause, in bytes.
-    pub(crate) final_memory: u64,
+    pub(super) final_memory: u64,
 }
 
 /// Signal that lasts until the end of the phase.
 #[derive(Clone)]
-pub(crate) struct Running(watch::Receiver<()>);
+pub(super) struct Running(watch::Receiver<()>);
 
 impl Running {
     /// Waits for the next tick. Returns false when the phase is over.
-    pub(crate) async fn next(&self, ticks: &mut Interval) -> bool {
+    pub(super) async fn next(&self, ticks: &mut Interval) -> bool {
         ticks.tick().await;
         self.0.has_changed().is_ok()
     }
@@ -54,7 +54,7 @@ impl Running {
 }
 
 /// Runs the victim beside a flood, from its first request on, and then lets the server settle.
-pub(crate) async fn run(
+pub(super) async fn run(
     flood: Option<Flood>,
     fixtures: &Fixtures,
     server_pid: u32,
@@ -172,7 +172,7 @@ async fn wait(seconds: u16, message: &'static str) {
     let started = Instant::now();
     while started.elapsed() < duration {
         sleep(PROGRESS_INTERVAL).await;
-        progress.set_position(u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX));
+        progress.set_position(started.elapsed().as_millis() as u64);
     }
     progress.finish_and_clear();
 }

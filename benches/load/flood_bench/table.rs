@@ -4,8 +4,8 @@
 //! failed with 5xx, a timeout or a lost connection. Memory is the API server's resident memory: at its peak,
 //! and `--settle-seconds` after the flood.
 
-use crate::phase::Measurements;
-use crate::tally::Counts;
+use super::phase::Measurements;
+use super::tally::Counts;
 
 const NAME_WIDTH: usize = 11;
 const CELL_WIDTH: usize = 7;
@@ -21,7 +21,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ("memory, MiB", &["peak", "after"]),
 ];
 
-pub(crate) fn header() -> String {
+pub(super) fn header() -> String {
     let titles =
         GROUPS.map(|(title, columns)| format!("{title:^width$}", width = columns.len() * CELL_WIDTH));
     let columns = GROUPS.map(|(_, columns)| cells(columns));
@@ -29,7 +29,7 @@ pub(crate) fn header() -> String {
     format!("{}\n{}", line("", &titles), line("flood", &columns))
 }
 
-pub(crate) fn row(measured: &Measurements) -> String {
+pub(super) fn row(measured: &Measurements) -> String {
     let Measurements { renewals, gets, probes, flood_requests: flood, .. } = measured;
     let per_second = |count: u64| (count as f64 / measured.seconds).round() as u64;
 

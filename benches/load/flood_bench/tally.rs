@@ -11,21 +11,21 @@ use tokio::time::{Instant, timeout};
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Recorder for one kind of request, which clients share.
-pub(crate) struct Tally(Mutex<Counts>);
+pub(super) struct Tally(Mutex<Counts>);
 
 #[derive(Clone)]
-pub(crate) struct Counts {
-    pub(crate) served: u64,
-    pub(crate) rejected: u64,
-    pub(crate) failed: u64,
+pub(super) struct Counts {
+    pub(super) served: u64,
+    pub(super) rejected: u64,
+    pub(super) failed: u64,
     /// Of response bodies, also of those that are incomplete at the end.
-    pub(crate) bytes: u64,
+    pub(super) bytes: u64,
     /// Of all requests, whatever their outcome, in microseconds.
     latencies: Histogram<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Outcome {
+pub(super) enum Outcome {
     Served,
     /// Status 429.
     Rejected,
@@ -34,7 +34,7 @@ pub(crate) enum Outcome {
 }
 
 impl Tally {
-    pub(crate) fn new() -> Tally {
+    pub(super) fn new() -> Tally {
         let latencies = Histogram::new_with_max(u64::MAX, 3).expect("valid bounds");
         Tally(Mutex::new(Counts { served: 0, rejected: 0, failed: 0, bytes: 0, latencies }))
     }
@@ -43,7 +43,7 @@ impl Tally {
     ///
     /// # Errors
     /// For a status that overload does not explain, such as 403: the benchmark would measure nothing.
-    pub(crate) async fn record(
+    pub(super) async fn record(
         &self,
         name: &str,
         request: impl Future<Output = Result<StatusCode, Failure>>,
@@ -70,22 +70,22 @@ impl Tally {
         Ok(outcome)
     }
 
-    pub(crate) fn add_bytes(&self, bytes: usize) {
+    pub(super) fn add_bytes(&self, bytes: usize) {
         self.0.lock().bytes += bytes as u64;
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.0.lock().latencies.is_empty()
     }
 
-    pub(crate) fn counts(&self) -> Counts {
+    pub(super) fn counts(&self) -> Counts {
         self.0.lock().clone()
     }
 }
 
 impl Counts {
     /// Quantile of the latency, in milliseconds.
-    pub(crate) fn latency(&self, quantile: f64) -> f64 {
+    pub(super) fn latency(&self, quantile: f64) -> f64 {
         self.latencies.value_at_quantile(quantile) as f64 / 1000.0
     }
 }

@@ -3,12 +3,16 @@
 //! They still share the cores with the flood and the server, and decrypting a list costs about as much as
 //! sending it.
 
-use crate::client::{Client, RequestOptions};
+use super::fixtures::{LEASE, VICTIM, pod_path};
+use super::phase::Running;
+use super::tally::{Outcome, Tally};
+use crate::args::Encoding::Json;
+use crate::client::Client;
 use crate::failure::Failure;
-use crate::fixtures::{JSON, LEASE, VICTIM, get, parse, pod_path};
-use crate::phase::Running;
-use crate::tally::{Outcome, Tally};
 use http::StatusCode;
+use pintle_meta::Object;
+use pintle_soak::Call;
+use pintle_soak::media_type::JSON;
 use pintle_transport::ApiEndpoint;
 use std::time::Duration;
 use tokio::time::{Interval, MissedTickBehavior, interval, sleep};
@@ -18,7 +22,7 @@ const REQUEST_INTERVAL: Duration = Duration::from_millis(10);
 const PROBE_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Renews the Lease with updates, as leader election does.
-pub(crate) async fn renew_lease(
+pub(super) async fn renew_lease(
     endpoint: &ApiEndpoint,
     mut client: Client,
     tally: &Tally,
@@ -34,20 +38,20 @@ pub(crate) async fn renew_lease(
     Ok(())
 }
 
-pub(crate) async fn get_pod(
+pub(super) async fn get_pod(
     endpoint: &ApiEndpoint,
     mut client: Client,
     tally: &Tally,
     running: &Running,
 ) -> Result<(), Failure> {
-    let path = pod_path(VICTIM, 0);
+    let get = Json.get(pod_path(VICTIM, 0));
 
     // Gets alternate with renewals.
     sleep(REQUEST_INTERVAL / 2).await;
     let mut ticks = ticks(REQUEST_INTERVAL);
 
     while running.next(&mut ticks).await {
-        let request = async { Ok(client.request(&get(&path)).await?.status) };
+        let request = async { Ok(client.request(&get).await?.status) };
         let outcome = tally.record("get of a Pod", request).await?;
         reconnect_after_failure(outcome, endpoint, &mut client).await;
     }
@@ -55,7 +59,7 @@ pub(crate) async fn get_pod(
 }
 
 /// Probes `/livez` as a kubelet does: without credentials, and on a new connection each time.
-pub(crate) async fn probe_livez(
+pub(super) async fn probe_livez(
     endpoint: &ApiEndpoint,
     tally: &Tally,
     running: &Running,
@@ -65,7 +69,7 @@ pub(crate) async fn probe_livez(
     while running.next(&mut ticks).await {
         let probe = async {
             let mut client = Client::connect(endpoint).await?;
-            Ok(client.request(&get("/livez")).await?.status)
+            Ok(client.request(&Json.get("/livez")).await?.status)
         };
         tally.record("/livez", probe).await?;
     }
@@ -86,7 +90,7 @@ async fn renew(client: &mut Client, known_version: &mut Option<String>) -> Resul
     let resource_version = match known_version.take() {
         Some(version) => version,
         None => {
-            let response = client.request(&get(LEASE)).await?;
+            let response = client.request(&Json.get(LEASE)).await?;
             if !response.status.is_success() {
                 return Ok(response.status);
             }
@@ -96,10 +100,10 @@ async fn renew(client: &mut Client, known_version: &mut Option<String>) -> Resul
 
     // Servers don't store an update that changes nothing.
     let lease = format!(
-        r#"{{"metadata":{{"name":"leader","resourceVersion":"{resource_version}"}},"spec":{{"holderIdentity":"after-{resource_version}"}}}}"#
+        r#"{{"metadata":{{"name":"leader","resourceVersion":"{resource_version}"}},
+            "spec":{{"holderIdentity":"after-{resource_version}"}}}}"#
     );
-    let update = RequestOptions { method: "PUT", content_type: JSON, body: lease.into(), ..get(LEASE) };
-    let response = client.request(&update).await?;
+    let response = client.request(&Call::update(LEASE, &lease).accept(JSON)).await?;
 
     if response.status.is_success() {
         *known_version = Some(resource_version_of(&response.body)?);
@@ -108,7 +112,7 @@ async fn renew(client: &mut Client, known_version: &mut Option<String>) -> Resul
 }
 
 fn resource_version_of(object: &[u8]) -> Result<String, Failure> {
-    Ok(parse(object)?.text_at(&["metadata", "resourceVersion"]).to_owned())
+    Ok(Json.decode(object)?.resource_version().to_owned())
 }
 
 fn ticks(period: Duration) -> Interval {

@@ -1,6 +1,6 @@
 //! The connections of the workload, which record latencies and failures.
 
-use crate::client::{Client, RequestOptions};
+use crate::client::Client;
 use crate::failure::Failure;
 use crate::measure::Meter;
 use bytes::Bytes;
@@ -33,7 +33,7 @@ pub(super) fn connector(endpoint: ApiEndpoint, meter: Arc<Meter>) -> Connect {
 impl Connection for MeteredConnection {
     fn send(&self, request: Request<Bytes>) -> BoxFuture<'_, Result<Response<Body>, SendError>> {
         let exchange = async move {
-            self.exchange(&request).await.map_err(|error| {
+            self.exchange(request).await.map_err(|error| {
                 *self.client.lock() = None;
                 self.meter.failed(error.to_string());
                 SendError::NoResponse(error.to_string())
@@ -44,22 +44,16 @@ impl Connection for MeteredConnection {
 }
 
 impl MeteredConnection {
-    async fn exchange(&self, request: &Request<Bytes>) -> Result<Response<Body>, Failure> {
+    async fn exchange(&self, request: Request<Bytes>) -> Result<Response<Body>, Failure> {
         let mut client = self.client().await?;
-        let path = request.uri().to_string();
-        let options = RequestOptions {
-            method: request.method().as_str(),
-            path: &path,
-            headers: Some(request.headers()),
-            body: request.body().clone(),
-            ..RequestOptions::default()
-        };
+        let method = request.method().clone();
+        let is_scrape = request.uri().path() == "/metrics";
 
         let start = Instant::now();
-        let (status, body) = client.open(&options).await?;
+        let (status, body) = client.open(request).await?;
         if status.is_server_error() {
-            self.meter.failed(format!("{} with status {status}", options.method));
-        } else if status.is_success() && path != "/metrics" {
+            self.meter.failed(format!("{method} with status {status}"));
+        } else if status.is_success() && !is_scrape {
             self.meter.took(start.elapsed(), 0);
         }
 

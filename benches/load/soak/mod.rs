@@ -97,9 +97,7 @@ async fn run_on_cluster(args: &SoakArgs, global: &LoadArgs) -> Result<ExitCode, 
 /// Its objects end with its temporary directory.
 async fn run_on_own_server(program: &Path, args: &SoakArgs, global: &LoadArgs) -> Result<ExitCode, Failure> {
     let LoadArgs { endpoint, report, .. } = global;
-    let names_server =
-        endpoint.kubeconfig.is_some() || endpoint.context.is_some() || endpoint.server.is_some();
-    if names_server || !report.pids.is_empty() {
+    if endpoint.is_set() || !report.pids.is_empty() {
         return Err(Failure::Wrong(
             "--pintle starts its own server\nhelp: remove --kubeconfig, --context, --server and --pid"
                 .to_owned(),
@@ -116,7 +114,7 @@ async fn run_on_own_server(program: &Path, args: &SoakArgs, global: &LoadArgs) -
     let mut plane = ControlPlane::start_with(&deployment, &STORAGE_FLAGS).await?;
 
     let target = Target {
-        endpoint: plane.endpoint(Some(&plane.admin_token))?,
+        endpoint: plane.admin_endpoint()?,
         pids: plane.pids(),
         data_dir: Some(plane.path("data")),
         webhook_address: Some(Ipv4Addr::LOCALHOST.into()),
@@ -128,12 +126,20 @@ async fn run_on_own_server(program: &Path, args: &SoakArgs, global: &LoadArgs) -
     outcome
 }
 
+async fn start_webhook(address: IpAddr) -> Result<Webhook, Failure> {
+    Webhook::start(address, &[], Duration::ZERO).await.map_err(|error| {
+        Failure::Wrong(format!(
+            "cannot listen on {address}: {error}\nhelp: set --webhook-address to an address of this machine"
+        ))
+    })
+}
+
 impl Soak<'_> {
     async fn new(args: &SoakArgs, target: Target) -> Result<Soak<'_>, Failure> {
         let meter = Arc::new(Meter::new());
         let sampler = Sampler::new(target.pids, target.data_dir, Arc::clone(&meter))?;
         let webhook = match target.webhook_address {
-            Some(address) => Some(Webhook::start(address).await?),
+            Some(address) => Some(start_webhook(address).await?),
             None => None,
         };
 

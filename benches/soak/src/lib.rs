@@ -10,12 +10,15 @@
 #![expect(clippy::disallowed_types, reason = "the clients must not depend on Pintle's own document type")]
 #![expect(clippy::disallowed_methods, reason = "`json!` calls `serde_json::to_value`")]
 
+mod call;
+pub mod media_type;
 mod metrics;
 mod quantity;
 mod report;
 mod trend;
 mod workload;
 
+pub use call::Call;
 pub use metrics::Metrics;
 pub use pintle_guarantees::{Body, Connection, SendError};
 pub use quantity::Quantity;

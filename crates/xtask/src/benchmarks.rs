@@ -14,11 +14,11 @@ const BASELINE: &str = "benches/instructions.txt";
 pub(crate) fn run_briefly() -> Outcome {
     let server = program::server()?;
 
-    let mut api = benchmark("api-bench", "--rows=get,create --seconds=1")?;
+    let mut api = benchmark("pintle-load", "api-bench --rows=get,create --seconds=1")?;
     program::run(api.arg("--pintle").arg(&server))?;
 
-    let flags = "--servers=pintle-embedded --clients=2 --pods=3 --seconds=0 --settle-seconds=0";
-    program::run(benchmark("flood-bench", flags)?.arg("--pintle").arg(&server))?;
+    let flags = "flood-bench --servers=pintle-embedded --clients=2 --pods=3 --seconds=0 --settle-seconds=0";
+    program::run(benchmark("pintle-load", flags)?.arg("--pintle").arg(&server))?;
 
     let flags = "compare --scale=0.001 --rounds=1 --clients=2 --watchers=2 --pods=3";
     program::run(benchmark("pintle-load", flags)?.arg(&server))?;

@@ -1,8 +1,9 @@
 //! Requests that are repeated as a controller would: while the server is busy, or a change has not taken effect.
 
+use crate::Call;
 use bytes::Bytes;
 use futures_util::TryStreamExt;
-use http::{Method, Request, Response, StatusCode, header};
+use http::{HeaderValue, Method, Response, StatusCode};
 use pintle_guarantees::{Body, Connection};
 use serde_json::Value;
 use std::sync::Arc;
@@ -23,15 +24,6 @@ pub struct Error {
     reason: String,
 }
 
-/// A request that may be sent twice.
-#[derive(Debug)]
-pub(super) struct Call {
-    method: Method,
-    path: String,
-    content_type: &'static str,
-    body: Bytes,
-}
-
 #[derive(Debug)]
 pub(super) struct Reply {
     pub(super) status: StatusCode,
@@ -46,29 +38,6 @@ pub(super) struct Api {
 }
 
 impl Call {
-    pub(super) fn get(path: impl Into<String>) -> Call {
-        Call { method: Method::GET, path: path.into(), content_type: "application/json", body: Bytes::new() }
-    }
-
-    pub(super) fn delete(path: impl Into<String>) -> Call {
-        Call { method: Method::DELETE, ..Call::get(path) }
-    }
-
-    pub(super) fn create(path: impl Into<String>, object: &Value) -> Call {
-        Call { method: Method::POST, body: object.to_string().into(), ..Call::get(path) }
-    }
-
-    pub(super) fn update(path: impl Into<String>, object: &Value) -> Call {
-        Call { method: Method::PUT, ..Call::create(path, object) }
-    }
-
-    /// A JSON patch if `patch` is a list, and otherwise a merge patch.
-    pub(super) fn patch(path: impl Into<String>, patch: &Value) -> Call {
-        let content_type =
-            if patch.is_array() { "application/json-patch+json" } else { "application/merge-patch+json" };
-        Call { method: Method::PATCH, content_type, ..Call::create(path, patch) }
-    }
-
     /// Whether the status says that this attempt or an earlier one has succeeded.
     pub(super) fn is_done(&self, status: StatusCode) -> bool {
         match status {
@@ -165,13 +134,12 @@ impl Api {
     }
 
     async fn open(&self, call: &Call) -> Result<Response<Body>, String> {
-        let mut request = Request::builder().method(&call.method).uri(&call.path);
-        request = request.header(header::CONTENT_TYPE, call.content_type);
+        let mut request = call.to_request().map_err(|error| error.to_string())?;
         if let Some(user) = &self.user {
-            request = request.header("impersonate-user", user);
+            let user = HeaderValue::from_str(user).map_err(|error| error.to_string())?;
+            request.headers_mut().insert("impersonate-user", user);
         }
 
-        let request = request.body(call.body.clone()).map_err(|error| error.to_string())?;
         self.connection.send(request).await.map_err(|error| error.to_string())
     }
 }

@@ -1,8 +1,9 @@
 //! Deletes what has the labels of a generation or of a run, and nothing else.
 
 use super::Workload;
-use super::api::{Call, Error, Reply};
+use super::api::{Error, Reply};
 use super::paths::{ADMISSION_COLLECTIONS, CORE, CRDS, NAMESPACES, NODES, RBAC};
+use crate::Call;
 use http::StatusCode;
 use serde_json::{Value, json};
 

@@ -1,9 +1,11 @@
 //! The creation and the use of one generation of objects.
 
 use super::Workload;
-use super::api::{Api, Call, Error};
+use super::api::{Api, Error};
 use super::objects::{DENIED_KEY, NAME, Objects};
 use super::paths::{self, CORE, RBAC};
+use crate::Call;
+use crate::media_type::MERGE_PATCH;
 use http::StatusCode;
 use pintle_guarantees::Body;
 use serde_json::{Value, json};
@@ -95,7 +97,7 @@ impl Generation {
 
         for call in [
             Call::create(&pods, &self.objects.pod()),
-            Call::patch(format!("{pods}/{NAME}/status"), &json!({"status": {"phase": "Running"}})),
+            Call::patch(format!("{pods}/{NAME}/status"), MERGE_PATCH, r#"{"status":{"phase":"Running"}}"#),
             Call::create(self.objects.path(CORE, "events"), &self.objects.event()),
         ] {
             self.client.must(&call).await?;

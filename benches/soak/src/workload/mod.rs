@@ -15,8 +15,9 @@ mod paths;
 pub use api::Error;
 pub use paths::ADMISSION_COLLECTIONS;
 
-use crate::Metrics;
-use api::{Api, Call};
+use crate::media_type::{JSON_PATCH, MERGE_PATCH};
+use crate::{Call, Metrics};
+use api::Api;
 use generation::Generation;
 use objects::{NAME, Objects, run_selector, schema_patch, widget_patch};
 use pintle_guarantees::Connection;
@@ -174,9 +175,10 @@ impl Workload {
 
     async fn change_crd(&self) -> Result<(), Error> {
         let crd = format!("{}/{}", paths::CRDS, self.base.crd_name());
-        self.api.must(&Call::patch(crd, &schema_patch(self.rounds))).await?;
+        self.api.must(&Call::patch(crd, JSON_PATCH, schema_patch(self.rounds).to_string())).await?;
 
         let widget = self.base.path(&self.base.custom_api(), &format!("widgets/{NAME}"));
-        self.api.must(&Call::patch(widget, &widget_patch(self.rounds))).await.map(drop)
+        let patch = widget_patch(self.rounds).to_string();
+        self.api.must(&Call::patch(widget, MERGE_PATCH, patch)).await.map(drop)
     }
 }
