@@ -7,6 +7,7 @@
 mod api_bench;
 mod args;
 mod call;
+mod clean;
 mod client;
 mod cluster;
 mod compare;
@@ -16,6 +17,7 @@ mod failure;
 mod fanout;
 mod flood_bench;
 mod frames;
+mod lists;
 mod livez;
 mod machine;
 mod manifests;
@@ -72,7 +74,7 @@ async fn run(args: &LoadArgs) -> Result<ExitCode, Failure> {
         Work::Patch(requests) => repeat(Verb::Patch, requests, args).await?,
         Work::Get(requests) => repeat(Verb::Get, requests, args).await?,
         Work::Lease(requests) => repeat(Verb::Lease, requests, args).await?,
-        Work::List(lists) => requests::lists(lists, &endpoint(args).await?, pids).await?,
+        Work::List(lists) => lists::run(lists, &endpoint(args).await?, pids).await?,
         Work::Watch(fanout) => fanout::run(fanout, &endpoint(args).await?, pids).await?,
         Work::Idle(idle) => fanout::idle(idle, &endpoint(args).await?, pids).await?,
         Work::Livez(livez) => livez::run(livez, &endpoint(args).await?, pids).await?,
@@ -83,7 +85,7 @@ async fn run(args: &LoadArgs) -> Result<ExitCode, Failure> {
         Work::ApiBench(bench) => return run_benchmark(api_bench::run(bench), args).await,
         Work::FloodBench(bench) => return run_benchmark(flood_bench::run(bench), args).await,
         Work::Clean => {
-            let namespaces = requests::clean(&endpoint(args).await?).await?;
+            let namespaces = clean::run(&endpoint(args).await?).await?;
             println!("deleted the contents of {namespaces} namespaces, which are now terminating");
             return Ok(ExitCode::SUCCESS);
         }

@@ -1,22 +1,19 @@
 //! Concurrent clients that each send one request after the other.
 
-use crate::args::{Encoding, Lists, Requests};
+use crate::args::{Encoding, Requests};
 use crate::client::Client;
-use crate::cluster;
-use crate::crds;
 use crate::failure::Failure;
 use crate::frames::Stamp;
 use crate::measure::{Measured, Meter, measure};
-use crate::namespaces::{list_namespaces, make_namespaces};
-use crate::objects::{self, MANAGED_BY, PROGRAM, STAMP, TestObject, is_managed};
+use crate::namespaces::make_namespaces;
+use crate::objects::{self, STAMP, TestObject};
 use crate::pool::Pool;
 use crate::progress::bar;
 use futures_util::future::try_join_all;
-use http::StatusCode;
 use indicatif::ProgressBar;
 use pintle_meta::Object;
+use pintle_soak::Call;
 use pintle_soak::media_type::MERGE_PATCH;
-use pintle_soak::{ADMISSION_COLLECTIONS, Call};
 use pintle_transport::ApiEndpoint;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -215,115 +212,4 @@ pub(crate) async fn ensure(
 
     object.take(client.fetch(&encoding.get(object.path())).await?);
     Ok(())
-}
-
-/// Lists all objects repeatedly.
-///
-/// # Errors
-/// If the server can't be reached.
-pub(crate) async fn lists(args: &Lists, endpoint: &ApiEndpoint, pids: &[u32]) -> Result<Measured, Failure> {
-    let objects = &args.objects;
-    let pool = Pool::open(endpoint, objects.connections).await?;
-    let meter = Meter::new();
-    let bar = bar(args.rounds, "lists");
-    let taken = AtomicU64::new(0);
-
-    let work = async {
-        let start_client = |number| repeat_list(pool.client(number), args, &taken, &meter, &bar);
-        try_join_all((0..objects.clients).map(start_client)).await?;
-        bar.finish_and_clear();
-        Ok(())
-    };
-
-    let media_type = objects.encoding.media_type();
-    let gzip = if args.gzip { ", gzip" } else { "" };
-    let title = format!("list {}, {media_type}{gzip}, {} clients", objects.kind.plural(), objects.clients);
-    measure(title, "lists", pids, &meter, work).await
-}
-
-/// One client, which lists until all clients together have `taken` all rounds.
-async fn repeat_list(
-    mut client: Client,
-    args: &Lists,
-    taken: &AtomicU64,
-    meter: &Meter,
-    bar: &ProgressBar,
-) -> Result<(), Failure> {
-    while taken.fetch_add(1, Ordering::Relaxed) < args.rounds {
-        list(&mut client, args, meter).await?;
-        bar.inc(1);
-    }
-    Ok(())
-}
-
-/// Gets all pages of a list, and records them as one request.
-async fn list(client: &mut Client, args: &Lists, meter: &Meter) -> Result<(), Failure> {
-    let encoding = args.objects.encoding;
-    let path = format!("/api/v1/{}?limit={}", args.objects.kind.plural(), args.limit);
-    let mut position = format!("resourceVersion={}", args.resource_version);
-    let mut bytes = 0;
-    let sent_at = Instant::now();
-
-    loop {
-        let call = Call { gzip: args.gzip, ..encoding.get(format!("{path}&{position}")) };
-        let response = client.request(&call).await?;
-        if !response.status.is_success() {
-            meter.failed(response.summary());
-            return Ok(());
-        }
-
-        bytes += response.body.len();
-        if args.limit == 0 {
-            break;
-        }
-        if args.gzip {
-            return Err(Failure::Server("--gzip can not be combined with --limit".to_owned()));
-        }
-
-        let page = encoding.decode(&response.body)?;
-        let token = page.text_at(&["metadata", "continue"]);
-        if token.is_empty() {
-            break;
-        }
-        position = format!("continue={token}");
-    }
-
-    meter.took(sent_at.elapsed(), bytes);
-    Ok(())
-}
-
-/// Deletes everything that this program has created.
-///
-/// # Errors
-/// If the server rejects a request.
-pub(crate) async fn clean(endpoint: &ApiEndpoint) -> Result<u64, Failure> {
-    let mut client = Client::connect(endpoint).await?;
-    crds::clean(&mut client).await?;
-
-    // This program has no objects in a collection that the server lacks, or that the user may not delete.
-    for collection in ADMISSION_COLLECTIONS.into_iter().chain(["/api/v1/nodes", cluster::LEASES]) {
-        let delete = Encoding::Json.delete(format!("{collection}?labelSelector={MANAGED_BY}%3D{PROGRAM}"));
-        client.tolerate(&[StatusCode::FORBIDDEN, StatusCode::NOT_FOUND], &delete).await?;
-    }
-
-    let mut namespaces = list_namespaces(&mut client).await?;
-    namespaces.retain(is_managed);
-
-    let bar = bar(namespaces.len() as u64, "namespaces");
-    for name in namespaces.iter().map(Object::name) {
-        for path in [
-            format!("/api/v1/namespaces/{name}/pods?gracePeriodSeconds=0"),
-            format!("/api/v1/namespaces/{name}/configmaps"),
-            format!("/apis/coordination.k8s.io/v1/namespaces/{name}/leases"),
-            format!("/api/v1/namespaces/{name}"),
-        ] {
-            // The namespace may be terminating already.
-            client
-                .tolerate(&[StatusCode::NOT_FOUND, StatusCode::CONFLICT], &Encoding::Json.delete(path))
-                .await?;
-        }
-        bar.inc(1);
-    }
-    bar.finish_and_clear();
-    Ok(namespaces.len() as u64)
 }
