@@ -1,6 +1,6 @@
 //! `pintle-load clean`: deletes what has the label of this program, and nothing else.
 
-use crate::args::Encoding;
+use crate::args::Encoding::Json;
 use crate::client::Client;
 use crate::failure::Failure;
 use crate::namespaces::list_namespaces;
@@ -12,7 +12,7 @@ use pintle_meta::Object;
 use pintle_soak::ADMISSION_COLLECTIONS;
 use pintle_transport::ApiEndpoint;
 
-/// Deletes everything that this program has created.
+/// Deletes everything that this program has created. Returns the number of its namespaces.
 ///
 /// # Errors
 /// If the server rejects a request.
@@ -22,7 +22,7 @@ pub(crate) async fn run(endpoint: &ApiEndpoint) -> Result<u64, Failure> {
 
     // This program has no objects in a collection that the server lacks, or that the user may not delete.
     for collection in ADMISSION_COLLECTIONS.into_iter().chain(["/api/v1/nodes", cluster::LEASES]) {
-        let delete = Encoding::Json.delete(format!("{collection}?labelSelector={MANAGED_BY}%3D{PROGRAM}"));
+        let delete = Json.delete(format!("{collection}?labelSelector={MANAGED_BY}%3D{PROGRAM}"));
         client.tolerate(&[StatusCode::FORBIDDEN, StatusCode::NOT_FOUND], &delete).await?;
     }
 
@@ -38,9 +38,7 @@ pub(crate) async fn run(endpoint: &ApiEndpoint) -> Result<u64, Failure> {
             format!("/api/v1/namespaces/{name}"),
         ] {
             // The namespace may be terminating already.
-            client
-                .tolerate(&[StatusCode::NOT_FOUND, StatusCode::CONFLICT], &Encoding::Json.delete(path))
-                .await?;
+            client.tolerate(&[StatusCode::NOT_FOUND, StatusCode::CONFLICT], &Json.delete(path)).await?;
         }
         bar.inc(1);
     }

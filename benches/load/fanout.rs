@@ -8,11 +8,11 @@ use crate::measure::{Measured, Meter, measure, used};
 use crate::namespaces::make_namespaces;
 use crate::objects::TestObject;
 use crate::pool::Pool;
-use crate::progress::bar;
+use crate::progress::{bar, for_each};
 use crate::requests::ensure;
 use crate::watchers::{Tally, WatchTarget, open, read, read_slowly};
-use futures_util::stream::{self, FuturesUnordered};
-use futures_util::{StreamExt, TryStreamExt};
+use futures_util::TryStreamExt;
+use futures_util::stream::FuturesUnordered;
 use hyper::body::Incoming;
 use pintle_meta::Object;
 use pintle_transport::ApiEndpoint;
@@ -24,13 +24,13 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
 /// Number of watches that are opened in parallel.
-const OPENING: usize = 64;
+const CONCURRENT_OPENS: usize = 64;
 /// Number of connections that the writes share.
 const WRITE_CONNECTIONS: usize = 4;
 /// Most writes in flight. With more, flow control of a slow server would reject some.
 pub(crate) const WRITES_MAX: usize = 64;
 /// Timeout for the next delivery after the last write.
-const DRAIN: Duration = Duration::from_secs(20);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
 /// Time for memory usage to become stable.
 const SETTLE: Duration = Duration::from_secs(3);
 
@@ -128,10 +128,10 @@ impl Watchers {
 
         let count = |of: &AtomicU64| of.load(Ordering::Relaxed);
         let expected = expected(args, sent);
-        let distinct = measured.count().saturating_sub(count(&tally.doubled));
+        let distinct = measured.count().saturating_sub(count(&tally.repeated));
         for (number, message) in [
             (expected.saturating_sub(distinct), "missed events"),
-            (count(&tally.doubled), "repeated events"),
+            (count(&tally.repeated), "repeated events"),
             (count(&tally.ended), "watches that ended early"),
         ] {
             if number > 0 {
@@ -153,11 +153,11 @@ impl Watchers {
     async fn write_all(&self, args: &Fanout) -> Result<(), Failure> {
         let bar = &bar(args.writes(), "changes");
         let in_flight = &Semaphore::new(WRITES_MAX);
-        let begun = Instant::now();
+        let started = Instant::now();
 
         let write_object = |index: usize| async move {
             for number in (index as u64..args.writes()).step_by(self.objects.len()) {
-                sleep_until(begun + Duration::from_secs_f64(number as f64 / args.rate)).await;
+                sleep_until(started + Duration::from_secs_f64(number as f64 / args.rate)).await;
                 let _permit = in_flight.acquire().await.expect("the semaphore is never closed");
                 self.update(index, args.encoding).await?;
                 bar.inc(1);
@@ -199,8 +199,9 @@ fn title(args: &Fanout) -> String {
 /// Creates the objects that will change.
 async fn objects(args: &Fanout, client: &mut Client) -> Result<Vec<TestObject>, Failure> {
     let kind = if args.by == By::Node { Kind::Pod } else { Kind::Configmap };
-    let objects = args.objects.max(1);
-    let namespaces = make_namespaces(client, if args.by == By::Namespace { objects } else { 1 }).await?;
+    let namespace_count = if args.by == By::Namespace { args.objects } else { 1 };
+    let namespaces = make_namespaces(client, namespace_count).await?;
+
     let run: u32 = rand::random();
     let object = |number: usize| TestObject {
         kind,
@@ -208,9 +209,10 @@ async fn objects(args: &Fanout, client: &mut Client) -> Result<Vec<TestObject>, 
         name: format!("w{run:x}-{number}"),
         node: if kind == Kind::Pod { format!("n{run:x}-{number}") } else { String::new() },
         size: args.size,
-        made: None,
+        stored: None,
     };
-    let mut objects: Vec<TestObject> = (0..objects).map(object).collect();
+    let mut objects: Vec<TestObject> = (0..args.objects).map(object).collect();
+
     for object in &mut objects {
         ensure(client, object, Encoding::Json).await?;
     }
@@ -240,22 +242,12 @@ async fn open_all(
     since: &str,
     encoding: Encoding,
 ) -> Result<Vec<(Incoming, usize)>, Failure> {
-    let bar = bar(targets.len() as u64, "watches opened");
-    let opening =
-        stream::iter(targets.iter().enumerate()).map(|(number, target)| {
-            let mut client = pool.client(number);
-            async move {
-                Ok::<_, Failure>((open(&mut client, &target.path, since, encoding).await?, target.objects))
-            }
-        });
-    let mut opening = opening.buffer_unordered(OPENING);
-    let mut bodies = Vec::with_capacity(targets.len());
-    while let Some(opened) = opening.next().await {
-        bodies.push(opened?);
-        bar.inc(1);
-    }
-    bar.finish_and_clear();
-    Ok(bodies)
+    let open_watch = async |number: usize| {
+        let target = &targets[number];
+        let body = open(&mut pool.client(number), &target.path, since, encoding).await?;
+        Ok::<_, Failure>((body, target.objects))
+    };
+    for_each(targets.len(), CONCURRENT_OPENS, "watches opened", open_watch).await
 }
 
 /// Number of expected deliveries.
@@ -265,19 +257,21 @@ fn expected(args: &Fanout, sent: &[AtomicU64]) -> u64 {
         let rest = args.narrow_watchers % sent.len();
         even + usize::from(object < rest)
     };
-    let each = sent.iter().enumerate();
-    each.map(|(object, sent)| sent.load(Ordering::Relaxed) * (args.all_watchers + narrow(object)) as u64)
-        .sum()
+    let watchers = |object: usize| (args.all_watchers + narrow(object)) as u64;
+
+    sent.iter().enumerate().map(|(object, changes)| changes.load(Ordering::Relaxed) * watchers(object)).sum()
 }
 
 /// Waits until all events were delivered, or none has arrived for some time.
 async fn drain(meter: &Meter, tally: &Tally, expected: u64) {
-    let mut last = meter.count();
-    let mut since = Instant::now();
-    while last < expected + tally.doubled.load(Ordering::Relaxed) && since.elapsed() < DRAIN {
+    let mut delivered = meter.count();
+    let mut deadline = Instant::now() + DRAIN_TIMEOUT;
+
+    while delivered < expected + tally.repeated.load(Ordering::Relaxed) && Instant::now() < deadline {
         sleep(Duration::from_millis(20)).await;
-        if meter.count() > last {
-            (last, since) = (meter.count(), Instant::now());
+        if meter.count() > delivered {
+            delivered = meter.count();
+            deadline = Instant::now() + DRAIN_TIMEOUT;
         }
     }
 }
@@ -288,8 +282,10 @@ async fn drain(meter: &Meter, tally: &Tally, expected: u64) {
 /// If the server can't be reached, or rejects a request.
 pub(crate) async fn idle(args: &Idle, endpoint: &ApiEndpoint, pids: &[u32]) -> Result<Measured, Failure> {
     let meter = Meter::new();
-    let mut held = Vec::new();
-    let mut quiet = None;
+    // The watches are still open when the final memory is measured.
+    let mut watches = Vec::new();
+    let mut idle_usage = None;
+
     let work = async {
         let pool = Pool::open(endpoint, args.connections).await?;
         let since = revision(&mut pool.client(0), Kind::Configmap).await?;
@@ -298,18 +294,22 @@ pub(crate) async fn idle(args: &Idle, endpoint: &ApiEndpoint, pids: &[u32]) -> R
             objects: 1,
         };
         let targets: Vec<WatchTarget> = (0..args.watchers).map(target).collect();
-        held = open_all(&pool, &targets, &since, args.encoding).await?;
+        watches = open_all(&pool, &targets, &since, args.encoding).await?;
+
         sleep(SETTLE).await;
         let before = used(pids)?;
         sleep(Duration::from_secs_f64(args.seconds)).await;
-        quiet = before.zip(used(pids)?);
+        idle_usage = before.zip(used(pids)?);
         Ok(())
     };
     let title = format!("{} idle watchers on {} connections", args.watchers, args.connections);
     let mut measured = measure(title, "deliveries", pids, &meter, work).await?;
-    if let (Some((before, after)), Some((empty, _, full))) = (quiet, measured.resident) {
-        let cpu = (after.cpu.saturating_sub(before.cpu)).as_secs_f64() / args.seconds * 100.0;
-        let each = full.saturating_sub(empty) as f64 / args.watchers.max(1) as f64;
+
+    if let Some((before, after)) = idle_usage
+        && let Some((empty, _, full)) = measured.resident
+    {
+        let cpu = after.cpu.saturating_sub(before.cpu).as_secs_f64() / args.seconds * 100.0;
+        let each = full.saturating_sub(empty) as f64 / args.watchers as f64;
         measured.facts.push(("memory per watcher", format!("{:.1} KB", each / 1000.0)));
         measured.facts.push(("CPU while idle", format!("{cpu:.2} % of one core")));
     }

@@ -6,19 +6,19 @@ use parking_lot::Mutex;
 use pintle_benches::usage;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tokio::time::{Instant, MissedTickBehavior, interval};
+use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
 /// Sampling interval of CPU time and memory.
-const SAMPLE_EVERY: Duration = Duration::from_millis(500);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
 /// Maximum latency that can be recorded, in microseconds.
 const LATENCY_MAX: u64 = 600_000_000;
 /// Maximum number of distinct failures; further ones are counted together.
-const WORDS_MAX: usize = 20;
+const FAILURES_MAX: usize = 20;
 
 /// Recorder of a load test.
 #[derive(Debug)]
 pub(crate) struct Meter {
-    pub(crate) begun: Instant,
+    pub(crate) started: Instant,
     counts: Mutex<Counts>,
 }
 
@@ -73,7 +73,7 @@ impl Meter {
             bytes: 0,
             failures: BTreeMap::new(),
         };
-        Meter { begun: Instant::now(), counts: Mutex::new(counts) }
+        Meter { started: Instant::now(), counts: Mutex::new(counts) }
     }
 
     /// An empty histogram of latencies in microseconds.
@@ -83,7 +83,7 @@ impl Meter {
 
     /// Nanoseconds since the start.
     pub(crate) fn now(&self) -> u64 {
-        u64::try_from(self.begun.elapsed().as_nanos()).unwrap_or(u64::MAX)
+        u64::try_from(self.started.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
 
     /// Records a successful request with its latency and response size.
@@ -95,13 +95,13 @@ impl Meter {
         counts.bytes += bytes as u64;
     }
 
-    pub(crate) fn failed(&self, words: impl Into<String>) {
+    pub(crate) fn failed(&self, message: impl Into<String>) {
         let mut counts = self.counts.lock();
-        let mut words = words.into();
-        if counts.failures.len() >= WORDS_MAX && !counts.failures.contains_key(&words) {
-            "others".clone_into(&mut words);
+        let mut message = message.into();
+        if counts.failures.len() >= FAILURES_MAX && !counts.failures.contains_key(&message) {
+            "others".clone_into(&mut message);
         }
-        *counts.failures.entry(words).or_default() += 1;
+        *counts.failures.entry(message).or_default() += 1;
     }
 
     pub(crate) fn count(&self) -> u64 {
@@ -115,17 +115,27 @@ impl Meter {
     /// Mean latency since the last call; `None` without requests.
     pub(crate) fn take_mean_latency(&self) -> Option<Duration> {
         let recent = &mut self.counts.lock().recent;
-        let mean = (!recent.is_empty()).then(|| Duration::from_secs_f64(recent.mean() / 1e6));
+        if recent.is_empty() {
+            return None;
+        }
+
+        let mean = Duration::from_secs_f64(recent.mean() / 1e6);
         recent.reset();
-        mean
+        Some(mean)
     }
 
-    fn recent(&self) -> (u64, f64, f64) {
-        let mut counts = self.counts.lock();
-        let of = |part| counts.recent.value_at_quantile(part) as f64 / 1000.0;
-        let recent = (counts.recent.len(), of(0.5), of(0.99));
-        counts.recent.reset();
-        recent
+    /// The requests since the last call, which was `seconds` ago.
+    fn take_sample(&self, seconds: f64) -> Sample {
+        let recent = &mut self.counts.lock().recent;
+        let sample = Sample {
+            rate: recent.len() as f64 / seconds,
+            p50: recent.value_at_quantile(0.5) as f64 / 1000.0,
+            p99: recent.value_at_quantile(0.99) as f64 / 1000.0,
+            ..Sample::default()
+        };
+
+        recent.reset();
+        sample
     }
 }
 
@@ -142,6 +152,10 @@ pub(crate) struct Used {
 /// # Errors
 /// If a process has ended.
 pub(crate) fn used(pids: &[u32]) -> Result<Option<Used>, Failure> {
+    if pids.is_empty() {
+        return Ok(None);
+    }
+
     let mut sum = Used::default();
     for pid in pids {
         let gone = |_| {
@@ -152,7 +166,7 @@ pub(crate) fn used(pids: &[u32]) -> Result<Option<Used>, Failure> {
         sum.cpu += usage::cpu(*pid).map_err(gone)?;
         sum.resident += usage::memory(*pid).map_err(gone)?.resident;
     }
-    Ok((!pids.is_empty()).then_some(sum))
+    Ok(Some(sum))
 }
 
 /// Runs a load test, and measures it.
@@ -167,37 +181,41 @@ pub(crate) async fn measure(
     load: impl Future<Output = Result<(), Failure>>,
 ) -> Result<Measured, Failure> {
     let before = used(pids)?;
-    let begun = Instant::now();
+    let started = Instant::now();
     let mut samples = Vec::new();
     let mut last = before;
-    let mut last_at = begun;
-    let mut most = before.map_or(0, |used| used.resident);
-    let mut ticks = interval(SAMPLE_EVERY);
+    let mut last_at = started;
+    let mut peak = before.map_or(0, |used| used.resident);
+
+    let mut ticks = interval_at(started + SAMPLE_INTERVAL, SAMPLE_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    ticks.tick().await;
     let mut load = std::pin::pin!(load);
+
     loop {
         tokio::select! {
-            done = &mut load => {
-                done?;
-                break;
-            }
-            _ = ticks.tick() => {
-                let now = used(pids)?;
-                let (passed, (count, p50, p99)) = (last_at.elapsed().as_secs_f64(), meter.recent());
-                let cpu = now.zip(last).map(|(now, last)| now.cpu.saturating_sub(last.cpu).as_secs_f64() / passed);
-                let resident = now.map_or(0, |used| used.resident);
-                most = most.max(resident);
-                let at = begun.elapsed().as_secs_f64();
-                samples.push(Sample { at, rate: count as f64 / passed, p50, p99, cpu: cpu.unwrap_or_default(), resident });
-                (last, last_at) = (now, Instant::now());
-            }
+            result = &mut load => break result?,
+            _ = ticks.tick() => {}
         }
+
+        let current = used(pids)?;
+        let seconds = last_at.elapsed().as_secs_f64();
+        let mut sample = Sample { at: started.elapsed().as_secs_f64(), ..meter.take_sample(seconds) };
+        if let Some((current, last)) = current.zip(last) {
+            sample.cpu = current.cpu.saturating_sub(last.cpu).as_secs_f64() / seconds;
+            sample.resident = current.resident;
+        }
+
+        peak = peak.max(sample.resident);
+        samples.push(sample);
+        last = current;
+        last_at = Instant::now();
     }
+
     let after = used(pids)?;
-    let seconds = begun.elapsed().as_secs_f64();
+    let seconds = started.elapsed().as_secs_f64();
     let counts = meter.counts.lock();
     let both = before.zip(after);
+
     Ok(Measured {
         title,
         what,
@@ -206,7 +224,7 @@ pub(crate) async fn measure(
         bytes: counts.bytes,
         failures: counts.failures.clone(),
         cpu: both.map(|(before, after)| after.cpu.saturating_sub(before.cpu)),
-        resident: both.map(|(before, after)| (before.resident, most.max(after.resident), after.resident)),
+        resident: both.map(|(before, after)| (before.resident, peak.max(after.resident), after.resident)),
         samples,
         facts: Vec::new(),
     })
@@ -218,12 +236,15 @@ impl Measured {
     }
 
     /// Latency percentile, in milliseconds.
-    pub(crate) fn latency(&self, part: f64) -> f64 {
-        self.latencies.value_at_quantile(part) as f64 / 1000.0
+    pub(crate) fn latency(&self, quantile: f64) -> f64 {
+        self.latencies.value_at_quantile(quantile) as f64 / 1000.0
     }
 
     /// CPU time per request, in microseconds.
     pub(crate) fn cpu_each(&self) -> Option<f64> {
-        self.cpu.filter(|_| self.count() > 0).map(|cpu| cpu.as_secs_f64() * 1e6 / self.count() as f64)
+        if self.count() == 0 {
+            return None;
+        }
+        Some(self.cpu?.as_secs_f64() * 1e6 / self.count() as f64)
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::args::{Encoding, Kind};
 use crate::failure::Failure;
+use crate::manifests::{manifest, set};
 use bytes::Bytes;
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};
@@ -9,7 +10,7 @@ use pintle_meta::{GroupVersion, Object, ObjectMut, Value};
 use pintle_schema::protobuf::{self, Envelope};
 use pintle_schema::{Struct, decode};
 use pintle_soak::media_type::{JSON, PROTOBUF};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 /// Prefix of the namespaces that this program creates.
 pub(crate) const NAMESPACE: &str = "load-";
@@ -18,6 +19,16 @@ pub(crate) const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 pub(crate) const PROGRAM: &str = "pintle-load";
 /// Annotation with the time stamp.
 pub(crate) const STAMP: &str = "pintle-load/sent";
+
+/// The container of each Pod, without its variables.
+static CONTAINER: LazyLock<Value> = LazyLock::new(|| {
+    manifest(
+        r#"{"name": "web", "image": "registry.example.com/team/web:1.27.3",
+            "ports": [{"containerPort": 8080}], "env": [],
+            "resources": {"requests": {"cpu": "100m", "memory": "128Mi"}},
+            "readinessProbe": {"httpGet": {"path": "/ready", "port": 8080}}}"#,
+    )
+});
 
 /// Object with its location.
 #[derive(Clone, Debug)]
@@ -29,7 +40,7 @@ pub(crate) struct TestObject {
     pub(crate) node: String,
     pub(crate) size: usize,
     /// Object as returned by the server, once it exists: updates must include what admission has added.
-    pub(crate) made: Option<Value>,
+    pub(crate) stored: Option<Value>,
 }
 
 impl Kind {
@@ -57,10 +68,11 @@ impl Encoding {
         if self == Encoding::Json {
             return Ok(Bytes::from(to_json(document)));
         }
+
         let schema = schema(document.api_version(), document.kind())?;
-        let bad = |error: &dyn std::error::Error| Failure::Server(error.to_string());
-        let normal = decode::value(document.clone(), &schema).map_err(|error| bad(&error))?;
-        protobuf::encode_with_envelope(&schema, &normal.value).map_err(|error| bad(&error))
+        let invalid = |error: &dyn std::error::Error| Failure::Server(error.to_string());
+        let canonical = decode::value(document.clone(), &schema).map_err(|error| invalid(&error))?;
+        protobuf::encode_with_envelope(&schema, &canonical.value).map_err(|error| invalid(&error))
     }
 
     /// Decodes a response.
@@ -68,14 +80,15 @@ impl Encoding {
     /// # Errors
     /// If it is malformed.
     pub(crate) fn decode(self, bytes: &[u8]) -> Result<Value, Failure> {
-        let bad =
+        let invalid =
             |error: &dyn std::error::Error| Failure::Server(format!("can't decode a response: {error}"));
         if self == Encoding::Json {
-            return parse(bytes).map_err(|error| bad(&error));
+            return parse(bytes).map_err(|error| invalid(&error));
         }
-        let envelope = Envelope::read(bytes).map_err(|error| bad(&error))?;
+
+        let envelope = Envelope::read(bytes).map_err(|error| invalid(&error))?;
         let schema = schema(&envelope.api_version, &envelope.kind)?;
-        envelope.document(&schema).map_err(|error| bad(&error))
+        envelope.document(&schema).map_err(|error| invalid(&error))
     }
 }
 
@@ -95,21 +108,22 @@ impl TestObject {
     }
 
     /// Stores the object as returned by the server, without fields that would cause conflicts.
-    pub(crate) fn take(&mut self, mut made: Value) {
-        made.remove_meta("resourceVersion");
-        made.remove_meta("managedFields");
-        self.made = Some(made);
+    pub(crate) fn set_stored(&mut self, mut stored: Value) {
+        stored.remove_meta("resourceVersion");
+        stored.remove_meta("managedFields");
+        self.stored = Some(stored);
     }
 
     /// The object with this time stamp.
     pub(crate) fn document(&self, stamp: &str) -> Value {
-        if let Some(made) = &self.made {
-            let mut document = made.clone();
-            if let Some(place) = document.entry_at(&["metadata", "annotations", STAMP]) {
-                *place = stamp.into();
+        if let Some(stored) = &self.stored {
+            let mut document = stored.clone();
+            if let Some(annotation) = document.entry_at(&["metadata", "annotations", STAMP]) {
+                *annotation = stamp.into();
             }
             return document;
         }
+
         let metadata = Value::from([
             ("name", self.name.as_str().into()),
             ("namespace", self.namespace.as_str().into()),
@@ -117,6 +131,7 @@ impl TestObject {
             ("annotations", Value::from([(STAMP, stamp.into())])),
         ]);
         let padding = "x".repeat(self.size);
+
         match self.kind {
             Kind::Configmap => Value::from([
                 ("kind", "ConfigMap".into()),
@@ -136,29 +151,15 @@ impl TestObject {
     fn pod_spec(&self, padding: &str) -> Value {
         let variable =
             |name: &str, value: &str| Value::from([("name", name.into()), ("value", value.into())]);
-        let list = |items: Vec<Value>| items.into_iter().collect::<Value>();
-        let container = Value::from([
-            ("name", "web".into()),
-            ("image", "registry.example.com/team/web:1.27.3".into()),
-            ("ports", list(vec![Value::from([("containerPort", 8080.into())])])),
-            ("env", list(vec![variable("MODE", "serve"), variable("PADDING", padding)])),
-            (
-                "resources",
-                Value::from([(
-                    "requests",
-                    Value::from([("cpu", "100m".into()), ("memory", "128Mi".into())]),
-                )]),
-            ),
-            (
-                "readinessProbe",
-                Value::from([("httpGet", Value::from([("path", "/ready".into()), ("port", 8080.into())]))]),
-            ),
-        ]);
-        let mut spec = vec![("containers", list(vec![container]))];
+        let variables = Value::from_iter([variable("MODE", "serve"), variable("PADDING", padding)]);
+        let mut container = CONTAINER.clone();
+        set(&mut container, &["env"], variables);
+
+        let mut spec = Value::from([("containers", Value::from_iter([container]))]);
         if !self.node.is_empty() {
-            spec.push(("nodeName", self.node.as_str().into()));
+            set(&mut spec, &["nodeName"], self.node.as_str());
         }
-        Value::Map(spec.into_iter().map(|(name, value)| (name.into(), value)).collect())
+        spec
     }
 }
 
@@ -183,28 +184,23 @@ pub(crate) fn namespace(name: &str) -> Value {
 
 /// Lease object like that of a kubelet. `micros` is the renew time within a minute, in microseconds.
 pub(crate) fn lease(namespace: &str, name: &str, micros: u64, resource_version: &str) -> Value {
-    let mut metadata = vec![("name", name.into()), ("namespace", namespace.into())];
+    let mut metadata = Value::from([("name", name.into()), ("namespace", namespace.into())]);
     if !resource_version.is_empty() {
-        metadata.push(("resourceVersion", resource_version.into()));
+        set(&mut metadata, &["resourceVersion"], resource_version);
     }
+
     let time = format!("2026-01-01T00:00:{:02}.{:06}Z", micros / 1_000_000 % 60, micros % 1_000_000);
+    let spec = Value::from([
+        ("holderIdentity", name.into()),
+        ("leaseDurationSeconds", 40.into()),
+        ("renewTime", time.into()),
+    ]);
+
     Value::from([
         ("kind", "Lease".into()),
         ("apiVersion", "coordination.k8s.io/v1".into()),
-        (
-            "metadata",
-            Value::Map(
-                metadata.into_iter().map(|(name, value): (&str, Value)| (name.into(), value)).collect(),
-            ),
-        ),
-        (
-            "spec",
-            Value::from([
-                ("holderIdentity", name.into()),
-                ("leaseDurationSeconds", 40.into()),
-                ("renewTime", time.into()),
-            ]),
-        ),
+        ("metadata", metadata),
+        ("spec", spec),
     ])
 }
 
@@ -220,8 +216,9 @@ mod tests {
             name: "p".into(),
             node: "node-1".into(),
             size: 10,
-            made: None,
+            stored: None,
         };
+
         for encoding in [Encoding::Json, Encoding::Protobuf] {
             for document in
                 [object.document("stamp"), lease("load-0", "l", 1_500_000, "7"), namespace("load-0")]
@@ -231,6 +228,7 @@ mod tests {
                 assert_eq!((again.kind(), again.name()), (document.kind(), document.name()));
                 assert_eq!(again.resource_version(), document.resource_version());
             }
+
             let pod = encoding.decode(&encoding.encode(&object.document("stamp")).unwrap()).unwrap();
             assert_eq!(pod.text_at(&["metadata", "annotations", STAMP]), "stamp");
             assert_eq!(pod.text_at(&["spec", "nodeName"]), "node-1");

@@ -5,32 +5,22 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use indicatif::{ProgressBar, ProgressStyle};
 
 /// Progress bar with this length and message.
-pub(crate) fn bar(of: u64, what: &'static str) -> ProgressBar {
+pub(crate) fn bar(length: u64, message: &'static str) -> ProgressBar {
     let style = ProgressStyle::with_template("{msg} {wide_bar} {human_pos} of {human_len}, {eta} left");
-    styled(of, what, style)
+    ProgressBar::new(length).with_message(message).with_style(style.expect("the template is valid"))
 }
 
 /// Runs a step for each number below `count`, several at once, with a progress bar. Returns the results in order.
 pub(crate) async fn for_each<T>(
     count: usize,
     concurrency: usize,
-    what: &'static str,
+    message: &'static str,
     step: impl AsyncFn(usize) -> Result<T, Failure>,
 ) -> Result<Vec<T>, Failure> {
-    let progress = bar(count as u64, what);
+    let progress = bar(count as u64, message);
     let steps = stream::iter(0..count).map(|number| step(number)).buffered(concurrency);
 
     let results = steps.inspect(|_| progress.inc(1)).try_collect().await;
     progress.finish_and_clear();
     results
-}
-
-fn styled(
-    of: u64,
-    what: &'static str,
-    style: Result<ProgressStyle, indicatif::style::TemplateError>,
-) -> ProgressBar {
-    let bar = ProgressBar::new(of).with_message(what);
-    bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
-    bar
 }

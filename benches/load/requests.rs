@@ -32,7 +32,7 @@ pub(crate) enum Verb {
 impl Verb {
     fn title(self, args: &Requests) -> String {
         let kind = if self == Verb::Lease { "lease" } else { args.kind.plural() };
-        let form = if args.encoding == Encoding::Json { "JSON" } else { "protobuf" };
+        let encoding = if args.encoding == Encoding::Json { "JSON" } else { "protobuf" };
         let verb = match self {
             Verb::Create => "create",
             Verb::Update => "update",
@@ -40,7 +40,7 @@ impl Verb {
             Verb::Get => "get",
             Verb::Lease => "renew",
         };
-        format!("{verb} {kind}, {form}, {} clients on {} connections", args.clients, args.connections)
+        format!("{verb} {kind}, {encoding}, {} clients on {} connections", args.clients, args.connections)
     }
 }
 
@@ -56,31 +56,27 @@ pub(crate) async fn run(
 ) -> Result<Measured, Failure> {
     let pool = Pool::open(endpoint, args.connections).await?;
     let namespaces = make_namespaces(&mut pool.client(0), args.namespaces).await?;
-    let run = format!("{:x}", std::process::id());
-    let mut workers = Vec::new();
-    for number in 0..args.clients.max(1) {
-        let namespace = namespaces[number % namespaces.len()].clone();
-        let object = TestObject {
+
+    let new_worker = |number: usize| Worker {
+        client: pool.client(number),
+        verb,
+        encoding: args.encoding,
+        object: TestObject {
             kind: args.kind,
-            namespace,
-            name: format!("{run}-{number}"),
+            namespace: namespaces[number % namespaces.len()].clone(),
+            name: format!("{:x}-{number}", std::process::id()),
             node: String::new(),
             size: args.size,
-            made: None,
-        };
-        let encoding = args.encoding;
-        workers.push(Worker {
-            client: pool.client(number),
-            verb,
-            encoding,
-            object,
-            turn: 0,
-            resource_version: String::new(),
-        });
-    }
+            stored: None,
+        },
+        turn: 0,
+        resource_version: String::new(),
+    };
+    let mut workers: Vec<Worker> = (0..args.clients).map(new_worker).collect();
     if verb != Verb::Create {
         try_join_all(workers.iter_mut().map(Worker::prepare)).await?;
     }
+
     let meter = Meter::new();
     let limit = Limit::new(args);
     let work = async {
@@ -91,41 +87,38 @@ pub(crate) async fn run(
     measure(verb.title(args), "requests", pids, &meter, work).await
 }
 
-/// End of the test.
+/// End of the test: after a number of requests if that is set, and otherwise after a duration.
 struct Limit {
     taken: AtomicU64,
     count: Option<u64>,
-    until: Instant,
-    begun: Instant,
+    duration: Duration,
+    started: Instant,
     bar: ProgressBar,
 }
 
 impl Limit {
     fn new(args: &Requests) -> Limit {
-        let time = Duration::from_secs_f64(args.seconds.clamp(0.1, 86400.0));
-        let begun = Instant::now();
-        let length = args.count.unwrap_or(u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
-        let what = if args.count.is_some() { "requests" } else { "milliseconds" };
-        Limit {
-            taken: AtomicU64::new(0),
-            count: args.count,
-            until: begun + time,
-            begun,
-            bar: bar(length, what),
-        }
+        let duration = Duration::from_secs_f64(args.seconds.clamp(0.1, 86400.0));
+        let bar = match args.count {
+            Some(count) => bar(count, "requests"),
+            None => bar(duration.as_millis() as u64, "milliseconds"),
+        };
+        Limit { taken: AtomicU64::new(0), count: args.count, duration, started: Instant::now(), bar }
     }
 
     /// Number of the next request; `None` at the end.
     fn next(&self) -> Option<u64> {
         let number = self.taken.fetch_add(1, Ordering::Relaxed);
-        match self.count {
-            Some(count) => self.bar.set_position(number.min(count)),
-            None => {
-                self.bar.set_position(u64::try_from(self.begun.elapsed().as_millis()).unwrap_or(u64::MAX))
-            }
+        let (position, end) = match self.count {
+            Some(count) => (number, count),
+            None => (self.started.elapsed().as_millis() as u64, self.duration.as_millis() as u64),
+        };
+        if position >= end {
+            return None;
         }
-        let goes_on = self.count.map_or_else(|| Instant::now() < self.until, |count| number < count);
-        goes_on.then_some(number)
+
+        self.bar.set_position(position);
+        Some(number)
     }
 }
 
@@ -210,6 +203,6 @@ pub(crate) async fn ensure(
     let stamp = Stamp { object: 0, change: 0, sent: 0 }.text();
     client.ensure(&encoding.create(object.collection(), &object.document(&stamp))?).await?;
 
-    object.take(client.fetch(&encoding.get(object.path())).await?);
+    object.set_stored(client.fetch(&encoding.get(object.path())).await?);
     Ok(())
 }

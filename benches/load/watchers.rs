@@ -16,7 +16,7 @@ use tokio::time::sleep;
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
     /// Events that were repeated or out of order.
-    pub(crate) doubled: AtomicU64,
+    pub(crate) repeated: AtomicU64,
     /// Missing events.
     pub(crate) skipped: AtomicU64,
     /// Watches that ended too early.
@@ -42,8 +42,8 @@ pub(crate) async fn open(
     since: &str,
     encoding: Encoding,
 ) -> Result<Incoming, Failure> {
-    let join = if path.contains('?') { '&' } else { '?' };
-    let path = format!("{path}{join}watch=true&timeoutSeconds=86400&resourceVersion={since}");
+    let separator = if path.contains('?') { '&' } else { '?' };
+    let path = format!("{path}{separator}watch=true&timeoutSeconds=86400&resourceVersion={since}");
     client.must_open(&encoding.get(path)).await
 }
 
@@ -57,6 +57,7 @@ pub(crate) async fn read(
 ) {
     let mut frames = Frames::new(encoding);
     let mut seen = LastChanges::of(objects);
+
     while let Some(Ok(frame)) = body.frame().await {
         let Ok(data) = frame.into_data() else { continue };
         let now = meter.now();
@@ -66,14 +67,15 @@ pub(crate) async fn read(
             seen.note(stamp, &tally);
         });
     }
+
     tally.ended.fetch_add(1, Ordering::Relaxed);
 }
 
 /// Reads a limited number of bytes per second.
-pub(crate) async fn read_slowly(mut body: Incoming, bytes_a_second: u64) {
+pub(crate) async fn read_slowly(mut body: Incoming, bytes_per_second: u64) {
     while let Some(Ok(frame)) = body.frame().await {
         let length = frame.data_ref().map_or(0, bytes::Bytes::len);
-        sleep(Duration::from_secs_f64(length as f64 / bytes_a_second.max(1) as f64)).await;
+        sleep(Duration::from_secs_f64(length as f64 / bytes_per_second.max(1) as f64)).await;
     }
 }
 
@@ -96,8 +98,9 @@ impl LastChanges {
                 None => return,
             },
         };
+
         if stamp.change <= *last {
-            tally.doubled.fetch_add(1, Ordering::Relaxed);
+            tally.repeated.fetch_add(1, Ordering::Relaxed);
             return;
         }
         tally.skipped.fetch_add(u64::from(stamp.change - *last - 1), Ordering::Relaxed);
@@ -116,7 +119,8 @@ mod tests {
         for (object, change) in [(0, 1), (1, 1), (0, 2), (0, 2), (1, 4), (1, 3), (0, 3)] {
             seen.note(Stamp { object, change, sent: 0 }, &tally);
         }
-        let counts = [&tally.doubled, &tally.skipped].map(|count| count.load(Ordering::Relaxed));
+
+        let counts = [&tally.repeated, &tally.skipped].map(|count| count.load(Ordering::Relaxed));
         assert_eq!(counts, [2, 2]);
     }
 }

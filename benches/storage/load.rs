@@ -44,10 +44,12 @@ pub(crate) async fn measure<C: Client>(
     for client in clients {
         working.spawn(work(client, begin, end));
     }
+
     tokio::time::sleep_until(begin).await;
     let cpu = cluster.cpu()?;
     let syncs = cluster.syncs().await?;
     let begun = Instant::now();
+
     tokio::time::sleep_until(end).await;
     let mut measured = Measured {
         cpu: cluster.cpu()? - cpu,
@@ -56,6 +58,7 @@ pub(crate) async fn measure<C: Client>(
         memory: cluster.memory()?,
         ..Measured::default()
     };
+
     while let Some(worked) = working.join_next().await {
         measured.latencies.extend(worked.map_err(std::io::Error::other)??);
     }
@@ -70,6 +73,7 @@ async fn work(mut client: impl Client, begin: Instant, end: Instant) -> Result<V
         let sent_at = Instant::now();
         client.call().await?;
         let received_at = Instant::now();
+
         if received_at > end {
             return Ok(latencies);
         }
@@ -115,9 +119,8 @@ impl Measured {
     pub(crate) fn latency(&self, share: f64) -> f64 {
         let mut sorted = self.latencies.clone();
         sorted.sort_unstable();
-        let place = (sorted.len() as f64 * share) as usize;
-        sorted
-            .get(place.min(sorted.len().saturating_sub(1)))
-            .map_or(0.0, |micros| f64::from(*micros) / 1000.0)
+
+        let index = (sorted.len() as f64 * share) as usize;
+        sorted.get(index).or(sorted.last()).map_or(0.0, |micros| f64::from(*micros) / 1000.0)
     }
 }

@@ -97,12 +97,10 @@ struct Args {
     directory: Option<PathBuf>,
 }
 
-fn main() -> ExitCode {
-    let args = Args::parse();
-    // A single thread, to leave more CPU time to the servers.
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let outcome = runtime.map_err(Failure::from).and_then(|runtime| runtime.block_on(run(&args)));
-    match outcome {
+// A single thread, to leave more CPU time to the servers.
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> ExitCode {
+    match run(&Args::parse()).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             eprintln!("error: {failure}");
@@ -118,6 +116,7 @@ async fn run(args: &Args) -> Result<(), Failure> {
     let wanted = |name: &str| args.rows.is_empty() || args.rows.iter().any(|row| row == name);
     let rows: Vec<Row> = ROWS.into_iter().filter(|row| wanted(row.name)).collect();
     let bench = Bench { args, programs, directory: &directory };
+
     println!("{} member(s); {} measurements of {} s each\n", args.nodes, args.repeats, args.seconds);
     if !rows.is_empty() {
         println!("{}", report::load(&bench.load(&rows).await?));
@@ -129,6 +128,7 @@ async fn run(args: &Args) -> Result<(), Failure> {
     if args.rows.iter().any(|row| row == DISK) {
         bench.disk().await?;
     }
+
     Ok(std::fs::remove_dir_all(&directory)?)
 }
 
@@ -143,6 +143,7 @@ impl Bench<'_> {
         let bar = progress(rows.len() as u64 * u64::from(self.args.repeats) * self.kinds().count() as u64);
         let time = Duration::from_secs_f64(self.args.seconds.max(0.1));
         let mut pairs = Vec::new();
+
         for row in rows {
             let mut pair = Pair { title: row.title, etcd: Measured::default(), pintle: Measured::default() };
             for _ in 0..self.args.repeats {
@@ -167,6 +168,7 @@ impl Bench<'_> {
         let bar = progress(self.kinds().count() as u64);
         let volume = Volume { objects: self.args.keys, churn: self.args.churn, compactions: 3 };
         let mut pair = Pair { title: STATE, etcd: Vec::new(), pintle: Vec::new() };
+
         for kind in self.kinds() {
             bar.set_message(format!("{STATE}: {kind}"));
             let state =
@@ -178,11 +180,12 @@ impl Bench<'_> {
             bar.inc(1);
         }
         bar.finish_and_clear();
-        // The table needs both columns.
-        if self.args.only.is_some() {
-            let other = if pair.etcd.is_empty() { pair.pintle.clone() } else { pair.etcd.clone() };
-            let missing = if pair.etcd.is_empty() { &mut pair.etcd } else { &mut pair.pintle };
-            *missing = other;
+
+        // The table needs both columns, also with --only.
+        if pair.etcd.is_empty() {
+            pair.etcd = pair.pintle.clone();
+        } else if pair.pintle.is_empty() {
+            pair.pintle = pair.etcd.clone();
         }
         Ok(pair)
     }
@@ -216,19 +219,24 @@ impl Bench<'_> {
 }
 
 fn programs(args: &Args) -> Result<Programs, Failure> {
-    let beside = || Ok::<_, Failure>(std::env::current_exe()?.with_file_name("pintle"));
-    let pintle = args.pintle.clone().map_or_else(beside, Ok)?;
-    let programs = Programs { etcd: args.etcd.clone(), pintle, pintle_flags: args.pintle_flag.clone() };
-    let help = "install Debian's etcd-server, or set --etcd";
-    let missing = |program: &PathBuf, help| Failure::NoProgram { program: program.clone(), help };
-    if !programs.etcd.is_file() && args.only.as_deref() != Some("pintle") {
-        return Err(missing(&programs.etcd, help));
+    let pintle = match &args.pintle {
+        Some(path) => path.clone(),
+        None => std::env::current_exe()?.with_file_name("pintle"),
+    };
+    let etcd = args.etcd.clone();
+
+    if !etcd.is_file() && args.only.as_deref() != Some("pintle") {
+        return Err(Failure::NoProgram {
+            program: etcd,
+            help: "install Debian's etcd-server, or set --etcd",
+        });
     }
-    if !programs.pintle.is_file() && args.only.as_deref() != Some("etcd") {
+    if !pintle.is_file() && args.only.as_deref() != Some("etcd") {
         let help = "build it with `cargo build --release --package pintle`, or set --pintle";
-        return Err(missing(&programs.pintle, help));
+        return Err(Failure::NoProgram { program: pintle, help });
     }
-    Ok(programs)
+
+    Ok(Programs { etcd, pintle, pintle_flags: args.pintle_flag.clone() })
 }
 
 fn names() -> clap::builder::PossibleValuesParser {
