@@ -22,71 +22,60 @@ pub(super) const FILL_OPS: u64 = 100;
 
 type Kv = KvClient<Channel>;
 
-/// Writes random objects.
-pub(super) async fn put(
+/// The request that each client repeats.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Operation {
+    /// Writes a random object.
+    Put,
+    /// Updates the client's own object on the condition that its revision is unchanged, as Kubernetes does.
+    Txn,
+    /// Reads a random object.
+    Get,
+    /// The same in a transaction.
+    ReadTxn,
+    /// Lists all objects.
+    List,
+}
+
+struct Worker {
+    kv: Kv,
+    operation: Operation,
+    value: Bytes,
+    /// The object that only this client updates.
+    key: Bytes,
+    /// Its last revision.
+    revision: i64,
+}
+
+/// Creates the objects that the operation needs, and measures it.
+pub(super) async fn run(
     cluster: &Cluster,
+    operation: Operation,
     clients: usize,
     connections: usize,
     time: Duration,
 ) -> Result<Measured, Failure> {
-    let clients = kvs(cluster, clients, connections).await?;
-    measure(cluster, clients.into_iter().map(|kv| PutClient { kv, value: value() }).collect(), time).await
-}
-
-/// Updates objects on the condition that their revision is unchanged, as Kubernetes does.
-pub(super) async fn txn(
-    cluster: &Cluster,
-    clients: usize,
-    connections: usize,
-    time: Duration,
-) -> Result<Measured, Failure> {
-    let clients = kvs(cluster, clients, connections).await?;
-    fill(&clients[0], 0..clients.len() as u64).await?;
-    let mut updating = Vec::new();
-    for (kv, number) in clients.into_iter().zip(0..) {
-        let request = RangeRequest { key: key(number), ..RangeRequest::default() };
-        let found = kv.clone().range(request).await?.into_inner().kvs;
-        let revision = found.first().map_or(0, |found| found.mod_revision);
-        updating.push(Updating { kv, key: key(number), value: value(), revision });
-    }
-    measure(cluster, updating, time).await
-}
-
-/// Reads random objects.
-pub(super) async fn get(
-    cluster: &Cluster,
-    clients: usize,
-    connections: usize,
-    time: Duration,
-) -> Result<Measured, Failure> {
-    let clients = kvs(cluster, clients, connections).await?;
-    fill(&clients[0], 0..OBJECTS).await?;
-    measure(cluster, clients.into_iter().map(|kv| GetClient { kv }).collect(), time).await
-}
-
-/// Reads random objects in transactions.
-pub(super) async fn read_txn(
-    cluster: &Cluster,
-    clients: usize,
-    connections: usize,
-    time: Duration,
-) -> Result<Measured, Failure> {
-    let clients = kvs(cluster, clients, connections).await?;
-    fill(&clients[0], 0..OBJECTS).await?;
-    measure(cluster, clients.into_iter().map(|kv| GettingInTxn { kv }).collect(), time).await
-}
-
-/// Lists all objects.
-pub(super) async fn list(cluster: &Cluster, clients: usize, time: Duration) -> Result<Measured, Failure> {
-    let clients = kvs(cluster, clients, clients).await?;
-    fill(&clients[0], 0..LISTED).await?;
-    measure(cluster, clients.into_iter().map(|kv| Listing { kv }).collect(), time).await
-}
-
-async fn kvs(cluster: &Cluster, clients: usize, connections: usize) -> Result<Vec<Kv>, Failure> {
     let channels = cluster.connect(connections).await?;
-    let kv = |channel: &Channel| KvClient::new(channel.clone()).max_decoding_message_size(64 << 20);
-    Ok(channels.iter().cycle().take(clients).map(kv).collect())
+    let objects = match operation {
+        Operation::Put => 0,
+        Operation::Txn => clients as u64,
+        Operation::Get | Operation::ReadTxn => OBJECTS,
+        Operation::List => LISTED,
+    };
+    fill(&KvClient::new(channels[0].clone()), 0..objects).await?;
+
+    let mut workers = Vec::new();
+    for (number, channel) in (0..clients as u64).zip(channels.iter().cycle()) {
+        let kv = KvClient::new(channel.clone()).max_decoding_message_size(64 << 20);
+        let mut worker = Worker { kv, operation, value: value(), key: key(number), revision: 0 };
+        if operation == Operation::Txn {
+            let found = worker.kv.range(get(key(number))).await?.into_inner().kvs;
+            worker.revision = found.first().map_or(0, |found| found.mod_revision);
+        }
+        workers.push(worker);
+    }
+
+    measure(cluster, workers, time).await
 }
 
 /// Creates many objects.
@@ -99,38 +88,31 @@ pub(super) async fn fill(kv: &Kv, numbers: std::ops::Range<u64>) -> Result<(), F
     Ok(())
 }
 
-fn put_op(key: Bytes, value: Bytes) -> RequestOp {
-    let put = PutRequest { key, value, ..PutRequest::default() };
-    RequestOp { request: Some(Request::RequestPut(put)) }
-}
-
-fn some_object() -> Bytes {
-    key(rand::rng().random_range(0..OBJECTS))
-}
-
-struct PutClient {
-    kv: Kv,
-    value: Bytes,
-}
-
-impl Client for PutClient {
+impl Client for Worker {
     async fn call(&mut self) -> Result<(), Failure> {
-        let request = PutRequest { key: some_object(), value: self.value.clone(), ..PutRequest::default() };
-        self.kv.put(request).await?;
-        Ok(())
+        match self.operation {
+            Operation::Put => {
+                let put =
+                    PutRequest { key: random_key(), value: self.value.clone(), ..PutRequest::default() };
+                self.kv.put(put).await?;
+                Ok(())
+            }
+            Operation::Txn => self.update().await,
+            Operation::Get => expect(self.kv.range(get(random_key())).await?.into_inner().kvs.len(), 1),
+            Operation::ReadTxn => {
+                let txn = TxnRequest { success: vec![get_op(random_key())], ..TxnRequest::default() };
+                expect(self.kv.txn(txn).await?.into_inner().responses.len(), 1)
+            }
+            Operation::List => {
+                let range = RangeRequest { range_end: prefix_end(), ..get(PREFIX.into()) };
+                expect(self.kv.range(range).await?.into_inner().kvs.len(), LISTED as usize)
+            }
+        }
     }
 }
 
-struct Updating {
-    kv: Kv,
-    key: Bytes,
-    value: Bytes,
-    revision: i64,
-}
-
-impl Client for Updating {
-    async fn call(&mut self) -> Result<(), Failure> {
-        let range = RangeRequest { key: self.key.clone(), ..RangeRequest::default() };
+impl Worker {
+    async fn update(&mut self) -> Result<(), Failure> {
         let request = TxnRequest {
             compare: vec![Compare {
                 result: CompareResult::Equal.into(),
@@ -140,50 +122,34 @@ impl Client for Updating {
                 ..Compare::default()
             }],
             success: vec![put_op(self.key.clone(), self.value.clone())],
-            failure: vec![RequestOp { request: Some(Request::RequestRange(range)) }],
+            failure: vec![get_op(self.key.clone())],
         };
+
         let response = self.kv.txn(request).await?.into_inner();
         if !response.succeeded {
             return Err(Failure::Server("an object was changed by another client".to_owned()));
         }
+
         self.revision = response.header.map_or(0, |header| header.revision);
         Ok(())
     }
 }
 
-struct GetClient {
-    kv: Kv,
+fn get(key: Bytes) -> RangeRequest {
+    RangeRequest { key, ..RangeRequest::default() }
 }
 
-impl Client for GetClient {
-    async fn call(&mut self) -> Result<(), Failure> {
-        let request = RangeRequest { key: some_object(), ..RangeRequest::default() };
-        expect(self.kv.range(request).await?.into_inner().kvs.len(), 1)
-    }
+fn get_op(key: Bytes) -> RequestOp {
+    RequestOp { request: Some(Request::RequestRange(get(key))) }
 }
 
-struct GettingInTxn {
-    kv: Kv,
+fn put_op(key: Bytes, value: Bytes) -> RequestOp {
+    let put = PutRequest { key, value, ..PutRequest::default() };
+    RequestOp { request: Some(Request::RequestPut(put)) }
 }
 
-impl Client for GettingInTxn {
-    async fn call(&mut self) -> Result<(), Failure> {
-        let range = RangeRequest { key: some_object(), ..RangeRequest::default() };
-        let success = vec![RequestOp { request: Some(Request::RequestRange(range)) }];
-        let request = TxnRequest { success, ..TxnRequest::default() };
-        expect(self.kv.txn(request).await?.into_inner().responses.len(), 1)
-    }
-}
-
-struct Listing {
-    kv: Kv,
-}
-
-impl Client for Listing {
-    async fn call(&mut self) -> Result<(), Failure> {
-        let request = RangeRequest { key: PREFIX.into(), range_end: prefix_end(), ..RangeRequest::default() };
-        expect(self.kv.range(request).await?.into_inner().kvs.len(), LISTED as usize)
-    }
+fn random_key() -> Bytes {
+    key(rand::rng().random_range(0..OBJECTS))
 }
 
 fn expect(found: usize, wanted: usize) -> Result<(), Failure> {

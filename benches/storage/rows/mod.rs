@@ -8,7 +8,9 @@ mod watch;
 use crate::cluster::{Cluster, Kind, Programs};
 use crate::failure::Failure;
 use crate::load::Measured;
+use Work::{Keys, Watch};
 pub(crate) use disk::{DiskUsage, INTERVALS, Workload};
+use keys::Operation::{self, Get, List, Put, ReadTxn, Txn};
 pub(crate) use state::{Phase, State, Volume, measure as measure_state};
 use std::path::Path;
 use std::time::Duration;
@@ -25,71 +27,44 @@ pub(crate) struct Row {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Work {
-    Put { clients: usize, connections: usize },
-    Txn { clients: usize, connections: usize },
-    Get { clients: usize, connections: usize },
-    ReadTxn { clients: usize, connections: usize },
-    List { clients: usize },
-    Watch { connections: usize, streams: usize, watches: usize },
+    /// The operation, the number of clients, and the number of their connections.
+    Keys(Operation, usize, usize),
+    Watch {
+        connections: usize,
+        streams: usize,
+        watches: usize,
+    },
 }
 
 /// All benchmarks of operations.
 pub(crate) const ROWS: [Row; 12] = [
-    Row { name: "put-1", title: "put, 1 client", work: Work::Put { clients: 1, connections: 1 } },
-    Row {
-        name: "put-64",
-        title: "put, 64 clients on 4 connections",
-        work: Work::Put { clients: 64, connections: 4 },
-    },
-    Row {
-        name: "put-64-each",
-        title: "put, 64 clients on 64 connections",
-        work: Work::Put { clients: 64, connections: 64 },
-    },
-    Row {
-        name: "put-512",
-        title: "put, 512 clients on 4 connections",
-        work: Work::Put { clients: 512, connections: 4 },
-    },
-    Row {
-        name: "txn-64",
-        title: "txn (compare mod revision, put), 64 clients on 4 connections",
-        work: Work::Txn { clients: 64, connections: 4 },
-    },
-    Row {
-        name: "get-1",
-        title: "range of one key, 1 client",
-        work: Work::Get { clients: 1, connections: 1 },
-    },
-    Row {
-        name: "get-64",
-        title: "range of one key, 64 clients on 4 connections",
-        work: Work::Get { clients: 64, connections: 4 },
-    },
-    Row {
-        name: "get-64-each",
-        title: "range of one key, 64 clients on 64 connections",
-        work: Work::Get { clients: 64, connections: 64 },
-    },
-    Row {
-        name: "read-txn-64",
-        title: "read-only txn, 64 clients on 4 connections",
-        work: Work::ReadTxn { clients: 64, connections: 4 },
-    },
-    Row { name: "list-5000", title: "range of 5,000 keys, 4 clients", work: Work::List { clients: 4 } },
-    Row {
-        name: "watch-1000",
-        title: "event to 1,000 watchers, one per stream, 100 streams per connection",
-        work: Work::Watch { connections: 10, streams: 100, watches: 1 },
-    },
-    Row {
-        name: "watch-1000-shared",
-        title: "event to 1,000 watchers, 100 per stream, one stream per connection",
-        work: Work::Watch { connections: 10, streams: 1, watches: 100 },
-    },
+    Row::new("put-1", "put, 1 client", Keys(Put, 1, 1)),
+    Row::new("put-64", "put, 64 clients on 4 connections", Keys(Put, 64, 4)),
+    Row::new("put-64-each", "put, 64 clients on 64 connections", Keys(Put, 64, 64)),
+    Row::new("put-512", "put, 512 clients on 4 connections", Keys(Put, 512, 4)),
+    Row::new("txn-64", "txn (compare mod revision, put), 64 clients on 4 connections", Keys(Txn, 64, 4)),
+    Row::new("get-1", "range of one key, 1 client", Keys(Get, 1, 1)),
+    Row::new("get-64", "range of one key, 64 clients on 4 connections", Keys(Get, 64, 4)),
+    Row::new("get-64-each", "range of one key, 64 clients on 64 connections", Keys(Get, 64, 64)),
+    Row::new("read-txn-64", "read-only txn, 64 clients on 4 connections", Keys(ReadTxn, 64, 4)),
+    Row::new("list-5000", "range of 5,000 keys, 4 clients", Keys(List, 4, 4)),
+    Row::new(
+        "watch-1000",
+        "event to 1,000 watchers, one per stream, 100 streams per connection",
+        Watch { connections: 10, streams: 100, watches: 1 },
+    ),
+    Row::new(
+        "watch-1000-shared",
+        "event to 1,000 watchers, 100 per stream, one stream per connection",
+        Watch { connections: 10, streams: 1, watches: 100 },
+    ),
 ];
 
 impl Row {
+    const fn new(name: &'static str, title: &'static str, work: Work) -> Row {
+        Row { name, title, work }
+    }
+
     /// Measures once, with a new cluster.
     ///
     /// # Errors
@@ -104,17 +79,14 @@ impl Row {
     ) -> Result<Measured, Failure> {
         let cluster = Cluster::start(kind, programs, directory, nodes).await?;
         let measured = match self.work {
-            Work::Put { clients, connections } => keys::put(&cluster, clients, connections, time).await,
-            Work::Txn { clients, connections } => keys::txn(&cluster, clients, connections, time).await,
-            Work::Get { clients, connections } => keys::get(&cluster, clients, connections, time).await,
-            Work::ReadTxn { clients, connections } => {
-                keys::read_txn(&cluster, clients, connections, time).await
+            Keys(operation, clients, connections) => {
+                keys::run(&cluster, operation, clients, connections, time).await
             }
-            Work::List { clients } => keys::list(&cluster, clients, time).await,
-            Work::Watch { connections, streams, watches } => {
+            Watch { connections, streams, watches } => {
                 watch::fan_out(&cluster, connections, streams, watches, time).await
             }
         }?;
+
         cluster.remove().await?;
         Ok(measured)
     }
