@@ -7,8 +7,8 @@ use crate::manifests::{manifest, named};
 use crate::objects::{self, NAMESPACE, is_managed};
 use pintle_meta::{Object, Value};
 
-/// Creates missing namespaces, and returns their names. Skips the names of namespaces that this program has not created,
-/// and of terminating ones, which exist until a controller has deleted their contents.
+/// Creates missing namespaces, and returns their names. Skips the names of namespaces that this program has not
+/// created, and of terminating ones, which exist until a controller has deleted their contents.
 ///
 /// # Errors
 /// If the server rejects a request.

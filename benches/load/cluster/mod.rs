@@ -1,7 +1,7 @@
 //! `pintle-load cluster`: the requests and watches of a cluster's kubelets, scheduler and controllers.
 //!
-//! Each actor impersonates its real user, so that the Node authorizer, NodeRestriction and flow control treat it as in a
-//! real cluster. All use protobuf. There are no Services, and so no EndpointSlices and no kube-proxy.
+//! Each actor impersonates its real user, so that the Node authorizer, NodeRestriction and flow control treat it as in
+//! a real cluster. All use protobuf. There are no Services, and so no EndpointSlices and no kube-proxy.
 
 mod actor;
 mod arrivals;

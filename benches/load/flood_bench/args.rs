@@ -7,15 +7,14 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 #[derive(Args, Debug)]
-#[command(
-    after_help = "Each server starts on empty storage in $TMPDIR. The first row of its table is without a flood.
+#[command(after_help = "Each server starts on empty storage in $TMPDIR. \
+The first row of its table is without a flood.
 
 Examples:
   cargo build --release -p pintle && cargo flood-bench
   pintle-load flood-bench --pintle /usr/bin/pintle --servers pintle --floods lists,applies
   cargo flood-bench --servers pintle --scale 10 --settle-seconds 30 \\
-      --wrapper 'systemd-run --user --scope --quiet -p MemoryMax=1G -p MemorySwapMax=0'"
-)]
+      --wrapper 'systemd-run --user --scope --quiet -p MemoryMax=1G -p MemorySwapMax=0'")]
 pub(crate) struct FloodArgs {
     /// Servers to measure, one after the other
     #[arg(long, value_delimiter = ',', default_value = "pintle,kube-apiserver")]

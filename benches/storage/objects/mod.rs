@@ -1,5 +1,6 @@
-//! A varied mix of objects, encoded as an API server stores them. Replicas of a single Pod would flatter compression, so
-//! each application has its own names, images and variables, and each object its own IDs. The mix is the same in each run.
+//! A varied mix of objects, encoded as an API server stores them. Replicas of a single Pod would flatter compression,
+//! so each application has its own names, images and variables, and each object its own IDs. The mix is the same in
+//! each run.
 
 mod manifests;
 

@@ -1,4 +1,5 @@
-//! Benchmark of constant data over many compactions: peak disk usage, bytes written, the memory that stays, and idle CPU time.
+//! Benchmark of constant data over many compactions: peak disk usage, bytes written, the memory that stays, and idle
+//! CPU time.
 
 use crate::cluster::Cluster;
 use crate::failure::Failure;
