@@ -9,8 +9,9 @@ use toml::{Table, Value};
 
 /// Crate, and all other crates of this workspace that it may use. Crates that do not exist yet are listed too.
 const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
-    // The tests of every crate may use it.
+    // The tests of every crate may use these two.
     ("skip", &[]),
+    ("testkit", &["skip"]),
     // Every crate may use it.
     ("retry", &[]),
     ("origin", &[]),
@@ -209,7 +210,7 @@ fn tests_of_crates_use_only_allowed_crates() {
         for used in manifest.dependencies(&["dev-dependencies"]) {
             let Some(used) = used.strip_prefix("pintle-") else { continue };
             assert!(
-                used == "skip" || dependencies[directory].contains(&used),
+                ["skip", "testkit"].contains(&used) || dependencies[directory].contains(&used),
                 "the tests of crates/{directory} may not use crates/{used}"
             );
         }

@@ -1,0 +1,5 @@
+//! What the tests of several crates and those in `tests/` share.
+//!
+//! It uses no crate of the server, so the unit tests of each can use it, and no shipped program contains it. What
+//! needs the program `pintle` is in `tests/harness`.
+#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
