@@ -36,12 +36,14 @@ pub(crate) struct Call {
 }
 
 impl Message {
+    /// Adds a varint field.
     pub(crate) fn number(mut self, field: u64, number: u64) -> Message {
         self.put_varint(field << 3);
         self.put_varint(number);
         self
     }
 
+    /// Adds a field of bytes or text.
     pub(crate) fn bytes(mut self, field: u64, bytes: impl AsRef<[u8]>) -> Message {
         self.put_varint((field << 3) | 2);
         self.put_varint(bytes.as_ref().len() as u64);
@@ -49,6 +51,7 @@ impl Message {
         self
     }
 
+    /// Adds a nested message.
     pub(crate) fn message(self, field: u64, message: Message) -> Message {
         self.bytes(field, message.0)
     }
@@ -77,18 +80,22 @@ impl Fields {
         fields
     }
 
+    /// Value of a varint field.
     pub(crate) fn number(&self, field: u64) -> u64 {
         self.numbers.get(&field).copied().unwrap_or_default()
     }
 
+    /// Value of a field of bytes.
     pub(crate) fn bytes(&self, field: u64) -> Bytes {
         self.texts.get(&field).cloned().unwrap_or_default()
     }
 
+    /// Value of a string field.
     pub(crate) fn text(&self, field: u64) -> String {
         String::from_utf8(self.bytes(field).to_vec()).unwrap()
     }
 
+    /// Fields of a nested message.
     pub(crate) fn message(&self, field: u64) -> Fields {
         Fields::read(self.bytes(field))
     }

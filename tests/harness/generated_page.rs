@@ -1,5 +1,4 @@
-//! Keeps the generated part of a page in `docs/reference` current. The unit tests of the crates that have the
-//! definitions include this file; it is no module of the harness.
+//! Keeps the generated part of a page in `docs/reference` current.
 
 use std::fs;
 

@@ -1,11 +1,11 @@
-//! The metrics of kube-apiserver 1.36, and the differences that `docs/reference/metrics.md` lists. The unit tests of the server
-//! and the tests of the storage use this file, too.
+//! The metrics of kube-apiserver 1.36, and the differences that `docs/reference/metrics.md` lists.
 
+use pintle_skip::repository;
 use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
 /// Facts about the metrics of kube-apiserver, without their help texts.
 const TABLE: &str = include_str!("published.tsv");
-const PAGE: &str = include_str!("../../../docs/reference/metrics.md");
 /// Heading of the list.
 const NOT_SERVED: &str = "## Metrics that are not served";
 /// Heading of the first generated section.
@@ -15,15 +15,25 @@ const OF_STORAGE: &str = "## Metrics of the storage";
 /// Label of `apiserver_request_total` that the table lacks. Only requests of the control plane have it.
 pub(super) const OPTIONAL_LABEL: &str = "system_client";
 
-/// Row of the table: name, type, stability, labels and buckets.
+/// Read when a test runs, so that an edit of the page compiles nothing.
+static PAGE: LazyLock<String> =
+    LazyLock::new(|| std::fs::read_to_string(repository().join("docs/reference/metrics.md")).unwrap());
+
+/// Row of the table.
 pub(super) struct Published {
+    /// Name of the metric.
     pub(super) name: String,
+    /// `counter`, `gauge`, `histogram` or another type.
     pub(super) metric_type: String,
+    /// Stability level, such as `ALPHA`.
     pub(super) stability: String,
+    /// Names of the labels.
     pub(super) labels: BTreeSet<String>,
+    /// Upper bounds of a histogram, without `+Inf`.
     pub(super) buckets: Vec<f64>,
 }
 
+/// All rows of the table.
 pub(super) fn published() -> Vec<Published> {
     let read = |line: &str| {
         let fields: Vec<&str> = line.split('\t').collect();
@@ -49,6 +59,7 @@ pub(super) fn not_served() -> Vec<String> {
     names.map(|name| name.trim_matches('`').to_owned()).collect()
 }
 
+/// Whether a name matches an entry of [`not_served`].
 pub(super) fn matches(pattern: &str, name: &str) -> bool {
     pattern.strip_suffix('*').map_or(pattern == name, |prefix| name.starts_with(prefix))
 }

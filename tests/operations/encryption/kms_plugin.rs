@@ -1,5 +1,4 @@
-//! Stand-in for a KMS v2 plugin. It "encrypts" by inverting all bits. The tests of `pintle-encryption` use this
-//! file, too.
+//! Stand-in for a KMS v2 plugin. It "encrypts" by inverting all bits.
 
 use super::grpc::{self, Call, Fields, Message};
 use parking_lot::{Mutex, MutexGuard};
@@ -7,9 +6,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
+/// gRPC code of an error without another code.
 pub(crate) const UNKNOWN: u16 = 2;
+/// gRPC code of a malformed request.
 pub(crate) const INVALID_ARGUMENT: u16 = 3;
+/// gRPC code of a call that is not allowed.
 pub(crate) const PERMISSION_DENIED: u16 = 7;
+/// gRPC code of a temporary failure.
 pub(crate) const UNAVAILABLE: u16 = 14;
 
 /// Running plugin; stopped on drop.
@@ -19,8 +22,11 @@ pub(crate) struct KmsPlugin {
     _server: JoinSet<()>,
 }
 
+/// Behavior of a plugin, which a test may change at any time.
 pub(crate) struct State {
+    /// ID of the key that encrypts.
     pub(crate) key_id: String,
+    /// Health that Status reports; `ok` at first.
     pub(crate) healthz: &'static str,
     /// Whether all calls fail.
     pub(crate) is_denied: bool,
@@ -33,6 +39,7 @@ pub(crate) struct State {
 }
 
 impl KmsPlugin {
+    /// Serves a healthy plugin on this Unix socket.
     pub(crate) fn start(socket: &Path) -> KmsPlugin {
         let state = State {
             key_id: "1".to_owned(),
@@ -49,6 +56,7 @@ impl KmsPlugin {
         KmsPlugin { state, socket: socket.to_owned(), _server: server }
     }
 
+    /// Locks the state; calls wait until the guard is dropped.
     pub(crate) fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock()
     }
