@@ -3,7 +3,6 @@
 
 mod distributions;
 mod egress;
-mod grpc;
 
 mod access;
 mod admission;

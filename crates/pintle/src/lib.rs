@@ -20,9 +20,6 @@ mod dev;
 mod encryption;
 mod failure;
 mod flags;
-#[cfg(test)]
-#[path = "../../../tests/harness/generated_page.rs"]
-mod generated_page;
 mod glob;
 mod log_filter;
 mod log_output;

@@ -3,3 +3,8 @@
 //! It uses no crate of the server, so the unit tests of each can use it, and no shipped program contains it. What
 //! needs the program `pintle` is in `tests/harness`.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
+
+pub mod generated_page;
+pub mod grpc;
+pub mod kms_plugin;
+pub mod published_metrics;

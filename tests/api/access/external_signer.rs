@@ -2,9 +2,9 @@
 
 use super::jwt::{self, SigningKey};
 use super::{MEMORY, user};
-use crate::grpc::{self, Call, Message};
 use parking_lot::Mutex;
 use pintle_meta::value::parse;
+use pintle_testkit::grpc::{self, Call, Message};
 use pintle_tests::{Apiserver, Directory, Reply};
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! Stand-in for the proxy of an egress selector. It knows one address, which it connects to a server of the
 //! test, and rejects all others.
 
-use crate::grpc::{self, Call, Message};
+use pintle_testkit::grpc::{self, Call, Message};
 use pintle_tests::{Directory, acceptor, issue};
 use rustls::HandshakeKind;
 use std::net::SocketAddr;

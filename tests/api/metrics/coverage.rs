@@ -1,8 +1,8 @@
 //! A scrape has the metrics of kube-apiserver that `docs/reference/metrics.md` does not exclude, and Pintle's own.
 
-use super::published::{assert_labels_are_listed, matches, not_served, own, published};
 use super::ready;
 use super::scrape::Scrape;
+use pintle_testkit::published_metrics::{assert_labels_are_listed, matches, not_served, own, published};
 use std::collections::BTreeSet;
 
 /// Sends requests that reach policies, pod security, and webhooks and an extension server that are down.

@@ -3,8 +3,6 @@
 
 mod coverage;
 mod deleted_objects;
-#[allow(dead_code, reason = "unit tests compare the other columns")]
-mod published;
 mod requests;
 pub(crate) mod scrape;
 

@@ -2,7 +2,7 @@
 
 use super::backups::parsed;
 use super::member::{Plan, ctl, fails, good, one};
-use crate::encryption::grpc::{self, Call, Message};
+use pintle_testkit::grpc::{self, Call, Message};
 use pintle_tests::{Connection, Directory, Protocol, pintle};
 use std::process::{Command, Stdio};
 

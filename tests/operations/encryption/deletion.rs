@@ -1,7 +1,7 @@
 //! The unsafe delete in an outage that the Status of a KMS plugin does not show.
 
-use super::kms_plugin::{KmsPlugin, UNAVAILABLE};
 use super::{ConfigFile, SECRETS, UNSAFE, kms_provider, object};
+use pintle_testkit::kms_plugin::{KmsPlugin, UNAVAILABLE};
 use pintle_tests::member;
 use pintle_tests::{Cluster, Directory};
 

@@ -1,9 +1,9 @@
 //! A KMS plugin that starts after the API server, as static Pods may, and one whose key is rotated.
 
-use super::kms_plugin::KmsPlugin;
 use super::{
     CONFIG_MAPS, ConfigFile, SECRETS, UNSAFE, encryption, kms_provider, object, rows, start_unready,
 };
+use pintle_testkit::kms_plugin::KmsPlugin;
 use pintle_tests::member::{fails, good};
 use pintle_tests::{Apiserver, Cluster, Directory};
 

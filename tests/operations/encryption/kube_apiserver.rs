@@ -1,8 +1,8 @@
 //! Beside kube-apiserver on one etcd with TLS, with every provider.
 
-use super::kms_plugin::KmsPlugin;
 use super::{CONFIG_MAPS, ConfigFile, SECRETS, key, kms_provider, marker, object};
 use pintle_meta::Object;
+use pintle_testkit::kms_plugin::KmsPlugin;
 use pintle_tests::Implementation::{Pintle, Stock};
 use pintle_tests::{Cluster, ControlPlane, ControlPlaneServer, Etcd, files_contain};
 

@@ -2,12 +2,7 @@
 
 mod deletion;
 mod files;
-#[path = "../../api/grpc.rs"]
-#[allow(dead_code, reason = "other stand-ins use more of it")]
-pub(crate) mod grpc;
 mod kms;
-#[allow(dead_code, reason = "the tests of the crate use more of it")]
-mod kms_plugin;
 mod kube_apiserver;
 mod readiness;
 mod released;

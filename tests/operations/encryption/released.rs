@@ -1,11 +1,11 @@
 //! Values that an earlier release has encrypted are still read, with each provider.
 
-use super::kms_plugin::KmsPlugin;
 use super::{ConfigFile, SECRETS, key, kms_provider};
 use crate::releases::fixture;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut, base64};
 use pintle_storage::{Op, Storage, Txn};
+use pintle_testkit::kms_plugin::KmsPlugin;
 use pintle_tests::{Cluster, Directory, member};
 
 /// Name of the key of each provider. It protects nothing: its secret follows from this name.

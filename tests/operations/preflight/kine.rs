@@ -1,8 +1,8 @@
 //! A stand-in for kine, which preflight and the start of a server reject, and servers that resemble it.
 
 use super::{Installation, assert_messages, report};
-use crate::encryption::grpc::{self, Call, Message};
 use pintle_storage::etcd::{Etcd as Client, Options};
+use pintle_testkit::grpc::{self, Call, Message};
 use pintle_tests::member::fails;
 use pintle_tests::{Apiserver, Directory, Etcd};
 use tokio::task::JoinSet;

@@ -1,10 +1,7 @@
 //! Metrics of members, with the names and labels that etcd's alerts and dashboards read.
 
-#[path = "../../api/metrics/published.rs"]
-#[allow(dead_code, reason = "the rest is about the API server")]
-mod published;
-
 use pintle_storage::{KeyRange, Op, Storage, Txn, WatchRequest};
+use pintle_testkit::published_metrics::assert_labels_are_listed;
 use pintle_tests::member::{Plan, one};
 use pintle_tests::{Connection, Directory, Protocol, request};
 use std::collections::BTreeMap;
@@ -120,7 +117,7 @@ async fn all_series_that_alerts_and_dashboards_read_exist() {
     for series in found.keys() {
         let (name, labels) = series.split_once('{').unwrap_or((series, ""));
         let pairs = labels.split(',').filter_map(|pair| pair.split_once('='));
-        published::assert_labels_are_listed(name, pairs.map(|(label, _)| label));
+        assert_labels_are_listed(name, pairs.map(|(label, _)| label));
     }
 }
 

@@ -1,9 +1,7 @@
 //! Generates the table of all gates in `docs/reference/feature-gates.md`.
 
-#[path = "../../../../tests/harness/generated_page.rs"]
-mod generated_page;
-
 use super::{Gate, Stage, Support};
+use pintle_testkit::generated_page;
 
 #[test]
 fn feature_gate_reference_is_current() {

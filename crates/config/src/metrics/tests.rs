@@ -1,11 +1,7 @@
 //! Every metric of kube-apiserver is defined, or listed in `docs/reference/metrics.md` with a reason.
 
-#[path = "../../../../tests/api/metrics/published.rs"]
-#[allow(dead_code, reason = "only a scrape is compared with the labels on the page")]
-mod published;
-
 use super::descriptors::{Descriptor, MetricType, Stability, descriptors};
-use published::{OPTIONAL_LABEL, matches, not_served, own, published};
+use pintle_testkit::published_metrics::{OPTIONAL_LABEL, matches, not_served, own, published};
 use std::collections::BTreeSet;
 
 /// Metrics that the table lacks, although kube-apiserver serves them with a `staticManifestsDir`.

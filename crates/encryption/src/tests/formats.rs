@@ -1,8 +1,8 @@
 //! Values that kube-apiserver has stored, with each provider and each length of key.
 
-use super::kms_plugin::KmsPlugin;
 use super::*;
 use crate::KeyName;
+use pintle_testkit::kms_plugin::KmsPlugin;
 
 const CONFIG: &str = include_str!("../../testdata/recorded.yaml");
 const RECORDED: &str = include_str!("../../testdata/recorded.txt");

@@ -1,8 +1,8 @@
 //! KMS v2: seeds, changes of the key ID, and outages of the plugin.
 
-use super::kms_plugin::KmsPlugin;
 use super::*;
 use crate::cipher::Cipher;
+use pintle_testkit::kms_plugin::KmsPlugin;
 use std::path::Path;
 use std::time::Duration;
 use tokio::time::{advance, pause, resume, sleep, timeout};

@@ -1,13 +1,8 @@
 //! Tests of the layer on storage in memory.
 
 mod formats;
-#[path = "../../../../tests/api/grpc.rs"]
-#[allow(dead_code, reason = "other stand-ins use more of it")]
-mod grpc;
 mod inventory;
 mod kms;
-#[path = "../../../../tests/operations/encryption/kms_plugin.rs"]
-mod kms_plugin;
 mod layer;
 mod reload;
 mod unreadable;

@@ -1,9 +1,9 @@
 //! Damaged values, missing keys, and outages of a KMS plugin.
 
 use super::kms::start_plugin;
-use super::kms_plugin::{INVALID_ARGUMENT, PERMISSION_DENIED, UNAVAILABLE, UNKNOWN};
 use super::*;
 use pintle_storage::ClusterIndex;
+use pintle_testkit::kms_plugin::{INVALID_ARGUMENT, PERMISSION_DENIED, UNAVAILABLE, UNKNOWN};
 
 /// Writes a value that is as long as a small object.
 async fn put_object(server: &Server, key: &str) {

@@ -4,9 +4,9 @@
 use super::definition;
 use crate::flags::FlagTable;
 use crate::flags::support::support;
-use crate::generated_page;
 use crate::storage::config::{Effect, unimplemented_flags};
 use clap::{Arg, ArgAction, Command};
+use pintle_testkit::generated_page;
 
 const APISERVER_SUPPORT: &str = "\
 Each flag of kube-apiserver is implemented, or ignored with a warning in the log. None is rejected, but a value is if

@@ -2,9 +2,10 @@
 //! and the label names that are declared beside them.
 
 use super::process;
-use crate::{generated_page, storage};
+use crate::storage;
 use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
 use pintle_raftstore::node;
+use pintle_testkit::generated_page;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 

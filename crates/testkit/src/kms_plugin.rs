@@ -1,46 +1,46 @@
 //! Stand-in for a KMS v2 plugin. It "encrypts" by inverting all bits.
 
-use super::grpc::{self, Call, Fields, Message};
+use crate::grpc::{self, Call, Fields, Message};
 use parking_lot::{Mutex, MutexGuard};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
 /// gRPC code of an error without another code.
-pub(crate) const UNKNOWN: u16 = 2;
+pub const UNKNOWN: u16 = 2;
 /// gRPC code of a malformed request.
-pub(crate) const INVALID_ARGUMENT: u16 = 3;
+pub const INVALID_ARGUMENT: u16 = 3;
 /// gRPC code of a call that is not allowed.
-pub(crate) const PERMISSION_DENIED: u16 = 7;
+pub const PERMISSION_DENIED: u16 = 7;
 /// gRPC code of a temporary failure.
-pub(crate) const UNAVAILABLE: u16 = 14;
+pub const UNAVAILABLE: u16 = 14;
 
 /// Running plugin; stopped on drop.
-pub(crate) struct KmsPlugin {
+pub struct KmsPlugin {
     state: Arc<Mutex<State>>,
     socket: PathBuf,
     _server: JoinSet<()>,
 }
 
 /// Behavior of a plugin, which a test may change at any time.
-pub(crate) struct State {
+pub struct State {
     /// ID of the key that encrypts.
-    pub(crate) key_id: String,
+    pub key_id: String,
     /// Health that Status reports; `ok` at first.
-    pub(crate) healthz: &'static str,
+    pub healthz: &'static str,
     /// Whether all calls fail.
-    pub(crate) is_denied: bool,
+    pub is_denied: bool,
     /// Whether Encrypt fails.
-    pub(crate) denies_encrypt: bool,
+    pub denies_encrypt: bool,
     /// Decrypt fails for this key ID, with this code.
-    pub(crate) decrypt_failure: Option<(&'static str, u16)>,
+    pub decrypt_failure: Option<(&'static str, u16)>,
     /// Number of Decrypt calls.
-    pub(crate) decrypts: usize,
+    pub decrypts: usize,
 }
 
 impl KmsPlugin {
     /// Serves a healthy plugin on this Unix socket.
-    pub(crate) fn start(socket: &Path) -> KmsPlugin {
+    pub fn start(socket: &Path) -> KmsPlugin {
         let state = State {
             key_id: "1".to_owned(),
             healthz: "ok",
@@ -57,7 +57,7 @@ impl KmsPlugin {
     }
 
     /// Locks the state; calls wait until the guard is dropped.
-    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
+    pub fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock()
     }
 }

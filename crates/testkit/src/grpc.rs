@@ -15,19 +15,19 @@ const PREFIX: usize = 5;
 
 /// Message without its type. Fields are added in their order on the wire.
 #[derive(Debug, Default)]
-pub(crate) struct Message(Vec<u8>);
+pub struct Message(Vec<u8>);
 
 /// Fields of a message that has arrived. Absent ones are zero or empty.
 #[derive(Debug, Default)]
-pub(crate) struct Fields {
+pub struct Fields {
     numbers: BTreeMap<u64, u64>,
     texts: BTreeMap<u64, Bytes>,
 }
 
 /// One call of a client.
-pub(crate) struct Call {
+pub struct Call {
     /// `/package.Service/Method`.
-    pub(crate) method: String,
+    pub method: String,
     requests: RecvStream,
     unread: BytesMut,
     head: SendResponse<Bytes>,
@@ -37,14 +37,14 @@ pub(crate) struct Call {
 
 impl Message {
     /// Adds a varint field.
-    pub(crate) fn number(mut self, field: u64, number: u64) -> Message {
+    pub fn number(mut self, field: u64, number: u64) -> Message {
         self.put_varint(field << 3);
         self.put_varint(number);
         self
     }
 
     /// Adds a field of bytes or text.
-    pub(crate) fn bytes(mut self, field: u64, bytes: impl AsRef<[u8]>) -> Message {
+    pub fn bytes(mut self, field: u64, bytes: impl AsRef<[u8]>) -> Message {
         self.put_varint((field << 3) | 2);
         self.put_varint(bytes.as_ref().len() as u64);
         self.0.extend(bytes.as_ref());
@@ -52,7 +52,7 @@ impl Message {
     }
 
     /// Adds a nested message.
-    pub(crate) fn message(self, field: u64, message: Message) -> Message {
+    pub fn message(self, field: u64, message: Message) -> Message {
         self.bytes(field, message.0)
     }
 
@@ -81,22 +81,22 @@ impl Fields {
     }
 
     /// Value of a varint field.
-    pub(crate) fn number(&self, field: u64) -> u64 {
+    pub fn number(&self, field: u64) -> u64 {
         self.numbers.get(&field).copied().unwrap_or_default()
     }
 
     /// Value of a field of bytes.
-    pub(crate) fn bytes(&self, field: u64) -> Bytes {
+    pub fn bytes(&self, field: u64) -> Bytes {
         self.texts.get(&field).cloned().unwrap_or_default()
     }
 
     /// Value of a string field.
-    pub(crate) fn text(&self, field: u64) -> String {
+    pub fn text(&self, field: u64) -> String {
         String::from_utf8(self.bytes(field).to_vec()).unwrap()
     }
 
     /// Fields of a nested message.
-    pub(crate) fn message(&self, field: u64) -> Fields {
+    pub fn message(&self, field: u64) -> Fields {
         Fields::read(self.bytes(field))
     }
 }
@@ -116,7 +116,7 @@ fn varint(bytes: &mut Bytes) -> u64 {
 
 impl Call {
     /// The next message; `None` after the last. No data is lost if the future is dropped.
-    pub(crate) async fn receive(&mut self) -> Option<Fields> {
+    pub async fn receive(&mut self) -> Option<Fields> {
         loop {
             if let Some(mut prefix) = self.unread.get(1..PREFIX) {
                 let end = PREFIX + prefix.get_u32() as usize;
@@ -132,7 +132,7 @@ impl Call {
     }
 
     /// Sends a message, unless the client has gone.
-    pub(crate) fn send(&mut self, message: Message) {
+    pub fn send(&mut self, message: Message) {
         let mut frame = vec![0];
         frame.put_u32(message.0.len() as u32);
         frame.extend(message.0);
@@ -142,7 +142,7 @@ impl Call {
     }
 
     /// Ends the call with a code of gRPC; 0 for success.
-    pub(crate) fn finish(mut self, code: u16, text: &str) {
+    pub fn finish(mut self, code: u16, text: &str) {
         let mut trailers = HeaderMap::new();
         trailers.insert("grpc-status", code.into());
         trailers.insert("grpc-message", text.parse().unwrap());
@@ -161,7 +161,7 @@ impl Call {
 }
 
 /// Serves a socket until the result is dropped.
-pub(crate) fn serve<F>(socket: &Path, handle: impl Fn(Call) -> F + Clone + Send + 'static) -> JoinSet<()>
+pub fn serve<F>(socket: &Path, handle: impl Fn(Call) -> F + Clone + Send + 'static) -> JoinSet<()>
 where
     F: Future<Output = ()> + Send + 'static,
 {

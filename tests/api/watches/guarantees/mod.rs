@@ -183,5 +183,4 @@ impl Frame {
 }
 
 #[cfg(test)]
-#[path = "planted.rs"]
 mod planted;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 /// Facts about the metrics of kube-apiserver, without their help texts.
-const TABLE: &str = include_str!("published.tsv");
+const TABLE: &str = include_str!("../data/published_metrics.tsv");
 /// Heading of the list.
 const NOT_SERVED: &str = "## Metrics that are not served";
 /// Heading of the first generated section.
@@ -13,28 +13,28 @@ const OF_API_SERVER: &str = "## Metrics of the API server";
 /// Heading of the last section, whose metrics an API server does not have by itself.
 const OF_STORAGE: &str = "## Metrics of the storage";
 /// Label of `apiserver_request_total` that the table lacks. Only requests of the control plane have it.
-pub(super) const OPTIONAL_LABEL: &str = "system_client";
+pub const OPTIONAL_LABEL: &str = "system_client";
 
 /// Read when a test runs, so that an edit of the page compiles nothing.
 static PAGE: LazyLock<String> =
     LazyLock::new(|| std::fs::read_to_string(repository().join("docs/reference/metrics.md")).unwrap());
 
 /// Row of the table.
-pub(super) struct Published {
+pub struct Published {
     /// Name of the metric.
-    pub(super) name: String,
+    pub name: String,
     /// `counter`, `gauge`, `histogram` or another type.
-    pub(super) metric_type: String,
+    pub metric_type: String,
     /// Stability level, such as `ALPHA`.
-    pub(super) stability: String,
+    pub stability: String,
     /// Names of the labels.
-    pub(super) labels: BTreeSet<String>,
+    pub labels: BTreeSet<String>,
     /// Upper bounds of a histogram, without `+Inf`.
-    pub(super) buckets: Vec<f64>,
+    pub buckets: Vec<f64>,
 }
 
 /// All rows of the table.
-pub(super) fn published() -> Vec<Published> {
+pub fn published() -> Vec<Published> {
     let read = |line: &str| {
         let fields: Vec<&str> = line.split('\t').collect();
         let buckets = fields[4].split(',').filter(|bound| !matches!(*bound, "" | "+Inf"));
@@ -50,7 +50,7 @@ pub(super) fn published() -> Vec<Published> {
 }
 
 /// Names in the first column of the list, with `*` for any suffix.
-pub(super) fn not_served() -> Vec<String> {
+pub fn not_served() -> Vec<String> {
     let (_, rest) = PAGE.split_once(NOT_SERVED).unwrap();
     let (list, _) = rest.split_once("\n## ").unwrap();
 
@@ -60,18 +60,18 @@ pub(super) fn not_served() -> Vec<String> {
 }
 
 /// Whether a name matches an entry of [`not_served`].
-pub(super) fn matches(pattern: &str, name: &str) -> bool {
+pub fn matches(pattern: &str, name: &str) -> bool {
     pattern.strip_suffix('*').map_or(pattern == name, |prefix| name.starts_with(prefix))
 }
 
 /// Metrics of the API server on the page that only Pintle has.
-pub(super) fn own() -> BTreeSet<&'static str> {
+pub fn own() -> BTreeSet<&'static str> {
     let (of_api_server, _) = PAGE.split_once(OF_STORAGE).unwrap();
     of_api_server.split('`').filter(|name| name.starts_with("pintle_")).collect()
 }
 
 /// Asserts that the page lists the labels of a series. For a histogram, `name` has a suffix.
-pub(super) fn assert_labels_are_listed<'a>(name: &str, labels: impl Iterator<Item = &'a str>) {
+pub fn assert_labels_are_listed<'a>(name: &str, labels: impl Iterator<Item = &'a str>) {
     let (_, tables) = PAGE.split_once(OF_API_SERVER).unwrap();
     let row_of = |metric: &str| tables.lines().find(|line| line.starts_with(&format!("| `{metric}` |")));
     let (histogram, _suffix) = name.rsplit_once('_').unwrap();
