@@ -44,6 +44,7 @@ impl Choices<'_> {
         number % count.max(1)
     }
 
+    /// One of these values.
     pub(crate) fn one_of<T: Clone>(&mut self, of: &[T]) -> T {
         of[self.below(of.len())].clone()
     }

@@ -65,6 +65,7 @@ fn field_exists(existing: &FieldSet, object: &Value, path: &[PathElement]) -> bo
     existing.contains(path) || value_at(object, path).is_some()
 }
 
+/// Value of `object` at a path of managed fields.
 pub(crate) fn value_at<'a>(object: &'a Value, path: &[PathElement]) -> Option<&'a Value> {
     path.iter().try_fold(object, |value, element| match element {
         PathElement::Field(name) => value.get(name),

@@ -10,6 +10,7 @@ use pintle_schema::validation::{ErrorList, FieldValue};
 use pintle_schema::{Resource, Struct, ValidationContext, decode, form};
 use std::sync::Arc;
 
+/// Time of all writes.
 pub(crate) const NOW: &str = "2026-11-26T03:04:05Z";
 
 /// Members that a strategy derives from others, or others from them: they differ from what was sent.
@@ -23,6 +24,7 @@ pub(crate) struct Kind {
 }
 
 impl Kind {
+    /// Chooses a stored resource, and one of its versions.
     pub(crate) fn chosen(choices: &mut Choices<'_>) -> Kind {
         let (resource, version) = documents::kind(choices);
         Kind { resource, version, with_defaults: true }
@@ -35,14 +37,17 @@ impl Kind {
         Kind { resource: Arc::clone(resource), version: 0, with_defaults: true }
     }
 
+    /// The same kind, whose writes set no defaults.
     pub(crate) fn without_defaults(self) -> Kind {
         Kind { with_defaults: false, ..self }
     }
 
+    /// Version in which objects are written.
     pub(crate) fn version(&self) -> &Version {
         &self.resource.versions[self.version]
     }
 
+    /// Schema of that version.
     pub(crate) fn schema(&self) -> &Struct {
         &self.version().schema
     }
@@ -79,6 +84,7 @@ impl Kind {
         Ok(object)
     }
 
+    /// The zero object, from which a create starts.
     pub(crate) fn nothing(&self) -> Value {
         decode::zero(self.schema())
     }

@@ -1,5 +1,4 @@
-//! What the tests compare with: the recordings in `crates/catalog/tests/data`, and the fixtures of Kubernetes. The tests
-//! of the server use this file, too.
+//! What the tests compare with: the recordings in `crates/catalog/tests/data`, and the fixtures of Kubernetes.
 
 use pintle_meta::Value;
 use pintle_meta::value::{parse, to_json};
