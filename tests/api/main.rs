@@ -28,8 +28,6 @@ mod protobuf;
 mod runtime_config;
 mod services;
 mod serving;
-#[path = "../../crates/catalog/tests/shared/mod.rs"]
-mod shared;
 mod top;
 mod tracing;
 mod watches;

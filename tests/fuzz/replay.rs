@@ -1,5 +1,5 @@
 //! Runs each fuzz target on its seeds, without libFuzzer.
-#![allow(unused_attributes, clippy::duplicate_mod, reason = "each target is also the root of a program")]
+#![allow(unused_attributes, reason = "each target is also the root of a program")]
 
 // The targets import `fuzz_target` from this crate.
 extern crate self as libfuzzer_sys;

@@ -2,11 +2,10 @@
 //! for byte.
 #![allow(clippy::unwrap_used, reason = "a test without its facts fails")]
 
-use crate::shared;
-
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{GroupVersionKind, Object, Value};
+use pintle_samples::recordings;
 use pintle_schema::resource::{Resource, Version};
 use pintle_schema::{decode, form};
 use std::sync::Arc;
@@ -90,7 +89,7 @@ fn stored_crds_match_kube_apiserver() {
 /// Objects with all fields set are the same after a write and a read.
 #[test]
 fn storage_keeps_all_fields() {
-    let Some(fixtures) = shared::fixtures() else { return };
+    let Some(fixtures) = recordings::fixtures() else { return };
     let mut compared = 0;
     let mut problems = Vec::new();
     for file in std::fs::read_dir(fixtures).unwrap() {
@@ -123,7 +122,7 @@ fn recorded() -> Vec<Value> {
         let kind = entry["request"].group_version_kind().unwrap();
         kind.kind == "Event" || !ELSEWHERE.contains(&kind.group.as_str())
     };
-    shared::recorded("conversions.json").into_iter().filter(is_here).collect()
+    recordings::recorded("conversions.json").into_iter().filter(is_here).collect()
 }
 
 /// Whether a document is in the storage version of its resource.
@@ -171,7 +170,7 @@ fn without_system(mut object: Value) -> Value {
 }
 
 fn note(problems: &mut Vec<String>, name: &str, made: &Value, wanted: &Value) {
-    let mut found = shared::differences(made, wanted);
+    let mut found = recordings::differences(made, wanted);
     found.retain(|path| !ADDED.iter().any(|(of, added)| name.contains(of) && path.starts_with(added)));
     if made == wanted && to_json(made) != to_json(wanted) {
         problems.push(format!("{name}: fields are in another order"));

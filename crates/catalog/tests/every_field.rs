@@ -3,11 +3,10 @@
 #![allow(clippy::unwrap_used, reason = "a test without its facts fails")]
 #![allow(clippy::print_stdout, reason = "shows why fields are rejected")]
 
-use crate::shared;
-
 use pintle_catalog::catalog;
 use pintle_meta::value::parse;
 use pintle_meta::{GroupVersion, List, Object, ObjectMut, Value, names};
+use pintle_samples::recordings;
 use pintle_schema::resource::{Scope, Version};
 use pintle_schema::validation::{ErrorList, FieldValue, object_meta};
 use pintle_schema::{Resource, ValidationContext, decode, form};
@@ -24,11 +23,11 @@ enum Step {
 
 #[test]
 fn each_field_is_accepted_or_rejected_with_path() {
-    let Some(fixtures) = shared::fixtures() else { return };
+    let Some(fixtures) = recordings::fixtures() else { return };
     let only = std::env::var("KIND").ok();
     let mut taken = 0;
     let mut rejected = 0;
-    for entry in &shared::examples() {
+    for entry in &recordings::examples() {
         let kind = Kind::of(entry);
         if only.as_ref().is_some_and(|only| *only != kind.version.kind.kind) {
             continue;

@@ -1,15 +1,14 @@
 //! Decodes the published fixtures, which have every field set, strictly and without loss.
 
-use crate::shared;
-
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Object, Value};
+use pintle_samples::recordings;
 use pintle_schema::decode;
 
 #[test]
 fn fixtures_are_decoded_without_loss() {
-    let Some(fixtures) = shared::fixtures() else { return };
+    let Some(fixtures) = recordings::fixtures() else { return };
     let mut read = 0;
     let mut problems = Vec::new();
     for file in std::fs::read_dir(fixtures).unwrap() {

@@ -12,7 +12,6 @@ mod protobuf;
 mod protobuf_edges;
 mod protobuf_unknown;
 mod serve;
-mod shared;
 mod shown;
 mod spelling;
 mod stored;

@@ -3,11 +3,10 @@
 #![allow(clippy::unwrap_used, reason = "a test without its facts fails")]
 #![allow(clippy::print_stderr, reason = "shows how many objects were compared")]
 
-use crate::shared;
-
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Object, Str, Value, base64};
+use pintle_samples::recordings;
 use pintle_schema::protobuf::{self, Envelope};
 use pintle_schema::{Resource, Struct, decode, form};
 use std::sync::Arc;
@@ -38,7 +37,7 @@ fn fixtures_round_trip() {
         let written = protobuf::encode_with_envelope(schema, &wanted).unwrap();
         match read(schema, protobuf) {
             Ok(made) if to_json(&made) != to_json(&wanted) => {
-                let found = shared::differences(&made, &wanted);
+                let found = recordings::differences(&made, &wanted);
                 problems.push(format!("{name}: reads differently: {found:?}"));
             }
             Ok(made) => assert_eq!(protobuf::encode_with_envelope(schema, &made).unwrap(), written, "{name}"),
@@ -69,8 +68,10 @@ fn stored_objects_round_trip() {
         // Decoding its JSON gives the same object.
         let again = decode::json(&to_json(&object), schema).unwrap().value;
         if again != object {
-            problems
-                .push(format!("{name}: not in canonical form: {:?}", shared::differences(&object, &again)));
+            problems.push(format!(
+                "{name}: not in canonical form: {:?}",
+                recordings::differences(&object, &again)
+            ));
         }
         let written = protobuf::encode_with_envelope(schema, &object).unwrap();
         let excused = OTHER_BYTES.iter().any(|(part, _)| name.contains(part));
@@ -90,8 +91,8 @@ fn stored_objects_round_trip() {
 fn decoded_stored_objects_match_responses() {
     let mut compared = 0;
     let mut problems = Vec::new();
-    let stored = shared::recorded("stored.json");
-    let conversions = shared::recorded("conversions.json");
+    let stored = recordings::recorded("stored.json");
+    let conversions = recordings::recorded("conversions.json");
     let one = stored.iter().map(|entry| (&entry["value_base64"], vec![&entry["get_json"]]));
     let each = conversions.iter().map(|entry| {
         let forms = entry["get_in_each_version"].as_map().unwrap().values().collect();
@@ -114,7 +115,7 @@ fn decoded_stored_objects_match_responses() {
             let made = form::from_stored(resource, storage, version, &bytes, revision).unwrap();
             compared += 1;
             if to_json(&made) != to_json(wanted) {
-                let found = shared::differences(&made, wanted);
+                let found = recordings::differences(&made, wanted);
                 problems.push(format!("{kind} {}: {found:?}", wanted.text_at(&["metadata", "name"])));
             }
         }
@@ -172,7 +173,7 @@ fn read(schema: &Struct, bytes: &[u8]) -> Result<Value, String> {
 }
 
 fn fixtures() -> Vec<Fixture> {
-    let Some(directory) = shared::fixtures() else { return Vec::new() };
+    let Some(directory) = recordings::fixtures() else { return Vec::new() };
     let mut found = Vec::new();
     for file in std::fs::read_dir(directory).unwrap() {
         let path = file.unwrap().path();
@@ -193,7 +194,7 @@ fn fixtures() -> Vec<Fixture> {
 fn stored() -> Vec<(Str, Vec<u8>)> {
     let mut found = Vec::new();
     for (file, member) in [("stored.json", "value_base64"), ("conversions.json", "stored_base64")] {
-        for entry in shared::recorded(file) {
+        for entry in recordings::recorded(file) {
             let bytes = base64::decode(entry.text_at(&[member]).as_bytes()).unwrap();
             if bytes.starts_with(protobuf::MAGIC) {
                 found.push((entry.text_at(&["key"]).into(), bytes));

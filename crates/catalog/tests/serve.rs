@@ -3,11 +3,10 @@
 #![allow(clippy::unwrap_used, reason = "a test without its facts fails")]
 #![allow(clippy::print_stderr, reason = "shows how many objects were compared")]
 
-use crate::shared;
-
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{GroupVersion, Str, Value, base64};
+use pintle_samples::recordings;
 use pintle_schema::protobuf::{self, Envelope};
 use pintle_schema::resource::Version;
 use pintle_schema::serve::{StoredObject, TypeMeta, Verdict};
@@ -30,14 +29,14 @@ struct Tally {
 #[test]
 fn fast_path_equals_decoding() {
     let mut tally = Tally::default();
-    for file in shared::fixtures().iter().flat_map(|directory| directory.read_dir().unwrap()) {
+    for file in recordings::fixtures().iter().flat_map(|directory| directory.read_dir().unwrap()) {
         let path = file.unwrap().path();
         if path.extension().is_some_and(|extension| extension == "pb") {
             compare_all(&std::fs::read(&path).unwrap(), &mut tally);
         }
     }
     for (file, member) in [("stored.json", "value_base64"), ("conversions.json", "stored_base64")] {
-        for entry in shared::recorded(file) {
+        for entry in recordings::recorded(file) {
             compare_all(&base64::decode(entry.text_at(&[member]).as_bytes()).unwrap(), &mut tally);
         }
     }
@@ -79,7 +78,7 @@ fn compare(resource: &Resource, version: &Version, stored: &[u8], what: &str, ta
         None => tally.the_long_way += 1,
         Some(json) if json == to_json(&long) => tally.straight += 1,
         Some(json) => {
-            let found = shared::differences(&parse(&json).unwrap(), &long);
+            let found = recordings::differences(&parse(&json).unwrap(), &long);
             tally.problems.push(format!("{what}: {found:?}"));
         }
     }
@@ -88,7 +87,7 @@ fn compare(resource: &Resource, version: &Version, stored: &[u8], what: &str, ta
     if let Some(served) = serve::protobuf(resource, version, stored, 77) {
         let served = Envelope::read(&served).unwrap().document(&version.schema).unwrap();
         if served != long {
-            let found = shared::differences(&served, &long);
+            let found = recordings::differences(&served, &long);
             tally.problems.push(format!("{what}, protobuf: {found:?}"));
         }
     }

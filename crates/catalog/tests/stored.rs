@@ -1,11 +1,10 @@
 //! Compares recorded objects, after decoding, defaulting and storing them here, with the responses of kube-apiserver.
 #![allow(clippy::unwrap_used, reason = "a test without its facts fails")]
 
-use crate::shared;
-
 use pintle_catalog::catalog;
 use pintle_meta::value::to_json;
 use pintle_meta::{Object, ObjectMut, Value};
+use pintle_samples::recordings;
 use pintle_schema::form::StoredAs;
 use pintle_schema::{ValidationContext, decode, form};
 
@@ -42,7 +41,7 @@ const ADDED: &[(&str, &str)] = &[
 fn stored_objects_match_responses() {
     let mut compared = 0;
     let mut problems = Vec::new();
-    for entry in shared::recorded("stored.json") {
+    for entry in recordings::recorded("stored.json") {
         let resource = entry.text_at(&["resource"]);
         compared += 1;
         let made = without_system(read_back(&entry["request"], &entry["get_json"]));
@@ -50,7 +49,7 @@ fn stored_objects_match_responses() {
         let added = |difference: &String| {
             ADDED.iter().any(|(of, path)| resource.ends_with(of) && difference.starts_with(path))
         };
-        let found = shared::differences(&made, &wanted);
+        let found = recordings::differences(&made, &wanted);
         let name = entry.text_at(&["key"]);
         if made == wanted && to_json(&made) != to_json(&wanted) {
             problems.push(format!("{name}: fields are in another order"));

@@ -1,7 +1,7 @@
 //! Objects that are stored in another version than today's storage version, in JSON and in protobuf.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
-use crate::shared;
+use pintle_samples::recordings;
 
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};
@@ -21,7 +21,7 @@ fn objects_get_the_defaults_and_conversions_of_their_version() {
         for (path, wanted) in case["served"].as_map().unwrap().iter() {
             let keys: Vec<&str> = path.split('.').collect();
             let found = served.at(&keys).unwrap_or(&Value::Null);
-            let differences = shared::differences(found, wanted);
+            let differences = recordings::differences(found, wanted);
             assert!(
                 differences.is_empty(),
                 "{} {}: {path}: {differences:?}",
@@ -35,7 +35,7 @@ fn objects_get_the_defaults_and_conversions_of_their_version() {
 /// The published objects have all fields set, each text to a value that names its field.
 #[test]
 fn no_text_of_a_removed_version_is_lost() {
-    let Some(fixtures) = shared::fixtures() else { return };
+    let Some(fixtures) = recordings::fixtures() else { return };
     let mut compared = 0;
     for resource in catalog().resources() {
         for removed in resource.removed_versions() {
@@ -49,7 +49,7 @@ fn no_text_of_a_removed_version_is_lost() {
             let json = std::fs::read(&file).unwrap();
             let served = read(resource, &json).unwrap();
             let from_protobuf = read(resource, &std::fs::read(file.with_extension("pb")).unwrap()).unwrap();
-            assert_eq!(shared::differences(&from_protobuf, &served), Vec::<String>::new(), "{kind}");
+            assert_eq!(recordings::differences(&from_protobuf, &served), Vec::<String>::new(), "{kind}");
 
             let stored = parse(&json).unwrap();
             let mut lost = &texts(&stored) - &texts(&served);
@@ -149,7 +149,7 @@ fn read_in_both_encodings(stored: &Value) -> Value {
 
     let from_protobuf =
         read(resource, &protobuf::encode_with_envelope(schema, &decoded.value).unwrap()).unwrap();
-    assert_eq!(shared::differences(&from_protobuf, &served), Vec::<String>::new(), "{kind}");
+    assert_eq!(recordings::differences(&from_protobuf, &served), Vec::<String>::new(), "{kind}");
     served
 }
 

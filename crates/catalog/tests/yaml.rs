@@ -1,15 +1,14 @@
 //! Compares the published YAML and JSON fixtures, and the YAML printed here with the published one.
 
-use crate::shared;
-
 use pintle_catalog::catalog;
 use pintle_meta::Object;
 use pintle_meta::value::parse;
+use pintle_samples::recordings;
 use pintle_schema::{decode, yaml};
 
 #[test]
 fn yaml_fixtures_round_trip() {
-    let Some(fixtures) = shared::fixtures() else { return };
+    let Some(fixtures) = recordings::fixtures() else { return };
     let mut read = 0;
     let mut decoded = 0;
     let mut problems = Vec::new();

@@ -20,6 +20,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("schema", &["meta", "cel"]),
     ("x509", &[]),
     ("catalog", &["meta", "cel", "schema", "x509"]),
+    ("samples", &["catalog", "cel", "meta", "schema", "skip"]),
     ("wire", &[]),
     ("http2", &[]),
     ("flowcontrol", &[]),
@@ -141,6 +142,9 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("xtask", &["meta", "skip"]),
 ];
 
+/// Crate, and a crate above it that only its tests may use.
+const ALLOWED_IN_TESTS: &[(&str, &str)] = &[("catalog", "samples")];
+
 /// Libraries that only one crate may use.
 const PRIVATE_LIBRARIES: [(&str, &str); 2] = [("sled", "raftstore"), ("openraft", "raftstore")];
 
@@ -210,7 +214,9 @@ fn tests_of_crates_use_only_allowed_crates() {
         for used in manifest.dependencies(&["dev-dependencies"]) {
             let Some(used) = used.strip_prefix("pintle-") else { continue };
             assert!(
-                ["skip", "testkit"].contains(&used) || dependencies[directory].contains(&used),
+                ["skip", "testkit"].contains(&used)
+                    || ALLOWED_IN_TESTS.contains(&(directory, used))
+                    || dependencies[directory].contains(&used),
                 "the tests of crates/{directory} may not use crates/{used}"
             );
         }

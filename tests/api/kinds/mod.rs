@@ -7,8 +7,8 @@ mod metadata;
 mod paths;
 mod spec_and_status;
 
-use crate::shared;
 use life::Life;
+use pintle_samples::recordings;
 use pintle_storage::etcd::Etcd;
 use pintle_storage::{KeyRange, RangeRequest, Storage};
 use pintle_tests::{Apiserver, Directory, Protocol, member};
@@ -33,7 +33,7 @@ async fn every_resource_supports_all_verbs_under_its_storage_key() {
     let mut watching = server.connect(Protocol::H2).await;
     let mut problems = Vec::new();
     let mut count = 0;
-    for entry in &shared::examples() {
+    for entry in &recordings::examples() {
         let mut life = Life::of(entry, &mut connection, &mut watching);
         let resource = entry.text_at(&["resource"]);
         // The server itself changes CRDs and ends their deletion. `custom_resources` tests their lifecycle.

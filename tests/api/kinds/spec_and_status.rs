@@ -5,10 +5,10 @@
     reason = "requests use another JSON library than the server"
 )]
 
-use crate::shared;
 use pintle_catalog::catalog;
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
+use pintle_samples::recordings;
 use pintle_schema::resource::{Resource, Scope, Version};
 use pintle_tests::Cluster;
 use serde_json::{Value as Json, json};
@@ -71,7 +71,7 @@ async fn autoscaler_of_v1_has_no_way_to_the_other_part() {
 /// The patches come from the fixtures of Kubernetes; without them the test is skipped.
 #[tokio::test]
 async fn every_version_of_every_kind_keeps_them_apart() {
-    let Some(fixtures) = shared::fixtures() else { return };
+    let Some(fixtures) = recordings::fixtures() else { return };
     let mut cluster = Cluster::start_with(&[
         "--embedded-storage=memory",
         "--runtime-config=api/all=true",
@@ -80,7 +80,7 @@ async fn every_version_of_every_kind_keeps_them_apart() {
     ])
     .await;
 
-    let examples = shared::examples();
+    let examples = recordings::examples();
     let mut without_example = Vec::new();
     for resource in catalog().resources() {
         let versions: Vec<&Version> =

@@ -2,13 +2,11 @@
 //! it set, after a create, an apply, an update, a status update and an apply with fewer fields.
 
 mod applies;
-#[path = "../../../crates/catalog/tests/properties/held.rs"]
-mod held;
 mod status;
 mod story;
 mod versions;
 
-use crate::shared;
+use pintle_samples::recordings;
 use pintle_tests::{Protocol, Server, Who};
 use story::Story;
 
@@ -20,7 +18,7 @@ async fn every_resource_tracks_managed_fields() {
     assert_eq!(connection.post("/api/v1/namespaces", namespace).await.status, 201);
     let mut problems = Vec::new();
     let mut count = 0;
-    for entry in &shared::examples_without_crds() {
+    for entry in &recordings::examples_without_crds() {
         let mut story = Story::begin(&mut connection, entry);
         story.tell().await;
         problems.append(&mut story.problems);

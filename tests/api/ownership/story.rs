@@ -1,10 +1,10 @@
 //! Writes to one object, each by another field manager.
 
-use super::held::{owned_but_absent, owns, set_but_not_owned};
 use super::status;
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{GroupVersion, ObjectMut, Str, Value};
+use pintle_samples::ownership::{owned_but_absent, owns, set_but_not_owned};
 use pintle_schema::Resource;
 use pintle_schema::managed_fields::{FieldSet, PathElement};
 use pintle_schema::resource::{Scope, Version};

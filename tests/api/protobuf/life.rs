@@ -1,9 +1,9 @@
 //! Life cycle of one object, up to the deletion of its collection.
 
 use super::client::{Client, enveloped, text};
-use super::shared::differences;
 use pintle_catalog::catalog;
 use pintle_meta::{GroupVersion, Object, ObjectMut, Value};
+use pintle_samples::recordings::differences;
 use pintle_schema::Resource;
 use pintle_schema::resource::{Scope, Version};
 

@@ -7,9 +7,9 @@ mod life;
 mod old_objects;
 mod watched;
 
-use crate::shared;
 use client::Client;
 use life::Life;
+use pintle_samples::recordings;
 use pintle_tests::Server;
 use tokio::task::JoinSet;
 
@@ -20,7 +20,7 @@ async fn every_resource_supports_all_verbs_in_protobuf() {
     client.create_namespace("ns1").await;
     let mut watches = JoinSet::new();
     let mut count = 0;
-    for entry in &shared::examples_without_crds() {
+    for entry in &recordings::examples_without_crds() {
         let mut life = Life::new(&mut client, entry);
         let seen = life.live().await;
         let watcher = Client::connect(&server).await;

@@ -3,8 +3,8 @@
 
 use super::client::{Client, opened};
 use super::life::Seen;
-use super::shared::differences;
 use pintle_meta::{Object, Value};
+use pintle_samples::recordings::differences;
 use pintle_schema::protobuf::wire::{FieldContent, Fields};
 
 /// Watches a collection from before the object's creation, and compares the events with the states that were

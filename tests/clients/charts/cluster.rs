@@ -1,9 +1,10 @@
 //! Objects of a team, as the server returns them.
 
-use super::{held, team};
+use super::team;
 use pintle_catalog::catalog;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
+use pintle_samples::ownership::owned_but_absent;
 use pintle_schema::managed_fields::ManagedFields;
 use pintle_tests::Kubectl;
 use std::time::Duration;
@@ -101,7 +102,7 @@ impl Cluster {
         for object in &self.objects {
             let kind = object.group_version_kind().unwrap();
             let schema = catalog().kind(&kind).unwrap();
-            let found = held::owned_but_absent(schema, object).into_iter();
+            let found = owned_but_absent(schema, object).into_iter();
             absent.extend(found.map(|text| format!("{} {}: {text}", object.kind(), object.name())));
         }
         // Applied as `false`, which Go omits.

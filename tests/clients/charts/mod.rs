@@ -5,9 +5,6 @@ mod by_client;
 mod by_hand;
 mod by_server;
 mod cluster;
-#[path = "../../../crates/catalog/tests/properties/held.rs"]
-#[allow(dead_code, reason = "not all checks are used here")]
-mod held;
 mod team;
 
 use pintle_tests::kubectl_here;

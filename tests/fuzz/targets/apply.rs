@@ -2,10 +2,8 @@
 //! the object; the rest is the request body.
 #![no_main]
 
-#[path = "../chance.rs"]
-mod chance;
-
 use libfuzzer_sys::fuzz_target;
+use pintle_fuzz::chance;
 use pintle_meta::Value;
 use pintle_schema::yaml;
 

@@ -2,12 +2,10 @@
 //! The first byte selects the encoding, the next two the kind; the rest is the body.
 #![no_main]
 
-#[path = "../chance.rs"]
-mod chance;
-
-use chance::{Choices, Kind};
 use libfuzzer_sys::fuzz_target;
 use pintle_meta::value::to_json;
+use pintle_samples::documents::Choices;
+use pintle_samples::object::Kind;
 use pintle_schema::{decode, yaml};
 
 fuzz_target!(|bytes: &[u8]| {

@@ -2,11 +2,9 @@
 //! the rest: the text of an expression, or choices that make one.
 #![no_main]
 
-#[path = "../chance.rs"]
-mod chance;
-
-use chance::{Choices, expressions};
 use libfuzzer_sys::fuzz_target;
+use pintle_samples::documents::Choices;
+use pintle_samples::expressions;
 
 fuzz_target!(|bytes: &[u8]| {
     let Some((how, rest)) = bytes.split_first() else { return };

@@ -3,13 +3,9 @@
 //! body, a merge patch, modifications of a published fixture, or another random object.
 #![no_main]
 
-#[path = "../chance.rs"]
-mod chance;
-#[path = "../fixtures.rs"]
-mod fixtures;
-
-use chance::Choices;
 use libfuzzer_sys::fuzz_target;
+use pintle_fuzz::{chance, fixtures};
+use pintle_samples::documents::Choices;
 use pintle_schema::decode;
 use pintle_schema::patch::merge;
 

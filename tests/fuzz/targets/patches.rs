@@ -2,10 +2,8 @@
 //! byte is the number of bytes that determine the existing object; the rest is the patch.
 #![no_main]
 
-#[path = "../chance.rs"]
-mod chance;
-
 use libfuzzer_sys::fuzz_target;
+use pintle_fuzz::chance;
 use pintle_schema::decode;
 use pintle_schema::patch::strict::{Shape, strict_errors};
 use pintle_schema::patch::{json, merge, strategic};

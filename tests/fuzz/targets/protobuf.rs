@@ -2,12 +2,10 @@
 //! decoding agree with it. The first two bytes select the kind.
 #![no_main]
 
-#[path = "../chance.rs"]
-mod chance;
-
-use chance::{Choices, Kind};
 use libfuzzer_sys::fuzz_target;
 use pintle_meta::value::to_json;
+use pintle_samples::documents::Choices;
+use pintle_samples::object::Kind;
 use pintle_schema::protobuf::wire::ReverseWriter;
 use pintle_schema::protobuf::{self, Envelope};
 

@@ -2,12 +2,10 @@
 //! defaults, and is validated. The input is a JSON document with both, or choices that make them.
 #![no_main]
 
-#[path = "../chance.rs"]
-mod chance;
-
-use chance::{Choices, schemas};
 use libfuzzer_sys::fuzz_target;
 use pintle_meta::value::parse;
+use pintle_samples::documents::Choices;
+use pintle_samples::schemas;
 
 fuzz_target!(|bytes: &[u8]| {
     if let Ok(input) = parse(bytes) {

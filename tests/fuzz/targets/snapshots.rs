@@ -1,10 +1,8 @@
 //! A snapshot file of a member, as `snapshot status` and `snapshot export` read it.
 #![no_main]
 
-#[path = "../backup.rs"]
-mod backup;
-
 use libfuzzer_sys::fuzz_target;
+use pintle_fuzz::backup;
 
 /// Magic and format before the first chunk, in bytes.
 const PREAMBLE: usize = 12;

@@ -1,10 +1,10 @@
 //! Server-side apply.
 
-use super::documents::Choices;
-use super::held;
-use super::object::{Kind, NOW};
 use super::patches::text;
 use pintle_meta::{Map, Object, ObjectMut, Str, Value};
+use pintle_samples::documents::Choices;
+use pintle_samples::object::{Kind, NOW};
+use pintle_samples::ownership;
 use pintle_schema::managed_fields::{FieldSet, ManagedFields, PathElement, fields_of};
 use pintle_schema::types::{ListMarker, MapMarker};
 use pintle_schema::{Struct, Type};
@@ -27,7 +27,7 @@ fn absent(kind: &Kind, object: &Value) -> Vec<String> {
     let mut found = Vec::new();
     for (manager, owned) in &ManagedFields::of(object).0 {
         owned.fields.each_path(&mut |path| {
-            if held::value_at(object, path).is_none() && is_leaf(kind.schema(), path) {
+            if ownership::value_at(object, path).is_none() && is_leaf(kind.schema(), path) {
                 let path: String = path.iter().map(ToString::to_string).collect();
                 found.push(format!("{} manages {path}, which does not exist", manager.name));
             }
@@ -117,11 +117,12 @@ proptest! {
         let kind = Kind::chosen(&mut choices).without_defaults();
         let (config, live) = (kind.full_document(&mut choices), kind.created(kind.full_document(&mut choices), "creator"));
         let object = kind.applied(&live, &config, "applier", true).unwrap();
-        let missing = held::set_but_not_owned(kind.schema(), &config, &object, "applier", &FieldSet::new());
+        let missing =
+            ownership::set_but_not_owned(kind.schema(), &config, &object, "applier", &FieldSet::new());
         prop_assert!(missing.is_empty(), "{missing:?} of {}", text(&object));
         let wanted = kind.normal(config.clone());
         fields_of(kind.schema(), &config).each_path(&mut |path| {
-            let (wanted, there) = (held::value_at(&wanted, path), held::value_at(&object, path));
+            let (wanted, there) = (ownership::value_at(&wanted, path), ownership::value_at(&object, path));
             let is_scalar = |value: &Value| value.as_map().is_none() && value.as_list().is_none();
             assert!(wanted == there || !wanted.is_some_and(is_scalar), "{wanted:?} at {path:?}, not {there:?}");
         });

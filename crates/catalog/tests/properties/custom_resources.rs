@@ -1,7 +1,7 @@
 //! Schemas and CEL expressions of custom resources.
 
-use super::documents::Choices;
-use super::{expressions, schemas};
+use pintle_samples::documents::Choices;
+use pintle_samples::{expressions, schemas};
 use proptest::collection::vec;
 use proptest::prelude::*;
 

@@ -1,9 +1,9 @@
 //! FieldsV1, and operations on field sets.
 
-use super::documents::Choices;
-use super::object::Kind;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{ObjectMut, Value};
+use pintle_samples::documents::Choices;
+use pintle_samples::object::Kind;
 use pintle_schema::managed_fields::{FieldSet, fields_of, fields_v1};
 use proptest::collection::vec;
 use proptest::prelude::*;

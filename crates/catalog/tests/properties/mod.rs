@@ -4,16 +4,10 @@
 
 mod apply;
 mod custom_resources;
-mod documents;
-mod expressions;
 mod fields_v1;
-#[allow(dead_code, reason = "not all checks are used here")]
-mod held;
 mod normal_form;
-mod object;
 mod patches;
 mod reverse;
-mod schemas;
 mod shortcuts;
 
 use proptest::prelude::ProptestConfig;

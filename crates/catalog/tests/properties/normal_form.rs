@@ -1,11 +1,11 @@
 //! Canonical form: independent of the encoding of a document, and idempotent.
 
-use super::documents::Choices;
-use super::object::Kind;
 use super::patches::{sorted, text};
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Map, Value};
+use pintle_samples::documents::Choices;
+use pintle_samples::object::Kind;
 use pintle_schema::{decode, yaml};
 use proptest::collection::vec;
 use proptest::prelude::*;

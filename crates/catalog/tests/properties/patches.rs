@@ -1,11 +1,11 @@
 //! JSON patches, merge patches and strategic merge patches.
 
-use super::documents::Choices;
-use super::object::Kind;
 use super::reverse;
 use pintle_catalog::catalog;
 use pintle_meta::Value;
 use pintle_meta::value::{parse, to_json};
+use pintle_samples::documents::Choices;
+use pintle_samples::object::Kind;
 use pintle_schema::patch::{json, merge, strategic};
 use pintle_schema::{Struct, decode};
 use proptest::collection::vec;

@@ -1,8 +1,8 @@
 //! The decoders for regular documents, and the marks that let passes skip subtrees, change no result.
 
-use super::documents::{self, Choices};
 use pintle_meta::value::to_json;
 use pintle_meta::{List, Str, Value};
+use pintle_samples::documents::{self, Choices};
 use pintle_schema::resource::Version;
 use pintle_schema::{FieldMask, Resource, decode, defaults, form, protobuf};
 

@@ -6,33 +6,31 @@ use std::path::PathBuf;
 
 /// Directory of the objects with all fields set that Kubernetes publishes. `None`, with a notice, if it is not
 /// available; the test is skipped then.
-pub(crate) fn fixtures() -> Option<PathBuf> {
+pub fn fixtures() -> Option<PathBuf> {
     pintle_skip::external_data("kubernetes/roundtrip")
 }
 
 /// Entries of a file of recordings.
-pub(crate) fn recorded(name: &str) -> Vec<Value> {
+pub fn recorded(name: &str) -> Vec<Value> {
     let file = pintle_skip::repository().join("crates/catalog/tests/data").join(name);
     let entries = parse(&std::fs::read(file).expect("the file can be read")).expect("the file is JSON");
     entries.as_list().expect("the file has a list").to_vec()
 }
 
 /// A valid object of each stored resource, with its key in the storage.
-pub(crate) fn examples() -> Vec<Value> {
+pub fn examples() -> Vec<Value> {
     recorded("examples.json")
 }
 
 /// The examples without CustomResourceDefinitions: the server itself writes their names and conditions, at any time.
-#[allow(dead_code, reason = "only some tests of servers need it")]
-pub(crate) fn examples_without_crds() -> Vec<Value> {
+pub fn examples_without_crds() -> Vec<Value> {
     let mut entries = examples();
     entries.retain(|entry| !entry.text_at(&["resource"]).ends_with("/customresourcedefinitions"));
     entries
 }
 
 /// Differences between two documents, as `.spec.replicas: made ..., wanted ...`.
-#[allow(dead_code, reason = "not every test compares documents")]
-pub(crate) fn differences(made: &Value, wanted: &Value) -> Vec<String> {
+pub fn differences(made: &Value, wanted: &Value) -> Vec<String> {
     let mut found = Vec::new();
     compare(Some(made), Some(wanted), &mut String::new(), &mut found);
     found

@@ -1,7 +1,7 @@
 //! Random schemas and objects of custom resources, and what holds for all of them.
 
-use super::documents::Choices;
-use super::object::Kind;
+use crate::documents::Choices;
+use crate::object::Kind;
 use pintle_meta::{Map, Value};
 use pintle_schema::Struct;
 use pintle_schema::decode;
@@ -24,7 +24,7 @@ const RULES: [&str; 8] = [
 ];
 
 /// Generates an `openAPIV3Schema`. Many are structural.
-pub(crate) fn schema(choices: &mut Choices<'_>) -> Value {
+pub fn schema(choices: &mut Choices<'_>) -> Value {
     let mut schema = schema_at(choices, 0);
     if let Value::Map(map) = &mut schema
         && choices.below(8) != 0
@@ -104,7 +104,7 @@ fn keyword(choices: &mut Choices<'_>, depth: usize) -> (&'static str, Value) {
 }
 
 /// Generates an object with the names that schemas use.
-pub(crate) fn object(choices: &mut Choices<'_>) -> Value {
+pub fn object(choices: &mut Choices<'_>) -> Value {
     let mut object = object_at(choices, 0);
     if !matches!(object, Value::Map(_)) {
         object = Value::from([("a", object)]);
@@ -130,7 +130,7 @@ fn object_at(choices: &mut Choices<'_>, depth: usize) -> Value {
 }
 
 /// Uses a schema for an object. A CRD with this schema is rejected, or all of its rules can be evaluated.
-pub(crate) fn check(schema: &Value, object: &Value) {
+pub fn check(schema: &Value, object: &Value) {
     let is_accepted = is_accepted(schema);
     let Ok(schema) = Structural::compile(schema) else {
         assert!(!is_accepted, "a CRD with an unusable schema was accepted");

@@ -1,6 +1,6 @@
 //! Random CEL expressions about a custom object, and what holds for all of them.
 
-use super::documents::Choices;
+use crate::documents::Choices;
 use pintle_cel::{DeclaredType, Environment, EvalError, Type, Val};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
@@ -191,7 +191,7 @@ static VARIABLES: LazyLock<Variables> = LazyLock::new(|| {
 });
 
 /// Generates an expression. Most have the right syntax, and many the right types.
-pub(crate) fn expression(choices: &mut Choices<'_>) -> String {
+pub fn expression(choices: &mut Choices<'_>) -> String {
     let mut text = String::new();
     write(choices, 0, &mut text);
     text
@@ -281,7 +281,7 @@ fn write(choices: &mut Choices<'_>, depth: usize, to: &mut String) {
 }
 
 /// Compiles and evaluates an expression. Its cost must be the lowest limit that does not stop it.
-pub(crate) fn check(text: &str) {
+pub fn check(text: &str) {
     let Variables { environment, ty, object } = &*VARIABLES;
     let program = match environment.compile(text) {
         Ok(program) => program,

@@ -4,7 +4,7 @@ use pintle_raftstore::backup::{export, status};
 use std::fs::{self, File};
 
 /// The file is rejected, or it is exported with all its keys and leases.
-pub(crate) fn check(content: &[u8]) {
+pub fn check(content: &[u8]) {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let backup = directory.path().join("backup");
     let exported = directory.path().join("exported");

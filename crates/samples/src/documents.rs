@@ -24,7 +24,7 @@ const SET_BY_SERVER: [&str; 8] = [
 
 /// Choices made by bytes; zeros follow the last one.
 #[derive(Debug)]
-pub(crate) struct Choices<'a>(pub(crate) &'a [u8]);
+pub struct Choices<'a>(pub &'a [u8]);
 
 impl Choices<'_> {
     fn byte(&mut self) -> u8 {
@@ -38,14 +38,14 @@ impl Choices<'_> {
     }
 
     /// Number in `0..count`.
-    pub(crate) fn below(&mut self, count: usize) -> usize {
+    pub fn below(&mut self, count: usize) -> usize {
         let byte = usize::from(self.byte());
         let number = if count > 256 { byte * 256 + usize::from(self.byte()) } else { byte };
         number % count.max(1)
     }
 
     /// One of these values.
-    pub(crate) fn one_of<T: Clone>(&mut self, of: &[T]) -> T {
+    pub fn one_of<T: Clone>(&mut self, of: &[T]) -> T {
         of[self.below(of.len())].clone()
     }
 
@@ -55,7 +55,7 @@ impl Choices<'_> {
 }
 
 /// Chooses a stored resource, and one of its versions.
-pub(crate) fn kind(choices: &mut Choices<'_>) -> (Arc<Resource>, usize) {
+pub fn kind(choices: &mut Choices<'_>) -> (Arc<Resource>, usize) {
     let stored: Vec<&Arc<Resource>> =
         catalog().resources().iter().filter(|resource| resource.storage.is_some()).collect();
     let resource = stored[choices.below(stored.len())].clone();
@@ -64,7 +64,7 @@ pub(crate) fn kind(choices: &mut Choices<'_>) -> (Arc<Resource>, usize) {
 }
 
 /// Generates a document of this version, as a client may send it.
-pub(crate) fn document(choices: &mut Choices<'_>, version: &Version) -> Value {
+pub fn document(choices: &mut Choices<'_>, version: &Version) -> Value {
     let Value::Map(mut map) = members(choices, &version.schema, 0) else { return Value::Null };
     map.insert("apiVersion", version.group_version().to_string());
     map.insert("kind", version.kind.kind.clone());
@@ -222,7 +222,7 @@ fn once_each(items: List, key: &str) -> List {
 
 /// Removes empty members: Go omits most of them, although they are in the managed fields of the manager that applies
 /// them.
-pub(crate) fn without_empty(document: Value) -> Value {
+pub fn without_empty(document: Value) -> Value {
     match document {
         Value::Map(mut map) => {
             let entries = map.take().map(|(name, value)| (name, without_empty(value)));

@@ -17,7 +17,7 @@ const UNOWNED: [&str; 8] = [
 ];
 
 /// Managed fields that `object` does not have.
-pub(crate) fn owned_but_absent(schema: &Struct, object: &Value) -> Vec<String> {
+pub fn owned_but_absent(schema: &Struct, object: &Value) -> Vec<String> {
     let existing = pintle_schema::managed_fields::fields_of(schema, object);
     let mut absent = Vec::new();
     for (manager, owned) in &ManagedFields::of(object).0 {
@@ -32,7 +32,7 @@ pub(crate) fn owned_but_absent(schema: &Struct, object: &Value) -> Vec<String> {
 
 /// Fields that `sent` sets and `object` has, but `manager` does not manage. Values of the zero object don't count,
 /// because no client set them.
-pub(crate) fn set_but_not_owned(
+pub fn set_but_not_owned(
     schema: &Struct,
     sent: &Value,
     object: &Value,
@@ -53,7 +53,7 @@ pub(crate) fn set_but_not_owned(
 }
 
 /// Whether `manager` manages the field at `path`.
-pub(crate) fn owns(object: &Value, manager: &str, path: &[PathElement]) -> bool {
+pub fn owns(object: &Value, manager: &str, path: &[PathElement]) -> bool {
     ManagedFields::of(object)
         .0
         .iter()
@@ -66,7 +66,7 @@ fn field_exists(existing: &FieldSet, object: &Value, path: &[PathElement]) -> bo
 }
 
 /// Value of `object` at a path of managed fields.
-pub(crate) fn value_at<'a>(object: &'a Value, path: &[PathElement]) -> Option<&'a Value> {
+pub fn value_at<'a>(object: &'a Value, path: &[PathElement]) -> Option<&'a Value> {
     path.iter().try_fold(object, |value, element| match element {
         PathElement::Field(name) => value.get(name),
         PathElement::Key(fields) => value.as_list()?.iter().find(|item| {

@@ -1,6 +1,6 @@
 //! Writes to an object as the server performs them: managed fields, canonical form, defaults.
 
-use super::documents::{self, Choices};
+use crate::documents::{self, Choices};
 use pintle_catalog::catalog;
 use pintle_meta::Value;
 use pintle_schema::managed_fields::{self, FieldSet, Versions};
@@ -11,13 +11,13 @@ use pintle_schema::{Resource, Struct, ValidationContext, decode, form};
 use std::sync::Arc;
 
 /// Time of all writes.
-pub(crate) const NOW: &str = "2026-11-26T03:04:05Z";
+pub const NOW: &str = "2026-11-26T03:04:05Z";
 
 /// Members that a strategy derives from others, or others from them: they differ from what was sent.
 const DERIVED_MEMBERS: [&[&str]; 2] = [&["stringData"], &["spec", "podCIDRs"]];
 
 /// One version of a resource, with its write operations.
-pub(crate) struct Kind {
+pub struct Kind {
     resource: Arc<Resource>,
     version: usize,
     with_defaults: bool,
@@ -25,35 +25,35 @@ pub(crate) struct Kind {
 
 impl Kind {
     /// Chooses a stored resource, and one of its versions.
-    pub(crate) fn chosen(choices: &mut Choices<'_>) -> Kind {
+    pub fn chosen(choices: &mut Choices<'_>) -> Kind {
         let (resource, version) = documents::kind(choices);
         Kind { resource, version, with_defaults: true }
     }
 
     /// Storage version of the resource with this plural name.
-    pub(crate) fn named(plural: &str) -> Kind {
+    pub fn named(plural: &str) -> Kind {
         let mut stored = catalog().resources().iter().filter(|resource| resource.storage.is_some());
         let resource = stored.find(|resource| resource.names.plural == plural).expect("a built-in resource");
         Kind { resource: Arc::clone(resource), version: 0, with_defaults: true }
     }
 
     /// The same kind, whose writes set no defaults.
-    pub(crate) fn without_defaults(self) -> Kind {
+    pub fn without_defaults(self) -> Kind {
         Kind { with_defaults: false, ..self }
     }
 
     /// Version in which objects are written.
-    pub(crate) fn version(&self) -> &Version {
+    pub fn version(&self) -> &Version {
         &self.resource.versions[self.version]
     }
 
     /// Schema of that version.
-    pub(crate) fn schema(&self) -> &Struct {
+    pub fn schema(&self) -> &Struct {
         &self.version().schema
     }
 
     /// Generates a document without the fields that writes of the main resource reset.
-    pub(crate) fn document(&self, choices: &mut Choices<'_>) -> Value {
+    pub fn document(&self, choices: &mut Choices<'_>) -> Value {
         let mut document = documents::document(choices, self.version());
         for name in &self.resource.flags.resets {
             let path: Vec<&str> = name.split('.').collect();
@@ -66,12 +66,12 @@ impl Kind {
     }
 
     /// Like `document`, without empty members.
-    pub(crate) fn full_document(&self, choices: &mut Choices<'_>) -> Value {
+    pub fn full_document(&self, choices: &mut Choices<'_>) -> Value {
         documents::without_empty(self.document(choices))
     }
 
     /// Canonical form, with defaults.
-    pub(crate) fn normal(&self, document: Value) -> Value {
+    pub fn normal(&self, document: Value) -> Value {
         self.try_normal(document).expect("made by its type")
     }
 
@@ -85,17 +85,17 @@ impl Kind {
     }
 
     /// The zero object, from which a create starts.
-    pub(crate) fn nothing(&self) -> Value {
+    pub fn nothing(&self) -> Value {
         decode::zero(self.schema())
     }
 
     /// Creates an object as `manager`.
-    pub(crate) fn created(&self, document: Value, manager: &str) -> Value {
+    pub fn created(&self, document: Value, manager: &str) -> Value {
         self.updated(&self.nothing(), document, manager)
     }
 
     /// Replaces `live` as `manager`.
-    pub(crate) fn updated(&self, live: &Value, document: Value, manager: &str) -> Value {
+    pub fn updated(&self, live: &Value, document: Value, manager: &str) -> Value {
         let mut object = self.normal(document);
         self.as_writer(manager, |write| managed_fields::update(write, live, &mut object));
         self.with_uid(object)
@@ -105,13 +105,7 @@ impl Kind {
     ///
     /// # Errors
     /// Message of the conflict or of the decoding error.
-    pub(crate) fn applied(
-        &self,
-        live: &Value,
-        config: &Value,
-        manager: &str,
-        force: bool,
-    ) -> Result<Value, String> {
+    pub fn applied(&self, live: &Value, config: &Value, manager: &str, force: bool) -> Result<Value, String> {
         let applied = self.as_writer(manager, |write| managed_fields::apply(write, live, config, force));
         let applied = applied.map_err(|error| error.to_string())?;
         let Some(applied) = applied else { return Ok(live.clone()) };
@@ -124,8 +118,7 @@ impl Kind {
     }
 
     /// Validates the object as a new one, and as an update of `old` through the main resource and each subresource.
-    #[allow(dead_code, reason = "used by the fuzz targets")]
-    pub(crate) fn rejections(&self, object: &Value, old: &Value) -> (ErrorList, ErrorList) {
+    pub fn rejections(&self, object: &Value, old: &Value) -> (ErrorList, ErrorList) {
         let resource = &self.resource;
         let version = self.version();
         let storage = resource.storage.as_ref().expect("chosen among the stored ones");

@@ -1,8 +1,9 @@
 //! Published fixtures with values in all fields, modified at random. Without the published data there are none.
 
-use super::chance::{Choices, Kind};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
+use pintle_samples::documents::Choices;
+use pintle_samples::object::Kind;
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
@@ -20,7 +21,7 @@ static FIXTURES: LazyLock<HashMap<String, Value>> = LazyLock::new(|| {
 });
 
 /// Modified fixture of a kind.
-pub(crate) fn changed(kind: &Kind, choices: &mut Choices<'_>) -> Option<Value> {
+pub fn changed(kind: &Kind, choices: &mut Choices<'_>) -> Option<Value> {
     let name = &kind.version().kind;
     let group = if name.group.is_empty() { "core" } else { name.group.as_str() };
     let mut document = FIXTURES.get(&format!("{group}.{}.{}.json", name.version, name.kind))?.clone();
