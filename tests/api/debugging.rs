@@ -1,13 +1,10 @@
 //! The log of requests, `/statusz`, `/flagz` and `/debug/pprof`.
 
 use pintle_meta::value::parse;
+use pintle_testkit::eventually;
 use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN};
-use std::time::Duration;
 use tokio::net::TcpListener;
-use tokio::time::{Instant, sleep};
 
-/// Time limit for a condition that a test waits for.
-const TIMEOUT: Duration = Duration::from_secs(120);
 const USER_TOKEN: &str = "Bearer token-of-alice";
 const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
@@ -26,11 +23,7 @@ async fn get(server: &Apiserver, path: &str, token: &str, header: (&str, &str)) 
 
 /// Waits for a line that has all these parts.
 async fn wait_for_line(server: &Apiserver, parts: &[&str]) {
-    let started = Instant::now();
-    while !has_line(server, parts) {
-        assert!(started.elapsed() < TIMEOUT, "no line has {parts:?}:\n{}", server.log());
-        sleep(Duration::from_millis(100)).await;
-    }
+    eventually!(has_line(server, parts), "no line has {parts:?}").await;
 }
 
 fn has_line(server: &Apiserver, parts: &[&str]) -> bool {
@@ -112,16 +105,14 @@ async fn slow_webhook_is_named_in_the_log_and_left_out_of_the_sli() {
 
     let line =
         ["slow request", "user=\"admin\"", "address=127.0.0.1:", "slowest_webhook=\"silent.example.com\""];
-    let started = Instant::now();
-    loop {
+    eventually!({
         server.post(CONFIG_MAPS, r#"{"metadata":{"generateName":"a-"}}"#).await;
 
         let metrics = server.get("/metrics").await;
         let total = create_seconds(metrics.text(), "apiserver_request_duration_seconds");
         let sli = create_seconds(metrics.text(), "apiserver_request_sli_duration_seconds");
-        if has_line(&server, &line) && sli > 0.0 && total - sli > 0.5 {
-            return;
-        }
-        assert!(started.elapsed() < TIMEOUT, "{total} s, SLI {sli} s:\n{}", server.log());
-    }
+        let is_reported = has_line(&server, &line) && sli > 0.0 && total - sli > 0.5;
+        if is_reported { Ok(()) } else { Err(format!("{total} s, SLI {sli} s")) }
+    })
+    .await;
 }

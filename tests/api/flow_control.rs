@@ -1,14 +1,13 @@
 //! API Priority and Fairness as clients and operators see it. The administrator impersonates the other users.
 
 use pintle_meta::{Object, Value, base64};
+use pintle_testkit::eventually;
 use pintle_tests::{
     Apiserver, Cluster, Connection, Directory, Planned, Protocol, Reply, TOKEN, WebhookServer,
 };
 use pintle_tests::{Tls, member, request};
-use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep};
 
 const SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
 const LEVELS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations";
@@ -17,9 +16,6 @@ const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const SCHEMA_UID: &str = "x-kubernetes-pf-flowschema-uid";
 const LEVEL_UID: &str = "x-kubernetes-pf-prioritylevel-uid";
 const TOO_MANY: &str = "Too many requests, please try again later.\n";
-
-/// Time limit for each condition that a test waits for.
-const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Creates a FlowSchema that sends all requests of a user to the level of the same name.
 async fn create_schema(cluster: &mut Cluster, user: &str) -> Value {
@@ -70,17 +66,14 @@ async fn post_without_body(server: &Apiserver) -> Tls {
 
 /// Waits until a page has a line that begins with `start`, whatever the width of its columns is.
 async fn until_line(cluster: &mut Cluster, path: &str, start: &str) -> String {
-    let begun = Instant::now();
-    loop {
+    eventually!({
         let reply = cluster.send("GET", path, "").await;
         let mut lines =
             reply.text().lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "));
-        if let Some(line) = lines.find(|line| line.starts_with(start)) {
-            return line;
-        }
-        assert!(begun.elapsed() < TIMEOUT, "{path} has no line {start:?}:\n{}", reply.text());
-        sleep(Duration::from_millis(50)).await;
-    }
+        let line = lines.find(|line| line.starts_with(start));
+        line.ok_or_else(|| format!("{path} has no line {start:?}:\n{}", reply.text()))
+    })
+    .await
 }
 
 fn managers(object: &Value) -> Vec<&str> {
@@ -164,11 +157,12 @@ async fn check_rejections(cluster: &mut Cluster) {
 
     cluster.ok("DELETE", &format!("{LEVELS}/bob"), "").await;
     until_dangling(cluster, "bob", "True").await;
-    let begun = Instant::now();
-    while cluster.send("GET", "/metrics", "").await.text().contains(r#"priority_level="bob""#) {
-        assert!(begun.elapsed() < TIMEOUT, "the series of a deleted level stay");
-        sleep(Duration::from_millis(50)).await;
-    }
+    let series = r#"priority_level="bob""#;
+    eventually!(
+        !cluster.send("GET", "/metrics", "").await.text().contains(series),
+        "the series of a deleted level stay"
+    )
+    .await;
 }
 
 /// The level of `ann` runs one request at a time.
@@ -198,9 +192,7 @@ async fn check_waits_hold_no_seat(cluster: &mut Cluster) {
     let mut connection = cluster.server.connect(Protocol::H2).await;
     let write = send_as(&mut connection, "ann", "POST", CONFIG_MAPS, r#"{"metadata":{"name":"slow"}}"#);
     let read = async {
-        while webhook.received().is_empty() {
-            sleep(Duration::from_millis(20)).await;
-        }
+        eventually!(!webhook.received().is_empty()).await;
         send_as(&mut cluster.client, "ann", "GET", "/version", "").await
     };
     tokio::select! {

@@ -5,11 +5,12 @@
 #![allow(clippy::disallowed_methods, reason = "`json!` calls them")]
 
 use http_body_util::BodyExt;
+use pintle_testkit::eventually;
 use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, Tls, request};
 use serde_json::json;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 const TOKENS: &str = "a-token-for-tests,admin,1,system:masters\nheavy,heavy,2\nlight,light,3\n";
 const HEAVY: &str = "Bearer heavy";
@@ -35,22 +36,13 @@ async fn start() -> Apiserver {
 
     // Until the FlowSchemas are in effect, the administrator and the two users may share a flow.
     let schema = server.until("/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas/global-default", 200).await;
-    let is_in_effect = async || {
+    eventually!(every = POLL_INTERVAL, {
         let reply = get(&server, LIGHT, "/version").await;
         let uid = reply.header("x-kubernetes-pf-flowschema-uid");
         !uid.is_empty() && schema.text().contains(uid)
-    };
-    until(is_in_effect).await;
+    })
+    .await;
     server
-}
-
-async fn until(mut condition: impl AsyncFnMut() -> bool) {
-    let polling = async {
-        while !condition().await {
-            sleep(POLL_INTERVAL).await;
-        }
-    };
-    timeout(TIMEOUT, polling).await.expect("the condition holds in time");
 }
 
 async fn get(server: &Apiserver, token: &str, path: &str) -> Reply {
@@ -77,13 +69,13 @@ fn config_map_with_aliases() -> String {
 
 /// Waits until the value of a metric fulfils `condition`.
 async fn until_metric(server: &Apiserver, name: &str, condition: fn(f64) -> bool) {
-    let is_fulfilled = async || {
+    eventually!(every = POLL_INTERVAL, {
         let get = request("GET", "/metrics", &[("authorization", TOKEN)], "");
         let Ok(metrics) = server.connect(Protocol::H2).await.send(get).await else { return false };
         let value = metrics.text().lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
         value.is_some_and(|value| condition(value.parse().unwrap()))
-    };
-    until(is_fulfilled).await;
+    })
+    .await;
 }
 
 /// Announces a body of 1 MB for the heavy user, and sends none of it. Returns the connection, and the head of the
@@ -123,16 +115,16 @@ async fn heaviest_flow_gets_429_while_others_go_on() {
     }
 
     // On a starved machine, the waiting writes may have timed out.
-    let is_rejected = async || {
+    eventually!(every = POLL_INTERVAL, {
         waiting.push(announce_body(&server).await.0);
         create(&server, HEAVY, config_map_with_aliases()).await == 429
-    };
-    until(is_rejected).await;
+    })
+    .await;
 
     assert_eq!(create(&server, LIGHT, config_map("light", 1000)).await, 201);
     assert_eq!(get(&server, HEAVY, "/livez/ping").await.status, 200);
     until_metric(&server, "pintle_memory_rejected_requests_total", |count| count >= 1.0).await;
-    until(async || server.log().contains("memory budget is used up")).await;
+    eventually!(server.log().contains("memory budget is used up")).await;
 
     drop(waiting);
     until_metric(&server, "pintle_memory_budget_used_bytes", |bytes| bytes < 1e6).await;
@@ -150,15 +142,15 @@ async fn object_without_room_to_be_decoded_is_not_deleted_as_corrupt() {
     let headers = [("authorization", HEAVY), ("content-type", "application/json"), ("accept", ONLY_METADATA)];
     let options = r#"{"ignoreStoreReadErrorWithClusterBreakingPotential":true}"#;
     let mut waiting = Vec::new();
-    let is_rejected = async || {
+    eventually!(every = POLL_INTERVAL, {
         waiting.push(announce_body(&server).await.0);
         let delete = request("DELETE", &path, &headers, options);
         let reply = server.connect(Protocol::H2).await.send(delete).await.unwrap();
 
         assert!(reply.status == 429 || reply.text().contains("a.b/c"), "{}", reply.text());
         reply.status == 429
-    };
-    until(is_rejected).await;
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -176,7 +168,7 @@ async fn responses_that_are_never_read_are_ended_and_their_memory_returns() {
         unread.push(response);
     }
 
-    until(async || server.log().contains("connections closed to free memory")).await;
+    eventually!(server.log().contains("connections closed to free memory")).await;
     until_metric(&server, "pintle_memory_closed_connections_total", |count| count >= 1.0).await;
     until_metric(&server, "pintle_memory_budget_used_bytes", |bytes| bytes < 1e6).await;
 
@@ -214,7 +206,7 @@ async fn unread_watches_encode_no_more_events_than_the_budget_holds() {
     let patch = request("PATCH", &format!("{CONFIG_MAPS}/large"), &headers, label);
     assert_eq!(server.connect(Protocol::H2).await.send(patch).await.unwrap().status, 200);
 
-    until(async || server.log().contains("connections closed to free memory")).await;
+    eventually!(server.log().contains("connections closed to free memory")).await;
     until_metric(&server, "pintle_memory_budget_used_bytes", |bytes| bytes < 1e6).await;
 
     // 16 fit in the budget, and 5 in the window of the client.
@@ -262,7 +254,7 @@ async fn paused_watch_over_http1_is_closed() {
     let watch = request("GET", &format!("{CONFIG_MAPS}?watch=1"), &[("authorization", HEAVY)], "");
     let paused = connection.open(watch).await.unwrap();
 
-    until(async || server.log().contains("connections closed to free memory")).await;
+    eventually!(server.log().contains("connections closed to free memory")).await;
     assert!(timeout(TIMEOUT, paused.collect()).await.unwrap().is_err());
 }
 
@@ -276,12 +268,12 @@ async fn caches_shrink_to_the_budget() {
     for number in 0..20 {
         let namespace = json!({"metadata": {"name": format!("n{number}"), "annotations": annotations}});
         let headers = [("authorization", TOKEN), ("content-type", "application/json")];
-        let is_created = async || {
+        eventually!(every = POLL_INTERVAL, {
             let post = request("POST", "/api/v1/namespaces", &headers, namespace.to_string());
             let reply = server.connect(Protocol::H2).await.send(post).await;
             reply.is_ok_and(|reply| matches!(reply.status, 201 | 409))
-        };
-        until(is_created).await;
+        })
+        .await;
 
         let path = format!("/api/v1/namespaces/n{number}/configmaps");
         assert_eq!(server.post(&path, config_map("a", 1)).await.status, 201);

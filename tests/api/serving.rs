@@ -4,6 +4,7 @@
 use crate::metrics::scrape::Scrape;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
+use pintle_testkit::eventually;
 use pintle_tests::{Apiserver, Cluster, Directory, Protocol, TOKEN, request};
 use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
 use rustls::crypto::{CryptoProvider, SupportedKxGroup};
@@ -13,14 +14,11 @@ use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, RootCertStore, SupportedProtocolVersion};
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::net::TcpStream;
-use tokio::time::{Instant, sleep};
 use tokio_rustls::TlsConnector;
 
 const MEMORY: &str = "--embedded-storage=memory";
 const MAPS: &str = "/api/v1/namespaces/default/configmaps";
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Connects with one key exchange, offers both versions of HTTP, and returns the one that the server chooses.
 async fn handshake(
@@ -167,20 +165,16 @@ async fn metrics_and_label_values_are_selected() {
     }
 
     // A request is counted after its response is sent.
-    let begun = Instant::now();
-    loop {
+    eventually!({
         let scrape = Scrape::of(&cluster.server).await;
         assert!(!scrape.types.contains_key("apiserver_request_duration_seconds"));
 
         let lists = ["pods", "nodes", "unexpected"].map(|resource| {
             scrape.sum("apiserver_request_total", &[("verb", "LIST"), ("resource", resource)])
         });
-        if lists == [1.0, 0.0, 2.0] {
-            break;
-        }
-        assert!(begun.elapsed() < TIMEOUT, "{lists:?}");
-        sleep(Duration::from_millis(100)).await;
-    }
+        if lists == [1.0, 0.0, 2.0] { Ok(()) } else { Err(format!("{lists:?}")) }
+    })
+    .await;
 }
 
 #[tokio::test]

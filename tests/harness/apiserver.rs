@@ -7,13 +7,14 @@ use crate::http::{Connection, Protocol, Reply, request};
 use crate::log;
 use crate::program;
 use crate::tls::{Tls, dial};
+use pintle_testkit::eventually;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
-/// Time limit for the start and for each condition that a test waits for.
+/// Time limit for the start, and for a server that is expected to exit.
 const TIMEOUT: Duration = Duration::from_secs(180);
 /// Shortest interval between two polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -129,21 +130,21 @@ impl Apiserver {
 
     /// Polls a path until it returns this status, and returns that response.
     pub async fn until(&self, path: &str, status: u16) -> Reply {
-        let begun = Instant::now();
-        loop {
+        // Each poll costs a TLS handshake.
+        eventually!(every = POLL_INTERVAL, {
             let reply = self.get(path).await;
             if reply.status == status {
-                return reply;
+                Ok(reply)
+            } else {
+                Err(format!("{path} does not return {status}: {}", reply.text()))
             }
-            assert!(
-                begun.elapsed() < TIMEOUT,
-                "{path} did not return {status} in time: {}\n{}",
-                reply.text(),
-                self.log()
-            );
-            // Each poll costs a TLS handshake, which must not slow down a server that is already slow.
-            sleep(POLL_INTERVAL.max(begun.elapsed() / 8)).await;
-        }
+        })
+        .await
+    }
+
+    /// Waits until the log has this text at least so many times.
+    pub async fn until_logged(&self, text: &str, times: usize) {
+        eventually!(self.log().matches(text).count() >= times, "the log lacks {text:?}").await;
     }
 
     /// Kills the server with SIGKILL.

@@ -4,13 +4,12 @@ use crate::apiserver::{Apiserver, TOKEN};
 use crate::http::{Connection, Protocol, Reply, request};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
+use pintle_testkit::eventually;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
-/// Time limit for each condition that a test waits for.
-const TIMEOUT: Duration = Duration::from_secs(180);
-/// Interval between two polls.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// Pause before a request is sent again.
+const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
 /// Server, and a connection of its administrator.
 #[derive(Debug)]
@@ -44,7 +43,7 @@ impl<S> Cluster<S> {
             if reply.status != 503 || reply.header("retry-after").is_empty() {
                 return reply;
             }
-            sleep(POLL_INTERVAL).await;
+            sleep(RETRY_PAUSE).await;
         }
     }
 
@@ -83,14 +82,11 @@ impl<S> Cluster<S> {
 
     /// Polls a path until the document of a response, which may be a Status, meets a condition, and returns it.
     pub async fn until(&mut self, path: &str, condition: impl Fn(&Value) -> bool) -> Value {
-        let begun = Instant::now();
-        loop {
+        eventually!({
             let reply = self.send("GET", path, "").await;
-            if let Some(document) = parse(&reply.body).ok().filter(&condition) {
-                return document;
-            }
-            assert!(begun.elapsed() < TIMEOUT, "{path} did not change in time: {}", reply.text());
-            sleep(POLL_INTERVAL).await;
-        }
+            let document = parse(&reply.body).ok().filter(&condition);
+            document.ok_or_else(|| format!("{path} does not change: {}", reply.text()))
+        })
+        .await
     }
 }

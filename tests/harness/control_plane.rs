@@ -11,16 +11,16 @@ use crate::tls::dial;
 use crate::turn::wait_for_turn;
 use crate::{program, skip};
 use pintle_storage::suite::free_ports;
+use pintle_testkit::eventually;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
-/// Time limit for a run of kubeadm, and for the start of a component.
+/// Time limit for a run of kubeadm.
 const TIMEOUT: Duration = Duration::from_secs(300);
-/// Interval between two polls.
+/// Shortest interval between two polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// kubeadm rejects a loopback address for the node. This one, reserved for documentation, is never dialed.
@@ -317,14 +317,7 @@ async fn until_ok(connect: impl AsyncFn() -> io::Result<Connection>, path: &str,
         Ok(())
     };
 
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
-        match get().await {
-            Ok(()) => return,
-            Err(error) => assert!(Instant::now() < deadline, "{path} did not return 200 in time: {error}"),
-        }
-        sleep(POLL_INTERVAL).await;
-    }
+    eventually!(every = POLL_INTERVAL, get().await, "{path} does not return 200").await;
 }
 
 fn free_address() -> SocketAddr {

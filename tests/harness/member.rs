@@ -7,6 +7,7 @@ use crate::program::{self, Ended};
 use crate::turn::wait_for_turn;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::suite::free_ports;
+use pintle_testkit::eventually;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -111,19 +112,18 @@ impl Plan {
 
     /// Waits until all members are healthy and have published their client URLs.
     pub async fn healthy(&self) {
-        let begun = Instant::now();
-        loop {
-            let mut ended = self.ctl("endpoint health").await;
-            if ended.code == Some(0) {
-                ended = self.ctl("member list").await;
-                if self.clients.iter().all(|url| ended.stdout.contains(url)) {
-                    return;
-                }
+        // Each poll starts a process.
+        eventually!(every = Duration::from_millis(100), {
+            let health = self.ctl("endpoint health").await;
+            if health.code != Some(0) {
+                return Err(format!("{health:#?}"));
             }
-            assert!(begun.elapsed() < HEALTHY_MAX, "{ended:#?}");
-            // Each poll starts a process.
-            sleep(Duration::from_millis(100).max(begun.elapsed() / 8)).await;
-        }
+
+            let members = self.ctl("member list").await;
+            let has_all = self.clients.iter().all(|url| members.stdout.contains(url));
+            if has_all { Ok(()) } else { Err(format!("{members:#?}")) }
+        })
+        .await;
     }
 
     /// Client with all members as endpoints.

@@ -9,6 +9,7 @@ use pintle_raftstore::node::{
     BootstrapState, DataDir, DataDirError, Identity, Node, Options, ResourceLimits, StartError,
 };
 use pintle_raftstore::peers::InProcessTransport;
+use pintle_testkit::eventually;
 use pintle_wire::etcdserverpb::PutRequest;
 use std::collections::BTreeMap;
 use std::io;
@@ -131,17 +132,7 @@ async fn put(node: &Node, count: usize) {
 async fn snapshot(node: &Node) {
     let applied = node.progress().applied;
     node.snapshot_now().await.unwrap();
-    until(|| node.progress().snapshot >= applied).await;
-}
-
-async fn until(is_so: impl Fn() -> bool) {
-    for _ in 0..3000 {
-        if is_so() {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-    panic!("the condition was not met in time");
+    eventually!(node.progress().snapshot >= applied).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -149,12 +140,12 @@ async fn a_single_member_uses_the_older_snapshot_or_names_the_damaged_one() {
     let memory = Memory::default();
     let transport = InProcessTransport::default();
     let node = start(&memory, 0, 1, &transport).await.unwrap();
-    until(|| node.leadership().is_leader).await;
+    eventually!(node.leadership().is_leader).await;
     for _ in 0..3 {
         put(&node, 20).await;
         snapshot(&node).await;
     }
-    until(|| node.progress().purged > 0).await;
+    eventually!(node.progress().purged > 0).await;
     put(&node, 5).await;
     let revision = node.revision();
     let hash = node.hash_kv(0).unwrap();
@@ -166,7 +157,7 @@ async fn a_single_member_uses_the_older_snapshot_or_names_the_damaged_one() {
     memory.damage(&names[1]);
     let without_state = Memory { volume: MemoryVolume::new(), ..memory.clone() };
     let node = start(&without_state, 0, 1, &transport).await.unwrap();
-    until(|| node.revision() == revision).await;
+    eventually!(node.revision() == revision).await;
     assert_eq!(node.hash_kv(0).unwrap(), hash);
     assert_eq!(memory.names(), names[..1], "damaged snapshots do not count");
     node.stop().await;
@@ -188,7 +179,7 @@ async fn a_member_with_a_damaged_installed_snapshot_fetches_another() {
     for (index, memory) in memories.iter().enumerate() {
         nodes.push(start(memory, index, 3, &transport).await.unwrap());
     }
-    until(|| nodes.iter().any(|node| node.leadership().is_leader)).await;
+    eventually!(nodes.iter().any(|node| node.leadership().is_leader)).await;
     put(&nodes[0], 5).await;
     let leader = nodes.iter().position(|node| node.leadership().is_leader).unwrap();
     let victim = (leader + 1) % 3;
@@ -203,9 +194,9 @@ async fn a_member_with_a_damaged_installed_snapshot_fetches_another() {
         put(&nodes[leader], 20).await;
         snapshot(&nodes[leader]).await;
     }
-    until(|| nodes[leader].progress().purged > nodes[victim].progress().last).await;
+    eventually!(nodes[leader].progress().purged > nodes[victim].progress().last).await;
     transport.heal();
-    until(|| nodes[victim].progress().purged > 0 && nodes[victim].revision() == nodes[leader].revision())
+    eventually!(nodes[victim].progress().purged > 0 && nodes[victim].revision() == nodes[leader].revision())
         .await;
 
     let hash = nodes[leader].hash_kv(0).unwrap();
@@ -216,7 +207,7 @@ async fn a_member_with_a_damaged_installed_snapshot_fetches_another() {
     // Its state database is the one from before the snapshot was installed: like sled, it guarantees no durability.
     let lost = Memory { volume: before, ..memories[victim].clone() };
     let node = start(&lost, victim, 3, &transport).await.unwrap();
-    until(|| node.hash_kv(0).is_ok_and(|found| found == hash)).await;
+    eventually!(node.hash_kv(0).is_ok_and(|found| found == hash)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -224,7 +215,7 @@ async fn a_failed_snapshot_stops_no_member() {
     let memory = Memory::default();
     let transport = InProcessTransport::default();
     let node = start(&memory, 0, 1, &transport).await.unwrap();
-    until(|| node.leadership().is_leader).await;
+    eventually!(node.leadership().is_leader).await;
     put(&node, 5).await;
     memory.snapshots.fail_once_after(1);
     let error = node.snapshot_now().await.unwrap_err().to_string();
@@ -239,7 +230,7 @@ async fn a_state_ahead_of_its_log_has_a_snapshot_at_the_beginning_of_the_log() {
     let memory = Memory::default();
     let transport = InProcessTransport::default();
     let node = start(&memory, 0, 1, &transport).await.unwrap();
-    until(|| node.leadership().is_leader).await;
+    eventually!(node.leadership().is_leader).await;
     put(&node, 10).await;
     // Entries that its own disk lost, but the other members had.
     let shorter = memory.log.after_exit();
@@ -253,7 +244,7 @@ async fn a_state_ahead_of_its_log_has_a_snapshot_at_the_beginning_of_the_log() {
     assert_eq!(node.revision(), revision);
     let progress = node.progress();
     assert!(progress.snapshot >= applied && progress.snapshot >= progress.purged, "{progress:?}");
-    until(|| node.leadership().is_leader).await;
+    eventually!(node.leadership().is_leader).await;
     put(&node, 1).await;
 }
 
@@ -262,7 +253,7 @@ async fn a_member_without_its_log_does_not_start() {
     let memory = Memory::default();
     let transport = InProcessTransport::default();
     let node = start(&memory, 0, 1, &transport).await.unwrap();
-    until(|| node.leadership().is_leader).await;
+    eventually!(node.leadership().is_leader).await;
     put(&node, 10).await;
     snapshot(&node).await;
     let revision = node.revision();
@@ -296,5 +287,5 @@ async fn a_member_without_its_log_does_not_start() {
     }
     // It starts when the log's disk is mounted again.
     let node = start(&without(false, false, false, true), 0, 1, &transport).await.unwrap();
-    until(|| node.revision() == revision).await;
+    eventually!(node.revision() == revision).await;
 }

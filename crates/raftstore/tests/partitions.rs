@@ -7,6 +7,7 @@ use pintle_raftstore::embedded::Embedded;
 use pintle_raftstore::node::{Node, NodeError, Options, ResourceLimits};
 use pintle_raftstore::peers::InProcessTransport;
 use pintle_storage::{Error, KeyRange, Reason, Storage, WatchRequest, WatchUpdate};
+use pintle_testkit::eventually;
 use pintle_wire::etcdserverpb::{PutRequest, RangeRequest};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -57,16 +58,13 @@ impl Cluster {
 
     /// Returns the index of the leader that these members agree on.
     async fn leader(&self, among: &[usize]) -> usize {
-        for _ in 0..1000 {
+        let agreed = || {
             let known = among.iter().map(|index| self.nodes[*index].leadership().leader);
             let known: Vec<Option<u64>> = known.collect();
-            let index = among.iter().find(|index| Some(self.id(**index)) == known[0]);
-            if let Some(index) = index.filter(|_| known.iter().all(|leader| *leader == known[0])) {
-                return *index;
-            }
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-        panic!("no leader among {among:?}");
+            let index = among.iter().copied().find(|index| Some(self.id(*index)) == known[0]);
+            if known.iter().all(|leader| *leader == known[0]) { index } else { None }
+        };
+        eventually!(agreed(), "no leader among {among:?}").await
     }
 
     fn cut_off(&self, index: usize) {
@@ -178,16 +176,11 @@ async fn leases_survive_a_leader_change_and_expire_once() {
     let new = cluster.leader(&others).await;
     // A new leader renews the lease.
     assert_eq!(cluster.nodes[new].lease_keep_alive(id).await.unwrap(), ttl);
-    let gone = async {
-        loop {
-            let found = cluster.nodes[new].range(&range("leased", false)).await.unwrap();
-            if found.kvs.is_empty() {
-                return found.header.unwrap().revision;
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    let revision = tokio::time::timeout(Duration::from_secs(30), gone).await.unwrap();
+    let revision = eventually!(within = Duration::from_secs(30), {
+        let found = cluster.nodes[new].range(&range("leased", false)).await.unwrap();
+        if found.kvs.is_empty() { Some(found.header.unwrap().revision) } else { None }
+    })
+    .await;
     assert!(cluster.nodes[new].lease_keep_alive(id).await.is_err());
     cluster.transport.heal();
     cluster.nodes[old].linearize().await.unwrap();

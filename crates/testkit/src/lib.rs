@@ -7,4 +7,5 @@
 pub mod generated_page;
 pub mod grpc;
 pub mod kms_plugin;
+pub mod polling;
 pub mod published_metrics;

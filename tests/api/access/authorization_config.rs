@@ -2,6 +2,7 @@
 
 use super::authorization_webhook::{TOKENS, get};
 use super::{MEMORY, ready};
+use pintle_testkit::eventually;
 use pintle_tests::{Apiserver, Directory};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -21,11 +22,7 @@ async fn authorizers_are_reloaded_from_the_file() {
     let server = ready(&[&format!("--authorization-config={}", file.display()), &tokens]).await;
     assert_eq!(get(&server, "/api/v1/nodes").await.status, 403);
     write(ALLOW);
-    let begun = Instant::now();
-    while get(&server, "/api/v1/nodes").await.status != 200 {
-        assert!(begun.elapsed() < RELOAD_MAX, "{}", server.log());
-        sleep(Duration::from_millis(50)).await;
-    }
+    eventually!(within = RELOAD_MAX, get(&server, "/api/v1/nodes").await.status == 200).await;
     // Each is invalid: a type that was not there at the start, a missing type, an unknown field.
     for (text, error) in [
         (
@@ -36,11 +33,7 @@ async fn authorizers_are_reloaded_from_the_file() {
         ("authorisers: []", "unknown field"),
     ] {
         write(text);
-        let begun = Instant::now();
-        while !server.log().contains(error) {
-            assert!(begun.elapsed() < RELOAD_MAX, "no {error:?} in {}", server.log());
-            sleep(Duration::from_millis(50)).await;
-        }
+        eventually!(within = RELOAD_MAX, server.log().contains(error), "no {error:?} in the log").await;
         assert_eq!(get(&server, "/api/v1/nodes").await.status, 200, "the old authorizers stay");
     }
 

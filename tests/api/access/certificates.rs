@@ -1,10 +1,10 @@
 //! Rotation of the serving certificate and of the client CA while the server runs.
 
 use super::MEMORY;
+use pintle_testkit::eventually;
 use pintle_tests::{Apiserver, Connection, Directory, Protocol, issue};
 use std::path::Path;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
 /// Time limit for the server to load changed files.
 const RELOAD_MAX: Duration = Duration::from_secs(30);
@@ -44,11 +44,8 @@ async fn serving_certificate_is_reloaded_without_a_restart() {
     assert!(Connection::to(server.address(), &old, Protocol::H1).await.is_ok());
     assert!(Connection::to(server.address(), &new, Protocol::H1).await.is_err());
     copy(&next, &used, &["server.crt", "server.key"]);
-    let begun = Instant::now();
-    while Connection::to(server.address(), &new, Protocol::H1).await.is_err() {
-        assert!(begun.elapsed() < RELOAD_MAX, "{}", server.log());
-        sleep(Duration::from_millis(50)).await;
-    }
+    eventually!(within = RELOAD_MAX, Connection::to(server.address(), &new, Protocol::H1).await.is_ok())
+        .await;
     assert!(Connection::to(server.address(), &old, Protocol::H1).await.is_err());
     server.stop().await;
 }
@@ -62,21 +59,14 @@ async fn client_ca_rotation_rejects_old_certificates_on_open_connections() {
     for protocol in Protocol::ALL {
         std::fs::copy(&trusted, used.path().join("ca.crt")).unwrap();
         let certificate = used.path().join("client.crt");
-        let begun = Instant::now();
-        let mut client = loop {
+        let mut client = eventually!(within = RELOAD_MAX, {
             let mut client = server.connect_with(&trusted, &certificate, protocol).await;
-            if client.get("/version", &[]).await.status == 200 {
-                break client;
-            }
-            assert!(begun.elapsed() < RELOAD_MAX, "{}", server.log());
-            sleep(Duration::from_millis(50)).await;
-        };
+            let status = client.get("/version", &[]).await.status;
+            if status == 200 { Ok(client) } else { Err(status) }
+        })
+        .await;
         copy(&next, &used, &["ca.crt"]);
-        let begun = Instant::now();
-        while client.get("/version", &[]).await.status != 401 {
-            assert!(begun.elapsed() < RELOAD_MAX, "{}", server.log());
-            sleep(Duration::from_millis(50)).await;
-        }
+        eventually!(within = RELOAD_MAX, client.get("/version", &[]).await.status == 401).await;
     }
     server.stop().await;
 }

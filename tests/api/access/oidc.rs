@@ -3,13 +3,9 @@
 use super::jwt::{self, SigningKey, forged};
 use super::provider::Provider;
 use super::{MEMORY, ready, user};
+use pintle_testkit::eventually;
 use pintle_tests::{Apiserver, Directory, Protocol};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
-use tokio::time::{Instant, sleep};
-
-/// Time limit for the server to load a file or to reach a provider.
-const CHANGE_MAX: Duration = Duration::from_secs(60);
 
 /// Starts a server with the `--oidc-*` flags for a provider, and further ones.
 async fn start(provider: &Provider, flags: &[&str]) -> Apiserver {
@@ -26,15 +22,11 @@ async fn start(provider: &Provider, flags: &[&str]) -> Apiserver {
 
 /// Polls until the user of a token is `name`; "" for a rejected token.
 async fn until(server: &Apiserver, token: &str, name: &str) {
-    let begun = Instant::now();
-    loop {
+    eventually!({
         let found = user(server, token).await;
-        if found == name {
-            return;
-        }
-        assert!(begun.elapsed() < CHANGE_MAX, "{found:?} is not {name:?}\n{}", server.log());
-        sleep(Duration::from_millis(50)).await;
-    }
+        if found == name { Ok(()) } else { Err(format!("{found:?} is not {name:?}")) }
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -133,14 +125,6 @@ fn flag(path: &Path) -> String {
     format!("--authentication-config={}", path.display())
 }
 
-async fn until_logged(server: &Apiserver, text: &str) {
-    let begun = Instant::now();
-    while !server.log().contains(text) {
-        assert!(begun.elapsed() < CHANGE_MAX, "{text:?} is not in the log:\n{}", server.log());
-        sleep(Duration::from_millis(50)).await;
-    }
-}
-
 #[tokio::test]
 async fn authentication_configuration_is_reloaded_when_its_issuers_respond() {
     let directory = Directory::new();
@@ -156,11 +140,11 @@ async fn authentication_configuration_is_reloaded_when_its_issuers_respond() {
     }
     // An invalid file, then one with other conditions, then an issuer that does not respond.
     replace(&directory, "kind: Other");
-    until_logged(&server, "Object 'apiVersion' is missing").await;
+    server.until_logged("Object 'apiVersion' is missing", 1).await;
     write(&directory, &second, "");
-    until_logged(&server, "anonymous: Forbidden: changed from initial configuration file").await;
+    server.until_logged("anonymous: Forbidden: changed from initial configuration file", 1).await;
     write(&directory, &second, anonymous);
-    until_logged(&server, "OpenID Connect discovery failed").await;
+    server.until_logged("OpenID Connect discovery failed", 1).await;
     assert_eq!(user(&server, &first.token(&key, r#","jti":"second""#)).await, "sso:me");
     second.publish(&[&key]);
     until(&server, &second.token(&key, ""), "sso:me").await;

@@ -4,9 +4,9 @@ use super::jwt::{self, SigningKey};
 use super::ready;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Object, Value, base64};
+use pintle_testkit::eventually;
 use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, request};
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
 const ISSUER: &str = "https://kubernetes.test";
 const OLD_ISSUER: &str = "https://old.test";
@@ -81,11 +81,8 @@ impl Cluster {
     }
 
     async fn until_revoked(&self, token: &str) {
-        let begun = Instant::now();
-        while self.name(token).await.is_some() {
-            assert!(begun.elapsed() < REVOCATION_MAX, "the token is still valid");
-            sleep(Duration::from_millis(200)).await;
-        }
+        eventually!(within = REVOCATION_MAX, self.name(token).await.is_none(), "the token is still valid")
+            .await;
     }
 
     /// Claims of a bound token of the service account `default/default`.
@@ -312,13 +309,13 @@ async fn legacy_token_must_be_in_its_secret() {
     let token = create("valid", "{}").await;
     assert_eq!(cluster.name(&token).await.as_deref(), Some("system:serviceaccount:default:default"));
     for name in ["valid", "disabled"] {
-        let begun = Instant::now();
         let path = format!("{secrets}/{name}");
         let label = ["metadata", "labels", "kubernetes.io/legacy-token-last-used"];
-        while cluster.send("GET", &path, "").await.text_at(&label).is_empty() {
-            assert!(begun.elapsed() < REVOCATION_MAX, "the Secret has no label with the last use");
-            sleep(Duration::from_millis(50)).await;
-        }
+        eventually!(
+            !cluster.send("GET", &path, "").await.text_at(&label).is_empty(),
+            "the Secret has no label with the last use"
+        )
+        .await;
     }
     cluster.send("DELETE", &format!("{secrets}/valid"), "").await;
     cluster.until_revoked(&token).await;
@@ -366,11 +363,11 @@ async fn bootstrap_token_is_valid_until_its_secret_is_deleted() {
     let token = "abcdef.0123456789abcdef";
     assert_eq!(cluster.name(token).await, None);
     cluster.send("POST", secrets, secret).await;
-    let begun = Instant::now();
-    while cluster.name(token).await.as_deref() != Some("system:bootstrap:abcdef") {
-        assert!(begun.elapsed() < REVOCATION_MAX, "the token is not valid");
-        sleep(Duration::from_millis(20)).await;
-    }
+    eventually!(
+        cluster.name(token).await.as_deref() == Some("system:bootstrap:abcdef"),
+        "the token is not valid"
+    )
+    .await;
     let user = parse(&cluster.who(token).await.body).unwrap();
     let groups = user.at(&["status", "userInfo", "groups"]).unwrap();
     let want = br#"["system:bootstrappers","system:bootstrappers:worker","system:authenticated"]"#;

@@ -2,10 +2,9 @@
 #![allow(clippy::disallowed_methods, reason = "`json!` uses another JSON library than the server")]
 
 use super::{ready, user};
+use pintle_testkit::eventually;
 use pintle_tests::{Apiserver, Directory, Planned, WebhookServer};
 use serde_json::json;
-use std::time::Duration;
-use tokio::time::sleep;
 
 async fn start(directory: &Directory, webhook: &WebhookServer, flags: &[&str]) -> Apiserver {
     let config = webhook.kubeconfig(directory.path(), "webhook.yaml");
@@ -74,9 +73,7 @@ async fn webhook_without_a_response_delays_no_other_credentials() {
     let webhook = WebhookServer::start(Planned::Never).await;
     let server = start(&directory, &webhook, &[]).await;
     let others = async {
-        while webhook.received().is_empty() {
-            sleep(Duration::from_millis(20)).await;
-        }
+        eventually!(!webhook.received().is_empty()).await;
         server.get("/api/v1/namespaces").await.status
     };
     tokio::select! {

@@ -3,11 +3,11 @@
 use super::{
     ADMISSION, Backend, CONFIG_MAPS, configure, dead_webhook, named, patch, respond, rules, start, with,
 };
+use pintle_testkit::eventually;
 use pintle_tests::{Apiserver, Cluster, Directory, Planned, member};
 use serde_json::{Value as Json, json};
 use std::path::PathBuf;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
 const GATE: &str = "--feature-gates=ManifestBasedAdmissionControlConfig=true";
 const METRICS: &str = "apiserver_manifest_admission_config_controller";
@@ -16,7 +16,6 @@ const ENDPOINTS: &str = "/api/v1/namespaces/default/endpoints";
 const SERVICES: &str = "/api/v1/namespaces/default/services";
 const TOKEN_TRACKING: &str =
     "/api/v1/namespaces/kube-system/configmaps/kube-apiserver-legacy-service-account-token-tracking";
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Configuration file, and for each of the four plugins a directory with its name.
 struct Manifests(Directory);
@@ -97,11 +96,7 @@ async fn series(cluster: &mut Cluster, parts: &[&str]) -> Vec<String> {
 /// Waits until ValidatingAdmissionPolicy has had this number of loads with a status.
 async fn wait_for_loads(cluster: &mut Cluster, status: &str, count: u32) {
     let parts = [METRICS, "reloads_total", "ValidatingAdmissionPolicy", status, &format!("}} {count}")];
-    let begun = Instant::now();
-    while series(cluster, &parts).await.is_empty() {
-        assert!(begun.elapsed() < TIMEOUT, "{}", cluster.server.log());
-        sleep(Duration::from_millis(500)).await;
-    }
+    eventually!(every = Duration::from_millis(500), !series(cluster, &parts).await.is_empty()).await;
 }
 
 #[tokio::test]

@@ -4,9 +4,8 @@ use super::{Audited, policy};
 use crate::metrics::scrape::Scrape;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
+use pintle_testkit::eventually;
 use pintle_tests::{Apiserver, Directory, Planned, WebhookServer};
-use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
 const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
@@ -99,13 +98,9 @@ async fn log_is_written_in_batches_and_in_the_legacy_format() {
     let flags = ["--audit-log-mode=batch", "--audit-log-format=legacy"];
     let audited = Audited::start("- {level: Metadata, verbs: [list]}", &flags).await;
     assert_eq!(audited.send("legacy", "GET", MAPS, &[], "").await.status, 200);
-    let begun = Instant::now();
     let log = || std::fs::read_to_string(audited.directory.path().join("audit.log")).unwrap();
     let line = "id=\"legacy\" stage=\"ResponseComplete\" ip=\"127.0.0.1\" method=\"list\" user=\"admin\"";
-    while !log().contains(line) {
-        assert!(begun.elapsed() < super::TIMEOUT, "{}", log());
-        sleep(Duration::from_millis(20)).await;
-    }
+    eventually!(log().contains(line), "{}", log()).await;
     audited.server.stop().await;
 }
 

@@ -8,12 +8,8 @@ mod stages;
 
 use pintle_meta::Value;
 use pintle_meta::value::parse;
+use pintle_testkit::eventually;
 use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, request};
-use std::time::Duration;
-use tokio::time::{Instant, sleep};
-
-/// Time limit for events to arrive.
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Server with an audit log.
 struct Audited {
@@ -41,15 +37,12 @@ impl Audited {
 
     /// Waits until a request has an event at `stage`, and returns all its events.
     async fn until(&self, id: &str, stage: &str) -> Vec<Value> {
-        let begun = Instant::now();
-        loop {
+        eventually!({
             let events = self.events(id);
-            if events.iter().any(|event| event.text_at(&["stage"]) == stage) {
-                return events;
-            }
-            assert!(begun.elapsed() < TIMEOUT, "no {stage} of {id}: {events:#?}");
-            sleep(Duration::from_millis(20)).await;
-        }
+            let has_stage = events.iter().any(|event| event.text_at(&["stage"]) == stage);
+            if has_stage { Ok(events) } else { Err(format!("no {stage} of {id}: {events:#?}")) }
+        })
+        .await
     }
 
     /// Sends a request as the administrator, with this audit ID.

@@ -1,11 +1,10 @@
 //! Events of requests that do not end with a response as usual.
 
-use super::{Audited, TIMEOUT, stages};
+use super::{Audited, stages};
 use pintle_meta::Value;
+use pintle_testkit::eventually;
 use pintle_tests::{Directory, Planned, Protocol, TOKEN, WebhookServer, request};
-use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::time::{sleep, timeout};
 
 const WATCH: &str = "/api/v1/namespaces?watch=1";
 const ALL: [&str; 3] = ["RequestReceived", "ResponseStarted", "ResponseComplete"];
@@ -101,12 +100,7 @@ async fn request_that_ends_during_authentication_is_recorded() {
         "GET /version HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer other\r\naudit-id: gone\r\n\r\n";
     let mut client = audited.server.tls("http/1.1").await;
     client.write_all(head.as_bytes()).await.unwrap();
-    let is_reviewed = async {
-        while !hook.received().iter().any(|review| review.contains("other")) {
-            sleep(Duration::from_millis(20)).await;
-        }
-    };
-    timeout(TIMEOUT, is_reviewed).await.unwrap();
+    eventually!(hook.received().iter().any(|review| review.contains("other"))).await;
     drop(client);
 
     for id in ["slow", "gone"] {

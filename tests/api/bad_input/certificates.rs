@@ -1,10 +1,10 @@
 //! Unusual and damaged PEM, in certificate requests, CA bundles and the files of the server.
 
 use pintle_meta::base64;
+use pintle_testkit::eventually;
 use pintle_tests::{Apiserver, Directory, Planned, WebhookServer, issue};
 use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair, SigningKey};
 use std::fs;
-use std::time::Duration;
 
 const MEMORY: &str = "--embedded-storage=memory";
 const REQUESTS: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests?dryRun=All";
@@ -83,15 +83,11 @@ async fn webhook_with_a_cut_certificate_in_its_bundle_is_called() {
     let path = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
     assert_eq!(server.post(path, configuration).await.status, 201);
 
-    let until_called = async {
-        while webhook.received().is_empty() {
-            server
-                .post("/api/v1/namespaces/default/secrets?dryRun=All", r#"{"metadata":{"name":"a"}}"#)
-                .await;
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), until_called).await.expect("the webhook is called");
+    eventually!({
+        server.post("/api/v1/namespaces/default/secrets?dryRun=All", r#"{"metadata":{"name":"a"}}"#).await;
+        !webhook.received().is_empty()
+    })
+    .await;
     server.stop().await;
 }
 

@@ -7,16 +7,6 @@ use std::time::Duration;
 
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
 
-async fn until_logged(cluster: &Cluster, text: &str) {
-    for _ in 0..1200 {
-        if cluster.server.log().contains(text) {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    panic!("no {text:?} in {}", cluster.server.log());
-}
-
 #[tokio::test]
 async fn another_server_does_the_work_of_one_that_is_killed_or_stopped() {
     wait_for_turn();
@@ -25,7 +15,7 @@ async fn another_server_does_the_work_of_one_that_is_killed_or_stopped() {
     let (storage, _member) = member::one(&directory).await;
     let flags = [&format!("--etcd-servers={}", storage.clients[0]), "--controllers"];
     let mut leader = Cluster::start_with(&flags).await;
-    until_logged(&leader, "the built-in controllers are running").await;
+    leader.server.until_logged("the built-in controllers are running", 1).await;
     for is_killed in [true, false] {
         let mut next = Cluster::start_with(&flags).await;
         assert!(!next.server.log().contains("this server is the leader"));
@@ -52,7 +42,9 @@ async fn controllers_stop_while_a_controller_manager_holds_its_lease() {
     let mut cluster = start().await;
     let spec = json!({"holderIdentity": "manager", "leaseDurationSeconds": 3600});
     create(&mut cluster, LEASES, json!({"name": "kube-controller-manager"}), spec).await;
-    until_logged(&cluster, "kube-controller-manager holds its Lease; the built-in controllers are stopped")
+    cluster
+        .server
+        .until_logged("kube-controller-manager holds its Lease; the built-in controllers are stopped", 1)
         .await;
     let garbage = create_garbage(&mut cluster, "garbage").await;
     tokio::time::sleep(Duration::from_millis(500)).await;

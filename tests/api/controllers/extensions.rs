@@ -3,6 +3,7 @@
 
 use super::{ADMISSION, CONFIG_MAPS, NO_FINALIZERS, create, create_foo, reference, start};
 use pintle_meta::{Object, Value};
+use pintle_testkit::eventually;
 use pintle_tests::Cluster;
 use serde_json::{Value as Json, json};
 
@@ -166,12 +167,7 @@ async fn policy_has_them_as_parameters_even_while_the_extension_is_down() {
         cluster.status("POST", "/api/v1/namespaces/default/secrets?dryRun=All", &secret).await
     };
     let until = async |cluster: &mut Cluster, name: &str, status: u16| {
-        let polling = async {
-            while attempt(cluster, name).await != status {
-                tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-            }
-        };
-        tokio::time::timeout(std::time::Duration::from_secs(60), polling).await.unwrap();
+        eventually!(attempt(cluster, name).await == status).await;
     };
     until(&mut cluster, "foo", 201).await;
     foo(&mut cluster, FOOS, json!({"name": "bar", "labels": {"banned": "true"}})).await;

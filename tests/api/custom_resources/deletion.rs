@@ -1,10 +1,11 @@
 //! Deletion of a CRD: what watchers, its conditions and the metrics show.
 
-use super::{CRDS, Cluster, POLL_INTERVAL, crd};
+use super::{CRDS, Cluster, crd};
 use crate::metrics::scrape::Scrape;
 use http_body_util::BodyExt;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
+use pintle_testkit::eventually;
 use pintle_tests::{Directory, Protocol, TOKEN, member, request, wait_for_turn};
 
 const OPEN: &str = r#"{"type":"object","x-kubernetes-preserve-unknown-fields":true}"#;
@@ -135,9 +136,7 @@ async fn deletion_ends_with_its_crd_while_the_status_of_another_is_rejected() {
     cluster.ok("POST", &format!("{ADMISSION}/validatingadmissionpolicybindings"), BINDING).await;
     cluster.ok("POST", CRDS, &crd("zoos", "Cluster", OPEN, "")).await;
     let zoos = format!("{CRDS}/zoos.example.com");
-    while cluster.status("PATCH", &format!("{zoos}/status?dryRun=All"), "{}").await != 422 {
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
+    eventually!(cluster.status("PATCH", &format!("{zoos}/status?dryRun=All"), "{}").await == 422).await;
     // The controller has a status to write, even if it was faster than the policy.
     cluster.ok("PATCH", &zoos, r#"{"spec":{"names":{"shortNames":["z"]}}}"#).await;
 
@@ -148,9 +147,7 @@ async fn deletion_ends_with_its_crd_while_the_status_of_another_is_rejected() {
     cluster.ok("PATCH", DEFINITION, RELEASE).await;
     create_foos(&mut cluster, 0).await;
     let new = r#"{"apiVersion":"example.com/v1","kind":"Foos","metadata":{"name":"new"}}"#;
-    while cluster.status("POST", FOOS, new).await != 201 {
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
+    eventually!(cluster.status("POST", FOOS, new).await == 201).await;
     cluster.ok("PATCH", &held, RELEASE).await;
     assert_eq!(cluster.names(FOOS).await, ["new"]);
 

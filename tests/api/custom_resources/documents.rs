@@ -1,7 +1,7 @@
 //! OpenAPI documents of custom resources.
 
-use super::{CRDS, Cluster, POLL_INTERVAL, crd, text};
-use tokio::time::sleep;
+use super::{CRDS, Cluster, crd, text};
+use pintle_testkit::eventually;
 
 #[tokio::test]
 async fn openapi_documents_are_updated_with_the_crds() {
@@ -28,11 +28,11 @@ async fn openapi_documents_are_updated_with_the_crds() {
     let path = format!("{CRDS}/foos.example.com");
     let stored = cluster.ok("GET", &path, "").await;
     cluster.ok("PUT", &path, &text(&stored).replace("color", "size")).await;
-    let mut second = first.clone();
-    while second == first {
-        sleep(POLL_INTERVAL).await;
-        second = address(&cluster.ok("GET", "/openapi/v3", "").await);
-    }
+    let second = eventually!({
+        let current = address(&cluster.ok("GET", "/openapi/v3", "").await);
+        if current == first { None } else { Some(current) }
+    })
+    .await;
     assert!(text(&cluster.ok("GET", &second, "").await).contains(r#""size":{"type":"string"}"#));
     cluster.server.stop().await;
 }

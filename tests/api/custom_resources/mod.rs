@@ -14,10 +14,7 @@ mod start;
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
 use pintle_tests::Cluster;
-use std::time::Duration;
 
-/// Interval between two polls.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
 /// CRD of `PLURAL.example.com` with the version v1. `more` are further members of the specification.

@@ -6,10 +6,10 @@
 //! Gardener's flags cause the warning that no requests are audited: its policy has no backend, so kube-apiserver
 //! audits nothing either.
 
+use pintle_testkit::eventually;
 use pintle_tests::member::{Member, Plan};
 use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, issue, wait_for_turn};
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
 const DISTRIBUTIONS: [(&str, &str); 6] = [
     ("kubeadm", include_str!("kubeadm.txt")),
@@ -23,7 +23,6 @@ const DISTRIBUTIONS: [(&str, &str); 6] = [
 const OF_THE_TEST: [&str; 3] = ["--bind-address=127.0.0.1", "--secure-port=0", "--v=4"];
 /// Words with which the log reports a missing feature.
 const MISSING: [&str; 5] = ["no effect", "not implemented", "not supported", "ignor", "not served"];
-const READY_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// Starts a storage cluster that requires client certificates, and returns its URL.
 fn storage(directory: &Directory, name: &str) -> (String, Member) {
@@ -58,16 +57,12 @@ fn start(directory: &Directory, text: &str) -> Apiserver {
 async fn until_ready(server: &Apiserver, directory: &Directory) {
     let mut client =
         Connection::to(server.address(), &directory.path().join("ca.crt"), Protocol::H2).await.unwrap();
-    let begun = Instant::now();
-    loop {
+    // Each poll reads from storage.
+    eventually!(every = Duration::from_millis(100), {
         let reply = client.get("/readyz", &[("authorization", TOKEN)]).await;
-        if reply.status == 200 {
-            return;
-        }
-        assert!(begun.elapsed() < READY_TIMEOUT, "{}", reply.text());
-        // Each poll reads from storage, which must not slow down a start that is already slow.
-        sleep(Duration::from_millis(100).max(begun.elapsed() / 8)).await;
-    }
+        if reply.status == 200 { Ok(()) } else { Err(reply.text().to_owned()) }
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -4,11 +4,10 @@ mod proxy;
 
 use crate::metrics::scrape::Scrape;
 use pintle_meta::value::parse;
+use pintle_testkit::eventually;
 use pintle_tests::{Apiserver, Cluster, Directory, Planned, Protocol, WebhookServer};
 use proxy::{HIDDEN_PORT, Kind, Proxy};
-use std::time::Duration;
 use tokio::net::UnixListener;
-use tokio::time::{Instant, sleep};
 
 const MEMORY: &str = "--embedded-storage=memory";
 const WEBHOOKS: &str = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
@@ -17,7 +16,6 @@ const LOG: &str = "/api/v1/namespaces/default/pods/p/log";
 const KUBELET_TIMEOUT: &str = "--kubelet-timeout=60s";
 const NO_ACCOUNTS: &str = "--disable-admission-plugins=ServiceAccount";
 const FAILURES: &str = "apiserver_egress_dialer_dial_failure_count";
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Writes a configuration with these networks and connections, and returns its flag.
 fn selector(directory: &Directory, selections: &[(&str, &str)]) -> String {
@@ -59,15 +57,12 @@ async fn call_webhook(cluster: &mut Cluster, resource: &str, client_config: &str
         .await;
 
     let path = format!("/api/v1/namespaces/default/{resource}?dryRun=All");
-    let begun = Instant::now();
-    loop {
+    let rejection = eventually!({
         let reply = cluster.send("POST", &path, r#"{"metadata":{"name":"a"}}"#).await;
-        if reply.status != 201 {
-            return parse(&reply.body).unwrap().text_at(&["message"]).to_owned();
-        }
-        assert!(begun.elapsed() < TIMEOUT, "the webhook is not called");
-        sleep(Duration::from_millis(20)).await;
-    }
+        if reply.status == 201 { Err("the webhook is not called") } else { Ok(reply) }
+    })
+    .await;
+    parse(&rejection.body).unwrap().text_at(&["message"]).to_owned()
 }
 
 #[tokio::test]
@@ -157,12 +152,8 @@ async fn services_are_in_the_cluster_and_urls_in_the_control_plane() {
 
     // More than the buffers of a tunnel hold, in the other direction.
     let body = format!("{:?}", Vec::from_iter(0..60_000));
-    let begun = Instant::now();
     // On a busy machine, a check of the APIService may time out in between.
-    while cluster.status("POST", "/apis/a.io/v1/things", &body).await != 200 {
-        assert!(begun.elapsed() < TIMEOUT, "the extension server is not reached");
-        sleep(Duration::from_millis(200)).await;
-    }
+    eventually!(cluster.status("POST", "/apis/a.io/v1/things", &body).await == 200).await;
     assert!(server.received().contains(&body));
 }
 
@@ -230,9 +221,5 @@ async fn issuer_of_tokens_is_reached_through_the_network_that_it_names() {
         &authentication,
         &selector(&directory, &[("cluster", &proxy.connection)]),
     ]);
-    let begun = Instant::now();
-    while proxy.tunnels() == 0 {
-        assert!(begun.elapsed() < TIMEOUT, "the issuer is not called");
-        sleep(Duration::from_millis(20)).await;
-    }
+    eventually!(proxy.tunnels() != 0, "the issuer is not called").await;
 }

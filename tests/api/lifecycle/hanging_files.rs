@@ -2,13 +2,14 @@
 #![allow(clippy::disallowed_methods, reason = "`json!` uses another JSON library than the server")]
 
 use super::{CONFIG_MAPS, MEMORY};
+use pintle_testkit::eventually;
 use pintle_tests::program::Following;
 use pintle_tests::{Apiserver, Connection, Directory, Planned, Protocol, WebhookServer, issue, pintle};
 use serde_json::json;
 use std::path::Path;
 use std::time::Duration;
 use tokio::process::Command;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 const HANG_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -29,13 +30,11 @@ async fn handshakes_go_on_while_a_ca_file_hangs() {
 
     make_reads_hang(&authority).await;
 
-    let requests = async {
-        while !server.log().contains("reading TLS files hangs") {
-            sleep(Duration::from_millis(200)).await;
-            assert_eq!(server.get(CONFIG_MAPS).await.status, 200);
-        }
-    };
-    timeout(HANG_TIMEOUT, requests).await.unwrap();
+    eventually!(every = Duration::from_millis(200), {
+        assert_eq!(server.get(CONFIG_MAPS).await.status, 200);
+        server.log().contains("reading TLS files hangs")
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -4,6 +4,7 @@ use super::{CONFIG_MAPS, config_map};
 use http_body_util::BodyExt;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
+use pintle_testkit::eventually;
 use pintle_tests::{
     Apiserver, Balancer, Connection, Directory, Protocol, TOKEN, member, request, wait_for_turn,
     was_not_processed,
@@ -73,9 +74,7 @@ async fn another_server_takes_over_without_a_failed_request() {
 /// Waits until each writer has had time for some writes.
 async fn more(written: &AtomicU32) {
     let goal = written.load(Ordering::Relaxed) + 200;
-    while written.load(Ordering::Relaxed) < goal {
-        sleep(PROBE_INTERVAL).await;
-    }
+    eventually!(written.load(Ordering::Relaxed) >= goal).await;
 }
 
 /// Adds a server to the load balancer while `/readyz` succeeds.
@@ -101,9 +100,7 @@ async fn probe(balancer: Arc<Balancer>, server: SocketAddr, certificate: PathBuf
 
 async fn until_ready(server: SocketAddr, certificate: &Path) {
     let mut client = Connection::to(server, certificate, Protocol::H2).await.unwrap();
-    while client.get("/readyz", &[("authorization", TOKEN)]).await.status != 200 {
-        sleep(PROBE_INTERVAL).await;
-    }
+    eventually!(client.get("/readyz", &[("authorization", TOKEN)]).await.status == 200).await;
 }
 
 /// Creates ConfigMaps. Like any HTTP client, it sends a request again that the server has not processed

@@ -1,7 +1,7 @@
 //! Events of both API groups expire, however many there are.
 
 use super::cluster::items;
-use super::{LIMIT, until};
+use super::until;
 use pintle_meta::value::parse;
 use pintle_skip::is_long_run;
 use pintle_storage::etcd::{Etcd, Options};
@@ -11,7 +11,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::task::JoinSet;
-use tokio::time::timeout;
 
 const CORE: &str = "/api/v1/namespaces/default/events";
 const EVENTS: &str = "/apis/events.k8s.io/v1/namespaces/default/events";
@@ -108,7 +107,7 @@ async fn many_events_expire_under_load() {
     }
     let count =
         async || storage.range(RangeRequest::new(KeyRange::prefix(KEYS)).count_only()).await.unwrap().count;
-    timeout(LIMIT, until(0, count)).await.unwrap();
+    until(0, count).await;
     // The watch cache has seen all deletions.
     until(0, || async { items(&server.get(CORE).await.body).len() }).await;
 }

@@ -2,6 +2,7 @@
 
 use super::coverage::use_extensions;
 use super::scrape::{Sample, Scrape};
+use pintle_testkit::eventually;
 use pintle_tests::Cluster;
 use std::time::Duration;
 
@@ -10,14 +11,16 @@ const CALLS: &str = "apiserver_admission_webhook_request_total";
 
 /// Scrapes until a series that `is_selected` exists, or until none does.
 async fn until(cluster: &Cluster, exists: bool, is_selected: impl Fn(&Sample) -> bool) {
-    for _ in 0..600 {
-        if Scrape::of(&cluster.server).await.samples.iter().any(&is_selected) == exists {
-            return;
+    eventually!(every = Duration::from_millis(100), {
+        let samples = Scrape::of(&cluster.server).await.samples;
+        let found = samples.into_iter().find(&is_selected);
+        if found.is_some() == exists {
+            Ok(())
+        } else {
+            Err(format!("wanted series: {exists}; found {found:?}"))
         }
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-    let samples = Scrape::of(&cluster.server).await.samples;
-    panic!("wanted series: {exists}; found {:?}", samples.into_iter().find(is_selected));
+    })
+    .await;
 }
 
 #[tokio::test]

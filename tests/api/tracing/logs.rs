@@ -2,15 +2,14 @@
 
 use pintle_meta::Value;
 use pintle_meta::value::parse;
+use pintle_testkit::eventually;
 use pintle_tests::member::Plan;
 use pintle_tests::program::Following;
 use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, pintle, request};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
-/// Time limit for a line that a test waits for.
-const TIMEOUT: Duration = Duration::from_secs(60);
 /// Line of the level `debug`.
 const REJECTED: &str = "credential rejected";
 
@@ -26,15 +25,8 @@ async fn send_invalid_token(server: &Apiserver) {
 
 /// Waits for a line with all these parts, and returns it.
 async fn line_with(server: &Apiserver, parts: &[&str]) -> String {
-    let started = Instant::now();
-    loop {
-        let log = server.log();
-        if let Some(line) = log.lines().find(|line| parts.iter().all(|part| line.contains(part))) {
-            return line.to_owned();
-        }
-        assert!(started.elapsed() < TIMEOUT, "no {parts:?} in the log:\n{log}");
-        sleep(Duration::from_millis(50)).await;
-    }
+    let has_all_parts = |line: &&str| parts.iter().all(|part| line.contains(part));
+    eventually!(server.log().lines().find(has_all_parts).map(str::to_owned), "no {parts:?} in the log").await
 }
 
 #[tokio::test]

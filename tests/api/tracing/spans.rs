@@ -4,9 +4,7 @@ use super::collector::{Collector, configuration, text};
 use opentelemetry_proto::tonic::trace::v1::Span;
 use pintle_tests::member::Plan;
 use pintle_tests::{Apiserver, Directory, Protocol, TOKEN, request};
-use std::time::Duration;
 use tokio::net::{TcpListener, TcpSocket};
-use tokio::time::{Instant, sleep};
 
 const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
 const PARENT: &str = "00f067aa0ba902b7";
@@ -14,8 +12,6 @@ const SECRET: &str = "dG9wLXNlY3JldA==";
 /// Users of the tests, with their groups.
 const USERS: &str =
     "a-token-for-tests,admin,1,system:masters\nmonitor,monitor,2,system:monitoring\nuser,user,3,dev\n";
-/// Time limit for a condition that a test waits for.
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn hex(id: &[u8]) -> String {
     id.iter().map(|byte| format!("{byte:02x}")).collect()
@@ -137,10 +133,8 @@ async fn server_does_not_need_its_collector() {
                 200
             );
         }
-        let started = Instant::now();
-        while fails_at_once && !server.log().contains("exporting spans failed") {
-            assert!(started.elapsed() < TIMEOUT, "{}", server.log());
-            sleep(Duration::from_millis(100)).await;
+        if fails_at_once {
+            server.until_logged("exporting spans failed", 1).await;
         }
         assert!(server.log().matches("exporting spans failed").count() <= 1);
         server.stop().await;

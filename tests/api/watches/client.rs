@@ -10,6 +10,7 @@ use hyper::body::Incoming;
 use parking_lot::Mutex;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
+use pintle_testkit::eventually;
 use pintle_tests::{Connection, Protocol, TOKEN, request, was_not_processed};
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -139,14 +140,8 @@ impl Client {
 
     /// Waits until `/readyz` returns 200.
     pub(crate) async fn until_ready(&mut self) {
-        for _ in 0..ATTEMPTS {
-            let response = self.open("GET", "/readyz", "").await;
-            if response.is_ok_and(|response| response.status() == 200) {
-                return;
-            }
-            sleep(PAUSE).await;
-        }
-        panic!("API server is not ready in time");
+        eventually!(self.open("GET", "/readyz", "").await.is_ok_and(|response| response.status() == 200))
+            .await;
     }
 
     /// Drops a broken connection, which is a fault when servers are only stopped gracefully.

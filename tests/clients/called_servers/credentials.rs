@@ -1,8 +1,8 @@
 //! Which credentials a server gets: those of a kubeconfig file, of its plugin, and of replaced files.
 
 use super::{MEMORY, Program, certificates, has};
+use pintle_testkit::eventually;
 use pintle_tests::{Cluster, Directory, issue_clients};
-use std::time::Duration;
 
 /// Writes `client.crt` and `client.key` for this user.
 fn issue_client(directory: &Directory, user: &str) {
@@ -99,12 +99,9 @@ async fn busy_connection_to_a_kubelet_does_not_keep_a_replaced_certificate() {
     assert_eq!(cluster.send("GET", log, "").await.text(), "old, none, none");
 
     issue_client(&directory, "new");
-    let replaced = async {
-        while cluster.send("GET", log, "").await.text() != "new, none, none" {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), replaced)
-        .await
-        .expect("the kubelet gets the new certificate");
+    eventually!(
+        cluster.send("GET", log, "").await.text() == "new, none, none",
+        "the kubelet gets the new certificate"
+    )
+    .await;
 }

@@ -8,11 +8,11 @@ mod extension;
 mod responses;
 
 use pintle_meta::base64;
+use pintle_testkit::eventually;
 use pintle_tests::program::{self, Following};
 use pintle_tests::{Cluster, Directory, issue};
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 use tokio::process::Command;
 
 const MEMORY: &str = "--embedded-storage=memory";
@@ -81,12 +81,7 @@ async fn add_webhook(cluster: &mut Cluster, client_config: &str) {
     let path = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
     cluster.ok("POST", path, &configuration).await;
 
-    let called = async {
-        while cluster.status("POST", CREATE, r#"{"metadata":{"name":"first"}}"#).await == 201 {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), called).await.expect("the webhook is called");
+    eventually!(cluster.status("POST", CREATE, r#"{"metadata":{"name":"first"}}"#).await != 201).await;
 }
 
 /// Message with which the webhook denies a ConfigMap of this name.

@@ -6,13 +6,11 @@ use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
 use pintle_samples::ownership::owned_but_absent;
 use pintle_schema::managed_fields::ManagedFields;
+use pintle_testkit::eventually;
 use pintle_tests::Kubectl;
-use std::time::Duration;
-use tokio::time::Instant;
 
 /// As in kube-apiserver, the server applies the condition `Dangling` to each FlowSchema.
 const FLOW_SCHEMA_STATUS_MANAGER: &str = "api-priority-and-fairness-config-consumer-v1*";
-const STATUS_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Objects of a team at one time.
 #[derive(PartialEq)]
@@ -23,18 +21,17 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Reads the objects of `manifests`, with their managed fields, once the server writes no more to them.
     pub(crate) async fn of(kubectl: &Kubectl<'_>, manifests: &str) -> Cluster {
-        let deadline = Instant::now() + STATUS_TIMEOUT;
-        loop {
+        eventually!({
             let cluster = Cluster::read(kubectl, manifests).await;
             let flow_schema = cluster.objects.iter().find(|object| object.kind() == "FlowSchema").unwrap();
             let conditions = flow_schema["status"]["conditions"].as_list();
             let dangling = conditions.and_then(|conditions| conditions.first());
             if dangling.is_some_and(|condition| condition.text_at(&["reason"]) == "Found") {
-                return cluster;
+                return Ok(cluster);
             }
-
-            assert!(Instant::now() < deadline, "the FlowSchema has no priority level: {dangling:?}");
-        }
+            Err(format!("the FlowSchema has no priority level: {dangling:?}"))
+        })
+        .await
     }
 
     async fn read(kubectl: &Kubectl<'_>, manifests: &str) -> Cluster {

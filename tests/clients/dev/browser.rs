@@ -6,18 +6,15 @@
 )]
 
 use futures_util::{SinkExt, StreamExt};
+use pintle_testkit::eventually;
 use pintle_tests::{Directory, program};
 use serde_json::{Value as Json, json};
 use std::process::Stdio;
-use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
-use tokio::time::sleep;
 use tokio_tungstenite::WebSocketStream;
 
 const PROGRAM: &str = "chromium";
-/// Polls of one condition, and the interval between them.
-const POLLS: (usize, Duration) = (1200, Duration::from_millis(50));
 
 /// Browser with one page; killed on drop.
 pub(crate) struct Browser {
@@ -54,15 +51,13 @@ impl Browser {
         ]);
         command.arg("--remote-debugging-port=0").arg(format!("--user-data-dir={}", profile.path().display()));
         let process = command.stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true).spawn().unwrap();
-        let mut written = String::new();
-        for _ in 0..POLLS.0 {
-            written = std::fs::read_to_string(profile.path().join("DevToolsActivePort")).unwrap_or_default();
-            if written.contains("/devtools/") {
-                break;
-            }
-            sleep(POLLS.1).await;
-        }
-        let (port, path) = written.trim().split_once('\n').expect("the browser starts in time");
+        let port_file = profile.path().join("DevToolsActivePort");
+        let written = eventually!(
+            std::fs::read_to_string(&port_file).ok().filter(|text| text.contains("/devtools/")),
+            "the browser does not start"
+        )
+        .await;
+        let (port, path) = written.trim().split_once('\n').unwrap();
         let stream = TcpStream::connect(format!("127.0.0.1:{port}")).await.unwrap();
         let (socket, _) =
             tokio_tungstenite::client_async(format!("ws://127.0.0.1:{port}{path}"), stream).await.unwrap();
@@ -84,17 +79,13 @@ impl Browser {
 
     /// Waits until a JavaScript expression is true.
     pub(crate) async fn until(&mut self, expression: &str) {
-        for _ in 0..POLLS.0 {
-            if self.evaluate(expression).await == true {
-                return;
-            }
-            sleep(POLLS.1).await;
-        }
-        panic!(
-            "never true: {expression}\n{}\n{:?}",
+        eventually!(
+            self.evaluate(expression).await == true,
+            "{expression}\n{}\n{:?}",
             self.evaluate("document.body.innerText").await,
             self.exceptions
-        );
+        )
+        .await;
     }
 
     /// Lays the page out for a screen of this size, in CSS pixels.

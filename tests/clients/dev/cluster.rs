@@ -1,5 +1,6 @@
 //! Running cluster of processes, observed through its output.
 
+use pintle_testkit::eventually;
 use pintle_tests::program::signal;
 use pintle_tests::{Directory, Kubectl, KubectlOutput, pintle, wait_for_turn};
 use std::collections::BTreeMap;
@@ -10,9 +11,8 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, sync_channel};
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
-/// Time limit for a line, and for each condition that a test waits for.
+/// Time limit for a line.
 const TIMEOUT: Duration = Duration::from_secs(120);
 /// Interval between two polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -148,24 +148,19 @@ impl Drop for Cluster {
 
 /// Runs kubectl until it succeeds: requests may fail during a leader election.
 pub(crate) async fn until_good(kubectl: &Kubectl<'_>, line: &str) -> KubectlOutput {
-    let begun = Instant::now();
-    loop {
+    eventually!(every = POLL_INTERVAL, {
         let result = kubectl.run(line).await;
         // A failed request may have been executed.
-        if result.ended.code == Some(0) || result.ended.stderr.contains("AlreadyExists") {
-            return result;
-        }
-        assert!(begun.elapsed() < TIMEOUT, "{result:#?}");
-        sleep(POLL_INTERVAL).await;
-    }
+        let is_done = result.ended.code == Some(0) || result.ended.stderr.contains("AlreadyExists");
+        if is_done { Ok(result) } else { Err(format!("{result:#?}")) }
+    })
+    .await
 }
 
 /// Waits until all these processes have ended.
 pub(crate) async fn until_gone(pids: &[u32]) {
-    let begun = Instant::now();
-    while let Some(pid) = pids.iter().find(|pid| is_there(**pid)) {
-        assert!(begun.elapsed() < TIMEOUT, "process {pid} is still running");
-        sleep(POLL_INTERVAL).await;
+    for pid in pids {
+        eventually!(!is_there(*pid), "process {pid} is still running").await;
     }
 }
 

@@ -1,21 +1,11 @@
 //! The program under the names `etcd` and `kube-apiserver`, started as controller-runtime's envtest starts
 //! them.
 
+use pintle_testkit::eventually;
 use pintle_tests::member::{Member, Plan, good};
 use pintle_tests::{Connection, Directory, Protocol, issue, pintle, program};
 use std::process::Command;
 use std::time::Duration;
-
-/// Polls until `is_healthy`, as envtest does.
-async fn until(is_healthy: impl AsyncFn() -> Option<bool>, process: &Member) {
-    for _ in 0..1200 {
-        if is_healthy().await == Some(true) {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    panic!("not healthy in time:\n{}", process.log());
-}
 
 #[tokio::test]
 async fn both_programs_get_healthy_with_the_flags_of_envtest() {
@@ -48,12 +38,10 @@ async fn both_programs_get_healthy_with_the_flags_of_envtest() {
         "--advertise-client-urls={url} --listen-client-urls={url} --listen-peer-urls=http://localhost:0 --unsafe-no-fsync=true"
     );
     let etcd = start("etcd", format!("{flags} --data-dir={}", data.path().display()));
-    until(
-        async || {
-            Some(Connection::plain(url, Protocol::H1).await.ok()?.get("/health", &[]).await.status == 200)
-        },
-        &etcd,
-    )
+    eventually!({
+        let Ok(mut connection) = Connection::plain(url, Protocol::H1).await else { return false };
+        connection.get("/health", &[]).await.status == 200
+    })
     .await;
 
     issue(certificates.path(), &["apiserver", "sa-signer"]);
@@ -69,18 +57,12 @@ async fn both_programs_get_healthy_with_the_flags_of_envtest() {
         ),
     );
     let trusted = certificates.path().join("ca.crt");
-    let is_healthy = async || {
-        Some(
-            Connection::to(address.parse().ok()?, &trusted, Protocol::H1)
-                .await
-                .ok()?
-                .get("/healthz", &[])
-                .await
-                .status
-                == 200,
-        )
-    };
-    until(is_healthy, &apiserver).await;
+    eventually!({
+        let connected = Connection::to(address.parse().unwrap(), &trusted, Protocol::H1).await;
+        let Ok(mut connection) = connected else { return false };
+        connection.get("/healthz", &[]).await.status == 200
+    })
+    .await;
     apiserver.stop().await;
     etcd.stop().await;
 }

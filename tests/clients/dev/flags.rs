@@ -1,5 +1,6 @@
 //! `--load`, `--reset`, `--kubeconfig`, `--audit`, `--front-proxy`, and the flags after `--`.
 
+use pintle_testkit::eventually;
 use pintle_tests::member::{fails, good};
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Directory, Protocol, Server, Who, pintle};
@@ -83,7 +84,7 @@ async fn flags_after_the_dashes_replace_those_of_the_development_server() {
     // Anonymous requests are only off if AlwaysAllow is the single mode.
     let anonymous = server.connect(Who::Nobody, Protocol::H2).await.get("/version", &[]).await;
     assert_eq!(anonymous.status, 401);
-    until(|| server.log().contains("--watch-cache has no effect")).await;
+    eventually!(server.log().contains("--watch-cache has no effect")).await;
 }
 
 #[tokio::test]
@@ -98,7 +99,7 @@ async fn audit_records_the_bodies_of_writes_except_secrets() {
     assert_eq!(admin.post("/api/v1/namespaces/default/secrets", secret).await.status, 201);
     assert_eq!(admin.post("/api/v1/namespaces/default/serviceaccounts", account).await.status, 201);
 
-    until(|| log().contains("recipe") && log().contains("leek")).await;
+    eventually!(log().contains("recipe") && log().contains("leek")).await;
     assert!(!log().contains("spice"), "{}", log());
 }
 
@@ -112,13 +113,4 @@ async fn front_proxy_can_be_turned_off() {
 
     assert!(trust.text().contains("client-ca-file"), "{}", trust.text());
     assert!(!trust.text().contains("requestheader"), "{}", trust.text());
-}
-
-async fn until(condition: impl Fn() -> bool) {
-    let polling = async {
-        while !condition() {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(120), polling).await.expect("the condition holds in time");
 }

@@ -1,5 +1,6 @@
 //! `--load` in a process: standard input, URLs and kustomizations, its requests and its messages.
 
+use pintle_testkit::eventually;
 use pintle_tests::member::fails;
 use pintle_tests::{Directory, Kubectl, Planned, WebhookServer, pintle, program};
 use std::fs::{self, File};
@@ -8,7 +9,7 @@ use std::process::Stdio;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 const START_TIMEOUT: Duration = Duration::from_secs(180);
 const LOADED: &str = "get configmaps --selector=loaded --output=jsonpath={.items[*].metadata.name}";
@@ -203,10 +204,11 @@ async fn server_keeps_running_if_nobody_reads_its_greeting() {
     let mut child = command.spawn().unwrap();
 
     // The greeting follows this file at once.
-    while !project.path().join("ready").exists() {
+    eventually!({
         assert!(child.try_wait().unwrap().is_none(), "{}", log(&project));
-        sleep(Duration::from_millis(50)).await;
-    }
+        project.path().join("ready").exists()
+    })
+    .await;
     pintle_tests::program::signal(child.id().unwrap(), "TERM");
 
     let status = timeout(START_TIMEOUT, child.wait()).await.unwrap().unwrap();

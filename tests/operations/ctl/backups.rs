@@ -5,13 +5,13 @@ use futures_util::StreamExt;
 use pintle_storage::{
     Error, KeyRange, KeyValue, Op, RangeRequest, Revision, Storage, Txn, WatchRequest, WatchUpdate,
 };
+use pintle_testkit::eventually;
 use pintle_tests::Directory;
 use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 /// Default increase of the revision by a restore.
 const BUMP: u64 = 1_000_000_000;
@@ -83,9 +83,7 @@ async fn backup_during_writes_is_complete_and_restores_to_three_members() {
     let file = directory.path().join("backup.db");
     let saving = async {
         let storage = plan.storage();
-        while storage.revision().await.unwrap().get() <= 200 {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+        eventually!(storage.revision().await.unwrap().get() > 200).await;
         let before = storage.revision().await.unwrap().get();
         let output = good(plan.ctl(&format!("snapshot save {}", file.display())).await);
         assert!(output.contains(&format!("Snapshot saved at {}", file.display())), "{output}");

@@ -1,9 +1,9 @@
 //! `defrag --purge-log`: no file keeps a compacted value.
 
 use pintle_storage::Storage;
+use pintle_testkit::eventually;
 use pintle_tests::member::{Member, Plan, good};
 use pintle_tests::{Directory, files_contain};
-use std::time::Duration;
 
 #[tokio::test]
 async fn compacted_value_is_removed_from_leader_and_followers() {
@@ -18,9 +18,7 @@ async fn compacted_value_is_removed_from_leader_and_followers() {
         let identity = std::fs::read_to_string(directory.path().join(Plan::name(index)).join("member.json"));
         identity.unwrap().contains(r#""format": 2"#)
     };
-    while !(0..3).all(has_new_format) {
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    eventually!((0..3).all(has_new_format)).await;
     let earlier = "earlier-value".repeat(100);
 
     good(plan.ctl(&format!("put key {earlier}")).await);

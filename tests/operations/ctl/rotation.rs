@@ -1,11 +1,10 @@
 //! `snapshot rotate`: which backups it deletes, and when it deletes none.
 
 use super::member::{Plan, ctl, fails, good};
+use pintle_testkit::eventually;
 use pintle_tests::Directory;
 use pintle_tests::program::Ended;
 use std::fs::{self, File};
-use std::time::Duration;
-use tokio::time::Instant;
 
 const OLD: &str = "backup-20000101T000000Z-1.db";
 /// Saved before the cluster lost its data.
@@ -24,15 +23,17 @@ fn names(directory: &Directory) -> Vec<String> {
 
 /// Runs `pintle ctl` until it succeeds: on a busy machine, an election can fail a linearizable read.
 async fn until_good(plan: &Plan, line: &str) -> Ended {
-    let deadline = Instant::now() + Duration::from_secs(120);
-    loop {
+    eventually!({
         let ended = plan.ctl(line).await;
         if ended.code == Some(0) {
-            return ended;
+            return Ok(ended);
         }
-        assert!(ended.stderr.contains("no member serves") && Instant::now() < deadline, "{ended:?}");
+
+        assert!(ended.stderr.contains("no member serves"), "{ended:?}");
         plan.healthy().await;
-    }
+        Err(ended.stderr)
+    })
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -3,11 +3,11 @@
 use super::{TOOLS, can_package, is_root, run, small_tools, succeeds};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
+use pintle_testkit::eventually;
 use pintle_tests::member::Member;
 use pintle_tests::{Directory, pintle, xtask};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
 /// Descriptor of a blob: its path is its checksum, which is compared.
 async fn blob(layout: &Path, descriptor: &Value) -> PathBuf {
@@ -79,12 +79,7 @@ async fn program_runs_with_the_files_of_the_image_only() {
     server.args(["--cert-dir=/var/lib/pintle/pki", "--bind-address=127.0.0.1", "--secure-port=0"]);
     server.arg("--advertise-address=127.0.0.1");
     let server = Member::spawn(server, directory.path().join("server.log"));
-    let serves = async {
-        while !server.log().contains("serving address=") {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(180), serves).await.unwrap();
+    eventually!(server.log().contains("serving address=")).await;
     server.stop().await;
 }
 

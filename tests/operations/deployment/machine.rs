@@ -3,6 +3,7 @@
 
 use super::{deploy, run, succeeds};
 use pintle_storage::suite::free_ports;
+use pintle_testkit::eventually;
 use pintle_tests::member::Member;
 use pintle_tests::{Connection, Directory, Protocol, pintle, request, wait_for_turn};
 use regex::{Captures, Regex};
@@ -12,10 +13,9 @@ use std::process::Command;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::time::{Instant, sleep};
 
-/// Time limit for a server to become ready.
-const READY_MAX: Duration = Duration::from_secs(180);
+/// Time limit for one command.
+const COMMAND_MAX: Duration = Duration::from_secs(180);
 /// Interval between two probes. Each costs a TLS handshake, which slows down a server that is starting.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -106,20 +106,20 @@ impl Machine {
 
     /// Waits until a probe succeeds: with HTTPS on the port of the API server, with HTTP on that for metrics.
     pub(crate) async fn succeeds(&self, scheme: &str, host: &str, path: &str) {
-        let started = Instant::now();
-        loop {
+        eventually!(every = POLL_INTERVAL, {
             let status = match scheme {
                 "HTTPS" => {
                     secure_probe(format!("{host}:{}", self.ports.api), path, &self.path("pki/ca.crt")).await
                 }
                 _ => plain_probe(format!("{host}:{}", self.ports.metrics), path).await,
             };
-            if status.as_ref().is_ok_and(|status| *status == 200) {
-                return;
+            if matches!(status, Ok(200)) {
+                Ok(())
+            } else {
+                Err(format!("{scheme} {host} {path} fails: {status:?}"))
             }
-            assert!(started.elapsed() < READY_MAX, "{scheme} {host} {path} fails: {status:?}");
-            sleep(POLL_INTERVAL).await;
-        }
+        })
+        .await;
     }
 
     /// Waits until the API server has published the CA and the name of the front proxy, which extension API servers
@@ -142,33 +142,25 @@ impl Machine {
         let authority = std::fs::read_to_string(self.path(file)).unwrap();
         let line_of_authority = authority.lines().nth(1).unwrap();
 
-        let started = Instant::now();
-        loop {
+        eventually!(every = POLL_INTERVAL, {
             let stored = self.etcdctl(&url, &get).await;
-            if stored.contains(line_of_authority) {
-                return stored;
-            }
-            assert!(started.elapsed() < READY_MAX, "{stored}");
-            sleep(POLL_INTERVAL).await;
-        }
+            if stored.contains(line_of_authority) { Ok(stored) } else { Err(stored) }
+        })
+        .await
     }
 
     /// Runs etcdctl for these client URLs, with the certificate of API servers, until it succeeds.
     pub(crate) async fn etcdctl(&self, urls: &str, line: &str) -> String {
-        let started = Instant::now();
-        loop {
+        eventually!(every = POLL_INTERVAL, {
             let mut command = self.program("etcdctl");
             command.arg("--endpoints").arg(urls).arg("--cacert").arg(self.path("pki/etcd/ca.crt"));
             command.arg("--cert").arg(self.path("pki/apiserver-etcd-client.crt"));
             command.arg("--key").arg(self.path("pki/apiserver-etcd-client.key"));
             command.args(line.split(' '));
-            let ended = pintle_tests::program::run(command.into(), "", READY_MAX).await;
-            if ended.code == Some(0) {
-                return ended.stdout;
-            }
-            assert!(started.elapsed() < READY_MAX, "{ended:#?}");
-            sleep(POLL_INTERVAL).await;
-        }
+            let ended = pintle_tests::program::run(command.into(), "", COMMAND_MAX).await;
+            if ended.code == Some(0) { Ok(ended.stdout) } else { Err(format!("{ended:#?}")) }
+        })
+        .await
     }
 }
 

@@ -10,19 +10,6 @@ mod replaced;
 mod several_clusters;
 mod shared_storage;
 
-use pintle_tests::Apiserver;
-use std::time::Duration;
-
-/// Waits until the log of the server has this text so many times.
-async fn until_logged(server: &Apiserver, text: &str, times: usize) {
-    let logged = async {
-        while server.log().matches(text).count() < times {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), logged).await.expect(text);
-}
-
 /// ConfigMap with this name.
 fn config_map(name: &str) -> String {
     format!(r#"{{"apiVersion":"v1","kind":"ConfigMap","metadata":{{"name":"{name}"}},"data":{{"a":"1"}}}}"#)

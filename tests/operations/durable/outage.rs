@@ -1,6 +1,6 @@
 //! Storage outages: the API server keeps running, reports that it is not ready, and recovers by itself.
 
-use super::{CONFIG_MAPS, config_map, resource_version, until_logged};
+use super::{CONFIG_MAPS, config_map, resource_version};
 use pintle_tests::member::Plan;
 use pintle_tests::{Apiserver, Directory, Etcd};
 
@@ -41,7 +41,7 @@ async fn retries_without_a_leader_are_not_logged() {
     server.until("/readyz", 200).await;
 
     drop(second);
-    until_logged(&server, "etcd watch stream", 100).await;
+    server.until_logged("etcd watch stream", 100).await;
 
     // One line for each watch that was open.
     let log = server.log();

@@ -1,6 +1,6 @@
 //! Storage that is restored or replaced under a running API server.
 
-use super::{CONFIG_MAPS, config_map, resource_version, until_logged};
+use super::{CONFIG_MAPS, config_map, resource_version};
 use futures_util::future::join_all;
 use pintle_storage::{Op, Storage, Txn};
 use pintle_tests::member::{Member, Plan, one};
@@ -70,7 +70,7 @@ async fn one_endpoint_of_another_cluster_is_not_used() {
     let server = start_server(&[plan.clients.clone(), other.clients.clone()].concat()).await;
 
     let _other_member = start_member(&other, &directory).await;
-    until_logged(&server, "etcd member has other data", 1).await;
+    server.until_logged("etcd member has other data", 1).await;
 
     create(&server, "kept").await;
     assert_eq!(server.get(&format!("{CONFIG_MAPS}/kept")).await.status, 200);
@@ -95,7 +95,7 @@ async fn restart_does_not_wait_for_a_slow_client() {
 
     drop(member);
     let _member = plan.start(0, &directory.path().join("empty"));
-    until_logged(&server, "listening address=", 2).await;
+    server.until_logged("listening address=", 2).await;
 
     // The request was cut off before any timeout could respond to it.
     assert!(upload.read_u8().await.is_err());
@@ -125,14 +125,14 @@ async fn empty_member_that_responded_first_is_given_up() {
     let server = start_server(&[empty.clients.clone(), plan.clients.clone()].concat()).await;
 
     let _member = plan.start(0, &directory.path().join("first"));
-    until_logged(&server, "listening address=", 2).await;
+    server.until_logged("listening address=", 2).await;
     server.until(&format!("{CONFIG_MAPS}/kept?resourceVersion=0"), 200).await;
     assert!(server.log().contains("but the members in use are at"), "{}", server.log());
 }
 
 /// Asserts that the server forgets the ConfigMap `lost`, and that a watch from its revision expires.
 async fn assert_restarts(server: &Apiserver, divergence: &str, lost: u64) {
-    until_logged(server, "listening address=", 2).await;
+    server.until_logged("listening address=", 2).await;
     server.until("/readyz", 200).await;
     assert!(server.log().contains(divergence));
 

@@ -1,14 +1,14 @@
 //! `--etcd-servers-overrides`: Events, Leases and Services in a second storage cluster.
 
-use super::{CONFIG_MAPS, config_map, until_logged};
+use super::{CONFIG_MAPS, config_map};
 use futures_util::future::try_join_all;
 use pintle_meta::{Object, Value};
 use pintle_storage::{KeyRange, Op, RangeRequest, Storage, Txn};
+use pintle_testkit::eventually;
 use pintle_tests::member::{Member, Plan, ctl, fails, good};
 use pintle_tests::{Apiserver, Cluster, Directory, wait_for_turn};
 use std::path::Path;
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
 
 const EVENTS: &str = "/api/v1/namespaces/default/events";
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
@@ -48,7 +48,7 @@ async fn outage_of_a_cluster_stops_only_its_resources() {
 
     // It comes back without its data, which the server notices.
     let _member = second.start(0, &directory.path().join("empty"));
-    until_logged(&server, RELOADING, 1).await;
+    server.until_logged(RELOADING, 1).await;
     server.until("/readyz", 200).await;
     assert_eq!(server.get(&format!("{LEASES}/l?resourceVersion=0")).await.status, 404);
     assert_eq!(server.get(&format!("{CONFIG_MAPS}/meanwhile")).await.status, 200);
@@ -68,7 +68,7 @@ async fn loss_of_events_and_leases_needs_no_restart() {
         cluster.ok("POST", LEASES, &named("lost")).await;
         drop(member);
         member = second.start(0, &directory.path().join(loss.to_string()));
-        until_logged(&cluster.server, RELOADING, loss).await;
+        cluster.server.until_logged(RELOADING, loss).await;
         cluster.server.until("/readyz", 200).await;
 
         assert!(cluster.names(EVENTS).await.is_empty());
@@ -194,7 +194,7 @@ async fn objects_that_were_left_behind_are_reported_and_can_be_moved() {
         assert!(expired.text().contains(r#""code":410"#), "{version}: {}", expired.text());
     }
 
-    until_logged(&cluster.server, "objects were left behind", 1).await;
+    cluster.server.until_logged("objects were left behind", 1).await;
     assert!(cluster.server.log().contains("resource=/events objects=1 found_in=etcd-0 served_from=etcd-1"));
     assert!(cluster.names(EVENTS).await.is_empty());
     good(main.ctl(&format!("{move_to_second} --merge /events")).await);
@@ -281,12 +281,7 @@ async fn count(plan: &Plan, prefix: &'static str) -> u64 {
 }
 
 async fn until_count(plan: &Plan, prefix: &'static str, condition: impl Fn(u64) -> bool) {
-    let polling = async {
-        while !condition(count(plan, prefix).await) {
-            sleep(Duration::from_millis(50)).await;
-        }
-    };
-    timeout(Duration::from_secs(60), polling).await.expect(prefix);
+    eventually!(condition(count(plan, prefix).await), "{prefix}").await;
 }
 
 fn named(name: &str) -> String {

@@ -10,12 +10,13 @@ mod rotation;
 mod unreadable;
 
 use pintle_meta::base64;
+use pintle_testkit::eventually;
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Apiserver, Cluster, Directory, Protocol, TOKEN, pintle};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::process::Command;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 const SECRETS: &str = "/api/v1/namespaces/default/secrets";
 const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
@@ -108,16 +109,6 @@ fn rows(output: &str) -> Vec<String> {
     rows.map(|row| row.split_whitespace().collect::<Vec<_>>().join(" ")).collect()
 }
 
-/// Waits until the log of the server has this text so many times.
-async fn until_logged(server: &Apiserver, text: &str, times: usize) {
-    let logged = async {
-        while server.log().matches(text).count() < times {
-            sleep(Duration::from_millis(100)).await;
-        }
-    };
-    timeout(TIMEOUT, logged).await.expect(text);
-}
-
 /// Starts a server that lacks a key. Checks that it is alive, and that this check of `/readyz` fails.
 async fn start_unready(flags: &[&str], check: &str) -> Cluster {
     let server = Apiserver::start(flags);
@@ -133,10 +124,5 @@ async fn start_unready(flags: &[&str], check: &str) -> Cluster {
 
 /// Waits until the response for a path meets a condition.
 async fn until_text(server: &Apiserver, path: &str, condition: impl Fn(&str) -> bool) {
-    let met = async {
-        while !condition(server.get(path).await.text()) {
-            sleep(Duration::from_millis(100)).await;
-        }
-    };
-    timeout(TIMEOUT, met).await.expect(path);
+    eventually!(every = Duration::from_millis(100), condition(server.get(path).await.text()), "{path}").await;
 }

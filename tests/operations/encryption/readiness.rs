@@ -3,8 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "`json!` calls them")]
 
 use super::{
-    CONFIG_MAPS, ConfigFile, RELOAD, SECRETS, UNSAFE, encryption, key, object, start_unready, until_logged,
-    until_text,
+    CONFIG_MAPS, ConfigFile, RELOAD, SECRETS, UNSAFE, encryption, key, object, start_unready, until_text,
 };
 use pintle_tests::member::{self, ctl, good};
 use pintle_tests::{Cluster, Directory};
@@ -133,7 +132,7 @@ async fn name_that_matches_no_resource_is_reported() {
         status.stderr.contains("warning: `secret` in the configuration matches no resource"),
         "{status:?}"
     );
-    until_logged(&api.server, "matches no resource", 3).await;
+    api.server.until_logged("matches no resource", 3).await;
     until_unmatched(&api, &["*.app", "secret", "widgets.example.com"]).await;
 
     define_widgets(&mut api).await;

@@ -1,8 +1,9 @@
 //! Rotation of a key on three API servers under load.
 
-use super::{ConfigFile, RELOAD, SECRETS, TIMEOUT, encryption, key, object, rows, until_logged};
+use super::{ConfigFile, RELOAD, SECRETS, TIMEOUT, encryption, key, object, rows};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
+use pintle_testkit::eventually;
 use pintle_tests::member::{self, good};
 use pintle_tests::{Apiserver, Cluster, Directory, Protocol, TOKEN, request};
 use std::cell::Cell;
@@ -71,7 +72,7 @@ async fn rotate(nodes: &[Node]) {
 
     // Too early: `untouched` still has the old key.
     nodes[0].config.set(&[&new]);
-    until_logged(&nodes[0].server, "lacks the aescbc key", 1).await;
+    nodes[0].server.until_logged("lacks the aescbc key", 1).await;
     assert_eq!(nodes[0].server.log().matches(RELOADED).count(), 2);
 
     good(encryption(&nodes[1].server, "rewrite").await);
@@ -84,7 +85,7 @@ async fn set(nodes: &[Node], providers: &[&str], reload: usize) {
         node.config.set(providers);
     }
     for node in nodes {
-        until_logged(&node.server, RELOADED, reload).await;
+        node.server.until_logged(RELOADED, reload).await;
     }
 }
 
@@ -117,20 +118,12 @@ async fn watch_until_last(mut events: Incoming) {
 }
 
 async fn only_the_new_key_is_in_the_metric(client: &mut Cluster<()>) {
-    let counted = async {
-        loop {
-            let metrics = client.send("GET", "/metrics", "").await;
-            let series: Vec<&str> = metrics
-                .text()
-                .lines()
-                .filter(|line| line.starts_with("pintle_encryption_stored_values"))
-                .collect();
-            if matches!(series[..], [only] if only.contains(r#"key="new""#) && only.contains(r#"state="current""#))
-            {
-                return;
-            }
-            sleep(PAUSE).await;
-        }
-    };
-    timeout(TIMEOUT, counted).await.expect("the values are counted after a reload");
+    eventually!(every = PAUSE, {
+        let metrics = client.send("GET", "/metrics", "").await;
+        let lines = metrics.text().lines();
+        let series: Vec<&str> =
+            lines.filter(|line| line.starts_with("pintle_encryption_stored_values")).collect();
+        matches!(series[..], [only] if only.contains(r#"key="new""#) && only.contains(r#"state="current""#))
+    })
+    .await;
 }

@@ -1,6 +1,7 @@
 //! Two clusters of one member each, without data: one of etcd, one of pintle.
 
 use pintle_storage::suite::free_ports;
+use pintle_testkit::eventually;
 use pintle_tests::member::timeout_flags;
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Directory, pintle};
@@ -9,10 +10,7 @@ use std::fs::File;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
-/// Time limit for a member to become healthy.
-const HEALTHY_MAX: Duration = Duration::from_secs(120);
 /// Time limit for one command.
 const COMMAND_MAX: Duration = Duration::from_secs(120);
 
@@ -96,16 +94,13 @@ impl Side {
     }
 
     async fn healthy(&self) {
-        let deadline = Instant::now() + HEALTHY_MAX;
-        loop {
+        eventually!(every = Duration::from_millis(100), {
             let ended = self.etcdctl(&["member", "list"], "").await;
             // The list has a member's name and client URL once it has published them.
-            if ended.code == Some(0) && ended.stdout.contains(&self.client) {
-                return;
-            }
-            assert!(Instant::now() < deadline, "{ended:#?}");
-            sleep(Duration::from_millis(100)).await;
-        }
+            let is_listed = ended.code == Some(0) && ended.stdout.contains(&self.client);
+            if is_listed { Ok(()) } else { Err(format!("{ended:#?}")) }
+        })
+        .await;
     }
 }
 

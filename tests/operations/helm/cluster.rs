@@ -3,10 +3,9 @@
 
 use super::cli::{self, find};
 use super::probe;
-use super::release::{Cluster, MEMBERS, TIMEOUT};
+use super::release::{Cluster, MEMBERS};
+use pintle_testkit::eventually;
 use pintle_tests::member::good;
-use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
 const SECRET: &str = r#"{"metadata": {"name": "a"}, "stringData": {"password": "plain-text"}}"#;
 const ENCRYPTION: &str = "apiVersion: apiserver.config.k8s.io/v1
@@ -29,11 +28,7 @@ async fn encrypted_data_survives_the_deletion_of_all_pods() {
 
     // A member that waits for the others must not be restarted.
     cluster.start(&MEMBERS[..1]);
-    let deadline = Instant::now() + TIMEOUT;
-    while !cluster.passes(MEMBERS[0], "startupProbe").await {
-        assert!(Instant::now() < deadline, "a waiting member is not alive");
-        sleep(Duration::from_millis(50)).await;
-    }
+    eventually!(cluster.passes(MEMBERS[0], "startupProbe").await, "a waiting member is not alive").await;
     assert!(cluster.passes(MEMBERS[0], "livenessProbe").await);
     assert!(!cluster.passes(MEMBERS[0], "readinessProbe").await);
 
@@ -96,11 +91,7 @@ async fn members_are_added_and_removed_one_by_one() {
         .text_at(&["data", "ETCD_INITIAL_CLUSTER_STATE"]);
     assert_eq!(state, "existing");
     cluster.start(&[ADDED]);
-    let deadline = Instant::now() + TIMEOUT;
-    while cluster.ctl(&["member", "promote", id]).await.code != Some(0) {
-        assert!(Instant::now() < deadline, "the learner can't be promoted");
-        sleep(Duration::from_millis(100)).await;
-    }
+    eventually!(cluster.ctl(&["member", "promote", id]).await.code == Some(0)).await;
     cluster.ready(&[ADDED]).await;
 
     let removed = cluster.ctl(&["member", "remove", id]).await;
@@ -122,12 +113,13 @@ async fn emptied_members_do_not_bootstrap_a_new_cluster() {
     cluster.node.empty(&cluster.pod(MEMBERS[0]));
     cluster.node.empty(&cluster.pod(MEMBERS[1]));
     cluster.start(&MEMBERS);
-    let deadline = Instant::now() + TIMEOUT;
     for name in &MEMBERS[..2] {
-        while !cluster.running[*name].log().contains("has been in this cluster before") {
-            assert!(Instant::now() < deadline, "{name} does not log why it can't start");
-            sleep(Duration::from_millis(50)).await;
-        }
+        let log = || cluster.running[*name].log();
+        eventually!(
+            log().contains("has been in this cluster before"),
+            "{name} does not log why it can't start"
+        )
+        .await;
     }
     // The member with the data waits for the decision of an operator.
     assert!(cluster.passes(MEMBERS[2], "livenessProbe").await);

@@ -1,10 +1,10 @@
 //! The second storage cluster, for Events and Leases.
 
 use super::cli;
-use super::release::{Cluster, MEMBERS, TIMEOUT};
+use super::release::{Cluster, MEMBERS};
+use pintle_testkit::eventually;
 use pintle_tests::member::good;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
 const EVENTS: &str = "pintle-events-0";
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
@@ -30,17 +30,13 @@ async fn upgrade_adds_the_cluster_and_its_outage_leaves_servers_ready() {
 
     let to = "--to=https://pintle-events-0.pintle-events.default.svc.cluster.local:2379";
     let words = ["move-resources", "/events", "coordination.k8s.io/leases", "--keep-revision", to];
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
+    let moved = eventually!(every = Duration::from_secs(1), {
         let moved = cluster.ctl(&words).await;
         // A key of the stopped server may have to expire.
-        if !moved.stderr.contains("an API server is running") {
-            good(moved);
-            break;
-        }
-        assert!(Instant::now() < deadline, "{moved:?}");
-        sleep(Duration::from_secs(1)).await;
-    }
+        if moved.stderr.contains("an API server is running") { Err(moved.stderr) } else { Ok(moved) }
+    })
+    .await;
+    good(moved);
 
     cluster.start(&["apiserver"]);
     cluster.ready(&["apiserver"]).await;
@@ -48,10 +44,6 @@ async fn upgrade_adds_the_cluster_and_its_outage_leaves_servers_ready() {
     assert_eq!(good(cluster.ctl(&["get", "/registry/leases/", "--prefix", "--keys-only"]).await), "");
 
     drop(cluster.running.remove(EVENTS));
-    let deadline = Instant::now() + TIMEOUT;
-    while cluster.send("GET", "/readyz", "").await.status == 200 {
-        assert!(Instant::now() < deadline, "the outage is not noticed");
-        sleep(Duration::from_millis(200)).await;
-    }
+    eventually!(cluster.send("GET", "/readyz", "").await.status != 200, "the outage is not noticed").await;
     cluster.ready(&["apiserver"]).await;
 }

@@ -2,13 +2,13 @@
 //! the result of the hook's Job.
 
 use super::cli::{self, ALL_VALUES, chart};
+use pintle_testkit::eventually;
 use pintle_tests::member::{fails, good};
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Directory, Kubectl, Server, kubectl_here, wait_for_turn};
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
-/// Time limit for Helm, and for the Job to appear.
+/// Time limit for Helm.
 const TIMEOUT: Duration = Duration::from_secs(120);
 /// Saves the download of the OpenAPI documents, where another command has validated the objects.
 const NO_OPENAPI: &str = "--disable-openapi-validation";
@@ -145,16 +145,10 @@ async fn upgrade(server: &Server, flags: &[&str]) -> Ended {
 
 /// Waits for a new Job of the hook, and sets its status.
 async fn finish(kubectl: &Kubectl<'_>, status: &str) {
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
-        let conditions =
-            kubectl.run("get job pintle-storage-health -o jsonpath=conditions:{.status.conditions}").await;
-        if conditions.ended.stdout == "conditions:" {
-            return set_status(kubectl, "pintle-storage-health", status).await;
-        }
-        assert!(Instant::now() < deadline, "there is no new Job: {conditions:?}");
-        sleep(Duration::from_millis(100)).await;
-    }
+    let get = "get job pintle-storage-health -o jsonpath=conditions:{.status.conditions}";
+    eventually!(kubectl.run(get).await.ended.stdout == "conditions:", "there is no new Job").await;
+
+    set_status(kubectl, "pintle-storage-health", status).await;
 }
 
 async fn set_status(kubectl: &Kubectl<'_>, job: &str, status: &str) {

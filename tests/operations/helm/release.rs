@@ -5,15 +5,17 @@ use super::cli::template;
 use super::pods::{Node, Pod};
 use pintle_meta::Value;
 use pintle_storage::suite::free_ports;
+use pintle_testkit::eventually;
 use pintle_tests::member::Member;
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Connection, Protocol, Reply, request, wait_for_turn};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
-/// Time limit for each condition that a test waits for.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(300);
+/// Time limit for one command.
+const TIMEOUT: Duration = Duration::from_secs(300);
+/// Each poll is a TLS handshake, which slows the servers of a busy machine.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Flags of `pintle ctl`, whose defaults are too short for a busy machine.
 const CTL_TIMEOUTS: [&str; 2] = ["--dial-timeout=30s", "--command-timeout=30s"];
 /// The administrator's token, in a file of the chart's ConfigMap.
@@ -94,13 +96,14 @@ impl Cluster {
 
     /// Waits until each of these pods passes its probes, in a kubelet's order.
     pub(crate) async fn ready(&self, names: &[&str]) {
-        let begun = Instant::now();
         for name in names {
             for probe in ["startupProbe", "livenessProbe", "readinessProbe"] {
-                while !self.passes(name, probe).await {
-                    assert!(begun.elapsed() < TIMEOUT, "the {probe} of {name} fails");
-                    pause(begun).await;
-                }
+                eventually!(
+                    every = POLL_INTERVAL,
+                    self.passes(name, probe).await,
+                    "the {probe} of {name} fails"
+                )
+                .await;
             }
         }
     }
@@ -128,19 +131,11 @@ impl Cluster {
 
     /// Waits until the response to a GET contains this text.
     pub(crate) async fn until(&self, path: &str, part: &str) {
-        let begun = Instant::now();
-        loop {
+        eventually!(every = POLL_INTERVAL, {
             let reply = self.send("GET", path, "").await;
-            if reply.status == 200 && reply.text().contains(part) {
-                return;
-            }
-            assert!(begun.elapsed() < TIMEOUT, "no {part} in {path}: {}", reply.text());
-            pause(begun).await;
-        }
+            let has_part = reply.status == 200 && reply.text().contains(part);
+            if has_part { Ok(()) } else { Err(format!("no {part} in {path}: {}", reply.text())) }
+        })
+        .await;
     }
-}
-
-/// Waits between two polls, longer as time passes. Each is a TLS handshake, which slows the servers of a busy machine.
-async fn pause(begun: Instant) {
-    sleep((begun.elapsed() / 8).clamp(Duration::from_millis(100), Duration::from_secs(3))).await;
 }

@@ -1,14 +1,13 @@
 //! Three storage members and two API servers, with clients that write and watch.
 
 use super::incidents;
+use pintle_testkit::eventually;
 use pintle_tests::member::{Member, Plan};
 use pintle_tests::{Apiserver, Connection, Directory, Protocol, issue, issue_clients, request};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::task::JoinSet;
 
-/// Time limit for a server to become ready.
-const START_MAX: Duration = Duration::from_secs(120);
 /// Interval of the writes.
 const WRITE_INTERVAL: Duration = Duration::from_millis(500);
 const CONFIG_MAP: &str =
@@ -80,12 +79,7 @@ async fn connect(server: &Apiserver, certificates: &Path) -> Connection {
 async fn connect_when_ready(server: &Apiserver, certificates: &Path) -> Connection {
     let mut connection = connect(server, certificates).await;
 
-    let ready = async {
-        while connection.get("/readyz", &[]).await.status != 200 {
-            tokio::time::sleep(WRITE_INTERVAL).await;
-        }
-    };
-    tokio::time::timeout(START_MAX, ready).await.expect("the server becomes ready");
+    eventually!(connection.get("/readyz", &[]).await.status == 200).await;
     connection
 }
 

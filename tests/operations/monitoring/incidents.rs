@@ -1,10 +1,11 @@
 //! Single events that create the series which an undisturbed cluster lacks. None of them makes an alert fire.
 
 use pintle_meta::base64;
+use pintle_testkit::eventually;
 use pintle_tests::{Connection, Directory, Planned, WebhookServer};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 const TIMEOUT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -64,10 +65,11 @@ async fn store_secret_through_webhook(admin: &mut Connection) {
     create(admin, "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations", &configuration)
         .await;
 
-    while webhook.received().is_empty() {
+    eventually!(every = POLL_INTERVAL, {
         create(admin, "/api/v1/namespaces/default/secrets", r#"{"metadata": {"generateName": "a-"}}"#).await;
-        sleep(POLL_INTERVAL).await;
-    }
+        !webhook.received().is_empty()
+    })
+    .await;
 }
 
 async fn reject_request(admin: &mut Connection) {
@@ -76,9 +78,8 @@ async fn reject_request(admin: &mut Connection) {
     create(admin, &format!("{group}/flowschemas"), FLOW_SCHEMA).await;
 
     // It waits in the queue for a quarter of its timeout.
-    while admin.get("/version?timeout=1s", &[("impersonate-user", "blocked")]).await.status != 429 {
-        sleep(POLL_INTERVAL).await;
-    }
+    eventually!(admin.get("/version?timeout=1s", &[("impersonate-user", "blocked")]).await.status == 429)
+        .await;
 }
 
 async fn create(admin: &mut Connection, path: &str, object: &str) {

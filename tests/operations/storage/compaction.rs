@@ -1,6 +1,7 @@
 //! Automatic compaction with etcd's flags.
 
 use pintle_storage::{Error, KeyRange, Op, RangeRequest, Revision, Storage, Txn};
+use pintle_testkit::eventually;
 use pintle_tests::Directory;
 use pintle_tests::member::Plan;
 use std::time::Duration;
@@ -23,12 +24,11 @@ async fn history_older_than_the_retention_is_compacted() {
     }
     let mut request = RangeRequest::new(KeyRange::all());
     request.revision = Some(Revision::new(last.get() - 1));
-    let compacted = async {
-        while !matches!(storage.range(request.clone()).await, Err(Error::Compacted { .. })) {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(COMPACTED_MAX, compacted).await.expect("history is compacted");
+    eventually!(
+        within = COMPACTED_MAX,
+        matches!(storage.range(request.clone()).await, Err(Error::Compacted { .. }))
+    )
+    .await;
     request.revision = None;
     assert_eq!(storage.range(request).await.unwrap().kvs.len(), 1, "the last revision stays");
 }

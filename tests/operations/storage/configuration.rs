@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "`json!` calls them")]
 
 use super::run;
+use pintle_testkit::eventually;
 use pintle_tests::member::{Member, Plan, fails, good, one};
 use pintle_tests::{Directory, issue, pintle};
 use serde_json::json;
@@ -83,9 +84,7 @@ async fn member_starts_with_the_flags_of_kubeadm() {
     let certificate = file("client.crt");
     let key = file("client.key");
     let health = ["ctl", "--endpoints", &client, "--cacert", &ca, "--cert", &certificate, "--key", &key];
-    while run(&[&health[..], &["endpoint", "health"]].concat()).await.code != Some(0) {
-        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
-    }
+    eventually!(run(&[&health[..], &["endpoint", "health"]].concat()).await.code == Some(0)).await;
     assert!(member.log().contains("--snapshot-count is accepted but has no effect"), "{}", member.log());
 }
 

@@ -1,9 +1,9 @@
 //! Health checks of members, with the texts of etcd 3.6.
 
 use pintle_storage::{Error, Op, Storage, Txn};
+use pintle_testkit::eventually;
 use pintle_tests::member::{Member, Plan, one};
 use pintle_tests::{Connection, Directory, Protocol, Reply, request};
-use std::time::Duration;
 
 async fn get(url: &str, path: &str) -> Reply {
     Connection::plain(url, Protocol::H1).await.unwrap().get(path, &[]).await
@@ -51,12 +51,7 @@ async fn the_first_member_of_a_new_cluster_is_live() {
     let plan = Plan::new(3, "first of three");
     let _member = plan.start(0, &directory.path().join("0"));
     let url = &plan.clients[0];
-    let listening = async {
-        while Connection::plain(url, Protocol::H1).await.is_err() {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), listening).await.expect("it serves its client URL");
+    eventually!(Connection::plain(url, Protocol::H1).await.is_ok()).await;
     assert_eq!(page(url, "/livez").await, ok("ok\n"));
     assert_eq!(page(url, "/readyz").await.0, 503);
 }
@@ -99,9 +94,7 @@ async fn a_member_without_space_is_live_and_ready() {
             }
         }
     }
-    while page(url, "/health").await.0 == 200 {
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    eventually!(page(url, "/health").await.0 != 200).await;
     assert_eq!(page(url, "/health").await.1, r#"{"health":"false","reason":"ALARM NOSPACE"}"#);
     assert_eq!(page(url, "/health?exclude=NOSPACE").await.0, 200);
     assert_eq!(page(url, "/livez").await, ok("ok\n"));

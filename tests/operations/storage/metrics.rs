@@ -1,11 +1,11 @@
 //! Metrics of members, with the names and labels that etcd's alerts and dashboards read.
 
 use pintle_storage::{KeyRange, Op, Storage, Txn, WatchRequest};
+use pintle_testkit::eventually;
 use pintle_testkit::published_metrics::assert_labels_are_listed;
 use pintle_tests::member::{Plan, one};
 use pintle_tests::{Connection, Directory, Protocol, request};
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 /// Values by series, which is a name with its labels.
 type Scrape = BTreeMap<String, f64>;
@@ -31,16 +31,7 @@ fn sum(scrape: &Scrape, name: &str, labels: &[&str]) -> f64 {
 
 /// Waits until a scrape satisfies a condition.
 async fn until(url: &str, what: &str, is_met: impl Fn(&Scrape) -> bool) -> Scrape {
-    let waiting = async {
-        loop {
-            let scrape = scrape(url).await;
-            if is_met(&scrape) {
-                return scrape;
-            }
-            tokio::time::sleep(Duration::from_millis(200)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), waiting).await.unwrap_or_else(|_| panic!("no {what}"))
+    eventually!(Some(scrape(url).await).filter(&is_met), "no {what}").await
 }
 
 const WATCH: &str = r#"grpc_method="Watch""#;

@@ -2,6 +2,7 @@
 //! has the upgrade of a whole cluster under load.
 
 use pintle_storage::{Error, KeyRange, Op, RangeRequest, Storage, Txn};
+use pintle_testkit::eventually;
 use pintle_tests::member::{Member, Plan, good};
 use pintle_tests::{Directory, pintle, released};
 use std::path::Path;
@@ -43,9 +44,7 @@ async fn members_are_upgraded_one_by_one() {
     }
     // The first release has used version 1.
     let newest = "this cluster version; it is in use now version=3";
-    while !members.iter().flatten().any(|member| member.log().contains(newest)) {
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    eventually!(members.iter().flatten().any(|member| member.log().contains(newest))).await;
     let found = plan.storage().range(RangeRequest::new(KeyRange::all())).await.unwrap();
     assert_eq!(found.kvs.len(), 10);
     // The old program rejects the data without changing it.
@@ -54,9 +53,7 @@ async fn members_are_upgraded_one_by_one() {
     let reasons =
         ["it has format 2", "this version understands up to", "a command that this version does not know"];
     let downgraded = start(&old, 0);
-    while !reasons.iter().any(|reason| downgraded.log().contains(reason)) {
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    eventually!(reasons.iter().any(|reason| downgraded.log().contains(reason))).await;
     drop(downgraded);
     members[0] = Some(start(pintle(), 0));
     plan.healthy().await;
@@ -127,9 +124,7 @@ async fn data_is_compressed_only_when_the_way_back_is_given_up() {
     member.stop().await;
 
     let rejected = plan.start_program(&old, 0, &data, &[]);
-    while !rejected.log().contains("it has format 2, but this version supports only 1") {
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    eventually!(rejected.log().contains("it has format 2, but this version supports only 1")).await;
     drop(rejected);
 
     let member = plan.start_with(0, &data, &[]);
@@ -141,7 +136,7 @@ async fn data_is_compressed_only_when_the_way_back_is_given_up() {
 /// Waits until the only member reports this cluster version, and this limit.
 async fn wait_for_versions(plan: &Plan, in_use: u32, max: u32) {
     plan.healthy().await;
-    loop {
+    eventually!({
         let output = good(plan.ctl("endpoint status -w json").await);
         let statuses: serde_json::Value = serde_json::from_str(&output).unwrap();
         let status = &statuses[0]["Status"];
@@ -149,9 +144,7 @@ async fn wait_for_versions(plan: &Plan, in_use: u32, max: u32) {
 
         let version = status["clusterVersion"].as_u64().unwrap();
         assert!(version <= u64::from(in_use), "{output}");
-        if version == u64::from(in_use) {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+        version == u64::from(in_use)
+    })
+    .await;
 }

@@ -4,18 +4,17 @@
 use super::{RUN_MAX, start_server, verify, write_kubeconfig};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use pintle_meta::value::parse;
+use pintle_testkit::eventually;
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Directory, Planned, Protocol, Server, WebhookServer, Who, issue_clients, pintle_load};
 use serde_json::json;
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, copy_bidirectional};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::process::Command;
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
 
 /// Credential plugin that prints `first.json` once, and then `later.json`.
 const PLUGIN: &str = r#"cd "$DIRECTORY"
@@ -235,12 +234,7 @@ async fn administrators_token(server: &Server) -> String {
     // The authorizer learns of the binding a little later.
     let mut connection = server.connect(Who::Nobody, Protocol::H2).await;
     let bearer = format!("Bearer {token}");
-    let granted = async {
-        while connection.get(ACCOUNTS, &[("authorization", &bearer)]).await.status != 200 {
-            sleep(Duration::from_millis(50)).await;
-        }
-    };
-    timeout(RUN_MAX, granted).await.unwrap();
+    eventually!(connection.get(ACCOUNTS, &[("authorization", &bearer)]).await.status == 200).await;
     token
 }
 

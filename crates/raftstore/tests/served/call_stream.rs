@@ -6,6 +6,7 @@ use pintle_flowcontrol::memory::MemoryBudget;
 use pintle_raftstore::etcd_api;
 use pintle_raftstore::serve::serve;
 use pintle_storage::dial::{Endpoint, Transport, dial};
+use pintle_testkit::eventually;
 use pintle_wire::etcdserverpb::kv_client::KvClient;
 use pintle_wire::etcdserverpb::{PutRequest, RangeRequest, RequestOp, TxnRequest, request_op};
 use pintle_wire::pintle::batch::batch_client::BatchClient;
@@ -147,9 +148,7 @@ async fn responses_that_wait_for_the_client_count_against_the_memory_budget() {
     let _unread = connection.stream(stream::iter(calls)).await;
 
     // The client's window takes a few of them.
-    while budget.used() < CALLS / 2 * VALUE_BYTES {
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    eventually!(budget.used() >= CALLS / 2 * VALUE_BYTES).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,12 +1,12 @@
 //! Members that come back without their data directory, or with an older copy of it.
 
 use super::backups::put;
-use super::disk_space::until;
 use super::members::{self, Members, options};
 use crate::copy_directory;
 use pintle_raftstore::node::{Node, NodeError, Options, StartError};
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_raftstore::serve::Listener;
+use pintle_testkit::eventually;
 use pintle_wire::pintle::peer::VoteRequest;
 use std::fs;
 use std::time::Duration;
@@ -20,9 +20,12 @@ fn as_founder(options: &mut Options) {
 }
 
 async fn announce(members: &Members, index: usize) {
-    let announce =
-        async || members.node(index).announce(&index.to_string(), vec!["http://client".to_owned()]).await;
-    until("the member has announced itself", async || announce().await.is_ok()).await;
+    let urls = vec!["http://client".to_owned()];
+    eventually!(
+        members.node(index).announce(&index.to_string(), urls.clone()).await.is_ok(),
+        "the member has announced itself"
+    )
+    .await;
 }
 
 /// Starts one member, and adds others until there are `count` voters.
@@ -36,7 +39,7 @@ async fn grown(count: usize) -> Members {
         announce(&members, index).await;
         let all_vote =
             async || members.node(0).members(true).await.unwrap().iter().all(|member| !member.is_learner);
-        until("the new member votes", all_vote).await;
+        eventually!(all_vote().await, "the new member votes").await;
     }
     members.node(0).put(put("key", "old")).await.unwrap();
     members
@@ -48,7 +51,7 @@ async fn add_member(members: &Members, socket: &Listener, is_learner: bool) {
         Err(NodeError::Unhealthy) => false,
         result => result.map(|_| true).unwrap(),
     };
-    until("the member is added", is_added).await;
+    eventually!(is_added().await, "the member is added").await;
 }
 
 async fn wipe(members: &mut Members, index: usize) {
@@ -145,7 +148,7 @@ async fn a_founder_of_an_earlier_release_starts_with_the_flags_of_its_grown_clus
     fs::write(&path, fs::read_to_string(&path).unwrap().replacen('{', r#"{"unproven": true,"#, 1)).unwrap();
 
     members.restart(0).await;
-    until("both members accept a write", async || members.node(0).put(put("key", "new")).await.is_ok()).await;
+    eventually!(members.node(0).put(put("key", "new")).await.is_ok(), "both members accept a write").await;
     assert!(!members.node(0).is_excluded());
 }
 
@@ -179,7 +182,7 @@ async fn a_wiped_member_does_not_take_its_old_id_from_a_member_that_is_behind() 
 
     members.restart(2).await;
     let error = async || start_error(&members, added, |options| options.existing = true).await.to_string();
-    until("only the member that is behind responds", async || error().await.contains("no quorum")).await;
+    eventually!(error().await.contains("no quorum"), "only the member that is behind responds").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -209,5 +212,5 @@ async fn a_member_with_an_older_copy_of_its_data_stops() {
     assert!(matches!(start_error(&members, follower, |_| {}).await, StartError::LostDataDir { .. }));
 
     members.restart((leader + 2) % 3).await;
-    until("the others continue", async || members.node(leader).put(put("key", "next")).await.is_ok()).await;
+    eventually!(members.node(leader).put(put("key", "next")).await.is_ok(), "the others continue").await;
 }

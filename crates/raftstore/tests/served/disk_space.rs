@@ -13,6 +13,7 @@ use pintle_raftstore::node::{
 };
 use pintle_raftstore::peers::InProcessTransport;
 use pintle_storage::Error;
+use pintle_testkit::eventually;
 use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::etcdserverpb::{
     CompactionRequest, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
@@ -28,8 +29,6 @@ use std::time::Duration;
 const RESERVE: u64 = 800;
 /// Free bytes on a disk with sufficient space.
 const PLENTY: u64 = 1 << 40;
-/// Timeout of all conditions.
-const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Disk of a member in memory. The test sets how many bytes other programs leave free, and the write speed.
 #[derive(Debug)]
@@ -260,7 +259,7 @@ impl Cluster {
             cluster.nodes.push(node);
         }
         for node in &cluster.nodes {
-            until("a first write", async || node.put(put("first", 1)).await.is_ok()).await;
+            eventually!(node.put(put("first", 1)).await.is_ok(), "a first write").await;
         }
         cluster
     }
@@ -298,7 +297,7 @@ impl Cluster {
 
     pub(crate) async fn leader(&self) -> usize {
         let leads = || self.nodes.iter().position(|node| node.leadership().is_leader);
-        until("a leader", async || leads().is_some()).await;
+        eventually!(leads().is_some(), "a leader").await;
         leads().unwrap()
     }
 
@@ -311,17 +310,8 @@ impl Cluster {
             let alarms = node.alarms();
             alarms.len() == expected.len() && expected.iter().all(|alarm| alarms.contains(alarm))
         };
-        until("all members know who lacks space", async || self.nodes.iter().all(knows)).await;
+        eventually!(self.nodes.iter().all(knows), "all members know who lacks space").await;
     }
-}
-
-pub(crate) async fn until(what: &str, is_true: impl AsyncFn() -> bool) {
-    let waiting = async {
-        while !is_true().await {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    assert!(tokio::time::timeout(WAIT_TIMEOUT, waiting).await.is_ok(), "timeout: {what}");
 }
 
 pub(crate) fn bounds() -> ResourceLimits {
@@ -358,7 +348,7 @@ async fn a_full_disk_rejects_only_writes_that_grow_the_data() {
         node.put(PutRequest { lease, ..put(key, 10) }).await.unwrap();
     }
     cluster.disks[0].set_free(RESERVE / 2);
-    until("growth is rejected", async || is_no_space(node.put(put("d", 10)).await)).await;
+    eventually!(is_no_space(node.put(put("d", 10)).await), "growth is rejected").await;
     cluster.until_known_full(&[0]).await;
     let operation = |request| RequestOp { request: Some(request) };
     let nested =
@@ -383,9 +373,9 @@ async fn a_full_disk_rejects_only_writes_that_grow_the_data() {
         node.range(&range).await.unwrap().kvs.len()
     };
     assert_eq!((found("long").await, found("c").await), (0, 1));
-    until("the lease expires", async || found("short").await == 0).await;
+    eventually!(found("short").await == 0, "the lease expires").await;
     cluster.disks[0].set_free(PLENTY);
-    until("growth is accepted again", async || node.put(put("d", 10)).await.is_ok()).await;
+    eventually!(node.put(put("d", 10)).await.is_ok(), "growth is accepted again").await;
     cluster.until_known_full(&[]).await;
 }
 
@@ -394,7 +384,7 @@ async fn deletes_continue_when_other_programs_use_all_free_space() {
     let cluster = Cluster::start(1, bounds(), None).await;
     let node = &cluster.nodes[0];
     let disk = &cluster.disks[0];
-    until("space is reserved", async || disk.held.load(Ordering::Relaxed) > 0).await;
+    eventually!(disk.held.load(Ordering::Relaxed) > 0, "space is reserved").await;
     disk.set_free(disk.held.load(Ordering::Relaxed));
     cluster.until_known_full(&[0]).await;
     assert!(is_no_space(node.put(put("more", 10)).await));
@@ -405,7 +395,7 @@ async fn deletes_continue_when_other_programs_use_all_free_space() {
 /// Writes 2 MB to the same ten keys, and compacts. Waits while there is no space.
 async fn overwrite(node: &Node) {
     for key in 0..10 {
-        until("a put is accepted", async || node.put(put(&key.to_string(), 200_000)).await.is_ok()).await;
+        eventually!(node.put(put(&key.to_string(), 200_000)).await.is_ok(), "a put is accepted").await;
     }
     node.compact(compaction(node)).await.unwrap();
 }
@@ -425,10 +415,10 @@ async fn constant_data_never_fills_a_disk_for_good() {
         node.store().flush().unwrap();
 
         let before = disk.measurements.load(Ordering::Relaxed);
-        until("it measures", async || disk.measurements.load(Ordering::Relaxed) > before).await;
+        eventually!(disk.measurements.load(Ordering::Relaxed) > before, "it measures").await;
     }
 
-    until("the log is purged", async || node.progress().purged > 0 && !node.is_full()).await;
+    eventually!(node.progress().purged > 0 && !node.is_full(), "the log is purged").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -440,15 +430,15 @@ async fn a_full_disk_is_freed_without_free_space() {
         overwrite(node).await;
         node.snapshot_now().await.unwrap();
     }
-    until("the log is purged up to the older snapshot", async || node.progress().purged > 0).await;
+    eventually!(node.progress().purged > 0, "the log is purged up to the older snapshot").await;
     assert_eq!(disk.snapshot_count(), 2);
 
     let used = disk.files_bytes();
     disk.counts_files.store(true, Ordering::Relaxed);
     disk.set_free(used);
 
-    until("the older snapshot is removed", async || disk.snapshot_count() == 1).await;
-    until("the log after it is purged", async || disk.files_bytes() + 3_000_000 < used).await;
+    eventually!(disk.snapshot_count() == 1, "the older snapshot is removed").await;
+    eventually!(disk.files_bytes() + 3_000_000 < used, "the log after it is purged").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -465,7 +455,7 @@ async fn the_older_snapshot_stays_until_a_damaged_newest_one_is_replaced() {
 
     // Short of space, but with enough for a snapshot.
     disk.set_free(5 * RESERVE);
-    until("the log is purged", async || node.progress().purged >= newest.entry_id.index).await;
+    eventually!(node.progress().purged >= newest.entry_id.index, "the log is purged").await;
 
     node.store().newest_snapshot().unwrap().verify().unwrap();
 }
@@ -479,7 +469,7 @@ async fn the_log_stays_after_a_damaged_snapshot_could_not_be_replaced() {
         node.put(put(key, 1000)).await.unwrap();
         node.snapshot_now().await.unwrap();
     }
-    until("the log is purged up to the older snapshot", async || node.progress().purged > 0).await;
+    eventually!(node.progress().purged > 0, "the log is purged up to the older snapshot").await;
 
     let newest = node.store().newest_snapshot().unwrap();
     disk.snapshots.flip(&newest.name, 200);
@@ -504,12 +494,12 @@ async fn a_large_state_has_one_snapshot_and_keeps_entries_for_followers() {
         node.snapshot_now().await.unwrap();
     }
 
-    until("one snapshot is left", async || disk.snapshot_count() == 1 && node.progress().purged > 0).await;
+    eventually!(disk.snapshot_count() == 1 && node.progress().purged > 0, "one snapshot is left").await;
     let progress = node.progress();
     assert!(progress.purged + 3 <= progress.snapshot, "{progress:?}");
 
     node.purge_log().await.unwrap();
-    until("those entries are purged, too", async || node.progress().purged >= progress.last).await;
+    eventually!(node.progress().purged >= progress.last, "those entries are purged, too").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -531,7 +521,7 @@ async fn all_members_know_which_disks_are_full_and_a_majority_decides() {
     cluster.disks[other].set_free(RESERVE / 2);
     cluster.until_known_full(&[one, other]).await;
     for node in &cluster.nodes {
-        until("growth is rejected", async || is_no_space(node.put(put("more", 10)).await)).await;
+        eventually!(is_no_space(node.put(put("more", 10)).await), "growth is rejected").await;
         node.delete_range(delete("first")).await.unwrap();
     }
     for disk in &cluster.disks {
@@ -539,7 +529,7 @@ async fn all_members_know_which_disks_are_full_and_a_majority_decides() {
     }
     cluster.until_known_full(&[]).await;
     for node in &cluster.nodes {
-        until("growth is accepted again", async || node.put(put("more", 10)).await.is_ok()).await;
+        eventually!(node.put(put("more", 10)).await.is_ok(), "growth is accepted again").await;
     }
 }
 
@@ -549,9 +539,9 @@ async fn a_leader_with_a_full_disk_transfers_leadership() {
     let leader = cluster.leader().await;
     cluster.disks[leader].set_free(RESERVE / 2);
     cluster.until_known_full(&[leader]).await;
-    until("another member is the leader", async || !cluster.nodes[leader].leadership().is_leader).await;
+    eventually!(!cluster.nodes[leader].leadership().is_leader, "another member is the leader").await;
     for node in &cluster.nodes {
-        until("writes continue", async || node.put(put("key", 10)).await.is_ok()).await;
+        eventually!(node.put(put("key", 10)).await.is_ok(), "writes continue").await;
     }
 }
 
@@ -578,7 +568,7 @@ async fn the_quota_rejects_growth_until_data_is_deleted() {
     // The alarm may have ended by itself already.
     node.disarm(alarm).await.unwrap();
     cluster.until_known_full(&[]).await;
-    until("there is space", async || node.put(put("small", 1)).await.is_ok()).await;
+    eventually!(node.put(put("small", 1)).await.is_ok(), "there is space").await;
 }
 
 /// It is the metric `etcd_server_quota_backend_bytes`, and `dbSizeQuota` of the status.
@@ -607,7 +597,7 @@ async fn an_idle_member_rarely_measures_its_disk() {
 
     let begun = tokio::time::Instant::now();
     let before = disk.measurements.load(Ordering::Relaxed);
-    until("it measures", async || disk.measurements.load(Ordering::Relaxed) >= before + 7).await;
+    eventually!(disk.measurements.load(Ordering::Relaxed) >= before + 7, "it measures").await;
 
     // A busy machine only makes it take longer.
     assert!(begun.elapsed() >= Duration::from_secs(1));

@@ -1,9 +1,10 @@
 //! Disks that stop completing writes.
 
-use super::disk_space::{Cluster, bounds, put, until};
+use super::disk_space::{Cluster, bounds, put};
 use futures_util::future::join_all;
 use pintle_raftstore::node::{NodeError, ResourceLimits};
 use pintle_raftstore::raft::DiskStall;
+use pintle_testkit::eventually;
 use std::sync::atomic::Ordering;
 
 /// Write speed in bytes per second.
@@ -14,15 +15,16 @@ async fn stall(cluster: &Cluster, index: usize, writer: usize) {
     cluster.disks[index].hangs.store(true, Ordering::Relaxed);
     // Whether it succeeds depends on the other disks.
     drop(cluster.nodes[writer].put(put("stalled", 1)).await);
-    until("the stall is noticed", async || cluster.nodes[index].disk_stall() == Some(DiskStall::Log)).await;
+    eventually!(cluster.nodes[index].disk_stall() == Some(DiskStall::Log), "the stall is noticed").await;
 }
 
 async fn recover(cluster: &Cluster, index: usize) {
     cluster.disks[index].hangs.store(false, Ordering::Relaxed);
     let node = &cluster.nodes[index];
-    until("the member recovers", async || {
-        node.disk_stall().is_none() && node.put(put("after", 1)).await.is_ok()
-    })
+    eventually!(
+        node.disk_stall().is_none() && node.put(put("after", 1)).await.is_ok(),
+        "the member recovers"
+    )
     .await;
 }
 
@@ -34,9 +36,9 @@ async fn a_leader_whose_disk_hangs_resigns() {
     let other = &cluster.nodes[(old + 1) % 3];
     stall(&cluster, old, old).await;
 
-    until("another member leads", async || other.leadership().leader.is_some_and(|id| id != old_id)).await;
-    until("writes continue", async || other.put(put("key", 1)).await.is_ok()).await;
-    until("clients are sent away", async || cluster.nodes[old].is_lagging()).await;
+    eventually!(other.leadership().leader.is_some_and(|id| id != old_id), "another member leads").await;
+    eventually!(other.put(put("key", 1)).await.is_ok(), "writes continue").await;
+    eventually!(cluster.nodes[old].is_lagging(), "clients are sent away").await;
     assert_eq!(cluster.nodes[old].put(put("key", 1)).await, Err(NodeError::NotServing));
     recover(&cluster, old).await;
 }
@@ -51,7 +53,7 @@ async fn a_follower_whose_disk_hangs_rejects_clients_and_entries() {
     assert_eq!(cluster.nodes[follower].put(put("key", 1)).await, Err(NodeError::NotServing));
     assert!(!cluster.nodes[follower].follows_leader());
     let last = cluster.nodes[follower].progress().last;
-    until("writes continue", async || cluster.nodes[leader].put(put("key", 1)).await.is_ok()).await;
+    eventually!(cluster.nodes[leader].put(put("key", 1)).await.is_ok(), "writes continue").await;
     assert_eq!(cluster.nodes[follower].progress().last, last);
     recover(&cluster, follower).await;
 }
@@ -69,7 +71,7 @@ async fn a_single_member_whose_disk_hangs_still_serves_reads() {
         node.put(put("key", 1)).await
     });
     assert!(join_all(writes).await.iter().all(Result::is_err));
-    until("the stall is noticed", async || node.disk_stall().is_some()).await;
+    eventually!(node.disk_stall().is_some(), "the stall is noticed").await;
     assert!(node.leadership().is_leader && !node.is_lagging());
     node.linearize().await.unwrap();
     recover(&cluster, 0).await;

@@ -3,6 +3,7 @@
 use super::backups::{backup_of, order, put, restore};
 use super::members::{Directory, Members, Setup};
 use pintle_raftstore::node::{Alarm, AlarmKind, Node};
+use pintle_testkit::eventually;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -35,27 +36,14 @@ async fn restored(backups: &[&PathBuf], compare_interval: Option<Duration>) -> M
 async fn alarmed(members: &Members, about: &[u64]) {
     let expected: Vec<_> =
         about.iter().map(|member| Alarm { member: *member, kind: AlarmKind::Corrupt }).collect();
-    let known = async {
-        for member in members.running.iter().flatten() {
-            while member.node.alarms() != expected {
-                tokio::time::sleep(Duration::from_millis(20)).await;
-            }
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(30), known).await.expect("all members know the alarms in time");
+    for member in members.running.iter().flatten() {
+        eventually!(member.node.alarms() == expected).await;
+    }
 }
 
 async fn write_error(node: &Node) -> String {
     // Members check the alarms of others periodically.
-    let rejected = async {
-        loop {
-            match node.put(put("key", "more")).await {
-                Ok(_) => tokio::time::sleep(Duration::from_millis(20)).await,
-                Err(error) => return error.to_string(),
-            }
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), rejected).await.expect("writes are rejected in time")
+    eventually!(node.put(put("key", "more")).await.err(), "writes are not rejected").await.to_string()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -92,12 +80,7 @@ async fn without_a_majority_all_members_are_corrupt_and_writes_stop_until_the_al
         assert!(!members.node(1).disarm(alarm).await.unwrap(), "it is disarmed already");
     }
     alarmed(&members, &[]).await;
-    let written = async {
-        while members.node(1).put(put("key", "more")).await.is_err() {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), written).await.expect("writes are accepted again");
+    eventually!(members.node(1).put(put("key", "more")).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -3,6 +3,7 @@
 use super::members::{self, Members, options};
 use pintle_raftstore::node::{Node, StartError};
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
+use pintle_testkit::eventually;
 use pintle_wire::etcdserverpb::{PutRequest, RangeRequest};
 
 fn put(key: &str) -> PutRequest {
@@ -18,12 +19,7 @@ async fn keys(node: &Node) -> usize {
 async fn snapshot(node: &Node) {
     let applied = node.progress().applied;
     node.snapshot_now().await.unwrap();
-    let written = async {
-        while node.progress().snapshot < applied {
-            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(std::time::Duration::from_secs(60), written).await.unwrap();
+    eventually!(node.progress().snapshot >= applied).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -39,16 +35,15 @@ async fn an_added_member_gets_all_data_and_a_removed_one_is_gone() {
     assert_eq!(members.node(index).identity().cluster, members.node(0).identity().cluster);
     members.node(0).put(put("after")).await.unwrap();
     // Promote the learner when it has caught up.
-    let promoted = async {
-        while let Err(error) = members.node(2).promote_member(id).await {
-            assert_eq!(
-                error.to_string(),
-                "etcdserver: can only promote a learner member which is in sync with leader"
-            );
-            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(std::time::Duration::from_secs(60), promoted).await.unwrap();
+    eventually!({
+        let Err(error) = members.node(2).promote_member(id).await else { return true };
+        assert_eq!(
+            error.to_string(),
+            "etcdserver: can only promote a learner member which is in sync with leader"
+        );
+        false
+    })
+    .await;
     assert_eq!(keys(members.node(index)).await, 21);
     let gone = members.node(0).identity().member;
     members.node(index).remove_member(gone).await.unwrap();
@@ -144,12 +139,7 @@ async fn a_member_that_lost_its_state_fetches_a_snapshot() {
         members.node(0).put(put(&format!("round-{round}"))).await.unwrap();
         members.node(lost).linearize().await.unwrap();
     }
-    let purged = async {
-        while members.node(lost).progress().purged == 0 {
-            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(std::time::Duration::from_secs(60), purged).await.unwrap();
+    eventually!(members.node(lost).progress().purged > 0).await;
     members.stop(lost).await;
     for part in ["state", "snapshots"] {
         std::fs::remove_dir_all(members.path(lost).join(part)).unwrap();
@@ -178,12 +168,7 @@ async fn a_member_that_lost_its_state_finds_members_added_later() {
         members.node(leader).put(put(&format!("round-{round}"))).await.unwrap();
         members.node(lost).linearize().await.unwrap();
     }
-    let purged = async {
-        while members.node(lost).progress().purged == 0 {
-            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(std::time::Duration::from_secs(60), purged).await.unwrap();
+    eventually!(members.node(lost).progress().purged > 0).await;
     // No member has a snapshot yet, and only the new one is running to create one.
     members.node(new).linearize().await.unwrap();
     members.stop(leader).await;

@@ -3,6 +3,7 @@
 use super::members::{Members, QUICK, Setup};
 use super::versions::{announce, rises};
 use pintle_raftstore::key_index::LeaseRecord;
+use pintle_testkit::eventually;
 use pintle_wire::etcdserverpb::PutRequest;
 use std::time::Duration;
 
@@ -60,9 +61,7 @@ async fn a_keep_alive_replaces_the_checkpoint_before_it_is_acknowledged() {
     rises(&members).await;
     members.node(0).lease_grant(600, LEASE).await.unwrap();
     let ttl = Duration::from_secs(600);
-    while lease(&members).await.unwrap().remaining() == ttl {
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    eventually!(lease(&members).await.unwrap().remaining() != ttl).await;
     assert_eq!(members.node(1).lease_keep_alive(LEASE).await, Ok(600));
     assert_eq!(lease(&members).await.unwrap().remaining(), ttl, "a new leader gives it the whole TTL");
     elect_another_leader(&members).await;
@@ -82,7 +81,5 @@ async fn there_are_no_checkpoints_before_all_members_support_them() {
     assert_eq!(lease(&members).await, Some(LeaseRecord::new(LEASE, 600)));
     announce(&members, 2).await;
     rises(&members).await;
-    while lease(&members).await.unwrap().checkpoint.is_none() {
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    eventually!(lease(&members).await.unwrap().checkpoint.is_some()).await;
 }

@@ -9,6 +9,7 @@ use pintle_raftstore::peers::{self, GrpcTransport, PeerTls};
 use pintle_raftstore::raft::RaftTimeouts;
 use pintle_raftstore::serve::{AllowedClients, Listener, ServerTls, serve};
 use pintle_storage::suite::free_ports;
+use pintle_testkit::eventually;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -199,21 +200,19 @@ impl Members {
 
     /// Waits until all running members agree on a leader and returns its index.
     pub(crate) async fn leader(&self) -> usize {
-        for _ in 0..6000 {
-            let running = || self.running.iter().flatten();
-            let leaders: Vec<_> = running().map(|member| member.node.leadership().leader).collect();
-            let first = leaders[0];
-            if first.is_some() && leaders.iter().all(|leader| *leader == first) {
-                let index = self.running.iter().position(|member| {
-                    member.as_ref().is_some_and(|member| Some(member.node.identity().member) == first)
-                });
-                if let Some(index) = index {
-                    return index;
-                }
+        let agreed = || {
+            let running = self.running.iter().flatten();
+            let leaders: Vec<_> = running.map(|member| member.node.leadership().leader).collect();
+            let first = leaders[0]?;
+            if leaders.iter().any(|leader| *leader != Some(first)) {
+                return None;
             }
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-        panic!("no leader");
+
+            self.running.iter().position(|member| {
+                member.as_ref().is_some_and(|member| member.node.identity().member == first)
+            })
+        };
+        eventually!(agreed(), "no leader").await
     }
 
     pub(crate) fn node(&self, index: usize) -> &Node {
@@ -260,27 +259,17 @@ impl Members {
 
 /// Blocking work of a stopped node, such as a hash for another member, keeps its data directory locked for a moment.
 async fn start_when_unlocked(options: Options, transport: &GrpcTransport) -> Node {
-    for _ in 0..1000 {
-        match Node::start(options.clone(), transport).await {
-            Err(StartError::DataDir(DataDirError::InUse(_))) => {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-            started => return started.unwrap(),
-        }
-    }
-    panic!("{} stays locked", options.directory.display());
+    eventually!(match Node::start(options.clone(), transport).await {
+        Err(error @ StartError::DataDir(DataDirError::InUse(_))) => Err(error),
+        started => Ok(started.unwrap()),
+    })
+    .await
 }
 
 /// Waits until the socket is listened on.
 pub(crate) async fn taken(url: &str) {
     let (_, address) = url.split_once("://").unwrap();
-    for _ in 0..1000 {
-        if tokio::net::TcpStream::connect(address).await.is_ok() {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-    panic!("nobody listens on {url}");
+    eventually!(tokio::net::TcpStream::connect(address).await.is_ok(), "nobody listens on {url}").await;
 }
 
 async fn sockets(count: usize, scheme: &str) -> Vec<Listener> {

@@ -2,6 +2,7 @@
 
 use super::members::{self, Members};
 use pintle_raftstore::node::{Node, NodeError};
+use pintle_testkit::eventually;
 use pintle_wire::etcdserverpb::PutRequest;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -17,15 +18,6 @@ async fn put(node: &Node, key: &'static str) {
 
 fn id(members: &Members, index: usize) -> u64 {
     members.node(index).identity().member
-}
-
-async fn until(is_so: impl AsyncFn() -> bool) {
-    let waiting = async {
-        while !is_so().await {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    timeout(SOON, waiting).await.expect("the condition is met in time");
 }
 
 /// Whether a member votes, according to `node`.
@@ -98,7 +90,7 @@ async fn a_single_member_keeps_its_quorum_until_the_second_one_has_joined() {
     let added = members.node(0).add_member(vec![socket.url.clone()], false).await.unwrap();
     assert!(!votes(members.node(0), added).await);
     let index = members.join(socket).await;
-    until(async || votes(members.node(0), added).await).await;
+    eventually!(votes(members.node(0), added).await).await;
     assert!(!members.node(index).is_learner());
     put(members.node(index), "by two").await;
 }

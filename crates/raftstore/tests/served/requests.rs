@@ -6,6 +6,7 @@ use futures_util::future::join_all;
 use pintle_raftstore::node::{Node, NodeError};
 use pintle_raftstore::raft::{PeerError, Rejection};
 use pintle_storage::Error;
+use pintle_testkit::eventually;
 use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest};
 use pintle_wire::pintle::command::{Command, command};
@@ -86,9 +87,7 @@ async fn a_lease_granted_again_starts_with_its_full_ttl() {
     // This lease expires later than the old ones would have.
     node.lease_grant(3, 100).await.unwrap();
     node.put(put("last", 100)).await.unwrap();
-    while count(node, "last", "").await > 0 {
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    eventually!(count(node, "last", "").await == 0).await;
     assert_eq!(count(node, "lease-", "lease.").await, 40);
 }
 

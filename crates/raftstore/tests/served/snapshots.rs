@@ -3,6 +3,7 @@
 use super::backups::{backup_of, put};
 use super::members::Members;
 use futures_util::{StreamExt, stream};
+use pintle_testkit::eventually;
 use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::etcdserverpb::{RangeRequest, RequestOp, TxnRequest};
 use pintle_wire::pintle::peer::{InstallSnapshotRequest, SnapshotHead, SnapshotPart};
@@ -18,16 +19,6 @@ fn snapshots(member: &Path) -> Vec<std::path::PathBuf> {
         entries.filter(|path| path.extension().is_some_and(|end| end == "snapshot")).collect();
     found.sort();
     found
-}
-
-async fn until(what: &str, is_so: impl Fn() -> bool) {
-    for _ in 0..3000 {
-        if is_so() {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-    panic!("{what}: timeout");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -58,7 +49,7 @@ async fn an_interrupted_transfer_is_removed_once_its_entries_are_applied() {
     while node.progress().applied < last.index {
         node.put(put("key", "1")).await.unwrap();
     }
-    until("the received part is removed", || files() == 0).await;
+    eventually!(files() == 0, "the received part is removed").await;
 }
 
 /// Tests a former leader whose log has entries that no other member has. It was killed after it had received the new
@@ -80,7 +71,7 @@ async fn a_former_leader_starts_with_a_newer_snapshot_and_a_longer_log() {
         let node = node.clone();
         pending.spawn(async move { drop(node.put(put(&format!("lost-{number}"), "1")).await) });
     }
-    until("entries that no other member has", || node.progress().last >= last + 50).await;
+    eventually!(node.progress().last >= last + 50, "entries that no other member has").await;
     pending.shutdown().await;
     drop(node);
     members.stop(former).await;
@@ -96,7 +87,7 @@ async fn a_former_leader_starts_with_a_newer_snapshot_and_a_longer_log() {
     members.restart(former).await;
     members.node(leader).put(put("last", "1")).await.unwrap();
     let revision = members.node(leader).revision();
-    until("the former leader follows", || members.node(former).revision() == revision).await;
+    eventually!(members.node(former).revision() == revision, "the former leader follows").await;
     let hash = members.node(leader).hash_kv(0).unwrap();
     assert_eq!(members.node(former).hash_kv(0).unwrap(), hash);
 }
@@ -121,9 +112,9 @@ async fn a_snapshot_is_due_only_for_the_entries_after_the_last_one() {
         assert_eq!(node.progress().snapshot, before, "round {round}");
 
         node.txn(large.clone()).await.unwrap();
-        until("a snapshot", || node.progress().snapshot > before).await;
+        eventually!(node.progress().snapshot > before, "a snapshot").await;
     }
-    until("the log is purged", || node.progress().purged > 0).await;
+    eventually!(node.progress().purged > 0, "the log is purged").await;
     assert!(
         node.progress().purged + 2 <= node.progress().snapshot,
         "the entries between the snapshots are kept"

@@ -12,6 +12,7 @@ use pintle_storage::dial::{Endpoint, MemberTls, dial};
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::suite::{Subject as Suite, run};
 use pintle_storage::{Op, Storage, Txn};
+use pintle_testkit::eventually;
 use pintle_wire::etcdserverpb::{PutRequest, RangeRequest};
 use prost::Message;
 use std::sync::Arc;
@@ -145,14 +146,7 @@ async fn certificates_are_reloaded_while_members_serve() {
     for url in members.client_urls() {
         let address = Endpoint::parse(&url).unwrap();
         let tls = Arc::new(MemberTls::load(only_new.client(Some("client"))).unwrap());
-        let connected = async {
-            while dial(&address, Some(&tls)).await.is_err() {
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
-        };
-        tokio::time::timeout(Duration::from_secs(60), connected)
-            .await
-            .expect("the new files are accepted in time");
+        eventually!(dial(&address, Some(&tls)).await.is_ok(), "the new files are accepted in time").await;
     }
     let only_old = Pki::new(&old);
     let mixed = PeerTls { ca: only_new.client(None).ca, ..only_old.client(Some("client")) };

@@ -2,18 +2,14 @@
 
 use super::members::Members;
 use pintle_raftstore::node::CLUSTER_VERSION_MAX;
+use pintle_testkit::eventually;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
 pub(crate) async fn rises(members: &Members) {
-    let risen = async {
-        for index in 0..3 {
-            while members.node(index).store().cluster_version() < CLUSTER_VERSION_MAX {
-                tokio::time::sleep(Duration::from_millis(20)).await;
-            }
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), risen).await.expect("the version rises in time");
+    for index in 0..3 {
+        eventually!(members.node(index).store().cluster_version() >= CLUSTER_VERSION_MAX).await;
+    }
 }
 
 pub(crate) async fn announce(members: &Members, index: usize) {
@@ -53,9 +49,7 @@ async fn one_member_holds_the_version_back() {
     }
 
     // The leader raises the version in one step, to what all members have announced.
-    while members.node(0).store().cluster_version() == 0 {
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    eventually!(members.node(0).store().cluster_version() != 0).await;
     assert_eq!(members.node(0).store().cluster_version(), 1);
 
     members.stop(2).await;
@@ -67,7 +61,5 @@ async fn one_member_holds_the_version_back() {
 /// An election may fail an announcement.
 async fn announce_until_done(members: &Members, index: usize) {
     let urls = vec![members.client_urls()[index].clone()];
-    while members.node(index).announce(&index.to_string(), urls.clone()).await.is_err() {
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    eventually!(members.node(index).announce(&index.to_string(), urls.clone()).await.is_ok()).await;
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use pintle_storage::Storage;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::suite::free_ports;
+use pintle_testkit::eventually;
 
 /// Path of the etcd binary, instead of the one in PATH.
 const BINARY: &str = "PINTLE_TEST_ETCD";
@@ -100,15 +101,7 @@ impl Server {
     /// Returns a client after the member has started to serve.
     pub(crate) async fn client(&self, options: Options) -> Etcd {
         let client = Etcd::new(options).expect("the options are valid");
-        let served = async {
-            while client.revision().await.is_err() {
-                tokio::task::yield_now().await;
-            }
-        };
-        if tokio::time::timeout(TIMEOUT, served).await.is_err() {
-            let log = std::fs::read_to_string(self.directory.join("log")).unwrap_or_default();
-            panic!("etcd does not serve:\n{log}");
-        }
+        eventually!(client.revision().await, "etcd does not serve").await;
         client
     }
 }

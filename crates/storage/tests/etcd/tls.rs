@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use pintle_storage::Storage;
 use pintle_storage::etcd::{Etcd, Options, TlsFiles};
+use pintle_testkit::eventually;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, ExtendedKeyUsagePurpose, IsCa, KeyPair};
 
 use super::server::{Server, free_url, new_directory, version};
@@ -62,9 +63,7 @@ async fn client_certificates_are_required_and_reloaded() {
         Etcd::new(Options { tls: files(&mine, true), ..short_timeout }).expect("the files are valid");
     assert!(stranger.revision().await.is_err());
     authority.issue(&mine, "client");
-    while stranger.revision().await.is_err() {
-        tokio::task::yield_now().await;
-    }
+    eventually!(stranger.revision().await).await;
     std::fs::remove_dir_all(mine).expect("the directory can be removed");
 }
 

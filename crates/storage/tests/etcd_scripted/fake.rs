@@ -203,7 +203,8 @@ pub(crate) fn free_address() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], ports[0]))
 }
 
-/// Waits until the condition is true.
+/// Waits until the condition is true. It may hold only until the next retry of the client, which the growing pauses of
+/// `eventually!` could miss.
 pub(crate) async fn until(is_so: impl Fn() -> bool) {
     while !is_so() {
         tokio::time::sleep(Duration::from_millis(1)).await;

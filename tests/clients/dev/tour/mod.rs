@@ -8,18 +8,16 @@ mod shell;
 
 use super::load::install_kubectl;
 use page::Step;
+use pintle_testkit::eventually;
 use pintle_tests::{Directory, Kubectl, pintle, program, wait_for_turn};
 use shell::Shell;
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::process::Command;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
 const TOUR: &str = include_str!("../../../../docs/start/tour.md");
 
-/// Time after which a step is no longer repeated.
-const STEP_TIMEOUT: Duration = Duration::from_secs(300);
 /// Pause before a step is repeated. Each attempt starts processes, which compete with the servers.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -41,14 +39,14 @@ async fn every_command_shows_the_lines_of_the_page() {
 }
 
 async fn follow(shell: &mut Shell, step: &Step<'_>) {
-    let begun = Instant::now();
-    loop {
+    eventually!(every = REPEAT_INTERVAL, {
         let outcome = shell.run(step.command).await;
-        let Some(mismatch) = step.mismatch(&outcome) else { return };
-
-        assert!(begun.elapsed() < STEP_TIMEOUT, "$ {}\n{}\n{mismatch}", step.command, outcome.output);
-        sleep(REPEAT_INTERVAL).await;
-    }
+        match step.mismatch(&outcome) {
+            None => Ok(()),
+            Some(mismatch) => Err(format!("$ {}\n{}\n{mismatch}", step.command, outcome.output)),
+        }
+    })
+    .await;
 }
 
 /// Prints `SKIPPED` if a program is missing.

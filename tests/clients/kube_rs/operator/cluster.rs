@@ -2,14 +2,10 @@
 
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
+use pintle_testkit::eventually;
 use pintle_tests::member::{self, Member};
 use pintle_tests::{Apiserver, Balancer, Directory, TOKEN, issue, wait_for_turn};
 use std::net::SocketAddr;
-use std::time::Duration;
-use tokio::time::{Instant, sleep};
-
-/// Time limit for an API server to get ready.
-const READY_MAX: Duration = Duration::from_secs(180);
 
 /// Running cluster.
 pub(super) struct Cluster {
@@ -69,10 +65,6 @@ impl Cluster {
 }
 
 async fn until_ready(client: &Client) {
-    let deadline = Instant::now() + READY_MAX;
-    while let Err(error) = client.request_text(http::Request::get("/readyz").body(Vec::new()).unwrap()).await
-    {
-        assert!(Instant::now() < deadline, "the API server is not ready: {error}");
-        sleep(Duration::from_millis(50)).await;
-    }
+    let request = || http::Request::get("/readyz").body(Vec::new()).unwrap();
+    eventually!(client.request_text(request()).await, "the API server is not ready").await;
 }

@@ -6,14 +6,12 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams};
 use kube::core::Status;
 use kube::{Api, Client, ResourceExt};
+use pintle_testkit::eventually;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
-/// Time limit for each request and each condition.
-const TIMEOUT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) struct User {
@@ -68,20 +66,18 @@ impl User {
     /// Waits until each mirror has a ConfigMap with its text and a status of its last change, and nothing
     /// else is left.
     pub(super) async fn until_reconciled(&self) {
-        let deadline = Instant::now() + TIMEOUT;
-        loop {
+        eventually!(every = POLL_INTERVAL, {
             let reconciled = self.reconciled().await;
             if reconciled == self.wanted {
-                return;
+                return Ok(());
             }
-            assert!(
-                Instant::now() < deadline,
+            Err(format!(
                 "{reconciled:#?} instead of {:#?}; errors: {:#?}",
                 self.wanted,
                 self.journal.errors()
-            );
-            sleep(POLL_INTERVAL).await;
-        }
+            ))
+        })
+        .await;
     }
 
     /// Texts of the ConfigMaps by name, or what is wrong with them.
@@ -138,13 +134,13 @@ fn name(number: usize) -> String {
 
 /// Repeats a request until a server responds.
 async fn retry<T>(send: impl AsyncFn() -> kube::Result<T>) -> Result<T, Status> {
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
+    eventually!(
+        every = POLL_INTERVAL,
         match send().await {
-            Ok(response) => return Ok(response),
-            Err(kube::Error::Api(status)) if status.code < 500 && status.code != 429 => return Err(*status),
-            Err(error) => assert!(Instant::now() < deadline, "no response in time: {error}"),
+            Ok(response) => Ok(Ok(response)),
+            Err(kube::Error::Api(status)) if status.code < 500 && status.code != 429 => Ok(Err(*status)),
+            Err(error) => Err(error),
         }
-        sleep(POLL_INTERVAL).await;
-    }
+    )
+    .await
 }

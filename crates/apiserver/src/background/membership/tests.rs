@@ -82,6 +82,7 @@ impl TestServer {
         loopback::get_stored(&self.server, &endpoint, &loopback::named(namespace, name)).await.unwrap()
     }
 
+    /// Polls at a fixed interval, unlike `eventually!`, because tests measure the time until the change.
     async fn wait_for_addresses(&self, expected: &[&str]) {
         let reached = async {
             while self.addresses().await != expected {

@@ -1,8 +1,9 @@
 //! Members that are short of space, and recover without an operator.
 
-use super::{Cluster, PLENTY, RESERVE, bounds, is_no_space, overwrite, put, until};
+use super::{Cluster, PLENTY, RESERVE, bounds, is_no_space, overwrite, put};
 use pintle_raftstore::files::Files;
 use pintle_raftstore::node::ResourceLimits;
+use pintle_testkit::eventually;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -33,8 +34,11 @@ impl Cluster {
     }
 
     async fn until_caught_up(&self) {
-        let is_equal = async || self.nodes.iter().all(|node| node.revision() == self.nodes[0].revision());
-        until("the follower catches up", is_equal).await;
+        eventually!(
+            self.nodes.iter().all(|node| node.revision() == self.nodes[0].revision()),
+            "the follower catches up"
+        )
+        .await;
     }
 }
 
@@ -84,13 +88,13 @@ async fn entries_for_followers_stay_until_writes_would_be_rejected() {
     overwrite(node).await;
     node.snapshot_now().await.unwrap();
 
-    until("the log is purged", async || node.progress().purged > 0).await;
+    eventually!(node.progress().purged > 0, "the log is purged").await;
     sleep(RETENTION_TICK).await;
     let progress = node.progress();
     assert!(progress.purged + 3 <= progress.snapshot, "{progress:?}");
 
     disk.set_free(DATA);
-    until("those entries are purged, too", async || node.progress().purged >= progress.snapshot).await;
+    eventually!(node.progress().purged >= progress.snapshot, "those entries are purged, too").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -104,7 +108,7 @@ async fn members_start_and_lead_without_space_to_replace_their_only_snapshot() {
     for index in others {
         let disk = &cluster.disks[index];
         disk.set_free(RESERVE / 2);
-        until("one snapshot is left", async || disk.snapshot_count() == 1).await;
+        eventually!(disk.snapshot_count() == 1, "one snapshot is left").await;
 
         // In the header, which a start reads.
         disk.snapshots.flip(&disk.snapshots.list().unwrap()[0], 30);
@@ -114,12 +118,11 @@ async fn members_start_and_lead_without_space_to_replace_their_only_snapshot() {
 
     // The leader is asked for a snapshot that it does not have.
     cluster.transport.heal();
-    let leads = async || others.iter().any(|index| cluster.nodes[*index].leadership().is_leader);
-    until("a leader", leads).await;
+    eventually!(others.iter().any(|index| cluster.nodes[*index].leadership().is_leader), "a leader").await;
     sleep(RETENTION_TICK).await;
     for index in others {
-        until("reads continue", async || cluster.nodes[index].linearize().await.is_ok()).await;
-        until("the damaged file is removed", async || cluster.disks[index].snapshot_count() == 0).await;
+        eventually!(cluster.nodes[index].linearize().await.is_ok(), "reads continue").await;
+        eventually!(cluster.disks[index].snapshot_count() == 0, "the damaged file is removed").await;
     }
 
     for disk in &cluster.disks {
@@ -128,7 +131,7 @@ async fn members_start_and_lead_without_space_to_replace_their_only_snapshot() {
     }
     cluster.until_caught_up().await;
     for node in &cluster.nodes {
-        until("a new snapshot", async || node.store().newest_snapshot().is_some()).await;
+        eventually!(node.store().newest_snapshot().is_some(), "a new snapshot").await;
     }
 }
 
@@ -144,8 +147,8 @@ async fn puts_resume_after_an_upgrade_if_the_compressed_data_fits() {
     // The member reports the cluster version that it supports.
     node.announce("0", vec!["http://member-0:2379".to_owned()]).await.unwrap();
 
-    until("the alarm ends", async || node.alarms().is_empty()).await;
-    until("a put is accepted", async || node.put(put("more", 10)).await.is_ok()).await;
+    eventually!(node.alarms().is_empty(), "the alarm ends").await;
+    eventually!(node.put(put("more", 10)).await.is_ok(), "a put is accepted").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -158,7 +161,7 @@ async fn without_a_reserve_no_space_is_kept_free() {
 
     disk.set_free(1);
     let measured = disk.measurements.load(Ordering::Relaxed);
-    until("the disk is measured", async || disk.measurements.load(Ordering::Relaxed) > measured + 2).await;
+    eventually!(disk.measurements.load(Ordering::Relaxed) > measured + 2, "the disk is measured").await;
 
     node.put(put("more", 10)).await.unwrap();
     assert_eq!(node.alarms(), []);
