@@ -4,13 +4,12 @@
 use crate::binary;
 use crate::directory::Directory;
 use crate::http::{Connection, Protocol, Reply, request};
-use crate::log;
 use crate::program;
 use crate::tls::{Tls, dial};
 use pintle_testkit::eventually;
+use pintle_testkit::process::Process;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Stdio};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -29,7 +28,7 @@ const LISTENING: [&str; 2] = ["listening address=", r#""listening","address":""#
 /// Running server; killed on drop.
 #[derive(Debug)]
 pub struct Apiserver {
-    child: Child,
+    process: Process,
     directory: Directory,
     address: SocketAddr,
 }
@@ -55,10 +54,9 @@ impl Apiserver {
         let directory = Directory::new();
         let mut command = command(program, &directory, flags);
         command.envs(env.iter().copied());
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log::open(&directory.path().join("log")));
 
-        let child = command.spawn().unwrap();
-        let mut server = Apiserver { child, directory, address: ([127, 0, 0, 1], 0).into() };
+        let process = Process::spawn(command, directory.path().join("log"));
+        let mut server = Apiserver { process, directory, address: ([127, 0, 0, 1], 0).into() };
         server.address = server.wait_for_address();
         server
     }
@@ -66,12 +64,12 @@ impl Apiserver {
     fn wait_for_address(&mut self) -> SocketAddr {
         let begun = Instant::now();
         loop {
-            let exit_status = self.child.try_wait().unwrap();
+            let has_ended = self.process.has_ended();
             if let Some(address) = self.log().lines().find_map(listen_address) {
                 return address;
             }
 
-            assert_eq!(exit_status, None, "the server has exited before it listened");
+            assert!(!has_ended, "the server has exited before it listened");
             assert!(begun.elapsed() < TIMEOUT, "the server did not listen in time");
             std::thread::sleep(LOG_POLL_INTERVAL);
         }
@@ -149,45 +147,27 @@ impl Apiserver {
 
     /// Kills the server with SIGKILL.
     pub fn kill(mut self) {
-        self.child.kill().unwrap();
-        self.child.wait().unwrap();
+        self.process.kill();
     }
 
     /// Sends SIGTERM. The server continues until `--shutdown-delay-duration` is over.
     pub fn terminate(&self) {
-        program::signal(self.child.id(), "TERM");
+        self.process.terminate();
     }
 
     /// Waits until the process exits, and returns its exit status with its log.
-    pub async fn ended(mut self) -> (Option<i32>, String) {
-        let wait = move || {
-            let status = self.child.wait().unwrap();
-            (status.code(), self.log())
-        };
-        tokio::task::spawn_blocking(wait).await.unwrap()
+    pub async fn ended(self) -> (Option<i32>, String) {
+        self.process.ended().await
     }
 
     /// Sends SIGTERM and waits for a successful exit.
     pub async fn stop(self) {
-        self.terminate();
-        let (status, log) = self.ended().await;
-        assert!(status == Some(0), "the server failed to shut down:\n{log}");
+        self.process.stop().await;
     }
 
     /// Log written so far.
     pub fn log(&self) -> String {
-        log::read(&self.directory.path().join("log"))
-    }
-}
-
-impl Drop for Apiserver {
-    fn drop(&mut self) {
-        if std::thread::panicking() {
-            println!("the server's log:\n{}", self.log());
-        }
-        // The process may have exited already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        self.process.log()
     }
 }
 

@@ -6,12 +6,13 @@ use crate::binary::pintle;
 use crate::cluster::Cluster;
 use crate::directory::Directory;
 use crate::http::{Connection, Protocol, request};
-use crate::member::{Member, good};
+use crate::member::good;
 use crate::tls::dial;
 use crate::turn::wait_for_turn;
 use crate::{program, skip};
 use pintle_storage::suite::free_ports;
 use pintle_testkit::eventually;
+use pintle_testkit::process::Process;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -103,7 +104,7 @@ pub struct ControlPlane {
 pub struct ControlPlaneServer {
     /// Listen address.
     pub address: SocketAddr,
-    _process: Member,
+    _process: Process,
 }
 
 impl ControlPlane {
@@ -161,7 +162,7 @@ impl ControlPlane {
 
     /// Starts the only storage member, on the data of an earlier start if there was one. Waits until it is
     /// healthy.
-    pub async fn start_storage(&self, implementation: Implementation) -> Member {
+    pub async fn start_storage(&self, implementation: Implementation) -> Process {
         let mut command = match implementation {
             Implementation::Pintle => self.pintle_command(&["storage", "--disk-reserve-bytes=0"]),
             Implementation::Stock => crate::etcd::command(),
@@ -216,7 +217,7 @@ impl ControlPlane {
     }
 
     /// Starts kube-controller-manager. It may not be the leader yet.
-    pub async fn start_controller_manager(&self, apiserver: SocketAddr) -> Member {
+    pub async fn start_controller_manager(&self, apiserver: SocketAddr) -> Process {
         let mut command = self.apiserver_client("controller-manager", apiserver).await;
         command.args(CONTROLLER_MANAGER_FLAGS);
         // The default directory is in /usr, and would be created.
@@ -227,7 +228,7 @@ impl ControlPlane {
     }
 
     /// Starts kube-scheduler. It may not be the leader yet.
-    pub async fn start_scheduler(&self, apiserver: SocketAddr) -> Member {
+    pub async fn start_scheduler(&self, apiserver: SocketAddr) -> Process {
         self.spawn(self.apiserver_client("scheduler", apiserver).await, "scheduler")
     }
 
@@ -300,9 +301,9 @@ impl ControlPlane {
         command
     }
 
-    fn spawn(&self, mut command: Command, name: &str) -> Member {
+    fn spawn(&self, mut command: Command, name: &str) -> Process {
         command.current_dir(self.directory.path());
-        Member::spawn(command, self.path(&format!("{name}.log")))
+        Process::spawn(command, self.path(&format!("{name}.log")))
     }
 }
 

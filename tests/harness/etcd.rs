@@ -4,15 +4,15 @@
 use crate::directory::Directory;
 use crate::program;
 use pintle_storage::suite::free_ports;
+use pintle_testkit::process::Process;
 use std::ffi::OsString;
-use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
 /// Running member; killed on drop.
 #[derive(Debug)]
 pub struct Etcd {
-    member: Child,
+    member: Process,
     directory: Directory,
     listener: Listener,
 }
@@ -83,8 +83,7 @@ impl Etcd {
 
     /// Kills the member with SIGKILL.
     pub fn kill(&mut self) {
-        self.member.kill().unwrap();
-        self.member.wait().unwrap();
+        self.member.kill();
     }
 
     /// Restarts the member on its data after `kill`.
@@ -101,20 +100,11 @@ impl Etcd {
     }
 }
 
-impl Drop for Etcd {
-    fn drop(&mut self) {
-        // The process may have exited already.
-        let _ = self.member.kill();
-        let _ = self.member.wait();
-    }
-}
-
 /// Starts etcd. As a unix socket it takes no path, only a name with a port; it creates the socket in its working
 /// directory.
-fn member(directory: &Directory, listener: &Listener) -> Child {
+fn member(directory: &Directory, listener: &Listener) -> Process {
     // A killed member leaves its socket, and etcd 3.4 does not replace it.
     let _ = std::fs::remove_file(directory.path().join("etcd:1"));
-    let log = File::options().create(true).append(true).open(directory.path().join("log")).unwrap();
     let mut command = command();
     let url = match listener {
         Listener::Socket => "unix://etcd:1",
@@ -136,7 +126,7 @@ fn member(directory: &Directory, listener: &Listener) -> Child {
         .args(["--initial-advertise-peer-urls", "http://127.0.0.1:1"])
         .args(["--initial-cluster", "default=http://127.0.0.1:1"])
         .args(["--heartbeat-interval", "50", "--election-timeout", "500"]);
-    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).spawn().unwrap()
+    Process::spawn(command, directory.path().join("log"))
 }
 
 /// Program that restores snapshots: `$ETCDUTL` or etcdutl; before etcd 3.6 also etcdctl.

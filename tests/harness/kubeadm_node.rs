@@ -5,10 +5,11 @@ use crate::apiserver::TOKEN;
 use crate::binary::pintle;
 use crate::control_plane::stock_command;
 use crate::directory::Directory;
-use crate::member::{Member, good};
+use crate::member::good;
 use crate::program;
 use pintle_schema::yaml;
 use pintle_storage::suite::free_ports;
+use pintle_testkit::process::Process;
 use std::collections::BTreeMap;
 use std::fs;
 use std::net::SocketAddr;
@@ -64,7 +65,7 @@ const MOUNTED_DATA: &str = "mounted";
 #[derive(Debug)]
 pub struct KubeadmNode {
     /// First, so that processes end before their directory is deleted.
-    running: BTreeMap<&'static str, Member>,
+    running: BTreeMap<&'static str, Process>,
     directory: Directory,
     /// From 1.
     number: u8,
@@ -157,7 +158,7 @@ impl KubeadmNode {
 
             if is_wanted && !is_running {
                 fs::write(marker, "").unwrap();
-                let process = Member::spawn(self.process(component), self.path(&format!("{component}.log")));
+                let process = Process::spawn(self.process(component), self.path(&format!("{component}.log")));
                 self.running.insert(component, process);
             } else if is_running && !is_wanted {
                 self.running.remove(component);
@@ -169,7 +170,7 @@ impl KubeadmNode {
     /// kube-apiserver exits if its start takes too long, as it can on a busy machine.
     fn restart_stock_apiserver(&mut self) {
         const COMPONENT: &str = "kube-apiserver";
-        let has_ended = self.running.get_mut(COMPONENT).is_some_and(Member::has_ended);
+        let has_ended = self.running.get_mut(COMPONENT).is_some_and(Process::has_ended);
         if has_ended && self.manifest(COMPONENT).exists() && !self.runs_pintle(COMPONENT) {
             self.running.remove(COMPONENT);
         }

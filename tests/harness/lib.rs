@@ -36,7 +36,6 @@ mod etcd;
 mod http;
 mod kubeadm_node;
 mod kubectl;
-mod log;
 pub mod manual;
 pub mod member;
 pub mod program;

@@ -2,15 +2,15 @@
 
 use crate::binary::pintle;
 use crate::directory::Directory;
-use crate::log;
 use crate::program::{self, Ended};
 use crate::turn::wait_for_turn;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::suite::free_ports;
 use pintle_testkit::eventually;
+use pintle_testkit::process::Process;
 use std::ffi::OsStr;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -29,13 +29,6 @@ pub struct Plan {
     /// Client URLs, in the same order.
     pub clients: Vec<String>,
     token: String,
-}
-
-/// Running member; killed on drop.
-#[derive(Debug)]
-pub struct Member {
-    child: Child,
-    log: PathBuf,
 }
 
 impl Plan {
@@ -70,17 +63,17 @@ impl Plan {
     }
 
     /// Starts the member at `index` with `directory` as its data directory.
-    pub fn start(&self, index: usize, directory: &Path) -> Member {
+    pub fn start(&self, index: usize, directory: &Path) -> Process {
         self.start_with(index, directory, &["--initial-cluster", &self.initial_cluster()])
     }
 
     /// Like `start`, with these flags instead of `--initial-cluster`.
-    pub fn start_with(&self, index: usize, directory: &Path, flags: &[&str]) -> Member {
+    pub fn start_with(&self, index: usize, directory: &Path, flags: &[&str]) -> Process {
         self.start_program(pintle(), index, directory, flags)
     }
 
     /// Like `start_with`, with this program, which may be an earlier release.
-    pub fn start_program(&self, program: &Path, index: usize, directory: &Path, flags: &[&str]) -> Member {
+    pub fn start_program(&self, program: &Path, index: usize, directory: &Path, flags: &[&str]) -> Process {
         let log = directory.with_extension("log");
         let peer = &self.peers[index];
         let client = &self.clients[index];
@@ -89,7 +82,7 @@ impl Plan {
         command.args(["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer]);
         command.args(["--listen-client-urls", client, "--advertise-client-urls", client]);
         command.args(["--initial-cluster-token", &self.token, "--disk-reserve-bytes", "0"]).args(flags);
-        Member::spawn(command, log)
+        Process::spawn(command, log)
     }
 
     /// Runs `pintle ctl` with all endpoints and a command line, which is split at white space.
@@ -135,7 +128,7 @@ impl Plan {
 }
 
 /// Starts a cluster of one member in `directory`, and waits until it is healthy.
-pub async fn one(directory: &Directory) -> (Plan, Member) {
+pub async fn one(directory: &Directory) -> (Plan, Process) {
     let plan = Plan::new(1, "first");
     let member = plan.start(0, &directory.path().join("first"));
     plan.healthy().await;
@@ -168,44 +161,4 @@ pub fn good(ended: Ended) -> String {
 pub fn fails(ended: &Ended, part: &str) {
     assert_eq!(ended.code, Some(1), "{ended:#?}");
     assert!(ended.stderr.contains(part), "no {part:?} in {ended:#?}");
-}
-
-impl Member {
-    /// Starts a member with this command, and appends its log to a file.
-    pub fn spawn(mut command: Command, log: PathBuf) -> Member {
-        let stderr = log::open(&log);
-        let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(stderr).spawn().unwrap();
-        Member { child, log }
-    }
-
-    /// Log written so far.
-    pub fn log(&self) -> String {
-        log::read(&self.log)
-    }
-
-    /// Whether the process has exited.
-    pub fn has_ended(&mut self) -> bool {
-        self.child.try_wait().unwrap().is_some()
-    }
-
-    /// Sends SIGTERM and waits for a successful exit.
-    pub async fn stop(mut self) {
-        crate::program::signal(self.child.id(), "TERM");
-        let wait = move || {
-            let status = self.child.wait().unwrap();
-            assert!(status.success(), "the member failed to shut down");
-        };
-        tokio::task::spawn_blocking(wait).await.unwrap();
-    }
-}
-
-impl Drop for Member {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-        if std::thread::panicking() {
-            let log = std::fs::read_to_string(&self.log).unwrap_or_default();
-            println!("{}:\n{log}", self.log.display());
-        }
-    }
 }

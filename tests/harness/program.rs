@@ -65,10 +65,3 @@ pub fn exists(program: &str) -> bool {
     command.arg("--version").stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     command.status().is_ok_and(|status| status.success())
 }
-
-/// Sends a signal, such as `TERM`, to a process. Small systems have `kill` only in the shell.
-pub fn signal(pid: u32, name: &str) {
-    let mut shell = std::process::Command::new("sh");
-    shell.args(["-c", &format!("kill -s {name} {pid}")]);
-    assert!(shell.status().unwrap().success(), "{shell:?}");
-}

@@ -2,22 +2,16 @@
 
 use crate::binary;
 use crate::directory::Directory;
-use crate::log;
-use std::io::{BufRead, BufReader, Read};
+use pintle_testkit::process::Process;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::process::{Child, ChildStdout, Command, Stdio};
+use std::process::Command;
 use std::sync::Arc;
-use std::sync::mpsc::{SyncSender, sync_channel};
-use std::time::Duration;
-
-/// Time limit for the start.
-const READY_MAX: Duration = Duration::from_secs(180);
 
 /// Running server; killed on drop.
 #[derive(Debug)]
 pub struct Server {
-    child: Child,
+    process: Process,
     directory: Arc<Directory>,
     /// Listen address.
     pub address: SocketAddr,
@@ -55,14 +49,10 @@ impl Server {
 
     fn start_by(mut command: Command, directory: Arc<Directory>, flags: &[&str]) -> Server {
         command.args(["dev", "--port=0", "--data-dir"]).arg(directory.path()).args(flags);
-        let log = log::open(&directory.path().join("log"));
-        let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log).spawn().unwrap();
-        let stdout = child.stdout.take().unwrap();
-        let (sender, receiver) = sync_channel(1);
-        // Ends when the server closes its standard output.
-        std::thread::spawn(move || first_line(stdout, &sender));
-        let mut server = Server { child, directory, address: ([127, 0, 0, 1], 0).into() };
-        let line = receiver.recv_timeout(READY_MAX).expect("the server gets ready in time");
+        let process = Process::spawn(command, directory.path().join("log"));
+        let line = process.line().expect("the server gets ready");
+
+        let mut server = Server { process, directory, address: ([127, 0, 0, 1], 0).into() };
         let chosen = flags.iter().find_map(|flag| flag.strip_prefix("--kubeconfig="));
         assert_eq!(
             line,
@@ -84,57 +74,31 @@ impl Server {
 
     /// Kills the server with SIGKILL, and returns its data directory.
     pub fn kill(mut self) -> Arc<Directory> {
-        self.child.kill().unwrap();
-        self.child.wait().unwrap();
-        Arc::clone(&self.directory)
+        self.process.kill();
+        self.directory
     }
 
     /// Whether the process is still running.
     pub fn is_running(&mut self) -> bool {
-        self.child.try_wait().unwrap().is_none()
+        !self.process.has_ended()
     }
 
     /// Resident memory in KiB; `None` where the system does not report it.
     pub fn resident(&self) -> Option<u64> {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id())).ok()?;
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.process.id())).ok()?;
         let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
         line.split_whitespace().next()?.parse().ok()
     }
 
     /// Log written so far.
     pub fn log(&self) -> String {
-        log::read(&self.directory.path().join("log"))
+        self.process.log()
     }
 
     /// Sends SIGTERM and waits for a successful exit. Open connections must not delay it for ever.
-    pub async fn stop(mut self) {
-        crate::program::signal(self.child.id(), "TERM");
-        let wait = move || {
-            let status = self.child.wait().unwrap();
-            assert!(status.success(), "the server failed to shut down:\n{}", self.log());
-        };
-        tokio::task::spawn_blocking(wait).await.unwrap();
+    pub async fn stop(self) {
+        self.process.stop().await;
     }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        if std::thread::panicking() {
-            println!("the server's log:\n{}", self.log());
-        }
-        // No data needs to be saved.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
-fn first_line(stdout: ChildStdout, ready: &SyncSender<String>) {
-    let mut lines = BufReader::new(stdout);
-    let mut line = String::new();
-    if lines.read_line(&mut line).is_ok_and(|bytes| bytes > 0) {
-        let _ = ready.try_send(line.trim_end().to_owned());
-    }
-    let _ = lines.read_to_string(&mut line);
 }
 
 fn address(kubeconfig: &str) -> SocketAddr {

@@ -1,11 +1,10 @@
 //! Output, exit status and shutdown of the program.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
-use rustix::process::{Pid, Signal, kill_process};
-use std::io::{BufRead, BufReader, Read};
+use pintle_testkit::process::Process;
 use std::net::TcpListener;
 use std::path::PathBuf;
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Command, Output};
 
 fn pintle(words: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_pintle"));
@@ -42,29 +41,12 @@ impl Drop for Directory {
     }
 }
 
-/// Running `pintle dev` that serves requests.
-struct Dev {
-    child: Child,
-    first_line: String,
-    output: BufReader<std::process::ChildStdout>,
-}
-
-impl Dev {
-    fn start(directory: &Directory) -> Dev {
-        let mut command = pintle(&["dev", "--port=0", "--data-dir", directory.path()]);
-        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
-        let mut output = BufReader::new(child.stdout.take().unwrap());
-        let mut first_line = String::new();
-        output.read_line(&mut first_line).unwrap();
-        Dev { child, first_line, output }
-    }
-}
-
-impl Drop for Dev {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
+/// Starts `pintle dev`. Returns it with its first line, which it prints when it serves requests.
+fn start_dev(directory: &Directory) -> (Process, String) {
+    let command = pintle(&["dev", "--port=0", "--data-dir", directory.path()]);
+    let dev = Process::spawn(command, PathBuf::from("/dev/null"));
+    let first_line = dev.line().unwrap();
+    (dev, first_line)
 }
 
 #[test]
@@ -136,23 +118,19 @@ fn port_in_use_is_an_error_that_suggests_another_port() {
 #[test]
 fn dev_reuses_its_data_directory_and_stops_on_sigterm() {
     let directory = Directory::new("dev");
-    let mut dev = Dev::start(&directory);
+    let (mut dev, first_line) = start_dev(&directory);
     let kubeconfig = directory.0.join("kubeconfig");
-    assert_eq!(
-        dev.first_line,
-        format!("export KUBECONFIG={}\n", kubeconfig.canonicalize().unwrap().display())
-    );
+    assert_eq!(first_line, format!("export KUBECONFIG={}", kubeconfig.canonicalize().unwrap().display()));
     let second = run(&["dev", "--port=0", "--data-dir", directory.path()]);
     assert!(text(&second.stderr).contains("is in use by another `pintle dev`"), "{}", text(&second.stderr));
     let written = std::fs::read_to_string(&kubeconfig).unwrap();
-    kill_process(Pid::from_child(&dev.child), Signal::TERM).unwrap();
-    let mut rest = String::new();
-    dev.output.read_to_string(&mut rest).unwrap();
-    assert!(dev.child.wait().unwrap().success(), "exit status after SIGTERM");
+    dev.terminate();
+    let rest: String = std::iter::from_fn(|| dev.line()).collect();
+    assert!(dev.wait().success(), "exit status after SIGTERM");
     assert!(rest.contains("kubectl get namespaces"));
     drop(dev);
     // A restart uses the same certificates, and another port.
-    let again = Dev::start(&directory);
+    let again = start_dev(&directory);
     let rewritten = std::fs::read_to_string(&kubeconfig).unwrap();
     let without_server =
         |text: &str| text.lines().filter(|line| !line.contains("server:")).collect::<Vec<_>>().join("\n");

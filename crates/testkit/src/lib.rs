@@ -8,4 +8,5 @@ pub mod generated_page;
 pub mod grpc;
 pub mod kms_plugin;
 pub mod polling;
+pub mod process;
 pub mod published_metrics;

@@ -7,7 +7,8 @@
 //! audits nothing either.
 
 use pintle_testkit::eventually;
-use pintle_tests::member::{Member, Plan};
+use pintle_testkit::process::Process;
+use pintle_tests::member::Plan;
 use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, issue, wait_for_turn};
 use std::time::Duration;
 
@@ -25,7 +26,7 @@ const OF_THE_TEST: [&str; 3] = ["--bind-address=127.0.0.1", "--secure-port=0", "
 const MISSING: [&str; 5] = ["no effect", "not implemented", "not supported", "ignor", "not served"];
 
 /// Starts a storage cluster that requires client certificates, and returns its URL.
-fn storage(directory: &Directory, name: &str) -> (String, Member) {
+fn storage(directory: &Directory, name: &str) -> (String, Process) {
     let mut plan = Plan::new(1, name);
     plan.clients[0] = plan.clients[0].replace("http:", "https:");
 

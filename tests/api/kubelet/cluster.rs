@@ -1,7 +1,8 @@
 //! API server with one node, whose kubelet is a fake, and pods on it.
 
 use super::fake_kubelet::{Files, Kubelet};
-use pintle_tests::member::{self, Member};
+use pintle_testkit::process::Process;
+use pintle_tests::member;
 use pintle_tests::{Apiserver, Directory, Kubectl, Protocol, TOKEN, request};
 use tokio::task::JoinSet;
 
@@ -18,7 +19,7 @@ pub(crate) struct Cluster {
     pub(crate) server: Apiserver,
     pub(crate) kubelet: Kubelet,
     directory: Directory,
-    _storage: Option<Member>,
+    _storage: Option<Process>,
 }
 
 impl Cluster {

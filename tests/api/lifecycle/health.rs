@@ -155,7 +155,7 @@ async fn requests_are_served_while_nobody_reads_the_log() {
     let mut log = BufReader::new(server.stderr.take().unwrap()).lines();
     let address = log.find_map(|line| Some(line.unwrap().split_once("listening address=")?.1.to_owned()));
     let address = address.unwrap().trim().parse().unwrap();
-    pintle_tests::program::signal(server.id(), "TERM");
+    pintle_testkit::process::signal(server.id(), "TERM");
     let certificate = directory.path().join("apiserver.crt");
     let mut client = Connection::to(address, &certificate, Protocol::H2).await.unwrap();
     // Each of these failures is logged. A pipe holds 64 KiB.

@@ -4,7 +4,8 @@
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_storage::etcd::Etcd;
-use pintle_tests::member::{Member, Plan};
+use pintle_testkit::process::Process;
+use pintle_tests::member::Plan;
 use pintle_tests::{Apiserver, Directory, wait_for_turn};
 
 /// Key of the Endpoints object.
@@ -13,7 +14,7 @@ pub(crate) const ENDPOINTS: &str = "/registry/services/endpoints/default/kuberne
 /// Storage for any number of API servers: one member, or three in the long form.
 pub(crate) struct Cluster {
     plan: Plan,
-    _members: Vec<Member>,
+    _members: Vec<Process>,
     pub(crate) directory: Directory,
 }
 

@@ -2,7 +2,8 @@
 
 use super::client::World;
 use parking_lot::Mutex;
-use pintle_tests::member::{Member, Plan};
+use pintle_testkit::process::Process;
+use pintle_tests::member::Plan;
 use pintle_tests::{Apiserver, Balancer, Directory, pintle, wait_for_turn};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -16,7 +17,7 @@ pub(crate) struct Fleet {
     balancer: Balancer,
     apiservers: Vec<Option<Apiserver>>,
     directory: Directory,
-    members: Vec<Option<Member>>,
+    members: Vec<Option<Process>>,
     /// Program of the next server that starts.
     program: PathBuf,
 }
@@ -53,7 +54,7 @@ impl Fleet {
         fleet
     }
 
-    fn member(&self, index: usize) -> Member {
+    fn member(&self, index: usize) -> Process {
         let directory = self.directory.path().join(Plan::name(index));
         let cluster = self.plan.initial_cluster();
         self.plan.start_program(&self.program, index, &directory, &["--initial-cluster", &cluster])

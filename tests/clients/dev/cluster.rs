@@ -1,28 +1,21 @@
 //! Running cluster of processes, observed through its output.
 
 use pintle_testkit::eventually;
-use pintle_tests::program::signal;
+use pintle_testkit::process::{Process, signal};
 use pintle_tests::{Directory, Kubectl, KubectlOutput, pintle, wait_for_turn};
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus};
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, sync_channel};
 use std::time::Duration;
 
-/// Time limit for a line.
-const TIMEOUT: Duration = Duration::from_secs(120);
 /// Interval between two polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Maximum number of buffered lines.
-const LINES: usize = 10_000;
 
 /// Running cluster; killed on drop.
 pub(crate) struct Cluster {
-    parent: Child,
-    lines: Receiver<String>,
+    /// Its children exit with it.
+    parent: Process,
     directory: Arc<Directory>,
     /// Process IDs by name, as last reported.
     pids: BTreeMap<String, u32>,
@@ -44,24 +37,13 @@ impl Cluster {
     }
 
     /// Starts a cluster of so many processes with this command, and waits until all are ready.
-    pub(crate) fn start_by(mut command: Command, directory: &Arc<Directory>, processes: usize) -> Cluster {
+    pub(crate) fn start_by(command: Command, directory: &Arc<Directory>, processes: usize) -> Cluster {
         wait_for_turn();
 
-        let log = File::options().create(true).append(true).open(directory.path().join("log")).unwrap();
-        let mut parent = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log).spawn().unwrap();
-        let stdout = BufReader::new(parent.stdout.take().unwrap());
-        let (sender, lines) = sync_channel(LINES);
-        // Ends when the parent closes its standard output.
-        std::thread::spawn(move || {
-            stdout
-                .lines()
-                .map_while(Result::ok)
-                .take_while(|line| sender.send(line.clone()).is_ok())
-                .for_each(drop);
-        });
+        let parent = Process::spawn(command, directory.path().join("log"));
         let pids = BTreeMap::new();
         let addresses = BTreeMap::new();
-        let mut cluster = Cluster { parent, lines, directory: Arc::clone(directory), pids, addresses };
+        let mut cluster = Cluster { parent, directory: Arc::clone(directory), pids, addresses };
         assert_eq!(cluster.line("export"), format!("export KUBECONFIG={}", cluster.kubeconfig().display()));
         cluster.line("  NAME ");
         while let Some((name, pid, address)) = row(&cluster.line("")) {
@@ -85,10 +67,7 @@ impl Cluster {
     /// Next line that starts with `prefix`.
     pub(crate) fn line(&self, prefix: &str) -> String {
         loop {
-            let line = self
-                .lines
-                .recv_timeout(TIMEOUT)
-                .unwrap_or_else(|_| panic!("no line {prefix:?}\n{}", self.log()));
+            let line = self.parent.line().unwrap_or_else(|| panic!("no line {prefix:?}"));
             if line.starts_with(prefix) {
                 return line;
             }
@@ -120,29 +99,13 @@ impl Cluster {
 
     /// Kills the parent with SIGKILL.
     pub(crate) fn kill_parent(mut self) {
-        self.parent.kill().unwrap();
-        self.parent.wait().unwrap();
+        self.parent.kill();
     }
 
     /// Stops the parent with SIGTERM, and returns its exit status.
     pub(crate) fn stop(mut self) -> ExitStatus {
-        signal(self.parent.id(), "TERM");
-        self.parent.wait().unwrap()
-    }
-
-    fn log(&self) -> String {
-        std::fs::read_to_string(self.directory.path().join("log")).unwrap_or_default()
-    }
-}
-
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        if std::thread::panicking() {
-            println!("log of the cluster:\n{}", self.log());
-        }
-        // The process may have exited already; its children exit with it.
-        let _ = self.parent.kill();
-        let _ = self.parent.wait();
+        self.parent.terminate();
+        self.parent.wait()
     }
 }
 

@@ -2,7 +2,8 @@
 //! them.
 
 use pintle_testkit::eventually;
-use pintle_tests::member::{Member, Plan, good};
+use pintle_testkit::process::Process;
+use pintle_tests::member::{Plan, good};
 use pintle_tests::{Connection, Directory, Protocol, issue, pintle, program};
 use std::process::Command;
 use std::time::Duration;
@@ -15,7 +16,7 @@ async fn both_programs_get_healthy_with_the_flags_of_envtest() {
     let start = |name: &str, flags: String| {
         let mut command = Command::new(assets.path().join(name));
         command.args(flags.split_whitespace());
-        Member::spawn(command, assets.path().join(format!("{name}.log")))
+        Process::spawn(command, assets.path().join(format!("{name}.log")))
     };
     // envtest passes a flag if the help text has it.
     for (name, flag, is_listed) in

@@ -209,7 +209,7 @@ async fn server_keeps_running_if_nobody_reads_its_greeting() {
         project.path().join("ready").exists()
     })
     .await;
-    pintle_tests::program::signal(child.id().unwrap(), "TERM");
+    pintle_testkit::process::signal(child.id().unwrap(), "TERM");
 
     let status = timeout(START_TIMEOUT, child.wait()).await.unwrap().unwrap();
     assert!(status.success(), "{}", log(&project));

@@ -11,7 +11,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use hook::Hook;
 use pintle_meta::value::Map;
 use pintle_storage::suite::free_ports;
-use pintle_tests::member::Member;
+use pintle_testkit::process::Process;
 use pintle_tests::{Apiserver, Directory, Etcd, issue, issue_clients};
 use rcgen::{KeyPair, PKCS_RSA_SHA256};
 use std::fmt::Display;
@@ -79,7 +79,7 @@ pub(crate) enum Program<'a> {
 
 enum Server {
     Pintle(Apiserver),
-    KubeApiserver { process: Member, _etcd: Etcd },
+    KubeApiserver { process: Process, _etcd: Etcd },
 }
 
 /// Stopped on drop, in the order of the fields.
@@ -194,7 +194,7 @@ fn start_server(
             // A loopback address can't be an endpoint of the Service `kubernetes`.
             command.args(["--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none"]);
 
-            let process = Member::spawn(command, directory.path().join("log"));
+            let process = Process::spawn(command, directory.path().join("log"));
             Ok((Server::KubeApiserver { process, _etcd: etcd }, address))
         }
     }

@@ -8,8 +8,8 @@ use crate::args::Args;
 use crate::case::Step;
 use crate::{Fallible, data};
 use pintle_meta::Value;
+use pintle_testkit::process::Process;
 use pintle_tests::Implementation::{Pintle, Stock};
-use pintle_tests::member::Member;
 use pintle_tests::{ControlPlane, ControlPlaneServer};
 use std::cell::Cell;
 use std::path::PathBuf;
@@ -27,7 +27,7 @@ pub(crate) struct Servers {
     pub(super) runs: Cell<u32>,
     upstream: ControlPlaneServer,
     pintle: ControlPlaneServer,
-    _storage: Member,
+    _storage: Process,
     plane: ControlPlane,
 }
 

@@ -1,11 +1,12 @@
 //! Backups saved during writes, and clusters restored from them.
 
-use super::member::{Member, Plan, ctl, fails, good, one};
+use super::member::{Plan, ctl, fails, good, one};
 use futures_util::StreamExt;
 use pintle_storage::{
     Error, KeyRange, KeyValue, Op, RangeRequest, Revision, Storage, Txn, WatchRequest, WatchUpdate,
 };
 use pintle_testkit::eventually;
+use pintle_testkit::process::Process;
 use pintle_tests::Directory;
 use serde_json::Value;
 use std::fs;
@@ -44,7 +45,7 @@ async fn load(storage: Arc<dyn Storage>, stop: Arc<AtomicBool>) -> Vec<(String, 
 }
 
 /// Restores a backup for each member of `plan`, and starts all members.
-pub(crate) async fn restored(backup: &Path, plan: &Plan, directory: &Directory) -> Vec<Member> {
+pub(crate) async fn restored(backup: &Path, plan: &Plan, directory: &Directory) -> Vec<Process> {
     let mut members = Vec::new();
     for index in 0..plan.peers.len() {
         let target = directory.path().join(format!("restored-{index}"));

@@ -84,7 +84,7 @@ async fn check_removes_its_private_copy_of_the_state_on_a_signal() {
         let top: Vec<_> = fs::read_dir(&scratch).unwrap().map(|entry| entry.unwrap()).collect();
         let modes = top.iter().map(|entry| entry.metadata().unwrap().permissions().mode() & 0o777);
         assert_eq!(modes.collect::<Vec<_>>(), [0o700]);
-        pintle_tests::program::signal(child.id(), signal);
+        pintle_testkit::process::signal(child.id(), signal);
         let ended = tokio::task::spawn_blocking(move || child.wait().unwrap()).await.unwrap();
         assert!(ended.code().is_some_and(|code| code > 128), "{signal}: {ended:?}");
         assert!(all_in(&scratch).is_empty(), "{signal}");

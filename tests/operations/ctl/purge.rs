@@ -2,7 +2,8 @@
 
 use pintle_storage::Storage;
 use pintle_testkit::eventually;
-use pintle_tests::member::{Member, Plan, good};
+use pintle_testkit::process::Process;
+use pintle_tests::member::{Plan, good};
 use pintle_tests::{Directory, files_contain};
 
 #[tokio::test]
@@ -10,7 +11,7 @@ async fn compacted_value_is_removed_from_leader_and_followers() {
     let directory = Directory::new();
     let plan = Plan::new(3, "purged");
     let start = |index| plan.start(index, &directory.path().join(Plan::name(index)));
-    let members: Vec<Member> = (0..3).map(start).collect();
+    let members: Vec<Process> = (0..3).map(start).collect();
     plan.healthy().await;
 
     // Long enough to be compressed, once all members have begun with that.
@@ -32,7 +33,7 @@ async fn compacted_value_is_removed_from_leader_and_followers() {
     assert!(!files_contain(directory.path(), "earlier-value"));
 
     drop(members);
-    let _members: Vec<Member> = (0..3).map(start).collect();
+    let _members: Vec<Process> = (0..3).map(start).collect();
     plan.healthy().await;
     assert_eq!(good(plan.ctl("get key").await), "key\ncurrent-value\n");
     assert_eq!(plan.storage().revision().await.unwrap(), revision);

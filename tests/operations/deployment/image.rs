@@ -4,7 +4,7 @@ use super::{TOOLS, can_package, is_root, run, small_tools, succeeds};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_testkit::eventually;
-use pintle_tests::member::Member;
+use pintle_testkit::process::Process;
 use pintle_tests::{Directory, pintle, xtask};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -78,7 +78,7 @@ async fn program_runs_with_the_files_of_the_image_only() {
     server.args(user).args(["/usr/bin/pintle", "apiserver", "--embedded-storage=/var/lib/pintle/storage"]);
     server.args(["--cert-dir=/var/lib/pintle/pki", "--bind-address=127.0.0.1", "--secure-port=0"]);
     server.arg("--advertise-address=127.0.0.1");
-    let server = Member::spawn(server, directory.path().join("server.log"));
+    let server = Process::spawn(server, directory.path().join("server.log"));
     eventually!(server.log().contains("serving address=")).await;
     server.stop().await;
 }

@@ -4,7 +4,7 @@
 use super::{deploy, run, succeeds};
 use pintle_storage::suite::free_ports;
 use pintle_testkit::eventually;
-use pintle_tests::member::Member;
+use pintle_testkit::process::Process;
 use pintle_tests::{Connection, Directory, Protocol, pintle, request, wait_for_turn};
 use regex::{Captures, Regex};
 use std::io;
@@ -22,7 +22,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Directory with certificates, and servers that run with it.
 pub(crate) struct Machine {
     /// First, so that servers end before their directory is deleted.
-    running: Vec<Member>,
+    running: Vec<Process>,
     directory: Directory,
     ports: Ports,
 }
@@ -96,7 +96,7 @@ impl Machine {
     /// Starts a server, which runs until the machine is dropped. Its log is the file `name.log`.
     pub(crate) fn start(&mut self, name: &str, command: Command) {
         let log = self.path(&format!("{name}.log"));
-        self.running.push(Member::spawn(command, log));
+        self.running.push(Process::spawn(command, log));
     }
 
     /// Waits until the API server at this address is ready. Probes and load balancers have no credentials.

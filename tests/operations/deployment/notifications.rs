@@ -2,7 +2,8 @@
 
 use super::read;
 use pintle_storage::suite::free_ports;
-use pintle_tests::member::{Member, Plan, good};
+use pintle_testkit::process::Process;
+use pintle_tests::member::{Plan, good};
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Directory, pintle};
 use std::os::unix::net::UnixDatagram;
@@ -63,7 +64,7 @@ async fn first_member_of_a_cluster_is_ready_before_the_others_start() {
         &format!("--listen-client-urls={}", url(3)),
         &format!("--advertise-client-urls={}", url(3)),
     ]);
-    let member = Member::spawn(command, manager.directory.path().join("log"));
+    let member = Process::spawn(command, manager.directory.path().join("log"));
     assert_eq!(manager.message(), "READY=1\n");
     member.stop().await;
     assert_eq!(manager.message(), "STOPPING=1\n");
@@ -82,7 +83,7 @@ async fn api_server_is_ready_without_its_storage() {
         "--advertise-address=127.0.0.1",
         "--secure-port=0",
     ]);
-    let server = Member::spawn(command, manager.directory.path().join("log"));
+    let server = Process::spawn(command, manager.directory.path().join("log"));
     assert_eq!(manager.message(), "READY=1\n");
     server.stop().await;
     assert_eq!(manager.message(), "STOPPING=1\n");

@@ -3,7 +3,8 @@
 use super::{CONFIG_MAPS, config_map};
 use pintle_storage::Storage;
 use pintle_storage::etcd::{Etcd, Options};
-use pintle_tests::member::{Member, Plan};
+use pintle_testkit::process::Process;
+use pintle_tests::member::Plan;
 use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, request};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -24,7 +25,7 @@ async fn requests_wait_for_elections() {
     let directory = Directory::new();
     let plan = Plan::new(MEMBERS, "elections");
     let data_dir = |index: usize| -> PathBuf { directory.path().join(Plan::name(index)) };
-    let mut members: Vec<Option<Member>> =
+    let mut members: Vec<Option<Process>> =
         (0..MEMBERS).map(|index| Some(plan.start(index, &data_dir(index)))).collect();
     plan.healthy().await;
     let server = Apiserver::start(&[&format!("--etcd-servers={}", plan.clients.join(","))]);

@@ -3,7 +3,8 @@
 use super::{CONFIG_MAPS, config_map, resource_version};
 use futures_util::future::join_all;
 use pintle_storage::{Op, Storage, Txn};
-use pintle_tests::member::{Member, Plan, one};
+use pintle_testkit::process::Process;
+use pintle_tests::member::{Plan, one};
 use pintle_tests::{Apiserver, Directory, TOKEN, pintle};
 use std::process::Command;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -121,7 +122,7 @@ async fn empty_member_that_responded_first_is_given_up() {
     command.arg("--data-dir").arg(directory.path().join("empty"));
     command.args(["--listen-client-urls", &empty.clients[0], "--advertise-client-urls", &empty.clients[0]]);
     command.args(["--listen-peer-urls", &empty.peers[0], "--initial-advertise-peer-urls", &plan.peers[0]]);
-    let _empty_member = Member::spawn(command, directory.path().join("empty.log"));
+    let _empty_member = Process::spawn(command, directory.path().join("empty.log"));
     let server = start_server(&[empty.clients.clone(), plan.clients.clone()].concat()).await;
 
     let _member = plan.start(0, &directory.path().join("first"));
@@ -153,7 +154,7 @@ async fn start_server(endpoints: &[String]) -> Apiserver {
     server
 }
 
-async fn start_member(plan: &Plan, directory: &Directory) -> Member {
+async fn start_member(plan: &Plan, directory: &Directory) -> Process {
     let member = plan.start(0, &directory.path().join("other"));
     plan.healthy().await;
     member

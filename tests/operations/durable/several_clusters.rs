@@ -5,7 +5,8 @@ use futures_util::future::try_join_all;
 use pintle_meta::{Object, Value};
 use pintle_storage::{KeyRange, Op, RangeRequest, Storage, Txn};
 use pintle_testkit::eventually;
-use pintle_tests::member::{Member, Plan, ctl, fails, good};
+use pintle_testkit::process::Process;
+use pintle_tests::member::{Plan, ctl, fails, good};
 use pintle_tests::{Apiserver, Cluster, Directory, wait_for_turn};
 use std::path::Path;
 use std::time::Duration;
@@ -245,7 +246,7 @@ async fn objects_move_out_of_a_cluster_with_billions_of_revisions() {
 }
 
 /// Replaces a member by one in `directory` that has its data, and a revision that is higher by `bump`.
-async fn restore(plan: &Plan, member: Member, directory: &Path, bump: &str) -> Member {
+async fn restore(plan: &Plan, member: Process, directory: &Path, bump: &str) -> Process {
     let backup = directory.with_extension("db").display().to_string();
     good(plan.ctl(&format!("snapshot save {backup}")).await);
     drop(member);

@@ -2,13 +2,12 @@
 
 use pintle_storage::suite::free_ports;
 use pintle_testkit::eventually;
+use pintle_testkit::process::Process;
 use pintle_tests::member::timeout_flags;
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Directory, pintle};
 use std::ffi::{OsStr, OsString};
-use std::fs::File;
-use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 /// Time limit for one command.
@@ -16,13 +15,13 @@ const COMMAND_MAX: Duration = Duration::from_secs(120);
 
 /// Running member, and etcdctl for it; killed on drop.
 pub(crate) struct Side {
-    pub(crate) name: &'static str,
+    /// First, so that it ends before its directory is deleted.
+    _member: Process,
     pub(crate) client: String,
     pub(crate) peer: String,
     pub(crate) directory: Directory,
     /// Flags for all etcdctl commands.
     flags: Vec<String>,
-    member: Child,
 }
 
 impl Side {
@@ -31,7 +30,7 @@ impl Side {
         let binary = std::env::var_os("PINTLE_TEST_ETCD").filter(|name| !name.is_empty());
         let mut command = Command::new(binary.unwrap_or_else(|| "etcd".into()));
         command.env("ETCD_UNSUPPORTED_ARCH", std::env::consts::ARCH).args(["--logger", "zap"]);
-        Side::start("etcd", command, &[]).await
+        Side::start("http", command, &[]).await
     }
 
     /// Starts a member of pintle.
@@ -44,36 +43,26 @@ impl Side {
     pub(crate) async fn pintle_with(scheme: &str, flags: &[&str], etcdctl: &[&str]) -> Side {
         let mut command = Command::new(pintle());
         command.args(["storage", "--disk-reserve-bytes", "0", "-v", "4"]).args(flags);
-        Side::start_on(scheme, "pintle", command, etcdctl).await
+        Side::start(scheme, command, etcdctl).await
     }
 
-    async fn start(name: &'static str, command: Command, etcdctl: &[&str]) -> Side {
-        Side::start_on("http", name, command, etcdctl).await
-    }
-
-    async fn start_on(scheme: &str, name: &'static str, mut command: Command, etcdctl: &[&str]) -> Side {
+    async fn start(scheme: &str, mut command: Command, etcdctl: &[&str]) -> Side {
         let directory = Directory::new();
         let ports = free_ports(2).unwrap();
         let [client, peer] = [ports[0], ports[1]].map(|port| format!("127.0.0.1:{port}"));
         let client = format!("{scheme}://{client}");
         let peer = format!("http://{peer}");
-        let log = File::options().create(true).append(true).open(directory.path().join("log")).unwrap();
         command.current_dir(directory.path()).args(["--name", "one", "--data-dir", "data"]);
         command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
         command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
         command.args(["--initial-cluster", &format!("one={peer}")]);
         command.args(["--heartbeat-interval", "50", "--election-timeout", "500"]);
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
-        let member = command.spawn().unwrap();
+        let member = Process::spawn(command, directory.path().join("log"));
+
         let flags = etcdctl.iter().map(|flag| (*flag).to_owned()).collect();
-        let side = Side { name, client, peer, directory, flags, member };
+        let side = Side { _member: member, client, peer, directory, flags };
         side.healthy().await;
         side
-    }
-
-    /// Path of a file in the member's directory.
-    pub(crate) fn path(&self, name: &str) -> PathBuf {
-        self.directory.path().join(name)
     }
 
     /// Runs etcdctl with this standard input.
@@ -101,17 +90,6 @@ impl Side {
             if is_listed { Ok(()) } else { Err(format!("{ended:#?}")) }
         })
         .await;
-    }
-}
-
-impl Drop for Side {
-    fn drop(&mut self) {
-        // The process may have exited already.
-        let _ = self.member.kill();
-        let _ = self.member.wait();
-        if std::thread::panicking() {
-            println!("{}:\n{}", self.name, std::fs::read_to_string(self.path("log")).unwrap_or_default());
-        }
     }
 }
 

@@ -6,7 +6,7 @@ use super::pods::{Node, Pod};
 use pintle_meta::Value;
 use pintle_storage::suite::free_ports;
 use pintle_testkit::eventually;
-use pintle_tests::member::Member;
+use pintle_testkit::process::Process;
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Connection, Protocol, Reply, request, wait_for_turn};
 use std::collections::BTreeMap;
@@ -26,7 +26,7 @@ pub(crate) const MEMBERS: [&str; 3] = ["pintle-storage-0", "pintle-storage-1", "
 /// A release of the chart, whose pods are processes.
 pub(crate) struct Cluster {
     /// Running pods by name. First, so that they end before the directory of the node is deleted.
-    pub(crate) running: BTreeMap<String, Member>,
+    pub(crate) running: BTreeMap<String, Process>,
     pub(crate) node: Node,
     pub(crate) objects: Vec<Value>,
     port: u16,
@@ -79,7 +79,7 @@ impl Cluster {
     pub(crate) fn start(&mut self, names: &[&str]) {
         for name in names {
             let pod = self.pod(name);
-            let started = Member::spawn(self.node.command(&pod), self.node.log(&pod));
+            let started = Process::spawn(self.node.command(&pod), self.node.log(&pod));
             self.running.insert((*name).to_owned(), started);
         }
     }

@@ -2,7 +2,8 @@
 
 use super::incidents;
 use pintle_testkit::eventually;
-use pintle_tests::member::{Member, Plan};
+use pintle_testkit::process::Process;
+use pintle_tests::member::Plan;
 use pintle_tests::{Apiserver, Connection, Directory, Protocol, issue, issue_clients, request};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -23,7 +24,7 @@ pub(crate) struct Cluster {
     /// `ca.crt`, `monitoring.crt` and `monitoring.key`.
     pub(crate) certificates: Directory,
     _clients: JoinSet<()>,
-    _members: Vec<Member>,
+    _members: Vec<Process>,
     _data: Directory,
 }
 

@@ -5,7 +5,7 @@ use super::expressions::{RULES, source};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_storage::suite::free_ports;
-use pintle_tests::member::Member;
+use pintle_testkit::process::Process;
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Connection, Directory, Protocol};
 use regex::Regex;
@@ -22,7 +22,7 @@ pub(crate) struct Prometheus {
     url: String,
     /// Time until which all series must exist.
     deadline: Instant,
-    _process: Member,
+    _process: Process,
     _directory: Directory,
 }
 
@@ -57,7 +57,7 @@ impl Prometheus {
         command.arg(format!("--config.file={}", config.display()));
         command.arg(format!("--storage.tsdb.path={}", directory.path().join("data").display()));
         command.arg(format!("--web.listen-address={address}"));
-        let process = Member::spawn(command, directory.path().join("log"));
+        let process = Process::spawn(command, directory.path().join("log"));
         let deadline = Instant::now() + TIMEOUT;
         Prometheus { url: format!("http://{address}"), deadline, _process: process, _directory: directory }
     }

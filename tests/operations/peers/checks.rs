@@ -5,7 +5,7 @@ use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use pintle_meta::Value;
 use pintle_meta::value::{parse, to_json};
-use pintle_tests::member::Member;
+use pintle_testkit::process::Process;
 use pintle_tests::{ControlPlane, Implementation, TOKEN, request};
 use std::time::Duration;
 use tokio::time::timeout;
@@ -114,9 +114,9 @@ pub(super) async fn lists_are_consistent(writer: &mut Api, reader: &mut Api) {
 pub(super) async fn server_outlives_storage(
     plane: &ControlPlane,
     api: &mut Api,
-    storage: Member,
+    storage: Process,
     implementation: Implementation,
-) -> Member {
+) -> Process {
     let before = api.ok("POST", CONFIG_MAPS, &config_map("before-outage", "outage")).await;
     let mut watch = Watch::open(api, CONFIG_MAPS, resource_version(&before)).await;
 

@@ -4,7 +4,8 @@
 
 use super::run;
 use pintle_testkit::eventually;
-use pintle_tests::member::{Member, Plan, fails, good, one};
+use pintle_testkit::process::Process;
+use pintle_tests::member::{Plan, fails, good, one};
 use pintle_tests::{Directory, issue, pintle};
 use serde_json::json;
 use std::process::Command;
@@ -31,7 +32,7 @@ async fn member_joins_with_the_environment_that_member_add_prints() {
     command.env("ETCD_DATA_DIR", directory.path().join("2")).env("ETCD_LISTEN_PEER_URLS", &all.peers[2]);
     command.env("ETCD_LISTEN_CLIENT_URLS", &all.clients[2]).env("ETCD_NONSENSE", "hidden");
     command.env("ETCD_ADVERTISE_CLIENT_URLS", &all.clients[2]).env("ETCD_DISCOVERY_PASSWORD", "hidden");
-    let joined = Member::spawn(command, directory.path().join("2.log"));
+    let joined = Process::spawn(command, directory.path().join("2.log"));
     all.healthy().await;
     let members = good(all.ctl("member list").await);
     assert_eq!(members.matches(", started, ").count(), 3, "{members}");
@@ -79,7 +80,7 @@ async fn member_starts_with_the_flags_of_kubeadm() {
         "--tls-min-version=TLS1.2".to_owned(),
         format!("--trusted-ca-file={}", file("ca.crt")),
     ]);
-    let member = Member::spawn(command, directory.path().join("member.log"));
+    let member = Process::spawn(command, directory.path().join("member.log"));
     let ca = file("ca.crt");
     let certificate = file("client.crt");
     let key = file("client.key");
@@ -124,7 +125,7 @@ async fn flags_take_precedence_over_the_environment() {
     command.args(["storage", "--name", "member-0", "--data-dir"]).arg(directory.path().join("first"));
     command.args(["--listen-peer-urls", &plan.peers[0], "--initial-advertise-peer-urls", &plan.peers[0]]);
     command.args(["--listen-client-urls", &plan.clients[0], "--advertise-client-urls", &plan.clients[0]]);
-    let member = Member::spawn(command, directory.path().join("again.log"));
+    let member = Process::spawn(command, directory.path().join("again.log"));
     plan.healthy().await;
     assert!(good(plan.ctl("member list").await).contains("member-0"));
     assert!(member.log().contains("sets the same flags: ETCD_NAME"), "{}", member.log());
@@ -153,7 +154,7 @@ async fn configuration_file_with_all_sections_is_accepted() {
     std::fs::write(&file, settings.to_string()).unwrap();
     let mut command = Command::new(pintle());
     command.args(["storage", "--config-file"]).arg(&file);
-    let _member = Member::spawn(command, directory.path().join("log"));
+    let _member = Process::spawn(command, directory.path().join("log"));
     plan.healthy().await;
 
     let mut socket = TcpStream::connect(http_only.clients[0].trim_start_matches("http://")).await.unwrap();

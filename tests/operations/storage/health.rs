@@ -2,7 +2,8 @@
 
 use pintle_storage::{Error, Op, Storage, Txn};
 use pintle_testkit::eventually;
-use pintle_tests::member::{Member, Plan, one};
+use pintle_testkit::process::Process;
+use pintle_tests::member::{Plan, one};
 use pintle_tests::{Connection, Directory, Protocol, Reply, request};
 
 async fn get(url: &str, path: &str) -> Reply {
@@ -61,7 +62,7 @@ async fn the_first_member_of_a_new_cluster_is_live() {
 async fn a_member_without_a_majority_is_live_but_not_ready() {
     let directory = Directory::new();
     let plan = Plan::new(3, "majority");
-    let mut members: Vec<Member> =
+    let mut members: Vec<Process> =
         (0..3).map(|index| plan.start(index, &directory.path().join(index.to_string()))).collect();
     plan.healthy().await;
     members.truncate(1);

@@ -3,7 +3,8 @@
 
 use pintle_storage::{Error, KeyRange, Op, RangeRequest, Storage, Txn};
 use pintle_testkit::eventually;
-use pintle_tests::member::{Member, Plan, good};
+use pintle_testkit::process::Process;
+use pintle_tests::member::{Plan, good};
 use pintle_tests::{Directory, pintle, released};
 use std::path::Path;
 use std::process::Command;
@@ -29,7 +30,7 @@ async fn members_are_upgraded_one_by_one() {
     let flags = ["--initial-cluster", &cluster];
     let data = |index: usize| directory.path().join(index.to_string());
     let start = |program: &Path, index| plan.start_program(program, index, &data(index), &flags);
-    let mut members: Vec<Option<Member>> = (0..3).map(|index| Some(start(&old, index))).collect();
+    let mut members: Vec<Option<Process>> = (0..3).map(|index| Some(start(&old, index))).collect();
     plan.healthy().await;
     let lease = plan.storage().lease_grant(Duration::from_secs(3600), None).await.unwrap();
     plan.storage().txn(Txn::new().then(Op::put_leased("leased", "x", lease.id))).await.unwrap();

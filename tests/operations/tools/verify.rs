@@ -69,7 +69,7 @@ async fn assert_fault_is_found(fault: Fault, guarantee: &str) {
 
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
     timeout(RUN_MAX, proxy.injected()).await.expect("the workload lets the fault happen");
-    pintle_tests::program::signal(child.id().unwrap(), "INT");
+    pintle_testkit::process::signal(child.id().unwrap(), "INT");
     let output = timeout(RUN_MAX, child.wait_with_output()).await.unwrap().unwrap();
 
     let printed = String::from_utf8([output.stderr, output.stdout].concat()).unwrap();

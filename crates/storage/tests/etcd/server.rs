@@ -1,7 +1,7 @@
 //! Runs etcd: a single member on a unix socket or on loopback, with a temporary data directory.
 
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -10,6 +10,7 @@ use pintle_storage::Storage;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::suite::free_ports;
 use pintle_testkit::eventually;
+use pintle_testkit::process::Process;
 
 /// Path of the etcd binary, instead of the one in PATH.
 const BINARY: &str = "PINTLE_TEST_ETCD";
@@ -18,7 +19,7 @@ const BINARY: &str = "PINTLE_TEST_ETCD";
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) struct Server {
-    process: Child,
+    process: Process,
     directory: PathBuf,
     endpoint: String,
 }
@@ -74,19 +75,16 @@ impl Server {
     }
 
     fn run(directory: PathBuf, url: &str, endpoint: &str, more: &[&str]) -> Server {
-        let log = std::fs::File::create(directory.join("log")).expect("the directory can be written");
-        let process = Command::new(binary())
+        let mut command = Command::new(binary());
+        command
             .current_dir(&directory)
             .args(["--data-dir", "data", "--logger", "zap"])
             .args(["--listen-client-urls", url, "--advertise-client-urls", url])
             .args(["--heartbeat-interval", "50", "--election-timeout", "500"])
             .arg(progress_flag())
-            .args(more)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(log)
-            .spawn()
-            .expect("etcd starts");
+            .args(more);
+
+        let process = Process::spawn(command, directory.join("log"));
         Server { process, directory, endpoint: endpoint.to_owned() }
     }
 
@@ -108,9 +106,12 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        let ended = self.process.kill().and_then(|()| self.process.wait());
-        let removed = std::fs::remove_dir_all(&self.directory);
-        if let (Err(error), _) | (_, Err(error)) = (ended.map(|_| ()), removed) {
+        self.process.kill();
+
+        // After a failure, the process prints its log from there.
+        if !std::thread::panicking()
+            && let Err(error) = std::fs::remove_dir_all(&self.directory)
+        {
             super::log(&format!("etcd in {} was not cleared away: {error}", self.directory.display()));
         }
     }

@@ -3,7 +3,8 @@
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
 use pintle_testkit::eventually;
-use pintle_tests::member::{self, Member};
+use pintle_testkit::process::Process;
+use pintle_tests::member;
 use pintle_tests::{Apiserver, Balancer, Directory, TOKEN, issue, wait_for_turn};
 use std::net::SocketAddr;
 
@@ -11,7 +12,7 @@ use std::net::SocketAddr;
 pub(super) struct Cluster {
     servers: Vec<Apiserver>,
     balancer: Balancer,
-    _storage: Member,
+    _storage: Process,
     directory: Directory,
 }
 

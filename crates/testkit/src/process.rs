@@ -1,0 +1,119 @@
+//! Servers as child processes of a test.
+//!
+//! A process writes its log to a file itself, and waits for each line, so a test sees what was logged before a
+//! response. With a pipe, the reader could be behind, and the server would drop lines while it is.
+#![allow(clippy::print_stdout, reason = "a failed test prints the logs of its processes")]
+
+use parking_lot::Mutex;
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader};
+use std::path::PathBuf;
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
+use std::time::Duration;
+
+/// Time limit for the next line of standard output.
+const LINE_TIMEOUT: Duration = Duration::from_secs(300);
+/// Number of unread lines of standard output that are kept.
+const LINES_MAX: usize = 1024;
+
+/// Running process. On drop, it is killed, and prints its log if the test has failed.
+#[derive(Debug)]
+pub struct Process {
+    child: Child,
+    log: PathBuf,
+    lines: Mutex<Receiver<String>>,
+}
+
+impl Process {
+    /// Starts a command without standard input, and appends its standard error to the file `log`.
+    pub fn spawn(mut command: Command, log: PathBuf) -> Process {
+        let stderr = File::options().create(true).append(true).open(&log).unwrap();
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(stderr);
+        let mut child = command.spawn().unwrap_or_else(|error| panic!("{command:?}: {error}"));
+
+        let stdout = BufReader::new(child.stdout.take().unwrap());
+        let (sender, lines) = sync_channel(LINES_MAX);
+        // Ends when the process closes its standard output.
+        std::thread::spawn(move || {
+            for line in stdout.lines().map_while(Result::ok) {
+                // Most tests read no lines, which must not block the process.
+                let _ = sender.try_send(line);
+            }
+        });
+
+        Process { child, log, lines: Mutex::new(lines) }
+    }
+
+    /// Process ID.
+    pub fn id(&self) -> u32 {
+        self.child.id()
+    }
+
+    /// Blocks until the next line of standard output; `None` after the last.
+    #[track_caller]
+    pub fn line(&self) -> Option<String> {
+        let received = self.lines.lock().recv_timeout(LINE_TIMEOUT);
+        assert!(received != Err(RecvTimeoutError::Timeout), "the process prints no line");
+        received.ok()
+    }
+
+    /// Complete lines of the log. The process may be in the middle of the next one.
+    pub fn log(&self) -> String {
+        let bytes = fs::read(&self.log).unwrap();
+        let end = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
+        String::from_utf8_lossy(&bytes[..end]).into_owned()
+    }
+
+    /// Whether the process has exited.
+    pub fn has_ended(&mut self) -> bool {
+        self.child.try_wait().unwrap().is_some()
+    }
+
+    /// Sends SIGKILL, unless the process has exited, and blocks until it has.
+    pub fn kill(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+
+    /// Sends SIGTERM.
+    pub fn terminate(&self) {
+        signal(self.id(), "TERM");
+    }
+
+    /// Blocks until the process exits.
+    pub fn wait(&mut self) -> ExitStatus {
+        self.child.wait().unwrap()
+    }
+
+    /// Like `wait`, while the other tasks of the test go on. Returns the exit code and the log.
+    pub async fn ended(mut self) -> (Option<i32>, String) {
+        let wait = move || (self.wait().code(), self.log());
+        tokio::task::spawn_blocking(wait).await.unwrap()
+    }
+
+    /// Sends SIGTERM and waits for a successful exit.
+    pub async fn stop(self) {
+        self.terminate();
+        let (code, log) = self.ended().await;
+        assert!(code == Some(0), "the process failed to shut down:\n{log}");
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        self.kill();
+
+        if std::thread::panicking() {
+            let log = fs::read(&self.log).unwrap_or_default();
+            println!("{}:\n{}", self.log.display(), String::from_utf8_lossy(&log));
+        }
+    }
+}
+
+/// Sends a signal, such as `TERM`, to a process. Small systems have `kill` only in the shell.
+pub fn signal(pid: u32, name: &str) {
+    let mut shell = Command::new("sh");
+    shell.args(["-c", &format!("kill -s {name} {pid}")]);
+    assert!(shell.status().unwrap().success(), "{shell:?}");
+}
