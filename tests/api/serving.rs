@@ -5,6 +5,7 @@ use crate::metrics::scrape::Scrape;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_testkit::eventually;
+use pintle_testkit::pki::private_key;
 use pintle_tests::{Apiserver, Cluster, Directory, Protocol, TOKEN, request};
 use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
 use rustls::crypto::{CryptoProvider, SupportedKxGroup};
@@ -64,7 +65,7 @@ async fn tls_12_needs_a_classical_key_exchange() {
 #[tokio::test]
 async fn clients_are_told_the_external_address_and_browsers_their_rules() {
     let directory = Directory::new();
-    let key = directory.write("sa.key", &rcgen::KeyPair::generate().unwrap().serialize_pem());
+    let key = directory.write("sa.key", &private_key());
     let mut cluster = Cluster::start_with(&[
         MEMORY,
         "--external-hostname=api.example.com",

@@ -1,9 +1,6 @@
 //! Issues certificates for members and clients, and serves TLS with them.
 
-use rcgen::{
-    BasicConstraints, CertificateParams, CertifiedIssuer, DistinguishedName, DnType, ExtendedKeyUsagePurpose,
-    IsCa, KeyPair,
-};
+use pintle_testkit::pki::{Authority, Subject};
 use rustls::ServerConfig;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -16,10 +13,8 @@ use tokio_rustls::TlsAcceptor;
 pub fn issue(directory: &Path, hosts: &[&str]) {
     let authority = authority(directory);
     for host in hosts {
-        let mut params = CertificateParams::new(["127.0.0.1".to_owned(), format!("{host}.local")]).unwrap();
-        params.extended_key_usages =
-            vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-        write(directory, host, &params, &authority);
+        let subject = Subject::hosts(&["127.0.0.1", &format!("{host}.local")]);
+        authority.issue(subject).write(directory, host);
     }
 }
 
@@ -38,31 +33,12 @@ pub fn acceptor(directory: &Path, host: &str) -> TlsAcceptor {
 pub fn issue_clients(directory: &Path, clients: &[(&str, &str, &str)]) {
     let authority = authority(directory);
     for (name, user, group) in clients {
-        let mut params = CertificateParams::default();
-        params.distinguished_name = DistinguishedName::new();
-        params.distinguished_name.push(DnType::OrganizationName, *group);
-        params.distinguished_name.push(DnType::CommonName, *user);
-        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-        write(directory, name, &params, &authority);
+        authority.issue(Subject::default().user(user, group)).write(directory, name);
     }
 }
 
-fn authority(directory: &Path) -> CertifiedIssuer<'static, KeyPair> {
-    let mut params = CertificateParams::new([]).unwrap();
-    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    let authority = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+fn authority(directory: &Path) -> Authority {
+    let authority = Authority::generate();
     std::fs::write(directory.join("ca.crt"), authority.pem()).unwrap();
     authority
-}
-
-fn write(
-    directory: &Path,
-    name: &str,
-    params: &CertificateParams,
-    authority: &CertifiedIssuer<'static, KeyPair>,
-) {
-    let key = KeyPair::generate().unwrap();
-    let certificate = params.signed_by(&key, authority).unwrap();
-    std::fs::write(directory.join(format!("{name}.crt")), certificate.pem()).unwrap();
-    std::fs::write(directory.join(format!("{name}.key")), key.serialize_pem()).unwrap();
 }

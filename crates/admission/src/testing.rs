@@ -14,8 +14,8 @@ use pintle_meta::{GroupVersion, GroupVersionKind, Object, Status, Value};
 use pintle_resources::ResourceEndpoint;
 use pintle_schema::resource::Scope;
 use pintle_schema::{Resource, Struct, decode, form};
+use pintle_testkit::pki::Subject;
 use pintle_transport::WebhookError;
-use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
 use std::sync::Arc;
 
 /// Lister with fixed objects and rights.
@@ -81,12 +81,7 @@ pub(super) fn started<T>(
 
 /// CertificateSigningRequest `c` with this subject.
 pub(super) fn certificate_request(signer: &str, user: &str, group: &str) -> String {
-    let mut params = CertificateParams::default();
-    params.distinguished_name = DistinguishedName::new();
-    params.distinguished_name.push(DnType::CommonName, user);
-    params.distinguished_name.push(DnType::OrganizationName, group);
-
-    let request = params.serialize_request(&KeyPair::generate().unwrap()).unwrap().pem().unwrap();
+    let request = Subject::default().user(user, group).request().pem;
     let request = pintle_meta::base64::encode(request.as_bytes());
     format!(
         r#"{{"metadata":{{"name":"c"}},"spec":{{"request":"{request}","signerName":"{signer}","usages":["client auth"]}}}}"#

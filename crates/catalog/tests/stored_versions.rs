@@ -1,14 +1,13 @@
 //! Objects that are stored in another version than today's storage version, in JSON and in protobuf.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
-use pintle_samples::recordings;
-
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Object, Value, base64};
+use pintle_samples::recordings;
 use pintle_schema::form::{self, StoredError};
 use pintle_schema::{Resource, decode, protobuf, serve, yaml};
-use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
+use pintle_testkit::pki::Subject;
 use std::collections::BTreeSet;
 
 #[test]
@@ -109,7 +108,6 @@ fn signer_of_a_v1beta1_request_follows_from_its_content() {
     const CLIENT: &str = "kubernetes.io/kube-apiserver-client-kubelet";
     const SERVING: &str = "kubernetes.io/kubelet-serving";
     const UNKNOWN: &str = "kubernetes.io/legacy-unknown";
-    let key = KeyPair::generate().unwrap();
     for (organization, name, hosts, usages, wanted) in [
         ("system:nodes", "system:node:a", &[][..], "client auth", CLIENT),
         ("system:nodes", "system:node:a", &[], "client auth, key encipherment", CLIENT),
@@ -120,12 +118,8 @@ fn signer_of_a_v1beta1_request_follows_from_its_content() {
         ("system:nodes", "a", &[], "client auth", UNKNOWN),
         ("system:masters", "system:node:a", &[], "client auth", UNKNOWN),
     ] {
-        let hosts: Vec<String> = hosts.iter().map(|host| (*host).to_owned()).collect();
-        let mut parameters = CertificateParams::new(hosts).unwrap();
-        parameters.distinguished_name = DistinguishedName::new();
-        parameters.distinguished_name.push(DnType::OrganizationName, organization);
-        parameters.distinguished_name.push(DnType::CommonName, name);
-        let request = base64::encode(parameters.serialize_request(&key).unwrap().pem().unwrap().as_bytes());
+        let request = Subject::hosts(hosts).user(name, organization).request();
+        let request = base64::encode(request.pem.as_bytes());
 
         let stored = document(&format!(
             "{{apiVersion: certificates.k8s.io/v1beta1, kind: CertificateSigningRequest,

@@ -7,6 +7,7 @@
 pub mod generated_page;
 pub mod grpc;
 pub mod kms_plugin;
+pub mod pki;
 pub mod polling;
 pub mod process;
 pub mod published_metrics;

@@ -1,6 +1,7 @@
 //! Kubelets: what their certificates allow under `--authorization-mode=Node,RBAC`, and who signs them.
 
 use super::ready;
+use pintle_testkit::pki::{Subject, private_key};
 use pintle_tests::{Apiserver, Directory, Protocol, Reply, issue_clients, request};
 
 const PODS: &str = "/api/v1/namespaces/default/pods";
@@ -21,7 +22,7 @@ impl Cluster {
             files.path(),
             &[("n1", "system:node:n1", nodes), ("n2", "system:node:n2", nodes), ("bob", "bob", "dev")],
         );
-        let key = files.write("tokens.key", &rcgen::KeyPair::generate().unwrap().serialize_pem());
+        let key = files.write("tokens.key", &private_key());
         let server = ready(&[
             "--service-account-issuer=https://kubernetes.test",
             &format!("--service-account-key-file={}", key.display()),
@@ -180,8 +181,7 @@ async fn kubelet_can_not_delete_its_node_through_an_owner() {
 #[tokio::test]
 async fn certificates_are_approved_and_signed_with_rights_for_the_signer() {
     let cluster = Cluster::start().await;
-    let key = rcgen::KeyPair::generate().unwrap();
-    let csr = rcgen::CertificateParams::default().serialize_request(&key).unwrap().pem().unwrap();
+    let csr = Subject::default().request().pem;
     let csr = pintle_meta::base64::encode(csr.as_bytes());
     let object = format!(
         r#"{{"metadata":{{"name":"c"}},"spec":{{"request":"{csr}","signerName":"example.com/signer","usages":["client auth"],

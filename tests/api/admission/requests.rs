@@ -4,6 +4,7 @@ use super::{
     Backend, CONFIG_MAPS, DEPLOYMENTS, PODS, allow, configure, deployment, named, patch, pod, respond, start,
 };
 use pintle_meta::{Object, Value};
+use pintle_testkit::pki::private_key;
 use pintle_tests::{Cluster, Directory, Planned};
 use serde_json::{Value as Json, json};
 
@@ -208,7 +209,7 @@ async fn patch_that_changes_nothing_causes_a_reinvocation_only_after_a_new_time(
 #[tokio::test]
 async fn token_request_gets_its_defaults_after_a_patch() {
     let files = Directory::new();
-    let key = files.write("tokens.key", &rcgen::KeyPair::generate().unwrap().serialize_pem());
+    let key = files.write("tokens.key", &private_key());
     let mut cluster = start(&[
         "--service-account-issuer=https://kubernetes.test",
         &format!("--service-account-key-file={}", key.display()),

@@ -2,8 +2,9 @@
 
 use pintle_meta::base64;
 use pintle_testkit::eventually;
+use pintle_testkit::pki::{Subject, private_key};
 use pintle_tests::{Apiserver, Directory, Planned, WebhookServer, issue};
-use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair, SigningKey};
+use rcgen::{KeyPair, SigningKey};
 use std::fs;
 
 const MEMORY: &str = "--embedded-storage=memory";
@@ -12,10 +13,7 @@ const REQUESTS: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests?
 const CUT: &str = "-----BEGIN CERTIFICATE-----\nMIIBAAAA\n";
 
 fn request_for(group: &str) -> String {
-    let mut params = CertificateParams::default();
-    params.distinguished_name = DistinguishedName::new();
-    params.distinguished_name.push(DnType::OrganizationName, group);
-    params.serialize_request(&KeyPair::generate().unwrap()).unwrap().pem().unwrap()
+    Subject::default().user("a", group).request().pem
 }
 
 /// Valid request whose subject has an empty set before `O=system:masters`.
@@ -96,7 +94,7 @@ async fn private_key_in_a_ca_file_is_not_published() {
     let directory = Directory::new();
     issue(directory.path(), &[]);
     let certificate = fs::read_to_string(directory.path().join("ca.crt")).unwrap();
-    let key = KeyPair::generate().unwrap().serialize_pem();
+    let key = private_key();
     let file = directory.write("bundle.pem", &format!("{certificate}{key}{CUT}"));
     let server = Apiserver::start(&[MEMORY, &format!("--client-ca-file={}", file.display())]);
 

@@ -10,6 +10,7 @@
 
 use pintle_meta::Value;
 use pintle_meta::value::parse;
+use pintle_testkit::pki::private_key;
 use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, request};
 use std::cmp::Reverse;
 
@@ -138,7 +139,7 @@ async fn replay(file: &str, is_enabled: bool, storage: &str) {
 async fn start(file: &str, is_enabled: bool, storage: &str, files: &Directory) -> Apiserver {
     let gates = file.lines().filter_map(|line| line.strip_prefix("# ")).filter(|name| !name.contains(' '));
     let gates: Vec<String> = gates.map(|name| format!("{name}={is_enabled}")).collect();
-    let key = files.write("tokens.key", &rcgen::KeyPair::generate().unwrap().serialize_pem());
+    let key = files.write("tokens.key", &private_key());
 
     let server = Apiserver::start(&[
         &format!("--feature-gates={}", gates.join(",")),

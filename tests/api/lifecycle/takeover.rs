@@ -5,6 +5,7 @@ use http_body_util::BodyExt;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_testkit::eventually;
+use pintle_testkit::pki::Subject;
 use pintle_tests::{
     Apiserver, Balancer, Connection, Directory, Protocol, TOKEN, member, request, wait_for_turn,
     was_not_processed,
@@ -27,9 +28,9 @@ async fn another_server_takes_over_without_a_failed_request() {
     wait_for_turn();
 
     let directory = Directory::new();
-    let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-    let certificate = directory.write("server.crt", &made.cert.pem());
-    let key = directory.write("server.key", &made.signing_key.serialize_pem());
+    let signed = Subject::hosts(&["127.0.0.1"]).self_signed();
+    let certificate = directory.write("server.crt", &signed.certificate);
+    let key = directory.write("server.key", &signed.key);
     let (storage, _member) = member::one(&directory).await;
     let flags = [
         format!("--etcd-servers={}", storage.clients[0]),

@@ -2,6 +2,7 @@
 
 use super::client::World;
 use parking_lot::Mutex;
+use pintle_testkit::pki::Subject;
 use pintle_testkit::process::Process;
 use pintle_tests::member::Plan;
 use pintle_tests::{Apiserver, Balancer, Directory, pintle, wait_for_turn};
@@ -37,9 +38,7 @@ impl Fleet {
         wait_for_turn();
 
         let directory = Directory::new();
-        let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-        directory.write("server.crt", &made.cert.pem());
-        directory.write("server.key", &made.signing_key.serialize_pem());
+        Subject::hosts(&["127.0.0.1"]).self_signed().write(directory.path(), "server");
         let plan = Plan::new(members, "fleet");
         let balancer = Balancer::start().await;
         let program = program.to_owned();

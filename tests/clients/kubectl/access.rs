@@ -2,7 +2,7 @@
 
 use super::{run, shop};
 use pintle_meta::base64;
-use rcgen::{CertificateParams, DnType, KeyPair};
+use pintle_testkit::pki::Subject;
 
 #[tokio::test]
 async fn auth_commands_show_user_and_rights() {
@@ -64,9 +64,7 @@ async fn tokens_are_created_for_service_accounts() {
 #[tokio::test]
 async fn certificate_signing_requests_are_approved_and_denied() {
     shop!(kubectl, server);
-    let mut params = CertificateParams::default();
-    params.distinguished_name.push(DnType::CommonName, "jane");
-    let request = params.serialize_request(&KeyPair::generate().unwrap()).unwrap().pem().unwrap();
+    let request = Subject::default().common_name("jane").request().pem;
     for (name, action, done, condition) in
         [("yes", "approve", "approved", "Approved"), ("no", "deny", "denied", "Denied")]
     {

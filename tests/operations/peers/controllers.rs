@@ -4,9 +4,9 @@
 use super::{Api, DEPLOYMENT, DEPLOYMENTS, config_map, exists, is_not_found, name};
 use pintle_meta::value::parse;
 use pintle_meta::{Value, base64};
+use pintle_testkit::pki::Subject;
 use pintle_tests::Implementation::Pintle;
 use pintle_tests::{Connection, ControlPlane, request};
-use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
 use std::collections::BTreeSet;
 use std::fs;
 
@@ -53,12 +53,8 @@ async fn controller_manager_and_scheduler_run_on_api_server() {
 
 /// The controller manager approves and signs the request. Returns a connection with the new certificate.
 async fn kubelet_certificate_is_signed(plane: &ControlPlane, api: &mut Api) -> Connection {
-    let key = KeyPair::generate().unwrap();
-    let mut params = CertificateParams::default();
-    params.distinguished_name = DistinguishedName::new();
-    params.distinguished_name.push(DnType::OrganizationName, "system:nodes");
-    params.distinguished_name.push(DnType::CommonName, "system:node:worker");
-    let pem = base64::encode(params.serialize_request(&key).unwrap().pem().unwrap().as_bytes());
+    let signing_request = Subject::default().user("system:node:worker", "system:nodes").request();
+    let pem = base64::encode(signing_request.pem.as_bytes());
     let csr = format!(
         r#"{{"metadata": {{"name": "worker"}}, "spec": {{"request": "{pem}",
             "signerName": "kubernetes.io/kube-apiserver-client-kubelet",
@@ -71,7 +67,7 @@ async fn kubelet_certificate_is_signed(plane: &ControlPlane, api: &mut Api) -> C
 
     let certificate = base64::decode(signed.text_at(&["status", "certificate"]).as_bytes()).unwrap();
     fs::write(plane.path("kubelet.crt"), certificate).unwrap();
-    fs::write(plane.path("kubelet.key"), key.serialize_pem()).unwrap();
+    fs::write(plane.path("kubelet.key"), signing_request.key).unwrap();
     plane.connect_to_apiserver(api.server.address, Some("kubelet")).await.unwrap()
 }
 

@@ -173,18 +173,14 @@ fn merge_names(old: &str, wanted: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rcgen::{CertificateParams, KeyPair, date_time_ymd};
+    use pintle_testkit::pki::{Subject, private_key};
 
     /// 2026-01-01.
     const NOW: i64 = 1_767_225_600;
 
     fn authority(last_year: i32) -> String {
-        let mut params = CertificateParams::default();
-        params.not_before = date_time_ymd(2020, 1, 1);
-        params.not_after = date_time_ymd(last_year, 1, 1);
-
-        let certificate = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
-        pem::encode(pem::CERTIFICATE, certificate.der())
+        let subject = Subject::default().not_before(2020, 1, 1).not_after(last_year, 1, 1);
+        pem::encode(pem::CERTIFICATE, &subject.self_signed().der)
     }
 
     fn map<const N: usize>(entries: [(&str, &str); N]) -> Map {
@@ -219,7 +215,7 @@ mod tests {
     #[test]
     fn published_private_key_is_removed() {
         let authority = authority(2030);
-        let key = KeyPair::generate().unwrap().serialize_pem();
+        let key = private_key();
         let old = map([("client-ca-file", &format!("{authority}{key}"))]);
         let wanted = map([("client-ca-file", &authority)]);
 

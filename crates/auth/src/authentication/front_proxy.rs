@@ -122,8 +122,8 @@ fn text(value: &HeaderValue) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use pintle_testkit::pki::{Authority, Subject};
     use pintle_tls::Certificate;
-    use rcgen::{CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 
     fn proxy(allowed_names: &[&str]) -> FrontProxy {
         let texts = |texts: &[&str]| texts.iter().map(ToString::to_string).collect();
@@ -182,22 +182,14 @@ mod tests {
 
     #[test]
     fn only_a_trusted_proxy_can_name_a_user() {
-        let authority = || {
-            let mut params = CertificateParams::default();
-            params.is_ca = IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
-            CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
-        };
-        let ours = authority();
-        let other = authority();
-
-        let bundle = |issuer: &CertifiedIssuer<'_, KeyPair>| {
-            Arc::new(CaBundle::new(vec![Certificate::parse(issuer.der().clone()).unwrap()]))
+        let ours = Authority::generate();
+        let other = Authority::generate();
+        let bundle = |authority: &Authority| {
+            Arc::new(CaBundle::new(vec![Certificate::parse(authority.der().into()).unwrap()]))
         };
 
-        let mut params = CertificateParams::default();
-        params.distinguished_name.push(DnType::CommonName, "front");
-        let leaf = params.signed_by(&KeyPair::generate().unwrap(), &ours).unwrap();
-        let certificate = ClientCertificate::read(&[leaf.der().clone()]).unwrap();
+        let leaf = ours.issue(Subject::default().common_name("front"));
+        let certificate = ClientCertificate::read(&[leaf.der.into()]).unwrap();
 
         let headers = headers(&[("x-remote-user", "zed")]);
         let now = Duration::from_secs(1_767_225_600);

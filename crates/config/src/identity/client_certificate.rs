@@ -166,29 +166,25 @@ fn uid(subject: &Subject) -> Result<String, InvalidCertificate> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rcgen::{CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, date_time_ymd};
+    use pintle_testkit::pki::{Authority, Subject};
 
     /// 2026-01-01.
     const START: u64 = 1_767_225_600;
 
-    fn authority() -> (CertifiedIssuer<'static, KeyPair>, Arc<CaBundle>) {
-        let mut params = CertificateParams::default();
-        params.is_ca = IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
-        let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
-        let certificate = Certificate::parse(issuer.der().clone()).unwrap();
+    fn authority() -> (Authority, Arc<CaBundle>) {
+        let issuer = Authority::generate();
+        let certificate = Certificate::parse(issuer.der().into()).unwrap();
         (issuer, Arc::new(CaBundle::new(vec![certificate])))
     }
 
     #[test]
     fn uid_is_read_only_with_its_gate() {
         let (issuer, authorities) = authority();
-        let mut params = CertificateParams::default();
-        params.distinguished_name.push(DnType::CustomDnType(vec![1, 3, 6, 1, 4, 1, 57683, 2]), "u");
-        let leaf = params.signed_by(&KeyPair::generate().unwrap(), &issuer).unwrap();
+        let leaf = issuer.issue(Subject::default().attribute(&[1, 3, 6, 1, 4, 1, 57683, 2], "u"));
 
         for (is_enabled, uid) in [(true, "u"), (false, "")] {
             let gates = FeatureGates::default().with(Gate::AllowParsingUserUIDFromCertAuth, is_enabled);
-            let certificate = ClientCertificate::read(&[leaf.der().clone()]).unwrap();
+            let certificate = ClientCertificate::read(&[leaf.der.clone().into()]).unwrap();
             let user = certificate.user(Some(&authorities), Duration::from_secs(START), gates);
             assert_eq!(user.unwrap().unwrap().uid, uid);
         }
@@ -197,12 +193,9 @@ mod tests {
     #[test]
     fn certificate_expires_on_open_connection() {
         let (issuer, authorities) = authority();
-        let mut params = CertificateParams::default();
-        params.not_before = date_time_ymd(2026, 1, 1);
-        params.not_after = date_time_ymd(2026, 1, 2);
-        params.distinguished_name.push(DnType::CommonName, "bob");
-        let leaf = params.signed_by(&KeyPair::generate().unwrap(), &issuer).unwrap();
-        let certificate = ClientCertificate::read(&[leaf.der().clone()]).unwrap();
+        let subject = Subject::default().common_name("bob").not_before(2026, 1, 1).not_after(2026, 1, 2);
+        let leaf = issuer.issue(subject);
+        let certificate = ClientCertificate::read(&[leaf.der.into()]).unwrap();
 
         let name = |authorities: &Arc<CaBundle>, second: u64| {
             let user = certificate.user(

@@ -1,10 +1,11 @@
 //! Authorization of peers: a certificate of the right CA is not sufficient.
 
 use super::members::{Members, Tls};
-use super::pki::{Authority, Pki};
+use super::pki::Pki;
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_raftstore::raft::{Member, Peer, PeerError, Rejection, Transport};
 use pintle_raftstore::serve::AllowedClients;
+use pintle_testkit::pki::Authority;
 use pintle_wire::pintle::peer::{
     ChangeMembershipRequest, FetchSnapshotRequest, HashRequest, ProposeRequest, ReadIndexRequest,
     VoteRequest, change_membership_request::Change,
@@ -73,7 +74,7 @@ async fn no_member_can_vote_for_another() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_without_a_certificate_logs_the_missing_flags() {
-    let tls = Tls { pki: Pki::new(&Authority::new()), members: AllowedClients::Any };
+    let tls = Tls { pki: Pki::new(&Authority::generate()), members: AllowedClients::Any };
     let members = Members::start_with_tls(1, tls).await;
     let remote = GrpcTransport::new(members.pki().client(None)).unwrap();
     let member = Member { peer_urls: members.peer_urls().to_vec(), ..Member::default() };

@@ -2,7 +2,7 @@
 
 use super::ClusterClient;
 use super::members::{Members, Tls};
-use super::pki::{Authority, MEMBER, Pki, Subject};
+use super::pki::{Pki, subject};
 use futures_util::future::join_all;
 use pintle_raftstore::etcd_api;
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
@@ -13,6 +13,7 @@ use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::suite::{Subject as Suite, run};
 use pintle_storage::{Op, Storage, Txn};
 use pintle_testkit::eventually;
+use pintle_testkit::pki::Authority;
 use pintle_wire::etcdserverpb::{PutRequest, RangeRequest};
 use prost::Message;
 use std::sync::Arc;
@@ -32,7 +33,7 @@ fn client(members: &Members, tls: PeerTls) -> Etcd {
 }
 
 async fn served() -> Arc<dyn Suite> {
-    let members = three(&Authority::new(), AllowedClients::Any).await;
+    let members = three(&Authority::generate(), AllowedClients::Any).await;
     let storage = Arc::new(client(&members, members.pki().client(Some("client"))));
     Arc::new(ClusterClient { storage, _members: members })
 }
@@ -74,14 +75,14 @@ async fn introduced(members: &Members, tls: PeerTls) -> bool {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_clients_with_a_certificate_of_the_authority_are_accepted() {
-    let ours = Authority::new();
-    let theirs = Authority::new();
+    let ours = Authority::generate();
+    let theirs = Authority::generate();
     let members = three(&ours, AllowedClients::Any).await;
     let pki = members.pki();
     assert!(client(&members, pki.client(Some("client"))).revision().await.is_ok());
     assert!(introduced(&members, pki.client(Some("member"))).await);
-    pki.issue(&theirs, "stranger", MEMBER);
-    pki.issue(&ours, "late", Subject { has_expired: true, ..MEMBER });
+    pki.issue(&theirs, "stranger", subject("member"));
+    pki.issue(&ours, "late", subject("member").not_after(2020, 1, 1));
     // A client that trusts another authority rejects the members, too.
     let other = Pki::new(&theirs);
     let mistrusting = PeerTls { ca: other.client(None).ca, ..pki.client(Some("client")) };
@@ -101,7 +102,7 @@ async fn members_can_be_restricted_by_name_or_host() {
         AllowedClients::CommonNames(vec!["somebody".to_owned(), "member".to_owned()]),
         AllowedClients::Hosts(vec!["member.local".to_owned()]),
     ] {
-        let ours = Authority::new();
+        let ours = Authority::generate();
         // There is a leader only if the members accept each other.
         let members = three(&ours, allowed).await;
         members.node(0).put(PutRequest { key: "k".into(), ..PutRequest::default() }).await.unwrap();
@@ -114,8 +115,8 @@ async fn members_can_be_restricted_by_name_or_host() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn certificates_are_reloaded_while_members_serve() {
-    let old = Authority::new();
-    let new = Authority::new();
+    let old = Authority::generate();
+    let new = Authority::generate();
     let mut members = three(&old, AllowedClients::Any).await;
     let pki = members.pki();
     let storage = Arc::new(client(&members, pki.client(Some("client"))));
@@ -138,7 +139,7 @@ async fn certificates_are_reloaded_while_members_serve() {
     // The usual order: trust both authorities, replace the certificates, then remove the old authority.
     pki.trust(&[&old, &new]);
     for name in ["member", "client"] {
-        pki.issue(&new, name, MEMBER);
+        pki.issue(&new, name, subject("member"));
     }
     pki.trust(&[&new]);
     // Members check the files for each new connection and reject the old certificates from then on.
@@ -177,7 +178,7 @@ fn serve_on(members: &Members, listener: Listener, tls: Option<ServerTls>) -> Jo
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_client_ca_makes_client_certificates_mandatory() {
-    let members = three(&Authority::new(), AllowedClients::Any).await;
+    let members = three(&Authority::generate(), AllowedClients::Any).await;
     let pki = members.pki();
     // Like `--trusted-ca-file` without `--client-cert-auth`.
     let files = TlsFiles { require_client: false, ..pki.server(AllowedClients::Any) };

@@ -6,30 +6,13 @@ use std::time::Duration;
 use pintle_storage::Storage;
 use pintle_storage::etcd::{Etcd, Options, TlsFiles};
 use pintle_testkit::eventually;
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, ExtendedKeyUsagePurpose, IsCa, KeyPair};
+use pintle_testkit::pki::{Authority, Subject};
 
 use super::server::{Server, free_url, new_directory, version};
 
-struct Authority(CertifiedIssuer<'static, KeyPair>);
-
-impl Authority {
-    fn new() -> Authority {
-        let mut params = CertificateParams::new([]).expect("no name is a bad name");
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let key = KeyPair::generate().expect("keys can be made");
-        Authority(CertifiedIssuer::self_signed(params, key).expect("it signs itself"))
-    }
-
-    /// Writes a server and client certificate for `127.0.0.1`, and its key.
-    fn issue(&self, directory: &Path, name: &str) {
-        let mut params = CertificateParams::new(["127.0.0.1".to_owned()]).expect("the address is a name");
-        params.extended_key_usages =
-            vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-        let key = KeyPair::generate().expect("keys can be made");
-        let certificate = params.signed_by(&key, &self.0).expect("the authority signs");
-        write(&directory.join(format!("{name}.crt")), &certificate.pem());
-        write(&directory.join(format!("{name}.key")), &key.serialize_pem());
-    }
+/// Writes a server and client certificate for `127.0.0.1`, and its key.
+fn issue(authority: &Authority, directory: &Path, name: &str) {
+    authority.issue(Subject::hosts(&["127.0.0.1"])).write(directory, name);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -37,16 +20,16 @@ async fn client_certificates_are_required_and_reloaded() {
     if let Err(reason) = version() {
         return pintle_skip::skip(reason);
     }
-    let authority = Authority::new();
-    let strange = Authority::new();
+    let authority = Authority::generate();
+    let strange = Authority::generate();
     let directory = new_directory();
-    write(&directory.join("ca.crt"), &authority.0.pem());
-    authority.issue(&directory, "server");
+    write(&directory.join("ca.crt"), &authority.pem());
+    issue(&authority, &directory, "server");
     let server = start(&directory);
     let mine = new_directory();
-    write(&mine.join("ca.crt"), &authority.0.pem());
+    write(&mine.join("ca.crt"), &authority.pem());
 
-    authority.issue(&mine, "client");
+    issue(&authority, &mine, "client");
     let client = server.client(Options { tls: files(&mine, true), ..server.options() }).await;
     assert!(client.revision().await.is_ok());
 
@@ -58,11 +41,11 @@ async fn client_certificates_are_required_and_reloaded() {
     assert!(error.may_retry(), "{error:?}");
 
     // Replace the certificate by a valid one while the client retries.
-    strange.issue(&mine, "client");
+    issue(&strange, &mine, "client");
     let stranger =
         Etcd::new(Options { tls: files(&mine, true), ..short_timeout }).expect("the files are valid");
     assert!(stranger.revision().await.is_err());
-    authority.issue(&mine, "client");
+    issue(&authority, &mine, "client");
     eventually!(stranger.revision().await).await;
     std::fs::remove_dir_all(mine).expect("the directory can be removed");
 }

@@ -257,14 +257,15 @@ async fn secure(
 mod tests {
     use super::*;
     use crate::server::tests::options;
+    use pintle_testkit::pki::Subject;
     use pintle_tls::ServerFiles;
 
     /// Runs the handshake with a client that sends nothing. Returns a copy of the server's socket.
     async fn silent_handshake() -> socket2::Socket {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("server.pem");
-        let pair = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
-        std::fs::write(&path, pair.cert.pem() + &pair.signing_key.serialize_pem()).unwrap();
+        let pair = Subject::hosts(&["localhost"]).self_signed();
+        std::fs::write(&path, pair.certificate + &pair.key).unwrap();
         let files = ServerFiles { certificate: path.clone(), key: path, ..ServerFiles::default() };
         let tls = ServerTls::load(files).unwrap();
 

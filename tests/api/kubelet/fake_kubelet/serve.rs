@@ -13,8 +13,8 @@ use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
+use pintle_testkit::pki::{Authority, Subject};
 use pintle_tests::Directory;
-use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
@@ -85,32 +85,23 @@ impl Shared {
 }
 
 fn certificates(directory: &Directory) -> (ServerConfig, Files) {
-    let mut ca = CertificateParams::new(Vec::new()).unwrap();
-    ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    let ca_key = KeyPair::generate().unwrap();
-    let ca_pem = ca.self_signed(&ca_key).unwrap().pem();
-    let issuer = Issuer::new(ca, ca_key);
-    let signed = |name: &str| {
-        let key = KeyPair::generate().unwrap();
-        let certificate =
-            CertificateParams::new(vec![name.to_owned()]).unwrap().signed_by(&key, &issuer).unwrap();
-        (certificate.pem(), key.serialize_pem())
-    };
-    let (own, own_key) = signed("127.0.0.1");
-    let (client, client_key) = signed("kube-apiserver");
+    let authority = Authority::generate();
+    let own = authority.issue(Subject::hosts(&["127.0.0.1"]));
+    let client = authority.issue(Subject::hosts(&["kube-apiserver"]));
     let files = Files {
-        ca: directory.write("ca.crt", &ca_pem),
-        certificate: directory.write("client.crt", &client),
-        key: directory.write("client.key", &client_key),
+        ca: directory.write("ca.crt", &authority.pem()),
+        certificate: directory.write("client.crt", &client.certificate),
+        key: directory.write("client.key", &client.key),
     };
+
     let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_slice(ca_pem.as_bytes()).unwrap()).unwrap();
+    roots.add(CertificateDer::from(authority.der())).unwrap();
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider));
     let tls = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
-    let own = CertificateDer::from_pem_slice(own.as_bytes()).unwrap();
-    let own_key = PrivateKeyDer::from_pem_slice(own_key.as_bytes()).unwrap();
-    let tls = tls.with_client_cert_verifier(verifier.build().unwrap()).with_single_cert(vec![own], own_key);
+    let tls = tls.with_client_cert_verifier(verifier.build().unwrap());
+    let key = PrivateKeyDer::from_pem_slice(own.key.as_bytes()).unwrap();
+    let tls = tls.with_single_cert(vec![CertificateDer::from(own.der)], key);
     (tls.unwrap(), files)
 }
 

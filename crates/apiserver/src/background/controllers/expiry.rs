@@ -186,13 +186,12 @@ fn bootstrap_token_expiry(secret: &Value) -> Option<i64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use pintle_testkit::pki::Subject;
 
     #[test]
     fn signing_request_expires_with_its_certificate() {
-        let mut params = rcgen::CertificateParams::default();
-        params.not_after = rcgen::date_time_ymd(2000, 1, 1);
-        let certificate = params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap();
-        let certificate = base64::encode(pem::encode("CERTIFICATE", certificate.der()).as_bytes());
+        let expired = Subject::default().not_after(2000, 1, 1).self_signed();
+        let certificate = base64::encode(pem::encode("CERTIFICATE", &expired.der).as_bytes());
 
         let conditions = "[{type: Approved, lastUpdateTime: '2020-01-01T00:00:00Z'}]";
         let text = format!("{{status: {{certificate: '{certificate}', conditions: {conditions}}}}}");

@@ -12,6 +12,7 @@ use aws_lc_rs::signature::{
 };
 use pintle_meta::Value;
 use pintle_meta::value::parse;
+use pintle_testkit::pki::Subject;
 
 /// Public key, and the SHA-256 digest that `openssl dgst` computes of it in DER.
 struct KnownKey {
@@ -176,9 +177,9 @@ fn pem_text_without_usable_keys_has_none() {
     }
     assert!(SigningKey::from_pem(RSA.pem.as_bytes()).is_none());
 
-    let certificate = rcgen::generate_simple_self_signed(["a".to_owned()]).unwrap();
-    let keys = keys_from_pem(certificate.cert.pem().as_bytes());
-    assert_eq!(keys, keys_from_pem(certificate.signing_key.serialize_pem().as_bytes()));
+    let signed = Subject::hosts(&["a"]).self_signed();
+    let keys = keys_from_pem(signed.certificate.as_bytes());
+    assert_eq!(keys, keys_from_pem(signed.key.as_bytes()));
     assert_eq!(keys.len(), 1);
 }
 

@@ -157,12 +157,13 @@ mod tests {
     use crate::authentication::jwt::SigningKey;
     use pintle_meta::Value;
     use pintle_meta::value::to_json;
+    use pintle_testkit::pki::{Authority, private_key};
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpListener;
     use tokio::task::JoinSet;
 
     fn signing_key() -> SigningKey {
-        SigningKey::from_pem(rcgen::KeyPair::generate().unwrap().serialize_pem().as_bytes()).unwrap()
+        SigningKey::from_pem(private_key().as_bytes()).unwrap()
     }
 
     /// Keys of a server on the loopback interface.
@@ -181,7 +182,7 @@ mod tests {
         let mut server = JoinSet::new();
         server.spawn(serve(listener, responses, Arc::clone(&requests)));
 
-        let ca = rcgen::generate_simple_self_signed(["a".to_owned()]).unwrap().cert.pem();
+        let ca = Authority::generate().pem();
         let client = ProviderClient::new(&ca, Default::default()).unwrap();
         Remote { keys: RemoteKeys::new(client, url), requests, _server: server }
     }

@@ -168,6 +168,7 @@ fn public_keys(path: &Path) -> Result<Vec<PublicKey>, KeyProblem> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use pintle_testkit::pki::private_key;
 
     #[test]
     fn keys_come_from_files_with_several_keys() {
@@ -179,9 +180,8 @@ mod tests {
             std::fs::write(directory.join(name), text).unwrap();
             directory.join(name)
         };
-        let key = || rcgen::KeyPair::generate().unwrap().serialize_pem();
-        let one = write("one", &key());
-        let two = write("two", &(key() + &key()));
+        let one = write("one", &private_key());
+        let two = write("two", &(private_key() + &private_key()));
         let none = write("none", "text");
 
         let load = |key_files: &[&PathBuf], signing: Option<&PathBuf>, serving: &str| {

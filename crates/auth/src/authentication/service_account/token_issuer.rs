@@ -258,10 +258,11 @@ mod tests {
     use super::*;
     use crate::authentication::jwt::SigningKey;
     use pintle_meta::value::{parse, to_json};
+    use pintle_testkit::pki::private_key;
     use std::time::Duration;
 
     fn issuer(change: impl FnOnce(&mut ServiceAccountConfig)) -> TokenIssuer {
-        let key = rcgen::KeyPair::generate().unwrap().serialize_pem();
+        let key = private_key();
         let mut config = ServiceAccountConfig {
             issuers: vec!["i".to_owned()],
             extend_expiration: true,
