@@ -2,7 +2,6 @@
 
 mod read_errors;
 
-use crate::random::Random;
 use parking_lot::Mutex;
 use pintle_raftstore::disk::{MemoryVolume, Volume};
 use pintle_raftstore::executor::Device;
@@ -20,9 +19,13 @@ const FREE: u64 = 1 << 40;
 /// Disk of a node.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Disk {
+    /// Segments of the log.
     pub(crate) log: MemoryFiles,
+    /// Snapshot files.
     pub(crate) snapshots: MemoryFiles,
+    /// State database.
     pub(crate) volume: MemoryVolume,
+    /// Decides which reads fail.
     pub(crate) read_errors: ReadErrors,
     /// Written once, and synced before any other write.
     identity: Arc<Mutex<Option<(Identity, BootstrapState)>>>,
@@ -43,10 +46,8 @@ impl Disk {
         }
     }
 
-    /// Contents after a power loss.
-    pub(crate) fn after_power_loss(&self, random: &mut Random) -> Disk {
-        let kept = random.below(5);
-        let mut keeps = || random.below(4) < kept;
+    /// Contents after a power loss. `keeps` decides for each write that was not synced.
+    pub(crate) fn after_power_loss(&self, mut keeps: impl FnMut() -> bool) -> Disk {
         Disk {
             log: self.log.after_power_loss(&mut keeps),
             snapshots: self.snapshots.after_power_loss(&mut keeps),
@@ -78,30 +79,6 @@ impl Disk {
         self.volume.set_full(full);
     }
 
-    /// Flips a bit of the latest snapshot. Returns its name.
-    pub(crate) fn damage_newest_snapshot(&self, random: &mut Random) -> Option<String> {
-        let names = self.snapshots.list().ok()?;
-        let newest = names.into_iter().filter(|name| name.ends_with(".snapshot")).max()?;
-        let size = self.snapshots.bytes(&newest).len() as u64;
-        self.snapshots.flip(&newest, usize::try_from(random.below(size.max(1))).ok()?);
-        Some(newest)
-    }
-
-    /// Flips a bit of the state. Returns false if there is none.
-    pub(crate) fn damage_state(&self, random: &mut Random) -> bool {
-        let Some(disk) = self.volume.newest() else { return false };
-        let mut done = false;
-        disk.damage(|map| {
-            let index = usize::try_from(random.below((map.len() as u64).max(1))).unwrap_or_default();
-            if let Some(value) = map.values_mut().nth(index).filter(|value| !value.is_empty()) {
-                let at = usize::try_from(random.below(value.len() as u64)).unwrap_or_default();
-                value[at] ^= 0x10;
-                done = true;
-            }
-        });
-        done
-    }
-
     /// Unmounts the disk of the log. Returns whether the node must detect this.
     pub(crate) fn unmount_log(&mut self) -> bool {
         let must_miss = self.has_log.load(Ordering::Relaxed) && self.unmounted.is_none();
@@ -121,14 +98,9 @@ impl Disk {
         was_away
     }
 
+    /// Whether the disk of the log is mounted.
     pub(crate) fn has_all_mounted(&self) -> bool {
         self.unmounted.is_none()
-    }
-
-    /// Size of a log record that exceeds `max` although it could have been split; `None` if there is no such record.
-    pub(crate) fn oversized_record(&self, max: usize) -> Option<usize> {
-        let files = self.log.list().ok()?;
-        files.iter().find_map(|name| oversized_record(&self.log.bytes(name), max))
     }
 
     fn same(&self) -> Disk {
@@ -191,31 +163,5 @@ impl DataDir for Disk {
 
     fn free(&self) -> io::Result<u64> {
         Ok(if self.full.load(Ordering::Relaxed) { 0 } else { FREE })
-    }
-}
-
-/// Same as [`Disk::oversized_record`], for one segment. The format of records is `length | checksum | kind |
-/// operations`.
-fn oversized_record(mut segment: &[u8], max: usize) -> Option<usize> {
-    /// Header, kind, index and checksum of an entry, and small operations that may follow it.
-    const OVERHEAD: usize = 128;
-    let number = |bytes: &[u8], at: usize| {
-        let bytes = bytes.get(at..at + 4)?.try_into().ok()?;
-        usize::try_from(u32::from_le_bytes(bytes)).ok()
-    };
-    loop {
-        let length = number(segment, 0).filter(|length| *length > 0)?;
-        let (record, rest) = segment.split_at_checked(8 + length)?;
-        let first_entry = match record.get(8..10) {
-            Some([2, 1]) => number(record, 22),
-            // A compressed group, which is longer than a record only if it has a single entry.
-            Some([2, 6]) if number(record, 14) > Some(max) => number(record, 10),
-            _ => None,
-        };
-        let first_entry = first_entry.unwrap_or_default();
-        if record.len() > max.max(first_entry) + OVERHEAD {
-            return Some(record.len());
-        }
-        segment = rest;
     }
 }

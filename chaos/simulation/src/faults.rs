@@ -11,6 +11,7 @@ mod disks;
 mod partitions;
 mod restore;
 
+use crate::disk_contents::{damage_newest_snapshot, damage_state};
 use crate::network::{Address, NetworkQuality};
 use crate::simulation::{PROGRESS_WITHIN, SECOND, Simulation};
 use data_loss::DataLoss;
@@ -206,11 +207,11 @@ impl Simulation {
             Fault::HungDisk => self.hang_disk(victim),
             Fault::SnapshotDamaged => {
                 return self.cut_power_for_damage(victim)
-                    && self.hosts[victim].disk.damage_newest_snapshot(&mut self.random).is_some();
+                    && damage_newest_snapshot(&self.hosts[victim].disk, &mut self.random).is_some();
             }
             Fault::StateDamaged => {
                 return self.cut_power_for_damage(victim)
-                    && self.hosts[victim].disk.damage_state(&mut self.random);
+                    && damage_state(&self.hosts[victim].disk, &mut self.random);
             }
             Fault::Wipe => return self.wipe_member(victim),
             Fault::OldDisk => return self.revert_disk(victim),

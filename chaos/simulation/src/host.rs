@@ -6,6 +6,7 @@ mod options;
 pub(crate) use options::{BATCH_BYTES, Flags};
 
 use crate::disk::Disk;
+use crate::disk_contents::after_power_loss;
 use crate::network::{Address, Network, NodeTransport, ReachableNode};
 use crate::random::Random;
 use crash_points::Crash;
@@ -245,7 +246,7 @@ impl Host {
     pub(crate) fn crash(&mut self, net: &Network, power: Option<&mut Random>) {
         net.leave(self.address);
         self.disk = match power {
-            Some(random) => self.disk.after_power_loss(random),
+            Some(random) => after_power_loss(&self.disk, random),
             None => self.disk.after_exit(),
         };
         // Writes during the shutdown of the runtime go to the old disk, which is not used anymore.

@@ -20,6 +20,7 @@ mod agreement;
 mod checks;
 mod clients;
 mod disk;
+mod disk_contents;
 mod faults;
 mod host;
 mod kubernetes;

@@ -28,6 +28,7 @@ impl ReadErrors {
         *state = State { device: Some(device), after, left: count, failures: state.failures };
     }
 
+    /// Lets all further reads succeed.
     pub(crate) fn cancel(&self) {
         self.0.lock().left = 0;
     }

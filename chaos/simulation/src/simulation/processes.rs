@@ -1,6 +1,7 @@
 //! Processes of the nodes: starts, kills, and whether a fault explains it when one stops or fails to start.
 
 use super::{HOSTS, SECOND, Simulation};
+use crate::disk_contents::oversized_record;
 use crate::host::{BATCH_BYTES, Flags, Host, ProcessEvent};
 use crate::network::Address;
 use crate::operator::MachineChange;
@@ -24,7 +25,7 @@ impl Simulation {
         }
 
         self.net.note(format_args!("{address} is killed, power loss: {power}"));
-        if let Some(length) = host.disk.oversized_record(BATCH_BYTES * self.scale as usize) {
+        if let Some(length) = oversized_record(&host.disk, BATCH_BYTES * self.scale as usize) {
             self.broken.push(format!("node {address} wrote a log record of {length} bytes"));
         }
 
