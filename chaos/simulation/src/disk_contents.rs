@@ -1,7 +1,7 @@
 //! Random damage to the contents of a disk, and a check of its log.
 
-use crate::disk::Disk;
 use crate::random::Random;
+use pintle_fakedisk::Disk;
 use pintle_raftstore::files::Files;
 
 /// Contents after a power loss, which keeps a random share of what was not synced.

@@ -5,12 +5,12 @@ mod options;
 
 pub(crate) use options::{BATCH_BYTES, Flags};
 
-use crate::disk::Disk;
 use crate::disk_contents::after_power_loss;
 use crate::network::{Address, Network, NodeTransport, ReachableNode};
 use crate::random::Random;
 use crash_points::Crash;
 use parking_lot::Mutex;
+use pintle_fakedisk::Disk;
 use pintle_raftstore::crash_point::CrashPoint;
 use pintle_raftstore::executor::{DiskSpeeds, set_disk_speeds};
 use pintle_raftstore::node::{Node, StartError};

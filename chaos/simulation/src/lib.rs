@@ -19,7 +19,6 @@
 mod agreement;
 mod checks;
 mod clients;
-mod disk;
 mod disk_contents;
 mod faults;
 mod host;

@@ -30,6 +30,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("telemetry", &[]),
     ("storage", &["tls", "wire"]),
     ("raftstore", &["flowcontrol", "http2", "storage", "tls", "wire"]),
+    ("fakedisk", &["raftstore"]),
     ("watchcache", &["meta", "schema", "storage"]),
     ("config", &["catalog", "cel", "meta", "schema", "storage", "telemetry", "tls", "watchcache"]),
     ("transport", &["config", "flowcontrol", "http2", "meta", "schema", "tls"]),

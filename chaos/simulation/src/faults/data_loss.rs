@@ -9,11 +9,11 @@
 //!
 //! The member either stops, and the operator replaces it, or it catches up from its old disk.
 
-use crate::disk::Disk;
 use crate::host::MEMBERS;
 use crate::network::Address;
 use crate::operator::Job;
 use crate::simulation::{HOSTS, SECOND, Simulation};
+use pintle_fakedisk::Disk;
 use pintle_raftstore::node::Node;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,7 +1,7 @@
 //! Kills a simulated node at a crash point. A node can't be stopped in the middle of a function, so its disk is
 //! copied there, and every later write fails. It acknowledges nothing more until it is killed after the step.
 
-use crate::disk::Disk;
+use pintle_fakedisk::Disk;
 use pintle_raftstore::crash_point::{self, CrashPoint};
 use std::cell::RefCell;
 use std::collections::BTreeSet;

@@ -1,6 +1,5 @@
 //! The API server and the storage members of a soak test, and the network to their clients.
 
-use crate::disk::Disk;
 use crate::host::{Flags, set_time};
 use crate::kubernetes::api_server::{FIRST_ADDRESS, Port};
 use crate::kubernetes::connection::ServerConnection;
@@ -13,6 +12,7 @@ use futures_util::FutureExt;
 use futures_util::future::select_all;
 use pintle_apiserver::run_without_port;
 use pintle_config::{AuthorizationMode, Config, ServiceAccountConfig, ShutdownSignals};
+use pintle_fakedisk::Disk;
 use pintle_raftstore::HISTOGRAMS;
 use pintle_raftstore::embedded::Embedded;
 use pintle_raftstore::files::Files;

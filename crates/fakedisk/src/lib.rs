@@ -2,12 +2,13 @@
 
 mod read_errors;
 
+pub use read_errors::ReadErrors;
+
 use parking_lot::Mutex;
 use pintle_raftstore::disk::{MemoryVolume, Volume};
 use pintle_raftstore::executor::Device;
 use pintle_raftstore::files::{Files, MemoryFiles};
 use pintle_raftstore::node::{BootstrapState, DataDir, DataDirError, Identity};
-use read_errors::ReadErrors;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -18,15 +19,15 @@ const FREE: u64 = 1 << 40;
 
 /// Disk of a node.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Disk {
+pub struct Disk {
     /// Segments of the log.
-    pub(crate) log: MemoryFiles,
+    pub log: MemoryFiles,
     /// Snapshot files.
-    pub(crate) snapshots: MemoryFiles,
+    pub snapshots: MemoryFiles,
     /// State database.
-    pub(crate) volume: MemoryVolume,
+    pub volume: MemoryVolume,
     /// Decides which reads fail.
-    pub(crate) read_errors: ReadErrors,
+    pub read_errors: ReadErrors,
     /// Written once, and synced before any other write.
     identity: Arc<Mutex<Option<(Identity, BootstrapState)>>>,
     has_log: Arc<AtomicBool>,
@@ -37,7 +38,7 @@ pub(crate) struct Disk {
 
 impl Disk {
     /// Contents after the process was killed.
-    pub(crate) fn after_exit(&self) -> Disk {
+    pub fn after_exit(&self) -> Disk {
         Disk {
             log: self.log.after_exit(),
             snapshots: self.snapshots.after_exit(),
@@ -47,7 +48,7 @@ impl Disk {
     }
 
     /// Contents after a power loss. `keeps` decides for each write that was not synced.
-    pub(crate) fn after_power_loss(&self, mut keeps: impl FnMut() -> bool) -> Disk {
+    pub fn after_power_loss(&self, mut keeps: impl FnMut() -> bool) -> Disk {
         Disk {
             log: self.log.after_power_loss(&mut keeps),
             snapshots: self.snapshots.after_power_loss(&mut keeps),
@@ -57,30 +58,30 @@ impl Disk {
     }
 
     /// ID of the member that it belongs to.
-    pub(crate) fn member(&self) -> Option<u64> {
+    pub fn member(&self) -> Option<u64> {
         self.identity.lock().as_ref().map(|(identity, _)| identity.member)
     }
 
     /// Whether an operation has failed since the process started.
-    pub(crate) fn has_failed(&self) -> bool {
+    pub fn has_failed(&self) -> bool {
         self.log.failures() + self.snapshots.failures() + self.read_errors.failures() > 0
     }
 
     /// Whether it works, and its member may vote.
-    pub(crate) fn is_healthy(&self) -> bool {
+    pub fn is_healthy(&self) -> bool {
         let may_vote = matches!(self.bootstrap_state(), Ok(BootstrapState::Complete | BootstrapState::Alone));
         let is_full = self.full.load(Ordering::Relaxed);
         may_vote && !is_full && self.log.failures() == 0 && !self.read_errors.are_pending()
     }
 
     /// Makes the disk full, or frees its space.
-    pub(crate) fn set_full(&self, full: bool) {
+    pub fn set_full(&self, full: bool) {
         self.full.store(full, Ordering::Relaxed);
         self.volume.set_full(full);
     }
 
     /// Unmounts the disk of the log. Returns whether the node must detect this.
-    pub(crate) fn unmount_log(&mut self) -> bool {
+    pub fn unmount_log(&mut self) -> bool {
         let must_miss = self.has_log.load(Ordering::Relaxed) && self.unmounted.is_none();
         if must_miss {
             self.unmounted = Some(std::mem::take(&mut self.log));
@@ -89,7 +90,7 @@ impl Disk {
     }
 
     /// Mounts the disk of the log again. Returns false if it was mounted.
-    pub(crate) fn mount_log(&mut self) -> bool {
+    pub fn mount_log(&mut self) -> bool {
         let log = self.unmounted.take();
         let was_away = log.is_some();
         if let Some(log) = log {
@@ -99,7 +100,7 @@ impl Disk {
     }
 
     /// Whether the disk of the log is mounted.
-    pub(crate) fn has_all_mounted(&self) -> bool {
+    pub fn has_all_mounted(&self) -> bool {
         self.unmounted.is_none()
     }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 /// Decides which reads of a machine fail.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ReadErrors(Arc<Mutex<State>>);
+pub struct ReadErrors(Arc<Mutex<State>>);
 
 #[derive(Debug, Default)]
 struct State {
@@ -23,35 +23,35 @@ struct State {
 
 impl ReadErrors {
     /// Makes `count` reads of a device fail, after `after` more have succeeded.
-    pub(crate) fn begin(&self, device: Device, after: u64, count: u64) {
+    pub fn begin(&self, device: Device, after: u64, count: u64) {
         let mut state = self.0.lock();
         *state = State { device: Some(device), after, left: count, failures: state.failures };
     }
 
     /// Lets all further reads succeed.
-    pub(crate) fn cancel(&self) {
+    pub fn cancel(&self) {
         self.0.lock().left = 0;
     }
 
     /// Whether further reads will fail.
-    pub(super) fn are_pending(&self) -> bool {
+    pub(crate) fn are_pending(&self) -> bool {
         self.0.lock().left > 0
     }
 
     /// Number of failed reads.
-    pub(crate) fn failures(&self) -> u64 {
+    pub fn failures(&self) -> u64 {
         self.0.lock().failures
     }
 
     /// Subjects the reads of a directory or a volume to these errors.
-    pub(super) fn wrap<T: ?Sized>(&self, device: Device, inner: Arc<T>) -> Arc<Unreliable<T>> {
+    pub(crate) fn wrap<T: ?Sized>(&self, device: Device, inner: Arc<T>) -> Arc<Unreliable<T>> {
         Arc::new(Unreliable { inner, device, errors: self.clone() })
     }
 }
 
 /// A directory, file, volume or database whose reads may fail.
 #[derive(Debug)]
-pub(super) struct Unreliable<T: ?Sized> {
+pub(crate) struct Unreliable<T: ?Sized> {
     inner: Arc<T>,
     device: Device,
     errors: ReadErrors,
