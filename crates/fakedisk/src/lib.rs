@@ -1,9 +1,16 @@
-//! Simulated disk: it loses data that was not synced, returns errors, and can be full.
+//! A member's data directory in memory, for the tests of `raftstore` and the simulation: it loses data that was not
+//! synced, returns errors, and can be slow or full.
 
+mod faulty;
+mod log_writes;
 mod read_errors;
+mod space;
 
+pub use log_writes::LogWrites;
 pub use read_errors::ReadErrors;
+pub use space::{PLENTY, Space};
 
+use faulty::Faulty;
 use parking_lot::Mutex;
 use pintle_raftstore::disk::{MemoryVolume, Volume};
 use pintle_raftstore::executor::Device;
@@ -14,10 +21,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Free space of a disk that is not full, in bytes.
-const FREE: u64 = 1 << 40;
-
-/// Disk of a node.
+/// Disk of a node. A clone has the same contents.
 #[derive(Clone, Debug, Default)]
 pub struct Disk {
     /// Segments of the log.
@@ -28,12 +32,16 @@ pub struct Disk {
     pub volume: MemoryVolume,
     /// Decides which reads fail.
     pub read_errors: ReadErrors,
+    /// Speed of the log.
+    pub log_writes: Arc<LogWrites>,
+    /// Free space.
+    pub space: Arc<Space>,
     /// Written once, and synced before any other write.
-    identity: Arc<Mutex<Option<(Identity, BootstrapState)>>>,
-    has_log: Arc<AtomicBool>,
+    pub identity: Arc<Mutex<Option<(Identity, BootstrapState)>>>,
+    /// Whether the member has recorded that it has a log.
+    pub has_log: Arc<AtomicBool>,
     /// Contents of the log while its disk is not mounted.
-    unmounted: Option<MemoryFiles>,
-    full: Arc<AtomicBool>,
+    pub unmounted: Option<MemoryFiles>,
 }
 
 impl Disk {
@@ -70,14 +78,34 @@ impl Disk {
     /// Whether it works, and its member may vote.
     pub fn is_healthy(&self) -> bool {
         let may_vote = matches!(self.bootstrap_state(), Ok(BootstrapState::Complete | BootstrapState::Alone));
-        let is_full = self.full.load(Ordering::Relaxed);
+        let is_full = self.space.free.load(Ordering::Relaxed) == 0;
         may_vote && !is_full && self.log.failures() == 0 && !self.read_errors.are_pending()
     }
 
     /// Makes the disk full, or frees its space.
     pub fn set_full(&self, full: bool) {
-        self.full.store(full, Ordering::Relaxed);
+        self.set_free(if full { 0 } else { PLENTY });
         self.volume.set_full(full);
+    }
+
+    /// Sets how many bytes other programs leave free. Only the measurement changes; no write fails.
+    pub fn set_free(&self, bytes: u64) {
+        self.space.free.store(bytes, Ordering::Relaxed);
+    }
+
+    /// Size of the log and the snapshots in bytes.
+    pub fn files_bytes(&self) -> u64 {
+        let size = |files: &MemoryFiles| -> u64 {
+            let names = files.list().unwrap_or_default();
+            // A file may be removed meanwhile.
+            names.iter().filter_map(|name| files.open(name).ok()?.size().ok()).sum()
+        };
+        size(&self.log) + size(&self.snapshots)
+    }
+
+    /// Number of snapshot files, also incomplete ones.
+    pub fn snapshot_count(&self) -> usize {
+        self.snapshots.list().unwrap_or_default().len()
     }
 
     /// Unmounts the disk of the log. Returns whether the node must detect this.
@@ -109,7 +137,10 @@ impl Disk {
             identity: Arc::new(Mutex::new(self.identity.lock().clone())),
             has_log: Arc::new(AtomicBool::new(self.has_log.load(Ordering::Relaxed))),
             unmounted: self.unmounted.clone(),
-            full: Arc::new(AtomicBool::new(self.full.load(Ordering::Relaxed))),
+            space: Arc::new(Space {
+                free: self.space.free.load(Ordering::Relaxed).into(),
+                ..Space::default()
+            }),
             ..Disk::default()
         }
     }
@@ -151,18 +182,30 @@ impl DataDir for Disk {
     }
 
     fn log_files(&self) -> Result<Arc<dyn Files>, DataDirError> {
-        Ok(self.read_errors.wrap(Device::Log, Arc::new(self.log.clone())))
+        Ok(Arc::new(Faulty::new(self, Device::Log, self.log.clone())))
     }
 
     fn snapshot_files(&self) -> Result<Arc<dyn Files>, DataDirError> {
-        Ok(self.read_errors.wrap(Device::Snapshots, Arc::new(self.snapshots.clone())))
+        Ok(Arc::new(Faulty::new(self, Device::Snapshots, self.snapshots.clone())))
     }
 
     fn volume(&self, _: u64) -> Result<Arc<dyn Volume>, DataDirError> {
-        Ok(self.read_errors.wrap(Device::State, Arc::new(self.volume.clone())))
+        Ok(Arc::new(Faulty::new(self, Device::State, self.volume.clone())))
     }
 
     fn free(&self) -> io::Result<u64> {
-        Ok(if self.full.load(Ordering::Relaxed) { 0 } else { FREE })
+        self.space.measurements.fetch_add(1, Ordering::Relaxed);
+
+        let mut used = self.space.reserved.load(Ordering::Relaxed);
+        if self.space.counts_files.load(Ordering::Relaxed) {
+            used += self.files_bytes();
+        }
+        Ok(self.space.free.load(Ordering::Relaxed).saturating_sub(used))
+    }
+
+    fn set_reserve(&self, bytes: u64) -> io::Result<u64> {
+        let reserved = if self.space.can_reserve { bytes } else { 0 };
+        self.space.reserved.store(reserved, Ordering::Relaxed);
+        Ok(reserved)
     }
 }

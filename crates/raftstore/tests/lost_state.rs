@@ -2,93 +2,26 @@
 //! or fail to start and name the damaged file.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
-use parking_lot::Mutex;
-use pintle_raftstore::disk::{MemoryVolume, Volume};
-use pintle_raftstore::files::{Files, MemoryFiles};
-use pintle_raftstore::node::{
-    BootstrapState, DataDir, DataDirError, Identity, Node, Options, ResourceLimits, StartError,
-};
+use pintle_fakedisk::Disk;
+use pintle_raftstore::disk::MemoryVolume;
+use pintle_raftstore::files::Files;
+use pintle_raftstore::node::{Node, Options, ResourceLimits, StartError};
 use pintle_raftstore::peers::InProcessTransport;
 use pintle_testkit::eventually;
 use pintle_wire::etcdserverpb::PutRequest;
 use std::collections::BTreeMap;
-use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-/// A data directory in memory.
-#[derive(Clone, Debug, Default)]
-struct Memory {
-    log: MemoryFiles,
-    snapshots: MemoryFiles,
-    volume: MemoryVolume,
-    identity: Arc<Mutex<Option<(Identity, BootstrapState)>>>,
-    has_log: Arc<AtomicBool>,
+/// Returns the names of the snapshots, oldest first.
+fn snapshot_names(disk: &Disk) -> Vec<String> {
+    disk.snapshots.list().unwrap().into_iter().filter(|name| name.ends_with(".snapshot")).collect()
 }
 
-impl DataDir for Memory {
-    fn path(&self) -> PathBuf {
-        PathBuf::from("memory")
-    }
-
-    fn identity(&self) -> Result<Option<Identity>, DataDirError> {
-        Ok(self.identity.lock().as_ref().map(|(identity, _)| identity.clone()))
-    }
-
-    fn bootstrap_state(&self) -> Result<BootstrapState, DataDirError> {
-        Ok(self
-            .identity
-            .lock()
-            .as_ref()
-            .map_or(BootstrapState::Pending, |(_, bootstrap_state)| *bootstrap_state))
-    }
-
-    fn write_identity(
-        &self,
-        identity: &Identity,
-        bootstrap_state: BootstrapState,
-    ) -> Result<(), DataDirError> {
-        *self.identity.lock() = Some((identity.clone(), bootstrap_state));
-        Ok(())
-    }
-
-    fn has_log(&self) -> Result<bool, DataDirError> {
-        Ok(self.has_log.load(Ordering::Relaxed))
-    }
-
-    fn record_log(&self) -> Result<(), DataDirError> {
-        self.has_log.store(true, Ordering::Relaxed);
-        Ok(())
-    }
-
-    fn log_files(&self) -> Result<Arc<dyn Files>, DataDirError> {
-        Ok(Arc::new(self.log.clone()))
-    }
-
-    fn snapshot_files(&self) -> Result<Arc<dyn Files>, DataDirError> {
-        Ok(Arc::new(self.snapshots.clone()))
-    }
-
-    fn volume(&self, _: u64) -> Result<Arc<dyn Volume>, DataDirError> {
-        Ok(Arc::new(self.volume.clone()))
-    }
-
-    fn free(&self) -> io::Result<u64> {
-        Ok(u64::MAX)
-    }
-}
-
-impl Memory {
-    /// Returns the names of the snapshots, oldest first.
-    fn names(&self) -> Vec<String> {
-        self.snapshots.list().unwrap().into_iter().filter(|name| name.ends_with(".snapshot")).collect()
-    }
-
-    fn damage(&self, name: &str) {
-        self.snapshots.flip(name, self.snapshots.bytes(name).len() / 2);
-    }
+fn damage_snapshot(disk: &Disk, name: &str) {
+    disk.snapshots.flip(name, disk.snapshots.bytes(name).len() / 2);
 }
 
 fn options(index: usize, members: usize) -> Options {
@@ -107,12 +40,12 @@ fn options(index: usize, members: usize) -> Options {
 }
 
 async fn start(
-    memory: &Memory,
+    disk: &Disk,
     index: usize,
     members: usize,
     transport: &InProcessTransport,
 ) -> Result<Node, StartError> {
-    let node = Node::start_at(Arc::new(memory.clone()), options(index, members), transport).await?;
+    let node = Node::start_at(Arc::new(disk.clone()), options(index, members), transport).await?;
     transport.join(node.clone());
     Ok(node)
 }
@@ -137,9 +70,9 @@ async fn snapshot(node: &Node) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_single_member_uses_the_older_snapshot_or_names_the_damaged_one() {
-    let memory = Memory::default();
+    let disk = Disk::default();
     let transport = InProcessTransport::default();
-    let node = start(&memory, 0, 1, &transport).await.unwrap();
+    let node = start(&disk, 0, 1, &transport).await.unwrap();
     eventually!(node.leadership().is_leader).await;
     for _ in 0..3 {
         put(&node, 20).await;
@@ -151,20 +84,20 @@ async fn a_single_member_uses_the_older_snapshot_or_names_the_damaged_one() {
     let hash = node.hash_kv(0).unwrap();
     node.stop().await;
     drop(node);
-    transport.leave(memory.identity.lock().as_ref().unwrap().0.member);
+    transport.leave(disk.member().unwrap());
 
-    let names = memory.names();
-    memory.damage(&names[1]);
-    let without_state = Memory { volume: MemoryVolume::new(), ..memory.clone() };
+    let names = snapshot_names(&disk);
+    damage_snapshot(&disk, &names[1]);
+    let without_state = Disk { volume: MemoryVolume::new(), ..disk.clone() };
     let node = start(&without_state, 0, 1, &transport).await.unwrap();
     eventually!(node.revision() == revision).await;
     assert_eq!(node.hash_kv(0).unwrap(), hash);
-    assert_eq!(memory.names(), names[..1], "damaged snapshots do not count");
+    assert_eq!(snapshot_names(&disk), names[..1], "damaged snapshots do not count");
     node.stop().await;
     transport.leave(node.identity().member);
 
-    memory.damage(&names[0]);
-    let nothing = Memory { volume: MemoryVolume::new(), ..memory.clone() };
+    damage_snapshot(&disk, &names[0]);
+    let nothing = Disk { volume: MemoryVolume::new(), ..disk.clone() };
     let error = start(&nothing, 0, 1, &transport).await.unwrap_err().to_string();
     for word in [names[0].as_str(), "is damaged at byte", "pintle ctl snapshot restore"] {
         assert!(error.contains(word), "{word} is missing in: {error}");
@@ -174,10 +107,10 @@ async fn a_single_member_uses_the_older_snapshot_or_names_the_damaged_one() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_with_a_damaged_installed_snapshot_fetches_another() {
     let transport = InProcessTransport::default();
-    let memories: Vec<Memory> = (0..3).map(|_| Memory::default()).collect();
+    let disks: Vec<Disk> = (0..3).map(|_| Disk::default()).collect();
     let mut nodes = Vec::new();
-    for (index, memory) in memories.iter().enumerate() {
-        nodes.push(start(memory, index, 3, &transport).await.unwrap());
+    for (index, disk) in disks.iter().enumerate() {
+        nodes.push(start(disk, index, 3, &transport).await.unwrap());
     }
     eventually!(nodes.iter().any(|node| node.leadership().is_leader)).await;
     put(&nodes[0], 5).await;
@@ -185,7 +118,7 @@ async fn a_member_with_a_damaged_installed_snapshot_fetches_another() {
     let victim = (leader + 1) % 3;
     snapshot(&nodes[victim]).await;
     let ids: Vec<u64> = nodes.iter().map(|node| node.identity().member).collect();
-    let before = memories[victim].volume.after_crash(None);
+    let before = disks[victim].volume.after_crash(None);
     // While it is down, the others purge the log entries that it would need.
     for other in (0..3).filter(|other| *other != victim) {
         transport.cut(ids[victim], ids[other]);
@@ -202,22 +135,22 @@ async fn a_member_with_a_damaged_installed_snapshot_fetches_another() {
     let hash = nodes[leader].hash_kv(0).unwrap();
     nodes[victim].stop().await;
     transport.leave(ids[victim]);
-    let names = memories[victim].names();
-    memories[victim].damage(names.last().unwrap());
+    let names = snapshot_names(&disks[victim]);
+    damage_snapshot(&disks[victim], names.last().unwrap());
     // Its state database is the one from before the snapshot was installed: like sled, it guarantees no durability.
-    let lost = Memory { volume: before, ..memories[victim].clone() };
+    let lost = Disk { volume: before, ..disks[victim].clone() };
     let node = start(&lost, victim, 3, &transport).await.unwrap();
     eventually!(node.hash_kv(0).is_ok_and(|found| found == hash)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_snapshot_stops_no_member() {
-    let memory = Memory::default();
+    let disk = Disk::default();
     let transport = InProcessTransport::default();
-    let node = start(&memory, 0, 1, &transport).await.unwrap();
+    let node = start(&disk, 0, 1, &transport).await.unwrap();
     eventually!(node.leadership().is_leader).await;
     put(&node, 5).await;
-    memory.snapshots.fail_once_after(1);
+    disk.snapshots.fail_once_after(1);
     let error = node.snapshot_now().await.unwrap_err().to_string();
     assert!(error.contains("the disk failed"), "{error}");
     put(&node, 5).await;
@@ -227,19 +160,19 @@ async fn a_failed_snapshot_stops_no_member() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_state_ahead_of_its_log_has_a_snapshot_at_the_beginning_of_the_log() {
-    let memory = Memory::default();
+    let disk = Disk::default();
     let transport = InProcessTransport::default();
-    let node = start(&memory, 0, 1, &transport).await.unwrap();
+    let node = start(&disk, 0, 1, &transport).await.unwrap();
     eventually!(node.leadership().is_leader).await;
     put(&node, 10).await;
     // Entries that its own disk lost, but the other members had.
-    let shorter = memory.log.after_exit();
+    let shorter = disk.log.after_exit();
     put(&node, 10).await;
     let revision = node.revision();
     let applied = node.progress().applied;
     node.stop().await;
     transport.leave(node.identity().member);
-    let lost = Memory { log: shorter, ..memory.clone() };
+    let lost = Disk { log: shorter, ..disk.clone() };
     let node = start(&lost, 0, 1, &transport).await.unwrap();
     assert_eq!(node.revision(), revision);
     let progress = node.progress();
@@ -250,9 +183,9 @@ async fn a_state_ahead_of_its_log_has_a_snapshot_at_the_beginning_of_the_log() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_without_its_log_does_not_start() {
-    let memory = Memory::default();
+    let disk = Disk::default();
     let transport = InProcessTransport::default();
-    let node = start(&memory, 0, 1, &transport).await.unwrap();
+    let node = start(&disk, 0, 1, &transport).await.unwrap();
     eventually!(node.leadership().is_leader).await;
     put(&node, 10).await;
     snapshot(&node).await;
@@ -262,13 +195,13 @@ async fn a_member_without_its_log_does_not_start() {
     drop(node);
     transport.leave(member);
 
-    let fresh = Memory::default();
-    let without = |log: bool, snapshots: bool, volume: bool, has_log: bool| Memory {
-        log: if log { fresh.log.after_exit() } else { memory.log.clone() },
-        snapshots: if snapshots { fresh.snapshots.after_exit() } else { memory.snapshots.clone() },
-        volume: if volume { MemoryVolume::new() } else { memory.volume.after_crash(None) },
-        identity: Arc::clone(&memory.identity),
+    let fresh = Disk::default();
+    let without = |log: bool, snapshots: bool, volume: bool, has_log: bool| Disk {
+        log: if log { fresh.log.after_exit() } else { disk.log.clone() },
+        snapshots: if snapshots { fresh.snapshots.after_exit() } else { disk.snapshots.clone() },
+        volume: if volume { MemoryVolume::new() } else { disk.volume.after_crash(None) },
         has_log: Arc::new(AtomicBool::new(has_log)),
+        ..disk.clone()
     };
     // The data directory of earlier versions, which did not record that there is a log, and that of this
     // version.

@@ -144,7 +144,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
 ];
 
 /// Crate, and a crate above it that only its tests may use.
-const ALLOWED_IN_TESTS: &[(&str, &str)] = &[("catalog", "samples")];
+const ALLOWED_IN_TESTS: &[(&str, &str)] = &[("catalog", "samples"), ("raftstore", "fakedisk")];
 
 /// Libraries that only one crate may use.
 const PRIVATE_LIBRARIES: [(&str, &str); 2] = [("sled", "raftstore"), ("openraft", "raftstore")];

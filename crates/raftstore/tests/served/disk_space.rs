@@ -3,14 +3,9 @@
 mod recovery;
 
 use futures_util::future::join_all;
-use parking_lot::Mutex;
-use pintle_raftstore::disk::{MemoryVolume, Volume};
-use pintle_raftstore::files::{File, Files, MemoryFiles};
+use pintle_fakedisk::{Disk, LogWrites, PLENTY, Space};
 use pintle_raftstore::log;
-use pintle_raftstore::node::{
-    Alarm, AlarmKind, BootstrapState, DataDir, DataDirError, Identity, Node, NodeError, Options,
-    ResourceLimits,
-};
+use pintle_raftstore::node::{Alarm, AlarmKind, Node, NodeError, Options, ResourceLimits};
 use pintle_raftstore::peers::InProcessTransport;
 use pintle_storage::Error;
 use pintle_testkit::eventually;
@@ -19,219 +14,19 @@ use pintle_wire::etcdserverpb::{
     CompactionRequest, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
 };
 use std::collections::BTreeMap;
-use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// Disk reserve in bytes.
 const RESERVE: u64 = 800;
-/// Free bytes on a disk with sufficient space.
-const PLENTY: u64 = 1 << 40;
 
-/// Disk of a member in memory. The test sets how many bytes other programs leave free, and the write speed.
-#[derive(Debug)]
-pub(crate) struct Disk {
-    log: MemoryFiles,
-    snapshots: MemoryFiles,
-    volume: MemoryVolume,
-    identity: Mutex<Option<(Identity, BootstrapState)>>,
-    has_log: AtomicBool,
-    free: AtomicU64,
-    /// Number of times that the member has asked for the free space.
-    measurements: AtomicU64,
-    /// Free bytes reserved by the member.
-    held: AtomicU64,
-    /// Whether the member's log and snapshots take their space from `free`.
-    counts_files: AtomicBool,
-    speed: Option<u64>,
-    written: Arc<AtomicU64>,
-    /// While this is set, syncs of a log with a `speed` do not return.
-    pub(crate) hangs: Arc<AtomicBool>,
-}
-
-impl Disk {
-    fn new(speed: Option<u64>) -> Arc<Disk> {
-        Arc::new(Disk {
-            log: MemoryFiles::new(),
-            snapshots: MemoryFiles::new(),
-            volume: MemoryVolume::new(),
-            identity: Mutex::default(),
-            has_log: AtomicBool::new(false),
-            free: AtomicU64::new(PLENTY),
-            measurements: AtomicU64::new(0),
-            held: AtomicU64::new(0),
-            counts_files: AtomicBool::new(false),
-            speed,
-            written: Arc::default(),
-            hangs: Arc::default(),
-        })
-    }
-
-    fn set_free(&self, bytes: u64) {
-        self.free.store(bytes, Ordering::Relaxed);
-    }
-
-    /// Size of the log and the snapshots in bytes.
-    fn files_bytes(&self) -> u64 {
-        let size = |files: &MemoryFiles| -> u64 {
-            // A file may be removed meanwhile.
-            files.list().unwrap().iter().filter_map(|name| files.open(name).ok()?.size().ok()).sum()
-        };
-        size(&self.log) + size(&self.snapshots)
-    }
-
-    fn snapshot_count(&self) -> usize {
-        self.snapshots.list().unwrap().len()
-    }
-}
-
-impl DataDir for Disk {
-    fn path(&self) -> PathBuf {
-        PathBuf::from("memory")
-    }
-
-    fn identity(&self) -> Result<Option<Identity>, DataDirError> {
-        Ok(self.identity.lock().as_ref().map(|(identity, _)| identity.clone()))
-    }
-
-    fn bootstrap_state(&self) -> Result<BootstrapState, DataDirError> {
-        Ok(self
-            .identity
-            .lock()
-            .as_ref()
-            .map_or(BootstrapState::Pending, |(_, bootstrap_state)| *bootstrap_state))
-    }
-
-    fn write_identity(
-        &self,
-        identity: &Identity,
-        bootstrap_state: BootstrapState,
-    ) -> Result<(), DataDirError> {
-        *self.identity.lock() = Some((identity.clone(), bootstrap_state));
-        Ok(())
-    }
-
-    fn has_log(&self) -> Result<bool, DataDirError> {
-        Ok(self.has_log.load(Ordering::Relaxed))
-    }
-
-    fn record_log(&self) -> Result<(), DataDirError> {
-        self.has_log.store(true, Ordering::Relaxed);
-        Ok(())
-    }
-
-    fn log_files(&self) -> Result<Arc<dyn Files>, DataDirError> {
-        let files = self.log.clone();
-        Ok(match self.speed {
-            Some(speed) => Arc::new(SlowFiles {
-                files,
-                speed,
-                written: Arc::clone(&self.written),
-                hangs: Arc::clone(&self.hangs),
-            }),
-            None => Arc::new(files),
-        })
-    }
-
-    fn snapshot_files(&self) -> Result<Arc<dyn Files>, DataDirError> {
-        Ok(Arc::new(self.snapshots.clone()))
-    }
-
-    fn volume(&self, _: u64) -> Result<Arc<dyn Volume>, DataDirError> {
-        Ok(Arc::new(self.volume.clone()))
-    }
-
-    fn free(&self) -> io::Result<u64> {
-        self.measurements.fetch_add(1, Ordering::Relaxed);
-        let files = if self.counts_files.load(Ordering::Relaxed) { self.files_bytes() } else { 0 };
-        Ok(self.free.load(Ordering::Relaxed).saturating_sub(self.held.load(Ordering::Relaxed) + files))
-    }
-
-    fn set_reserve(&self, bytes: u64) -> io::Result<u64> {
-        self.held.store(bytes, Ordering::Relaxed);
-        Ok(bytes)
-    }
-}
-
-/// Files with a limited write speed in bytes per second.
-#[derive(Debug)]
-struct SlowFiles {
-    files: MemoryFiles,
-    speed: u64,
-    written: Arc<AtomicU64>,
-    hangs: Arc<AtomicBool>,
-}
-
-#[derive(Debug)]
-struct SlowFile {
-    file: Arc<dyn File>,
-    speed: u64,
-    written: Arc<AtomicU64>,
-    hangs: Arc<AtomicBool>,
-}
-
-impl SlowFiles {
-    fn slow(&self, file: Arc<dyn File>) -> Arc<dyn File> {
-        Arc::new(SlowFile {
-            file,
-            speed: self.speed,
-            written: Arc::clone(&self.written),
-            hangs: Arc::clone(&self.hangs),
-        })
-    }
-}
-
-impl Files for SlowFiles {
-    fn list(&self) -> io::Result<Vec<String>> {
-        self.files.list()
-    }
-
-    fn create(&self, name: &str, size: u64) -> io::Result<Arc<dyn File>> {
-        self.files.create(name, size).map(|file| self.slow(file))
-    }
-
-    fn open(&self, name: &str) -> io::Result<Arc<dyn File>> {
-        self.files.open(name).map(|file| self.slow(file))
-    }
-
-    fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        self.files.rename(from, to)
-    }
-
-    fn remove(&self, name: &str) -> io::Result<()> {
-        self.files.remove(name)
-    }
-
-    fn sync(&self) -> io::Result<()> {
-        self.files.sync()
-    }
-}
-
-impl File for SlowFile {
-    fn size(&self) -> io::Result<u64> {
-        self.file.size()
-    }
-
-    fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
-        self.file.read_at(buffer, offset)
-    }
-
-    fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        let length = bytes.len() as u64;
-        // Blocks the thread of the log, like a real disk.
-        std::thread::sleep(Duration::from_micros(length * 1_000_000 / self.speed));
-        self.written.fetch_add(length, Ordering::Relaxed);
-        self.file.write_at(bytes, offset)
-    }
-
-    fn sync(&self) -> io::Result<()> {
-        while self.hangs.load(Ordering::Relaxed) {
-            std::thread::sleep(Duration::from_millis(10));
-        }
-        self.file.sync()
-    }
+/// Disk with a reserve, whose log writes so many bytes per second.
+fn new_disk(speed: Option<u64>) -> Arc<Disk> {
+    let log_writes = Arc::new(LogWrites { speed, ..LogWrites::default() });
+    let space = Arc::new(Space { can_reserve: true, ..Space::default() });
+    Arc::new(Disk { log_writes, space, ..Disk::default() })
 }
 
 /// Members in one process, each with its own disk.
@@ -245,14 +40,14 @@ impl Drop for Cluster {
     /// A log waits for its writer when it is dropped.
     fn drop(&mut self) {
         for disk in &self.disks {
-            disk.hangs.store(false, Ordering::Relaxed);
+            disk.log_writes.hangs.store(false, Ordering::Relaxed);
         }
     }
 }
 
 impl Cluster {
     pub(crate) async fn start(count: usize, bounds: ResourceLimits, speed: Option<u64>) -> Cluster {
-        let disks = (0..count).map(|_| Disk::new(speed)).collect();
+        let disks = (0..count).map(|_| new_disk(speed)).collect();
         let mut cluster = Cluster { disks, nodes: Vec::new(), transport: InProcessTransport::default() };
         for index in 0..count {
             let node = cluster.start_member(index, bounds).await;
@@ -384,8 +179,8 @@ async fn deletes_continue_when_other_programs_use_all_free_space() {
     let cluster = Cluster::start(1, bounds(), None).await;
     let node = &cluster.nodes[0];
     let disk = &cluster.disks[0];
-    eventually!(disk.held.load(Ordering::Relaxed) > 0, "space is reserved").await;
-    disk.set_free(disk.held.load(Ordering::Relaxed));
+    eventually!(disk.space.reserved.load(Ordering::Relaxed) > 0, "space is reserved").await;
+    disk.set_free(disk.space.reserved.load(Ordering::Relaxed));
     cluster.until_known_full(&[0]).await;
     assert!(is_no_space(node.put(put("more", 10)).await));
     assert_eq!(node.delete_range(delete("first")).await.unwrap().deleted, 1);
@@ -407,15 +202,15 @@ async fn constant_data_never_fills_a_disk_for_good() {
     let node = &cluster.nodes[0];
     let disk = &cluster.disks[0];
     disk.set_free(20 << 20);
-    disk.counts_files.store(true, Ordering::Relaxed);
+    disk.space.counts_files.store(true, Ordering::Relaxed);
 
     // More than the disk has, and too little for a regular snapshot.
     for _ in 0..12 {
         overwrite(node).await;
         node.store().flush().unwrap();
 
-        let before = disk.measurements.load(Ordering::Relaxed);
-        eventually!(disk.measurements.load(Ordering::Relaxed) > before, "it measures").await;
+        let before = disk.space.measurements.load(Ordering::Relaxed);
+        eventually!(disk.space.measurements.load(Ordering::Relaxed) > before, "it measures").await;
     }
 
     eventually!(node.progress().purged > 0 && !node.is_full(), "the log is purged").await;
@@ -434,7 +229,7 @@ async fn a_full_disk_is_freed_without_free_space() {
     assert_eq!(disk.snapshot_count(), 2);
 
     let used = disk.files_bytes();
-    disk.counts_files.store(true, Ordering::Relaxed);
+    disk.space.counts_files.store(true, Ordering::Relaxed);
     disk.set_free(used);
 
     eventually!(disk.snapshot_count() == 1, "the older snapshot is removed").await;
@@ -596,8 +391,8 @@ async fn an_idle_member_rarely_measures_its_disk() {
     let disk = &cluster.disks[0];
 
     let begun = tokio::time::Instant::now();
-    let before = disk.measurements.load(Ordering::Relaxed);
-    eventually!(disk.measurements.load(Ordering::Relaxed) >= before + 7, "it measures").await;
+    let before = disk.space.measurements.load(Ordering::Relaxed);
+    eventually!(disk.space.measurements.load(Ordering::Relaxed) >= before + 7, "it measures").await;
 
     // A busy machine only makes it take longer.
     assert!(begun.elapsed() >= Duration::from_secs(1));
@@ -611,7 +406,7 @@ async fn clients_faster_than_the_disk_leave_no_backlog() {
     const BACKLOG_MAX: u64 = 48 << 20;
     let cluster = Cluster::start(1, bounds(), Some(SPEED)).await;
     let node = &cluster.nodes[0];
-    let written = &cluster.disks[0].written;
+    let written = &cluster.disks[0].log_writes.written;
     let mut done = 0;
     for round in 0..60 {
         // A busy machine may need more rounds for its first acknowledgement.

@@ -12,14 +12,14 @@ const SPEED: u64 = 1 << 30;
 
 /// Makes the disk of a member hang, and waits until the member reports it.
 async fn stall(cluster: &Cluster, index: usize, writer: usize) {
-    cluster.disks[index].hangs.store(true, Ordering::Relaxed);
+    cluster.disks[index].log_writes.hangs.store(true, Ordering::Relaxed);
     // Whether it succeeds depends on the other disks.
     drop(cluster.nodes[writer].put(put("stalled", 1)).await);
     eventually!(cluster.nodes[index].disk_stall() == Some(DiskStall::Log), "the stall is noticed").await;
 }
 
 async fn recover(cluster: &Cluster, index: usize) {
-    cluster.disks[index].hangs.store(false, Ordering::Relaxed);
+    cluster.disks[index].log_writes.hangs.store(false, Ordering::Relaxed);
     let node = &cluster.nodes[index];
     eventually!(
         node.disk_stall().is_none() && node.put(put("after", 1)).await.is_ok(),
@@ -64,7 +64,7 @@ async fn a_single_member_whose_disk_hangs_still_serves_reads() {
     let log = pintle_raftstore::log::Options { queue: 1, ..bounds().log };
     let cluster = Cluster::start(1, ResourceLimits { log, ..bounds() }, Some(SPEED)).await;
     let node = &cluster.nodes[0];
-    cluster.disks[0].hangs.store(true, Ordering::Relaxed);
+    cluster.disks[0].log_writes.hangs.store(true, Ordering::Relaxed);
 
     let writes = (0..5).map(|number| async move {
         tokio::time::sleep(number * std::time::Duration::from_millis(20)).await;

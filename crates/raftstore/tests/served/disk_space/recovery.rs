@@ -1,6 +1,7 @@
 //! Members that are short of space, and recover without an operator.
 
-use super::{Cluster, PLENTY, RESERVE, bounds, is_no_space, overwrite, put};
+use super::{Cluster, RESERVE, bounds, is_no_space, overwrite, put};
+use pintle_fakedisk::PLENTY;
 use pintle_raftstore::files::Files;
 use pintle_raftstore::node::ResourceLimits;
 use pintle_testkit::eventually;
@@ -71,7 +72,7 @@ async fn a_follower_frees_its_log_for_a_snapshot_of_more_data() {
     // Plenty for its own data.
     let disk = &cluster.disks[follower];
     disk.set_free(disk.files_bytes() + DATA * 5 / 2);
-    disk.counts_files.store(true, Ordering::Relaxed);
+    disk.space.counts_files.store(true, Ordering::Relaxed);
     sleep(RETENTION_TICK).await;
     cluster.transport.heal();
 
@@ -160,10 +161,10 @@ async fn without_a_reserve_no_space_is_kept_free() {
     node.store().flush().unwrap();
 
     disk.set_free(1);
-    let measured = disk.measurements.load(Ordering::Relaxed);
-    eventually!(disk.measurements.load(Ordering::Relaxed) > measured + 2, "the disk is measured").await;
+    let measured = disk.space.measurements.load(Ordering::Relaxed);
+    eventually!(disk.space.measurements.load(Ordering::Relaxed) > measured + 2, "the disk is measured").await;
 
     node.put(put("more", 10)).await.unwrap();
     assert_eq!(node.alarms(), []);
-    assert_eq!(disk.held.load(Ordering::Relaxed), 0);
+    assert_eq!(disk.space.reserved.load(Ordering::Relaxed), 0);
 }

@@ -1,0 +1,145 @@
+//! Applies the faults of a disk to its directories, files and databases.
+
+use crate::{LogWrites, ReadErrors};
+use pintle_raftstore::disk::{Batch, Disk, DiskError, Visit, Volume};
+use pintle_raftstore::executor::Device;
+use pintle_raftstore::files::{File, Files};
+use std::io;
+use std::sync::Arc;
+
+/// A directory, file, volume or database whose reads may fail, and whose writes may be slow.
+#[derive(Debug)]
+pub(crate) struct Faulty<T: ?Sized> {
+    inner: Arc<T>,
+    device: Device,
+    errors: ReadErrors,
+    writes: Arc<LogWrites>,
+}
+
+impl<T> Faulty<T> {
+    pub(crate) fn new(disk: &crate::Disk, device: Device, inner: T) -> Faulty<T> {
+        let writes = if device == Device::Log { Arc::clone(&disk.log_writes) } else { Arc::default() };
+        Faulty { inner: Arc::new(inner), device, errors: disk.read_errors.clone(), writes }
+    }
+}
+
+impl<T: ?Sized> Faulty<T> {
+    /// Gives a file or a database the faults of the directory or volume that has it.
+    fn wrap<U: ?Sized>(&self, inner: Arc<U>) -> Arc<Faulty<U>> {
+        let writes = Arc::clone(&self.writes);
+        Arc::new(Faulty { inner, device: self.device, errors: self.errors.clone(), writes })
+    }
+
+    fn read(&self) -> io::Result<()> {
+        self.errors.before_read(self.device)
+    }
+
+    fn read_database(&self) -> Result<(), DiskError> {
+        self.read().map_err(|error| DiskError::system("can't be read", error.to_string()))
+    }
+}
+
+impl<T: Files> Files for Faulty<T> {
+    fn list(&self) -> io::Result<Vec<String>> {
+        self.read()?;
+        self.inner.list()
+    }
+
+    fn create(&self, name: &str, size: u64) -> io::Result<Arc<dyn File>> {
+        Ok(self.wrap(self.inner.create(name, size)?))
+    }
+
+    fn open(&self, name: &str) -> io::Result<Arc<dyn File>> {
+        self.read()?;
+        Ok(self.wrap(self.inner.open(name)?))
+    }
+
+    fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        self.inner.rename(from, to)
+    }
+
+    fn remove(&self, name: &str) -> io::Result<()> {
+        self.inner.remove(name)
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        self.inner.sync()
+    }
+}
+
+impl File for Faulty<dyn File> {
+    fn size(&self) -> io::Result<u64> {
+        self.inner.size()
+    }
+
+    fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
+        self.read()?;
+        self.inner.read_at(buffer, offset)
+    }
+
+    fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        self.writes.before_write(bytes.len() as u64);
+        self.inner.write_at(bytes, offset)
+    }
+
+    fn rewrite_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        self.inner.rewrite_at(bytes, offset)
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        self.writes.before_sync();
+        self.inner.sync()
+    }
+}
+
+impl<T: Volume> Volume for Faulty<T> {
+    fn open(&self) -> Result<Option<Arc<dyn Disk>>, DiskError> {
+        self.read_database()?;
+        let Some(disk) = self.inner.open()? else { return Ok(None) };
+        Ok(Some(self.wrap(disk)))
+    }
+
+    fn create(&self) -> Result<Arc<dyn Disk>, DiskError> {
+        Ok(self.wrap(self.inner.create()?))
+    }
+
+    fn remove_newest(&self) -> Result<(), DiskError> {
+        self.inner.remove_newest()
+    }
+
+    fn free(&self) -> Result<Option<u64>, DiskError> {
+        self.inner.free()
+    }
+
+    fn retire(&self) -> Result<(), DiskError> {
+        self.inner.retire()
+    }
+
+    fn set_aside(&self) -> Result<String, DiskError> {
+        self.inner.set_aside()
+    }
+}
+
+impl Disk for Faulty<dyn Disk> {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, DiskError> {
+        self.read_database()?;
+        self.inner.get(key)
+    }
+
+    fn scan(&self, from: &[u8], to: &[u8], visit: Visit<'_>) -> Result<(), DiskError> {
+        self.read_database()?;
+        self.inner.scan(from, to, visit)
+    }
+
+    fn write(&self, batch: Batch) -> Result<(), DiskError> {
+        self.inner.write(batch)
+    }
+
+    fn flush(&self) -> Result<(), DiskError> {
+        self.inner.flush()
+    }
+
+    fn size(&self) -> Result<u64, DiskError> {
+        self.inner.size()
+    }
+}
