@@ -3,14 +3,11 @@
 use crate::binary;
 use crate::directory::Directory;
 use crate::program;
+use pintle_skip::releases::{RELEASES, find, is_compressed, unpack};
 use pintle_skip::{is_long_run, path_in_variable, repository, skip, skip_optional};
-use std::fs::{self, File, Permissions};
-use std::os::unix::fs::PermissionsExt;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-
-/// Environment variable that names a directory with `RELEASE/pintle` or `RELEASE/pintle.xz`.
-const RELEASES: &str = "PINTLE_RELEASES";
 
 /// Puts the program of a release, which is named by its commit, into `directory`. `None`, with a notice, if it is not
 /// available; the test is skipped then.
@@ -20,25 +17,18 @@ pub fn released(release: &str, directory: &Directory) -> Option<PathBuf> {
         None => built(release)?,
     };
 
-    let program = directory.path().join(format!("pintle-{release}"));
-    // Another process writes the file. If this one did, the children of other tests could inherit it while it is open,
-    // and it would not start.
-    if found.extension().is_some_and(|extension| extension == "xz") {
-        if !program::exists("xz") {
-            skip(format_args!("install xz, or unpack {}", found.display()));
-            return None;
-        }
-        run(Command::new("sh").args(["-c", r#"xz --decompress <"$0" >"$1""#]).args([&found, &program]));
-    } else {
-        run(Command::new("cp").args([&found, &program]));
+    if is_compressed(&found) && !program::exists("xz") {
+        skip(format_args!("install xz, or unpack {}", found.display()));
+        return None;
     }
-    fs::set_permissions(&program, Permissions::from_mode(0o755)).unwrap();
+
+    let program = directory.path().join(format!("pintle-{release}"));
+    unpack(&found, &program).unwrap();
     Some(program)
 }
 
 fn provided(releases: &Path, release: &str) -> Option<PathBuf> {
-    let candidates = ["pintle", "pintle.xz"].map(|name| releases.join(release).join(name));
-    let found = candidates.into_iter().find(|file| file.is_file());
+    let found = find(releases, release);
     if found.is_none() {
         skip(format_args!("{RELEASES} is {}, which lacks {release}/pintle[.xz]", releases.display()));
     }

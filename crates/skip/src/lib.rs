@@ -1,6 +1,8 @@
 //! Reports tests that can't run on this machine, finds files outside the repository, and selects the long form of
 //! tests. Only tests and developer commands use this crate.
 
+pub mod releases;
+
 use std::fmt::Display;
 use std::io::Write;
 use std::path::{Path, PathBuf};

@@ -3,6 +3,8 @@
 use crate::Outcome;
 use crate::failure::Failure;
 use crate::program::{self, cargo};
+use pintle_skip::path_in_variable;
+use pintle_skip::releases::{RELEASES, find, unpack};
 use std::fs::File;
 use std::hash::{BuildHasher, RandomState};
 use std::path::{Path, PathBuf};
@@ -60,33 +62,24 @@ fn control_plane(server: &Path, minutes: &str) -> Command {
 
 /// The program of the last release, from where the tests take it.
 fn earlier_program() -> Result<PathBuf, Failure> {
-    let provided = std::env::var_os("PINTLE_RELEASES").filter(|directory| !directory.is_empty());
+    let provided = path_in_variable(RELEASES);
     let is_provided = provided.is_some();
     let releases = match provided {
-        Some(directory) => PathBuf::from(directory),
+        Some(directory) => directory,
         None => program::built("../releases")?,
     };
-    let program = releases.join(EARLIER_RELEASE).join("pintle");
-    if program.is_file() {
-        return Ok(program);
-    }
 
-    let packed = program.with_extension("xz");
-    if !packed.is_file() && !is_provided {
+    if !is_provided && find(&releases, EARLIER_RELEASE).is_none() {
         // In a long run, this test builds the program.
         let mut test = cargo(&["tests", "--test", "operations", "storage::upgrade"]);
         program::run(test.env("PINTLE_LONG_TESTS", "1"))?;
-        if program.is_file() {
-            return Ok(program);
-        }
     }
-    if !packed.is_file() {
-        let advice = "set PINTLE_RELEASES, or fetch its commit";
-        return Err(Failure::Missing(format!("{}; {advice}", program.display())));
-    }
+    let Some(found) = find(&releases, EARLIER_RELEASE) else {
+        let missing = releases.join(EARLIER_RELEASE).join("pintle");
+        return Err(Failure::Missing(format!("{}; set {RELEASES}, or fetch its commit", missing.display())));
+    };
 
     let unpacked = program::built(&format!("pintle-{EARLIER_RELEASE}"))?;
-    let script = r#"xz --decompress <"$0" >"$1" && chmod +x "$1""#;
-    program::run(Command::new("sh").args(["-c", script]).args([&packed, &unpacked]))?;
+    unpack(&found, &unpacked).map_err(|error| Failure::file(&found, error))?;
     Ok(unpacked)
 }
