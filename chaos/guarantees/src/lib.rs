@@ -13,6 +13,7 @@
 mod client;
 mod connection;
 mod history;
+mod metadata;
 mod report;
 mod scenarios;
 mod violation;
@@ -20,6 +21,7 @@ mod workload;
 
 pub use connection::{Body, Connection, SendError};
 pub use history::{Call, CallId, Event, History, Moment, Outcome, Recording, Watch, WatchEnd};
+pub use metadata::{name_of, version_of};
 pub use report::{Outage, Outcomes, Second, Summary};
 pub use scenarios::{Scenario, is_resting};
 pub use violation::{Evidence, Guarantee, Violation};

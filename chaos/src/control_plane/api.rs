@@ -4,7 +4,7 @@ use bytes::Bytes;
 use futures_util::TryStreamExt;
 use http::header::CONTENT_TYPE;
 use http::{Method, Request};
-use pintle_guarantees::{Body, Connection};
+use pintle_guarantees::{Body, Connection, version_of};
 use serde_json::{Value, json};
 use std::error::Error;
 use std::sync::Arc;
@@ -110,16 +110,7 @@ impl Api {
     }
 }
 
-/// The resourceVersion of an object or a list.
-pub(super) fn version_of(object: &Value) -> Option<u64> {
-    object["metadata"]["resourceVersion"].as_str()?.parse().ok()
-}
-
 /// A ConfigMap with one value.
 pub(super) fn config_map(name: &str, value: &str) -> Value {
     json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {"value": value}})
-}
-
-pub(super) fn name_of(object: &Value) -> String {
-    object["metadata"]["name"].as_str().unwrap_or_default().to_owned()
 }

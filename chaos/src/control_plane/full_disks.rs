@@ -2,7 +2,7 @@
 //! the compactions of the API servers must free the space.
 
 use super::Args;
-use super::api::{CONFIG_MAPS, Response, config_map, version_of};
+use super::api::{CONFIG_MAPS, Response, config_map};
 use super::plane::ControlPlane;
 use crate::failure::Failure;
 use crate::nemesis::{Fault, within};
@@ -10,6 +10,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use futures_util::future::join_all;
 use pintle_chaos::bounds::Bound;
+use pintle_guarantees::version_of;
 use pintle_storage::{Error, KeyRange, RangeRequest, Revision, Storage};
 use rand::seq::IndexedRandom;
 use rand::{Rng, RngCore};

@@ -1,8 +1,9 @@
 //! ConfigMaps whose state the test knows exactly. They show what a restore or an upgrade has kept.
 
-use super::api::{CONFIG_MAPS, Response, config_map, name_of};
+use super::api::{CONFIG_MAPS, Response, config_map};
 use super::plane::ControlPlane;
 use crate::failure::Failure;
+use pintle_guarantees::name_of;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -92,5 +93,5 @@ impl Markers {
 fn versions(list: &Response) -> BTreeMap<String, Version> {
     let items = list.body["items"].as_array().into_iter().flatten();
 
-    items.map(|item| (name_of(item), Version::of(item))).collect()
+    items.map(|item| (name_of(item).to_owned(), Version::of(item))).collect()
 }

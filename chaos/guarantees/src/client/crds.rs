@@ -1,6 +1,7 @@
 //! Creates the CRDs of a workload, and deletes them. It never writes to a CRD that existed before.
 
-use super::{Client, RETRY_PAUSE, Request, name_of};
+use super::{Client, RETRY_PAUSE, Request};
+use crate::metadata::name_of;
 use crate::workload::Error;
 use serde_json::{Value, json};
 

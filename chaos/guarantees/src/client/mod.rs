@@ -10,7 +10,7 @@ mod response;
 mod tests;
 
 pub(crate) use crds::CRDS;
-pub(crate) use namespaces::{DOMAIN, name_of};
+pub(crate) use namespaces::DOMAIN;
 pub(crate) use padding::padding;
 pub(crate) use request::Request;
 pub(crate) use response::Events;

@@ -2,6 +2,7 @@
 //! before.
 
 use super::{Client, Request};
+use crate::metadata::name_of;
 use crate::workload::Error;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -161,10 +162,6 @@ impl Client {
             .await?;
         Ok(())
     }
-}
-
-pub(crate) fn name_of(object: &Value) -> &str {
-    object["metadata"]["name"].as_str().unwrap_or_default()
 }
 
 fn already_exists(collection: &str, name: &str) -> Error {

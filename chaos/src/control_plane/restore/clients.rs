@@ -2,11 +2,11 @@
 //! reflector, which lists again only after 410 Gone.
 
 use super::checks::{Create, Record, Reflector, Versions};
-use crate::control_plane::api::{Api, CONFIG_MAPS, config_map, name_of, version_of};
+use crate::control_plane::api::{Api, CONFIG_MAPS, config_map};
 use crate::control_plane::servers::ApiServer;
 use futures_util::StreamExt;
 use parking_lot::Mutex;
-use pintle_guarantees::Body;
+use pintle_guarantees::{Body, name_of, version_of};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
@@ -120,7 +120,11 @@ impl Client {
                     return if object["code"] == GONE { Err(Gone) } else { Ok(()) };
                 };
                 let reflector = &mut self.record.lock().reflectors[self.server];
-                reflector.apply(event["type"].as_str().unwrap_or_default(), name_of(object), version);
+                reflector.apply(
+                    event["type"].as_str().unwrap_or_default(),
+                    name_of(object).to_owned(),
+                    version,
+                );
             }
         }
         Ok(())
@@ -131,5 +135,5 @@ impl Client {
 pub(super) fn versions(list: &Value) -> Versions {
     let items = list["items"].as_array().into_iter().flatten();
 
-    items.map(|item| (name_of(item), version_of(item).unwrap_or_default())).collect()
+    items.map(|item| (name_of(item).to_owned(), version_of(item).unwrap_or_default())).collect()
 }

@@ -3,7 +3,6 @@
 mod checks;
 mod clients;
 
-use super::api::version_of;
 use super::markers::Markers;
 use super::plane::ControlPlane;
 use crate::cluster::HEAL_MAX;
@@ -11,6 +10,7 @@ use crate::failure::Failure;
 use crate::nemesis::within;
 use checks::Record;
 use clients::{Clients, versions};
+use pintle_guarantees::version_of;
 use rand::Rng;
 use serde_json::Value;
 use std::path::Path;

@@ -2,9 +2,10 @@
 
 mod checks;
 
-use super::support::{Collection, Rounds, name_of, race};
+use super::support::{Collection, Rounds, race};
 use crate::client::{Client, DOMAIN, Request};
 use crate::history::Recording;
+use crate::metadata::name_of;
 use crate::violation::{Evidence, Violation};
 use crate::workload::Error;
 use rand::Rng;

@@ -5,8 +5,9 @@
 //! also on kube-apiserver.
 
 use crate::history::{Call, Recording};
+use crate::metadata::name_of;
 use crate::scenarios::Scenario;
-use crate::scenarios::support::{Findings, listed, name_of, uid_of};
+use crate::scenarios::support::{Findings, listed, uid_of};
 use crate::violation::Guarantee;
 use http::Method;
 use serde_json::Value;

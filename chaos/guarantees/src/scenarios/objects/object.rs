@@ -1,6 +1,7 @@
 //! The objects of the scenario, reduced to what the checks compare.
 
 use super::kind::Kind;
+use crate::metadata::version_of;
 use serde_json::Value;
 
 /// Values of the label `color`, which every write sets.
@@ -61,11 +62,6 @@ impl Object {
 /// A string; empty if it is missing.
 pub(super) fn text(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_owned()
-}
-
-/// The resourceVersion of an object, a list or a bookmark.
-pub(super) fn version_of(object: &Value) -> Option<u64> {
-    object["metadata"]["resourceVersion"].as_str()?.parse().ok()
 }
 
 pub(super) fn is_terminating(object: &Value) -> bool {

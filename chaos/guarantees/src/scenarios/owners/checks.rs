@@ -3,8 +3,9 @@
 //! list.
 
 use crate::history::{Call, Recording};
+use crate::metadata::name_of;
 use crate::scenarios::Scenario;
-use crate::scenarios::support::{Findings, finalizers_of, listed, name_of, target_name, uid_of};
+use crate::scenarios::support::{Findings, finalizers_of, listed, target_name, uid_of};
 use crate::violation::Guarantee;
 use http::Method;
 use serde_json::Value;

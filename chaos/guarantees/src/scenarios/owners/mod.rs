@@ -8,9 +8,10 @@
 
 mod checks;
 
-use super::support::{Collection, Rounds, Wait, name_of, race, uid_of};
+use super::support::{Collection, Rounds, Wait, race, uid_of};
 use crate::client::{Client, DOMAIN, Request};
 use crate::history::Recording;
+use crate::metadata::name_of;
 use crate::violation::{Evidence, Violation};
 use crate::workload::Error;
 use rand::Rng;

@@ -4,8 +4,9 @@
 
 use super::Limit;
 use crate::history::{Call, Recording};
+use crate::metadata::name_of;
 use crate::scenarios::Scenario;
-use crate::scenarios::support::{Findings, listed, name_of, target_name};
+use crate::scenarios::support::{Findings, listed, target_name};
 use crate::violation::Guarantee;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};

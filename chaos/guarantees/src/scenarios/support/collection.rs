@@ -1,8 +1,9 @@
 //! Requests for the objects of one resource in one namespace, and the fields of their metadata.
 
 use super::race;
-use crate::client::{Client, DOMAIN, Request, name_of};
+use crate::client::{Client, DOMAIN, Request};
 use crate::history::Call;
+use crate::metadata::name_of;
 use crate::workload::Error;
 use serde_json::{Value, json};
 

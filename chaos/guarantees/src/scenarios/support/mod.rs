@@ -10,7 +10,6 @@ mod findings;
 mod recorder;
 mod rounds;
 
-pub(super) use crate::client::name_of;
 pub(super) use collection::{
     Collection, REMOVED_FINALIZERS, finalizers_of, is_terminating, listed, target_name, uid_of,
 };

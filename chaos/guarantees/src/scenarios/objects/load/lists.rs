@@ -2,7 +2,7 @@
 
 use super::pool::{Pool, selects_many};
 use crate::client::{Client, Request};
-use crate::scenarios::objects::object::version_of;
+use crate::metadata::version_of;
 use crate::scenarios::objects::selector::Selector;
 use crate::workload::Error;
 use rand::Rng;

@@ -6,9 +6,10 @@ mod received;
 pub(super) use reads::{Event, EventType, Freshness, List, PastRead, Watch};
 
 use super::kind::Kind;
-use super::object::{Object, is_terminating, text, version_of};
+use super::object::{Object, is_terminating, text};
 use crate::client::CRDS;
 use crate::history::{Call, Recording};
+use crate::metadata::version_of;
 use http::Method;
 use received::Received;
 use serde_json::Value;

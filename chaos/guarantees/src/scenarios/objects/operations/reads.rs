@@ -2,7 +2,8 @@
 
 use super::Operations;
 use crate::history::{self, Call, Moment};
-use crate::scenarios::objects::object::{Object, ends_initial_events, text, version_of};
+use crate::metadata::version_of;
+use crate::scenarios::objects::object::{Object, ends_initial_events, text};
 use crate::scenarios::objects::selector::Selector;
 use serde_json::Value;
 use std::collections::BTreeMap;

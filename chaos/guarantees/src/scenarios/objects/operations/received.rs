@@ -1,7 +1,8 @@
 //! The form in which objects have arrived: their encoding and their API version.
 
-use crate::client::{name_of, protobuf};
+use crate::client::protobuf;
 use crate::history::Call;
+use crate::metadata::name_of;
 use crate::scenarios::objects::object::is_own;
 use serde_json::Value;
 

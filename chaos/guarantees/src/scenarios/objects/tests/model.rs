@@ -2,7 +2,8 @@
 
 use super::{bookmark, event, failure, page, response, stored};
 use crate::history::{Call, Outcome};
-use crate::scenarios::objects::object::{Object, round_of, text, version_of};
+use crate::metadata::version_of;
+use crate::scenarios::objects::object::{Object, round_of, text};
 use crate::scenarios::objects::operations::name_in;
 use crate::scenarios::objects::selector::Selector;
 use http::Method;
