@@ -18,7 +18,7 @@ use crate::umask;
 /// If the options are invalid, or the server fails to start.
 pub(crate) fn run(values: &FlagValues) -> Result<(), Failure> {
     umask::restrict();
-    let (options, warnings) = options::read(values).map_err(Failure::Options)?;
+    let (options, warnings) = options::read(values)?;
 
     with_telemetry(options, &warnings, |options| {
         server::block_on(async {

@@ -1,7 +1,7 @@
 //! Start of an API server with its storage, for `dev` and `apiserver`.
 
 use crate::backend::Backend;
-use crate::failure::Failure;
+use crate::failure::{Failure, io_reason};
 use crate::log_output;
 use crate::logging;
 use crate::options::{Certificate, Options, StorageBackend, Tls};
@@ -14,6 +14,7 @@ use pintle_apiserver::StartError;
 use pintle_config::{Config, ShutdownSignals, TlsFiles};
 use pintle_meta::value::STACK_SIZE;
 use pintle_telemetry::Exporter;
+use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -61,11 +62,37 @@ pub(crate) async fn serve(
             // Last, because open requests need the storage.
             backend.close().await;
             served.map_err(|error| match error {
-                StartError::Listen(error) => Failure::listen(address, &error, port_flag),
-                other => Failure::Start(other),
+                StartError::Listen(error) => listen_failure(address, &error, port_flag),
+                other => Failure::Other(other.to_string()),
             })
         }
     }
+}
+
+/// Error for a listen address; `port_flag` is the flag that selects another port.
+pub(crate) fn listen_failure(address: SocketAddr, error: &io::Error, port_flag: &str) -> Failure {
+    let port = address.port();
+    let help = match error.kind() {
+        io::ErrorKind::AddrInUse => {
+            let other = port.checked_add(1).unwrap_or(16443);
+            format!(
+                "another process has port {port}; choose another with {port_flag}={other}, or any free one \
+                 with {port_flag}=0"
+            )
+        }
+        io::ErrorKind::PermissionDenied => {
+            format!("ports below 1024 need privileges; choose another with {port_flag}=6443")
+        }
+        io::ErrorKind::AddrNotAvailable => {
+            "no interface of this machine has that address; choose another with --bind-address".to_owned()
+        }
+        _ => format!("choose another address with --bind-address, or another port with {port_flag}"),
+    };
+
+    // The API server prefixes its error with the address, which is in the message already.
+    let reason = io_reason(error);
+    let reason = reason.rsplit(": ").next().unwrap_or_default();
+    Failure::with_help(format!("can't listen on {address}: {reason}"), &help)
 }
 
 /// Failure of the storage, with which the server can't go on.
@@ -159,4 +186,23 @@ fn tls_files(options: &Options) -> Result<TlsFiles, Failure> {
         }
     };
     Ok(TlsFiles { certificate, key, named, client_ca, min_version, cipher_suites })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn port_in_use_suggests_another_port() {
+        let error = io::Error::new(
+            io::ErrorKind::AddrInUse,
+            "cannot listen on it: Address already in use (os error 98)",
+        );
+        let failure = listen_failure(([127, 0, 0, 1], 6443).into(), &error, "--port");
+        assert_eq!(
+            failure.to_string(),
+            "can't listen on 127.0.0.1:6443: Address already in use\nhelp: another process has port 6443; choose \
+             another with --port=6444, or any free one with --port=0"
+        );
+    }
 }

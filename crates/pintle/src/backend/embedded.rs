@@ -102,7 +102,7 @@ impl EmbeddedNode {
     /// Waits until the node has failed.
     pub(super) async fn failure(&self) -> Failure {
         let reason = self.node.failure().await;
-        Failure::embedded_storage(
+        Failure::with_help(
             format!("the embedded storage in {} has failed: {reason}", self.directory.display()),
             FAILED_HELP,
         )
@@ -123,7 +123,7 @@ impl EmbeddedNode {
         if known.is_ok_and(|members| members.len() > 1) {
             let text =
                 format!("{} is the data directory of a member of a larger cluster", self.directory.display());
-            return Err(Failure::embedded_storage(text, MULTI_MEMBER_HELP));
+            return Err(Failure::with_help(text, MULTI_MEMBER_HELP));
         }
         if let Err(error) = leads {
             // The API server is not ready until the storage responds.
@@ -145,7 +145,7 @@ impl EmbeddedNode {
     /// Serves the etcd API on a URL. Returns the URL with the actual port.
     async fn serve(&self, url: &str, tls: Option<ServerTls>) -> Result<String, Failure> {
         let listener = Listener::bind(url).await;
-        let listener = listener.map_err(|error| Failure::embedded_storage(error.to_string(), URLS_HELP))?;
+        let listener = listener.map_err(|error| Failure::with_help(error, URLS_HELP))?;
         let url = listener.url.clone();
         tracing::debug!(%url, "serving the etcd API of the embedded storage");
         let services = routes(self.node.clone(), etcd_api::Options::default());
@@ -211,15 +211,13 @@ fn tls(files: &ClientUrlTls) -> Result<ServerTls, Failure> {
         require_client: true,
         ..TlsFiles::default()
     };
-    ServerTls::load(files).map_err(|error| Failure::embedded_storage(error.to_string(), URLS_HELP))
+    ServerTls::load(files).map_err(|error| Failure::with_help(error, URLS_HELP))
 }
 
 fn unusable(directory: &Path, error: &node::StartError) -> Failure {
     match error {
-        node::StartError::DataDir(DataDirError::InUse(_)) => {
-            Failure::embedded_storage(error.to_string(), IN_USE_HELP)
-        }
-        _ => Failure::embedded_storage(
+        node::StartError::DataDir(DataDirError::InUse(_)) => Failure::with_help(error, IN_USE_HELP),
+        _ => Failure::with_help(
             format!("the embedded storage in {} can't be opened: {error}", directory.display()),
             UNUSABLE_HELP,
         ),

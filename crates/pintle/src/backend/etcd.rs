@@ -23,7 +23,8 @@ const REQUEST_BYTES: usize = 2 << 20;
 /// # Errors
 /// If a URL or a TLS file is invalid.
 pub(crate) fn client(servers: &EtcdServers, prefix: &str) -> Result<Etcd, Failure> {
-    Etcd::new(options(servers, prefix)).map_err(Failure::Etcd)
+    let help = "check --etcd-servers, --etcd-cafile, --etcd-certfile and --etcd-keyfile";
+    Etcd::new(options(servers, prefix)).map_err(|error| Failure::with_help(error, help))
 }
 
 /// Returns if the storage turns out to be kine, and never otherwise. Storage may start after the server.

@@ -96,7 +96,7 @@ impl Backend {
 }
 
 fn invalid_override(error: ConfigError) -> Failure {
-    Failure::Storage(format!(
+    Failure::Other(format!(
         "{error}\nhelp: check --etcd-servers-overrides, --etcd-cafile, --etcd-certfile and --etcd-keyfile"
     ))
 }

@@ -120,5 +120,5 @@ async fn run_command(
 }
 
 fn failed(error: impl std::fmt::Display) -> Failure {
-    Failure::Storage(error.to_string())
+    Failure::Other(error.to_string())
 }

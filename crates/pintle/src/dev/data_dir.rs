@@ -46,7 +46,7 @@ impl DataDir {
         let file = file.map_err(|error| Failure::file(&lock, &error, HELP))?;
         match file.try_lock() {
             Ok(()) => {}
-            Err(TryLockError::WouldBlock) => return Err(Failure::InUse(path)),
+            Err(TryLockError::WouldBlock) => return Err(in_use_failure(&path)),
             Err(TryLockError::Error(error)) => return Err(Failure::file(&lock, &error, HELP)),
         }
         let directory = DataDir { path, _lock: file };
@@ -108,6 +108,12 @@ impl DataDir {
     pub(super) fn kubeconfig(&self, user: &User) -> PathBuf {
         self.path.join(user.kubeconfig)
     }
+}
+
+/// Error for a directory that another process has locked.
+pub(super) fn in_use_failure(directory: &Path) -> Failure {
+    let help = "stop that one, or choose another directory with --data-dir and another port with --port";
+    Failure::with_help(format!("{} is in use by another `pintle dev`", directory.display()), help)
 }
 
 /// An entry that a start or `--reset` would destroy, in a directory that `pintle dev` has never used.

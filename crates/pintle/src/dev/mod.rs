@@ -37,8 +37,6 @@ use tokio::time::timeout;
 use user_flags::UserFlags;
 use users::USERS;
 
-pub(crate) use load::LoadError;
-
 /// After the help text.
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -61,6 +59,8 @@ const KUBERNETES_SERVICE: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1));
 
 /// Time for which the start waits for the roles of the users and the web page.
 const GRANT_TIMEOUT: Duration = Duration::from_secs(20);
+
+const LOAD_HELP: &str = "correct the manifests, or start without --load";
 
 /// Context of the single server in the kubeconfig.
 const CONTEXT: &str = "pintle";
@@ -197,7 +197,7 @@ impl Prepared<'_> {
     /// Checks the input, and then generates the missing files.
     fn new(args: &DevArgs) -> Result<Prepared<'_>, Failure> {
         let user_flags = UserFlags::parse(&args.apiserver_flags)?;
-        let manifests = manifests::read(&args.load)?;
+        let manifests = manifests::read(&args.load).map_err(|error| Failure::with_help(error, LOAD_HELP))?;
         if let Some(path) = &args.kubeconfig {
             kubeconfig::check_replaceable(path)?;
         }
@@ -228,7 +228,7 @@ impl Prepared<'_> {
         let flags = self.apiserver_flags(self.args.port, &self.directory.audit_log())?;
 
         let words: Vec<&str> = flags.iter().chain([&storage]).chain(appended).map(String::as_str).collect();
-        options::read(&FlagValues::from_words(&words)?).map_err(Failure::Options)
+        Ok(options::read(&FlagValues::from_words(&words)?)?)
     }
 
     /// Lines of the greeting about the users, the web page and the audit log.
@@ -254,7 +254,10 @@ impl Prepared<'_> {
         }
 
         grant_roles(&own).await?;
-        load::apply(&own, &self.manifests, Existing::Update).await?;
+        if let Err(error) = load::apply(&own, &self.manifests, Existing::Update).await {
+            let help = format!("{LOAD_HELP}; --reset deletes the objects of earlier starts");
+            return Err(Failure::with_help(error, &help));
+        }
 
         match &self.args.kubeconfig {
             Some(path) => kubeconfig::copy(&own, path),
@@ -267,7 +270,8 @@ impl Prepared<'_> {
 /// reject them, and the server is needed to delete it.
 async fn grant_roles(kubeconfig: &Path) -> Result<(), Failure> {
     let bindings = users::bindings();
-    let page_roles = manifests::of_text("roles of the web page", web_page::ROLES)?;
+    let page_roles = manifests::of_text("roles of the web page", web_page::ROLES);
+    let page_roles = page_roles.map_err(|error| Failure::with_help(error, LOAD_HELP))?;
 
     let granting = async {
         for (manifests, existing) in [(&bindings, Existing::Keep), (&page_roles, Existing::Update)] {

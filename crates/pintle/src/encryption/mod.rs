@@ -72,6 +72,12 @@ pub(crate) enum EncryptionFailure {
     Unknown(u64),
 }
 
+impl From<EncryptionFailure> for Failure {
+    fn from(error: EncryptionFailure) -> Failure {
+        Failure::Other(error.to_string())
+    }
+}
+
 pub(crate) fn run(args: &EncryptionArgs) -> Result<(), Failure> {
     runtime::block_on(&mut Builder::new_current_thread(), run_command(args))
 }

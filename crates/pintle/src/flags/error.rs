@@ -1,5 +1,6 @@
 //! Syntax errors of flags, in the words of pflag where it has them.
 
+use crate::failure::Failure;
 use pintle_meta::field::go_quote;
 
 /// Malformed command line of `pintle apiserver`.
@@ -35,4 +36,10 @@ pub(crate) enum FlagError {
         /// Description of valid values.
         expected: &'static str,
     },
+}
+
+impl From<FlagError> for Failure {
+    fn from(error: FlagError) -> Failure {
+        Failure::Usage(format!("{error}\nhelp: `pintle apiserver --help` lists the flags"))
+    }
 }

@@ -30,6 +30,8 @@ pub(crate) use storage::prefix as storage_prefix;
 pub(crate) use tls::cipher_suites;
 pub(crate) use types::*;
 
+use crate::failure::Failure;
+
 /// Validation errors of a command line.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct OptionErrors(pub(crate) Vec<String>);
@@ -52,5 +54,11 @@ impl OptionErrors {
 impl std::fmt::Display for OptionErrors {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.0.join("\nerror: "))
+    }
+}
+
+impl From<OptionErrors> for Failure {
+    fn from(errors: OptionErrors) -> Failure {
+        Failure::Usage(errors.to_string())
     }
 }

@@ -51,5 +51,11 @@ fn self_signed_files(directory: &Path) -> (PathBuf, PathBuf) {
     (directory.join("apiserver.crt"), directory.join("apiserver.key"))
 }
 
+impl From<rcgen::Error> for Failure {
+    fn from(error: rcgen::Error) -> Failure {
+        Failure::Other(format!("can't make certificates: {error}"))
+    }
+}
+
 #[cfg(test)]
 mod tests;

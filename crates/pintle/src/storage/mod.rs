@@ -197,7 +197,7 @@ impl Member {
             () = stop.cancelled() => Ok(()),
             why = self.node.failure() => Err(match self.node.is_excluded() {
                 true => Failure::Permanent(why),
-                false => Failure::Storage(why),
+                false => Failure::Other(why),
             }),
             Some(ended) = self.clients.join_next() => ended.map_err(failed).and_then(|ended| ended),
             Some(ended) = self.peers.join_next() => ended.map_err(failed).and_then(|ended| ended),
@@ -234,7 +234,7 @@ async fn serve_url(
     stop: CancellationToken,
 ) -> Result<(), Failure> {
     let url = listener.url.clone();
-    serve(listener, tls, routes, stop).await.map_err(|error| Failure::Storage(format!("{url}: {error}")))
+    serve(listener, tls, routes, stop).await.map_err(|error| Failure::Other(format!("{url}: {error}")))
 }
 
 /// Publishes the client URLs of this member to the cluster, as soon as there is a leader.
@@ -275,7 +275,7 @@ async fn bind_for_clients(
 async fn bind(url: &str, tls: Option<&ServerTls>, flags: &str) -> Result<Listener, Failure> {
     let listener = Listener::bind(url).await.map_err(failed)?;
     if listener.uses_tls() && tls.is_none() {
-        return Err(Failure::Storage(format!("{url} requires a TLS certificate\nhelp: set {flags}")));
+        return Err(Failure::Other(format!("{url} requires a TLS certificate\nhelp: set {flags}")));
     }
     Ok(listener)
 }
@@ -289,5 +289,5 @@ fn permanent(error: impl std::fmt::Display) -> Failure {
 }
 
 fn failed(error: impl std::fmt::Display) -> Failure {
-    Failure::Storage(error.to_string())
+    Failure::Other(error.to_string())
 }

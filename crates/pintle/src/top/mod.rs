@@ -66,6 +66,12 @@ impl From<ApiError> for TopFailure {
     }
 }
 
+impl From<TopFailure> for Failure {
+    fn from(error: TopFailure) -> Failure {
+        Failure::Other(error.to_string())
+    }
+}
+
 /// Output of `--output=json`.
 #[derive(Serialize)]
 struct Document<'a> {

@@ -2,13 +2,14 @@
 
 use super::rejection::Rejection;
 use crate::api_client::ApiError;
+use crate::failure::Failure;
 use crate::manifests::ManifestError;
 use http::StatusCode;
 use pintle_transport::EndpointError;
 
 /// Why `pintle trace` ends with status 1.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum TraceFailure {
+pub(super) enum TraceFailure {
     #[error(transparent)]
     Endpoint(#[from] EndpointError),
     #[error("{0}\nhelp: check the credentials in the kubeconfig")]
@@ -50,5 +51,11 @@ impl From<ApiError> for TraceFailure {
             ApiError::Status { code: StatusCode::FORBIDDEN, .. } => TraceFailure::Forbidden(error),
             ApiError::Status { .. } | ApiError::Request { .. } => TraceFailure::Request(error),
         }
+    }
+}
+
+impl From<TraceFailure> for Failure {
+    fn from(error: TraceFailure) -> Failure {
+        Failure::Other(error.to_string())
     }
 }

@@ -6,8 +6,6 @@ mod rejection;
 mod report;
 mod requests;
 
-pub(crate) use failure::TraceFailure;
-
 use crate::api_client::{ApiClient, ApiError, KubeconfigArgs};
 use crate::failure::Failure;
 use crate::manifests::Manifest;
@@ -15,6 +13,7 @@ use crate::{runtime, terminal};
 use bytes::Bytes;
 use clap::{Args, Subcommand, ValueEnum};
 use discovery::Discovery;
+use failure::TraceFailure;
 use http::{HeaderValue, Request, StatusCode};
 use pintle_config::Sources;
 use pintle_meta::Value;

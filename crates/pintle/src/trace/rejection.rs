@@ -6,7 +6,7 @@ use pintle_meta::Value;
 /// A request that has failed.
 #[derive(Debug, thiserror::Error)]
 #[error("{subject}: {cause}\nhelp: {help}")]
-pub(crate) struct Rejection {
+pub(super) struct Rejection {
     subject: String,
     cause: String,
     help: String,

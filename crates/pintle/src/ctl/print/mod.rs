@@ -105,7 +105,7 @@ pub(super) fn print(text: &str) {
 /// Fails if output was lost, for example to a full disk.
 pub(super) fn check_written() -> Result<(), Failure> {
     match OUTPUT_ERROR.get() {
-        Some(error) => Err(Failure::Storage(error.clone())),
+        Some(error) => Err(Failure::Other(error.clone())),
         None => Ok(()),
     }
 }

@@ -14,6 +14,7 @@ mod table;
 
 pub(super) use plan::PLAN_FILE;
 
+use super::data_dir::in_use_failure;
 use super::{DevArgs, Prepared, greeting, reachable};
 use crate::clock;
 use crate::failure::Failure;
@@ -228,10 +229,11 @@ impl Terminal {
                     eprintln!("  {} is ready after {}", self.table.rows[index].name, seconds(after));
                 }
                 Event::Ended { how, .. } => {
-                    let name = self.table.rows[index].name.clone();
-                    let log = self.logs[index].clone();
-                    let output = last_lines(&log);
-                    return Err(Failure::Process { name, how, output, log });
+                    let name = &self.table.rows[index].name;
+                    let output = last_lines(&self.logs[index]);
+                    let log = self.logs[index].display();
+                    let text = format!("{name} can't start: {how}\n{output}help: its log is {log}");
+                    return Err(Failure::Other(text));
                 }
             }
         }
@@ -287,7 +289,7 @@ async fn wait_for_previous_processes(home: &Path, plan: &Plan, port: u16) -> Res
         if begun.elapsed() >= timeout {
             return Err(match (taken, held) {
                 (Some(taken), _) => in_use(plan, taken, port),
-                (None, directory) => Failure::InUse(directory.unwrap_or_else(|| home.to_owned())),
+                (None, directory) => in_use_failure(directory.as_deref().unwrap_or(home)),
             });
         }
         if !std::mem::replace(&mut is_reported, true) {
@@ -301,14 +303,12 @@ fn in_use(plan: &Plan, taken: u16, port: u16) -> Failure {
     let address = SocketAddr::from(([127, 0, 0, 1], taken));
     let error = std::io::Error::from(std::io::ErrorKind::AddrInUse);
     if port != 0 && plan.apiservers.contains(&taken) {
-        return Failure::listen(address, &error, "--port");
+        return server::listen_failure(address, &error, "--port");
     }
-    Failure::Listen {
-        address,
-        reason: error.to_string(),
-        help: "the cluster in this directory needs that port: stop the program that uses it, or choose another directory with --data-dir"
-            .to_owned(),
-    }
+
+    let help = "the cluster in this directory needs that port: stop the program that uses it, or choose \
+                another directory with --data-dir";
+    Failure::with_help(format!("can't listen on {address}: {error}"), help)
 }
 
 /// Whether the cluster was started before.

@@ -61,9 +61,14 @@ impl Plan {
         let path = directory.join(PLAN_FILE);
         let mut plan = read(&path)?.unwrap_or_default();
         if !plan.nodes.is_empty() && plan.nodes.len() != requested.nodes {
-            let directory = directory.to_owned();
+            let directory = directory.display();
             let has = plan.nodes.len();
-            return Err(Failure::OtherCluster { directory, has, requested: requested.nodes });
+            return Err(Failure::Other(format!(
+                "{directory} holds a cluster of {has} storage members, not {}\nhelp: start it with --nodes \
+                 {has}, choose another directory with --data-dir, or remove {directory} to create a new \
+                 cluster",
+                requested.nodes
+            )));
         }
         if !plan.second_nodes.is_empty() && !requested.has_second_storage {
             return Err(Failure::Usage(format!(

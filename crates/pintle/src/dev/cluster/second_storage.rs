@@ -52,7 +52,7 @@ pub(super) async fn move_objects(plan: &Plan, credentials: &StorageCredentials) 
     transfer.keeps_revision = true;
 
     let failed = |error| {
-        Failure::Storage(format!(
+        Failure::Other(format!(
             "Events and Leases can't be moved to the second storage cluster; --reset deletes all objects\n\
              `pintle ctl move-resources` reports: {error}"
         ))
