@@ -4,13 +4,15 @@ use super::args::CertsArgs;
 use super::failed;
 use super::print::{Fields, Format, Table, json};
 use crate::clock;
-use crate::dev;
 use crate::failure::Failure;
 use crate::pki::{CertificateInfo, certificates};
 use pintle_meta::time::Time;
 use serde::Serialize;
 use std::fs;
 use std::path::{Path, PathBuf};
+
+/// Renews all certificates in a data directory of `pintle dev`. Only that command knows which ones it needs.
+pub(crate) type RenewCertificates = fn(&Path) -> Result<(), Failure>;
 
 /// Certificate in JSON.
 #[derive(Debug, Serialize)]
@@ -27,10 +29,10 @@ struct Certificate {
 }
 
 /// Renews the certificates if requested, and prints all of them.
-pub(super) fn run(args: &CertsArgs, format: Format) -> Result<(), Failure> {
+pub(super) fn run(args: &CertsArgs, format: Format, renew: RenewCertificates) -> Result<(), Failure> {
     let files = if args.files.is_empty() { of_data_dir(&args.data_dir)? } else { args.files.clone() };
     if args.renew {
-        dev::renew_certificates(&args.data_dir)?;
+        renew(&args.data_dir)?;
     }
     let now = clock::now().unix_timestamp();
     let mut found = Vec::new();

@@ -34,6 +34,7 @@ mod watch;
 
 pub(crate) use args::CtlArgs;
 pub(crate) use boolean_flags::without_values;
+pub(crate) use certs::RenewCertificates;
 pub(crate) use move_resources::Transfer;
 
 use crate::failure::Failure;
@@ -57,12 +58,12 @@ Examples:
 ///
 /// # Errors
 /// The failure, with a hint on how to fix it.
-pub(crate) fn run(args: &CtlArgs) -> Result<(), Failure> {
-    dispatch(args)?;
+pub(crate) fn run(args: &CtlArgs, renew: RenewCertificates) -> Result<(), Failure> {
+    dispatch(args, renew)?;
     print::check_written()
 }
 
-fn dispatch(args: &CtlArgs) -> Result<(), Failure> {
+fn dispatch(args: &CtlArgs, renew: RenewCertificates) -> Result<(), Failure> {
     let format = args.write_out;
     match &args.command {
         // Commands on local files need no connection.
@@ -73,7 +74,7 @@ fn dispatch(args: &CtlArgs) -> Result<(), Failure> {
         }
         CtlCommand::MoveResources(moved) => server::block_on(move_resources::run(&args.reach, moved)),
         CtlCommand::Check(args) => check::run(args, format),
-        CtlCommand::Certs(args) => certs::run(args, format),
+        CtlCommand::Certs(args) => certs::run(args, format, renew),
         CtlCommand::Snapshot(SnapshotCommand::Status(args)) => snapshot::status(args, format),
         CtlCommand::Snapshot(SnapshotCommand::Restore(args)) => snapshot::restore(args, format),
         CtlCommand::Snapshot(SnapshotCommand::Export(args)) => export::run(args, format),
