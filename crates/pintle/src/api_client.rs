@@ -1,10 +1,10 @@
 //! Requests of the commands `dev`, `encryption`, `top` and `trace` to an API server.
 
-use crate::terminal::printable;
 use bytes::Bytes;
 use clap::Args;
 use http::header::USER_AGENT;
 use http::{HeaderValue, Request, Response, StatusCode};
+use pintle_command::terminal::printable;
 use pintle_meta::value::parse;
 use pintle_transport::{
     ApiEndpoint, EndpointError, FetchOptions, HttpClient, HttpOptions, KubeconfigChoice, Redirects,

@@ -1,7 +1,6 @@
 //! `pintle apiserver`: starts an API server with the options of the command line.
 
 use crate::child;
-use crate::failure::Failure;
 use crate::flags::FlagValues;
 use crate::log_streams;
 use crate::logging;
@@ -11,6 +10,8 @@ use crate::shutdown::ShutdownListener;
 use crate::span_export::SpanExport;
 use crate::telemetry;
 use crate::umask;
+use pintle_command::failure::Failure;
+use pintle_command::runtime;
 
 /// Parses the options, initializes the log, and serves until shutdown.
 ///
@@ -21,7 +22,7 @@ pub(crate) fn run(values: &FlagValues) -> Result<(), Failure> {
     let (options, warnings) = options::read(values)?;
 
     with_telemetry(options, &warnings, |options| {
-        server::block_on(async {
+        runtime::block_on_multi_thread(async {
             let shutdown = ShutdownListener::listen(options.shutdown_delay)?;
             let ready = |address| {
                 tracing::info!(%address, "serving");

@@ -1,6 +1,6 @@
 //! Filter of the log: the verbosity of `-v`, and exceptions for single modules (`--vmodule`).
 
-use crate::glob;
+use pintle_command::glob;
 use pintle_storage::trace;
 use tracing::subscriber::Interest;
 use tracing::{Level, Metadata, Subscriber};

@@ -1,18 +1,16 @@
 //! Start of an API server with its storage, for `dev` and `apiserver`.
 
 use crate::backend::Backend;
-use crate::failure::{Failure, io_reason};
 use crate::log_output;
 use crate::logging;
 use crate::options::{Certificate, Options, StorageBackend, Tls};
-use crate::pki;
-use crate::runtime;
 use crate::systemd;
 use crate::telemetry;
 use crate::version;
 use pintle_apiserver::StartError;
+use pintle_command::failure::{Failure, io_reason};
+use pintle_command::pki;
 use pintle_config::{Config, ShutdownSignals, TlsFiles};
-use pintle_meta::value::STACK_SIZE;
 use pintle_telemetry::Exporter;
 use std::io;
 use std::net::SocketAddr;
@@ -21,15 +19,6 @@ use tokio::time::timeout;
 
 /// Timeout for open requests after the storage has failed, and then for closing the storage.
 const STORAGE_FAILURE_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// Runs a future on the runtime of an API server.
-///
-/// # Errors
-/// Error of the future, or of the system if it can't start threads.
-pub(crate) fn block_on(work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
-    let mut threads = runtime::multi_thread();
-    runtime::block_on(threads.thread_stack_size(STACK_SIZE), work)
-}
 
 /// Serves until shutdown. Calls `ready` with the listen address once requests are served. `port_flag` is the flag that
 /// selects another port, for error messages.

@@ -1,12 +1,11 @@
 //! Graceful shutdown on SIGINT, SIGTERM, or when the parent process ends. A second signal ends the process at once.
 
 use crate::child;
-use crate::failure::Failure;
 use crate::systemd;
+use pintle_command::failure::Failure;
+use pintle_command::signals::Signals;
 use pintle_config::ShutdownSignals;
-use std::io;
 use std::time::Duration;
-use tokio::signal;
 use tokio::task::JoinSet;
 
 /// Listens for shutdown signals until it is dropped.
@@ -50,58 +49,5 @@ impl ShutdownListener {
     /// Tokens that are cancelled at the first signal, and after the shutdown delay.
     pub(crate) fn signals(&self) -> ShutdownSignals {
         self.stopping.clone()
-    }
-}
-
-/// Shutdown signals of the process: SIGINT and SIGTERM.
-#[cfg(unix)]
-pub(crate) struct Signals {
-    interrupt: signal::unix::Signal,
-    terminate: signal::unix::Signal,
-}
-
-#[cfg(unix)]
-impl Signals {
-    /// Installs the signal handlers.
-    ///
-    /// # Errors
-    /// Error of the system.
-    pub(crate) fn new() -> io::Result<Signals> {
-        use signal::unix::{SignalKind, signal};
-        Ok(Signals {
-            interrupt: signal(SignalKind::interrupt())?,
-            terminate: signal(SignalKind::terminate())?,
-        })
-    }
-
-    /// Waits for the next signal.
-    pub(crate) async fn next(&mut self) {
-        tokio::select! {
-            _ = self.interrupt.recv() => {}
-            _ = self.terminate.recv() => {}
-        }
-    }
-}
-
-/// Shutdown signals of the process: Ctrl-C.
-#[cfg(not(unix))]
-pub(crate) struct Signals;
-
-#[cfg(not(unix))]
-impl Signals {
-    /// Does nothing; `next` installs the handler.
-    ///
-    /// # Errors
-    /// Never fails.
-    pub(crate) fn new() -> io::Result<Signals> {
-        Ok(Signals)
-    }
-
-    /// Waits for the next signal.
-    pub(crate) async fn next(&mut self) {
-        // If no handler can be installed, the process can only be killed.
-        if signal::ctrl_c().await.is_err() {
-            std::future::pending::<()>().await;
-        }
     }
 }

@@ -1,7 +1,7 @@
 //! What systemd must know of a server: when it is ready, that it stops, and whether a restart can help. Without systemd,
 //! nothing is sent.
 
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 use sd_notify::{NotifyState, notify};
 use std::process::ExitCode;
 

@@ -116,12 +116,14 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "x509",
         ],
     ),
+    ("command", &["meta", "raftstore", "storage", "x509"]),
     // `meta` for formats that the command line and the API share, `schema` to read YAML.
     (
         "pintle",
         &[
             "admission",
             "apiserver",
+            "command",
             "config",
             "encryption",
             "flowcontrol",
@@ -134,7 +136,6 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "storage",
             "telemetry",
             "wire",
-            "x509",
         ],
     ),
     // It also uses `pintle`, whose name has no prefix.

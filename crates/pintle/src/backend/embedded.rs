@@ -4,11 +4,11 @@
 //! The node is the only member of its cluster and has the defaults of etcd's flags, so that `pintle storage` can open
 //! the data directory later and add members.
 
-use crate::clock;
-use crate::failure::Failure;
 use crate::options::{ClientUrlTls, EmbeddedStorage};
-use crate::pki::make_directory;
 use crate::storage::{etcd_data_dir, metrics};
+use pintle_command::clock;
+use pintle_command::failure::Failure;
+use pintle_command::pki::make_directory;
 use pintle_raftstore::embedded::Embedded;
 use pintle_raftstore::etcd_api::{self, routes};
 use pintle_raftstore::log;

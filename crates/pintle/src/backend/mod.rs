@@ -9,13 +9,14 @@
 //! client.
 
 mod embedded;
-pub(crate) mod etcd;
+pub(crate) mod kine;
 
-use crate::failure::Failure;
 use crate::options::{StorageBackend, StorageOptions};
 use embedded::EmbeddedNode;
 use futures_util::FutureExt;
 use futures_util::future::{pending, select_all};
+use pintle_command::etcd;
+use pintle_command::failure::Failure;
 use pintle_storage::StorageClusters;
 use pintle_storage::etcd::{ConfigError, Etcd};
 use pintle_storage::memory::Memory;
@@ -80,7 +81,7 @@ impl Backend {
             None => vec![pending().boxed()],
         };
         for (client, endpoints) in &self.clients {
-            failures.push(etcd::reject_kine(client, endpoints).boxed());
+            failures.push(kine::reject_kine(client, endpoints).boxed());
         }
 
         let (failure, ..) = select_all(failures).await;

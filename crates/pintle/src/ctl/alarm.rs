@@ -2,7 +2,7 @@
 
 use super::cluster::{Cluster, within};
 use super::print::{Fields, Format, Header, Table, json, outln};
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 use pintle_wire::etcdserverpb::alarm_request::AlarmAction;
 use pintle_wire::etcdserverpb::{AlarmMember, AlarmRequest, AlarmType};
 use serde::Serialize;

@@ -4,8 +4,8 @@ use super::key_args::{DelArgs, GetArgs, LeaseCommand, PutArgs, WatchArgs};
 use super::move_resources::MoveResourcesArgs;
 use super::print::Format;
 use super::rotate::SnapshotRotateArgs;
-use crate::flags::value::duration;
 use clap::{Args, Subcommand};
+use pintle_command::go_syntax::duration;
 use std::path::PathBuf;
 use std::time::Duration;
 

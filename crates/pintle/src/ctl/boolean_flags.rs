@@ -1,7 +1,7 @@
 //! Boolean flags with a value, such as `--prefix=true`, which etcdctl accepts.
 
-use crate::flags::value;
 use clap::{Arg, ArgAction, Command};
+use pintle_command::go_syntax;
 
 /// Replaces `--flag=true` by `--flag`, and removes `--flag=false`, for the boolean flags of `ctl` and its subcommands.
 pub(crate) fn without_values(ctl: &Command, words: &[String]) -> Vec<String> {
@@ -10,7 +10,8 @@ pub(crate) fn without_values(ctl: &Command, words: &[String]) -> Vec<String> {
     let flags = words.iter().position(|word| word == "--").unwrap_or(words.len());
     let plain = words[..flags].iter().filter_map(|word| {
         let flag = word.strip_prefix("--").and_then(|flag| flag.split_once('='));
-        match flag.filter(|(name, _)| names.contains(name)).map(|(name, text)| (name, value::bool(text))) {
+        match flag.filter(|(name, _)| names.contains(name)).map(|(name, text)| (name, go_syntax::bool(text)))
+        {
             Some((name, Some(true))) => Some(format!("--{name}")),
             Some((_, Some(false))) => None,
             // Another flag, or an invalid value, which the parser reports.

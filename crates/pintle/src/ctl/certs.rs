@@ -3,9 +3,9 @@
 use super::args::CertsArgs;
 use super::failed;
 use super::print::{Fields, Format, Table, json};
-use crate::clock;
-use crate::failure::Failure;
-use crate::pki::{CertificateInfo, certificates};
+use pintle_command::clock;
+use pintle_command::failure::Failure;
+use pintle_command::pki::{CertificateInfo, certificates};
 use pintle_meta::time::Time;
 use serde::Serialize;
 use std::fs;

@@ -5,7 +5,7 @@ use super::print::{Fields, Format, Table, json, outln};
 use super::progress::Progress;
 use super::scratch_dir::ScratchDir;
 use super::{failed, interrupt};
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 use pintle_raftstore::backup::{self, BackupError, CheckReport, CheckedFile, ExpectedStart, FileCondition};
 use pintle_raftstore::node::DataDirError;
 use serde::Serialize;

@@ -2,8 +2,8 @@
 
 use super::args::ConnectionArgs;
 use super::failed;
-use crate::failure::Failure;
 use futures_util::future::join_all;
+use pintle_command::failure::Failure;
 use pintle_storage::dial::{Endpoint, MemberTls, TlsFiles, Transport, dial, error_chain};
 use pintle_wire::etcdserverpb::cluster_client::ClusterClient;
 use pintle_wire::etcdserverpb::kv_client::KvClient;

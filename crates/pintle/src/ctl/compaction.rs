@@ -3,7 +3,7 @@
 use super::args::CompactionArgs;
 use super::cluster::{Cluster, within};
 use super::print::{Fields, Format, Header, HeaderOnly, json, outln};
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 use pintle_wire::etcdserverpb::CompactionRequest;
 use std::time::Duration;
 

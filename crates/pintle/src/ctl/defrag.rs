@@ -5,7 +5,7 @@ use super::cluster::{Cluster, WithoutQuorum, within};
 use super::endpoint::took;
 use super::failed;
 use super::print::outln;
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 use pintle_raftstore::etcd_api::PURGE_LOG;
 use pintle_storage::dial::Endpoint;
 use pintle_wire::etcdserverpb::DefragmentRequest;

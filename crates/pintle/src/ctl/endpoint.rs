@@ -5,7 +5,7 @@ use super::args::MembersArgs;
 use super::cluster::{Cluster, Connection, WithoutQuorum, within};
 use super::failed;
 use super::print::{Fields, Format, Header, Table, bytes, json, outln};
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 use pintle_raftstore::etcd_api::{CLUSTER_VERSION, MAX_CLUSTER_VERSION};
 use pintle_storage::dial::Endpoint;
 use pintle_wire::etcdserverpb::{AlarmRequest, StatusRequest, StatusResponse};

@@ -5,7 +5,7 @@ use super::cluster::{Cluster, WithoutQuorum, within};
 use super::endpoint::status_of;
 use super::failed;
 use super::print::{Fields, Format, Header, Table, json};
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 use pintle_storage::dial::Endpoint;
 use pintle_wire::etcdserverpb::{HashKvRequest, HashKvResponse};
 use serde::Serialize;

@@ -1,8 +1,8 @@
 //! Blocking work on files that cleans up when a signal ends the process.
 
 use super::failed;
-use crate::failure::Failure;
-use crate::server;
+use pintle_command::failure::Failure;
+use pintle_command::runtime;
 use std::io;
 use std::task::Poll;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -16,7 +16,7 @@ pub(super) fn run<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Failure> {
     let mut outcome = None;
-    server::block_on(async {
+    runtime::block_on_multi_thread(async {
         let system = |source| Failure::System { what: "can't wait for signals", source };
         let mut signals = Signals::new().map_err(system)?;
         let working = tokio::task::spawn_blocking(work);

@@ -4,7 +4,7 @@ use super::cluster::{Cluster, within};
 use super::failed;
 use super::key_args::{Consistency, DelArgs, GetArgs, PutArgs, SortDirection, SortField};
 use super::print::{Fields, Format, Header, KeyValueBody, SimpleFormat, json, output};
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 use pintle_wire::etcdserverpb::range_request::{SortOrder, SortTarget};
 use pintle_wire::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, RangeResponse};
 use pintle_wire::mvccpb::KeyValue;

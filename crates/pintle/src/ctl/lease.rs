@@ -4,7 +4,7 @@ use super::cluster::{Cluster, Connection, status_text, within};
 use super::failed;
 use super::key_args::LeaseCommand;
 use super::print::{Fields, Format, Header, HeaderOnly, json, outln, output};
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 use pintle_meta::base64;
 use pintle_wire::etcdserverpb::{
     LeaseGrantRequest, LeaseKeepAliveRequest, LeaseLeasesRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest,

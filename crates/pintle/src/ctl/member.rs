@@ -4,7 +4,7 @@ use super::args::{MemberAddArgs, MemberUpdateArgs};
 use super::cluster::{Cluster, Connection, WithoutQuorum, within};
 use super::failed;
 use super::print::{Fields, Format, Header, Table, json, outln};
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 use pintle_wire::etcdserverpb::{
     Member, MemberAddRequest, MemberPromoteRequest, MemberRemoveRequest, MemberUpdateRequest, ResponseHeader,
 };

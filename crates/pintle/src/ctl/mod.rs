@@ -37,10 +37,10 @@ pub(crate) use boolean_flags::without_values;
 pub(crate) use certs::RenewCertificates;
 pub(crate) use move_resources::Transfer;
 
-use crate::failure::Failure;
-use crate::server;
 use args::{AlarmCommand, CtlCommand, EndpointCommand, MemberCommand, SnapshotCommand};
 use cluster::Cluster;
+use pintle_command::failure::Failure;
+use pintle_command::runtime;
 use pintle_raftstore::node::ETCD_VERSION;
 
 /// After the help text.
@@ -72,7 +72,9 @@ fn dispatch(args: &CtlArgs, renew: RenewCertificates) -> Result<(), Failure> {
             print::outln!("etcdctl version: {ETCD_VERSION}\nAPI version: {api}");
             Ok(())
         }
-        CtlCommand::MoveResources(moved) => server::block_on(move_resources::run(&args.reach, moved)),
+        CtlCommand::MoveResources(moved) => {
+            runtime::block_on_multi_thread(move_resources::run(&args.reach, moved))
+        }
         CtlCommand::Check(args) => check::run(args, format),
         CtlCommand::Certs(args) => certs::run(args, format, renew),
         CtlCommand::Snapshot(SnapshotCommand::Status(args)) => snapshot::status(args, format),
@@ -80,7 +82,7 @@ fn dispatch(args: &CtlArgs, renew: RenewCertificates) -> Result<(), Failure> {
         CtlCommand::Snapshot(SnapshotCommand::Export(args)) => export::run(args, format),
         command => {
             let cluster = Cluster::of(&args.reach)?;
-            server::block_on(run_command(&cluster, command, format, args.hex))
+            runtime::block_on_multi_thread(run_command(&cluster, command, format, args.hex))
         }
     }
 }

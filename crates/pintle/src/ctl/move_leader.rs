@@ -3,7 +3,7 @@
 use super::cluster::{Cluster, Connection, WithoutQuorum, within};
 use super::failed;
 use super::print::{Fields, Format, Header, HeaderOnly, json, outln};
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 use pintle_wire::etcdserverpb::{MoveLeaderRequest, StatusRequest};
 
 /// Transfers leadership to a member. Only the leader accepts the request, so it is looked up first.

@@ -6,9 +6,9 @@
 use super::cluster::Cluster;
 use super::print::outln;
 use super::{failed, snapshot};
-use crate::clock;
-use crate::failure::Failure;
-use crate::pki::make_directory;
+use pintle_command::clock;
+use pintle_command::failure::Failure;
+use pintle_command::pki::make_directory;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::path::{Path, PathBuf};
 use time::OffsetDateTime;

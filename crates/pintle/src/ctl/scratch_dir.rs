@@ -1,6 +1,6 @@
 //! Temporary directory that only its owner can access. It is removed when the command ends, also by a signal.
 
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 use std::fs::{self, DirBuilder};
 use std::io;
 use std::os::unix::fs::DirBuilderExt;

@@ -4,7 +4,7 @@ use super::cluster::{Cluster, status_text};
 use super::failed;
 use super::key_args::WatchArgs;
 use super::print::{Fields, Format, Header, KeyValueBody, SimpleFormat, json, output};
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 use pintle_wire::etcdserverpb::watch_request::RequestUnion;
 use pintle_wire::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
 use pintle_wire::mvccpb::event::EventType;

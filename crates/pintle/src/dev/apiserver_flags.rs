@@ -2,7 +2,7 @@
 
 use super::credentials::{Credentials, FRONT_PROXY};
 use super::{DevArgs, Prepared, audit, file_flag, reachable};
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 use std::path::Path;
 
 impl Prepared<'_> {

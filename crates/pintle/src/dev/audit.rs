@@ -2,8 +2,8 @@
 
 use super::data_dir::DataDir;
 use super::file_flag;
-use crate::failure::Failure;
-use crate::pki::write_atomically;
+use pintle_command::failure::Failure;
+use pintle_command::pki::write_atomically;
 use std::path::Path;
 
 const POLICY: &str = "\

@@ -1,8 +1,8 @@
 //! Certificates and keys of a development server.
 
 use super::users::{USERS, User};
-use crate::failure::Failure;
-use crate::pki::{Authority, CertificateFiles, CertificateSpec, Renewal, key_pair, make_directory};
+use pintle_command::failure::Failure;
+use pintle_command::pki::{Authority, CertificateFiles, CertificateSpec, Renewal, key_pair, make_directory};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use time::OffsetDateTime;

@@ -2,9 +2,9 @@
 
 use super::cluster::PLAN_FILE;
 use super::users::{USERS, User};
-use crate::failure::Failure;
-use crate::pki::{make_directory, write_atomically};
 use crate::storage::MEMBER_FILE;
+use pintle_command::failure::Failure;
+use pintle_command::pki::{make_directory, write_atomically};
 use std::fs::{File, OpenOptions, TryLockError};
 use std::path::{Path, PathBuf};
 

@@ -2,7 +2,8 @@
 
 use super::data_dir::DataDir;
 use super::users::USERS;
-use crate::{terminal, version};
+use crate::version;
+use pintle_command::terminal;
 use std::net::SocketAddr;
 use std::path::Path;
 

@@ -2,7 +2,7 @@
 //! mask of the process alone.
 
 use super::{DevArgs, Prepared, serve};
-use crate::server;
+use pintle_command::runtime;
 use pintle_config::ShutdownSignals;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -45,7 +45,7 @@ pub fn serve_in_process(settings: InProcess, ready: impl FnOnce(SocketAddr, &Pat
     };
     let served = Prepared::new(&args).and_then(|prepared| {
         let (options, _warnings) = prepared.options(&settings.flags)?;
-        server::block_on(serve(&prepared, options, settings.stopping, ready))
+        runtime::block_on_multi_thread(serve(&prepared, options, settings.stopping, ready))
     });
     served.map_err(|failure| failure.to_string())
 }

@@ -2,13 +2,13 @@
 
 use crate::api_client::{ApiClient, ApiError};
 use crate::manifests::{self, Manifest, Phase};
-use crate::terminal::printable;
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, WARNING};
 use http::request::Builder;
 use http::{HeaderValue, Request, Response, StatusCode};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use pintle_command::terminal::printable;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut, Value, names};
 use pintle_transport::EndpointError;

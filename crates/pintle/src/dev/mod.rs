@@ -15,19 +15,20 @@ mod users;
 mod web_page;
 
 use crate::apiserver;
-use crate::clock;
-use crate::failure::Failure;
 use crate::flags::FlagValues;
 use crate::logging;
 use crate::manifests::{self, Manifest};
 use crate::options::{self, LogOptions, Options};
-use crate::pki::{self, Renewal};
 use crate::server;
 use crate::shutdown::ShutdownListener;
 use crate::umask;
 use credentials::Credentials;
 use data_dir::DataDir;
 use load::Existing;
+use pintle_command::clock;
+use pintle_command::failure::Failure;
+use pintle_command::pki::{self, Renewal};
+use pintle_command::runtime;
 use pintle_config::ShutdownSignals;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -178,7 +179,7 @@ fn run_single(prepared: &Prepared<'_>, options: Options) -> Result<(), Failure> 
         greeting::print(&greeting::greeting(address, kubeconfig, &details, storage.as_deref()));
     };
 
-    server::block_on(async {
+    runtime::block_on_multi_thread(async {
         let shutdown = ShutdownListener::listen(options.shutdown_delay)?;
         serve(prepared, options, shutdown.signals(), greet).await
     })

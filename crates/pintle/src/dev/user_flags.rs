@@ -1,7 +1,7 @@
 //! Flags after `--`, which go to each API server. They replace those that `pintle dev` would set.
 
-use crate::failure::Failure;
 use crate::flags::{FlagTable, FlagValues, normalize};
+use pintle_command::failure::Failure;
 
 /// Flags of `pintle apiserver` that would break a development server.
 struct Reserved {

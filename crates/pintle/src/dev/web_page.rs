@@ -2,8 +2,8 @@
 //! with it. The token itself is never printed.
 
 use super::data_dir::DataDir;
-use crate::failure::Failure;
-use crate::pki::write_atomically;
+use pintle_command::failure::Failure;
+use pintle_command::pki::write_atomically;
 use pintle_config::Sources;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};

@@ -4,10 +4,10 @@ mod client;
 mod report;
 
 use crate::api_client::KubeconfigArgs;
-use crate::failure::Failure;
-use crate::{runtime, terminal};
 use clap::{Args, Subcommand};
 use client::Client;
+use pintle_command::failure::Failure;
+use pintle_command::{runtime, terminal};
 use pintle_encryption::{ScanAction, ValueState};
 use tokio::runtime::Builder;
 

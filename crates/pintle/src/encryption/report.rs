@@ -1,6 +1,6 @@
 //! Output of `pintle encryption`.
 
-use crate::terminal::columns;
+use pintle_command::terminal::columns;
 use pintle_encryption::Inventory;
 
 pub(super) fn rewrite(inventory: &Inventory) -> String {

@@ -1,6 +1,6 @@
 //! Syntax errors of flags, in the words of pflag where it has them.
 
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 use pintle_meta::field::go_quote;
 
 /// Malformed command line of `pintle apiserver`.

@@ -1,6 +1,7 @@
 //! Types of flag values, by their names in the flag table.
 
 use super::value;
+use pintle_command::go_syntax;
 use pintle_meta::Quantity;
 use pintle_meta::time::Duration;
 use std::net::IpAddr;
@@ -80,7 +81,7 @@ impl FlagType {
     /// Whether the value can be parsed.
     pub(crate) fn accepts(self, text: &str) -> bool {
         match self {
-            FlagType::Bool => value::bool(text).is_some(),
+            FlagType::Bool => go_syntax::bool(text).is_some(),
             FlagType::Int => value::int(text).is_some(),
             FlagType::Float => text.parse::<f64>().is_ok(),
             FlagType::Duration => Duration::parse(text).is_ok(),
@@ -94,7 +95,7 @@ impl FlagType {
             FlagType::PortRange => text.trim().is_empty() || value::port_range(text).is_some(),
             FlagType::Quantity => Quantity::parse(text).is_ok(),
             FlagType::Pattern => value::pattern(text),
-            FlagType::Version => value::bool(text).is_some() || text == "raw" || text.starts_with('v'),
+            FlagType::Version => go_syntax::bool(text).is_some() || text == "raw" || text.starts_with('v'),
             FlagType::Text | FlagType::TextArray | FlagType::Switches => true,
         }
     }

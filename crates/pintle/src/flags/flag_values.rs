@@ -4,6 +4,7 @@ use super::error::FlagError;
 use super::table::FlagTable;
 use super::value;
 use clap::ArgMatches;
+use pintle_command::go_syntax;
 use pintle_config::NamedCertificate;
 use pintle_meta::time;
 use std::collections::BTreeMap;
@@ -78,7 +79,7 @@ impl FlagValues {
     pub(crate) fn bool(&self, flag: &str) -> bool {
         match self.text(flag) {
             "" => false,
-            text => value::bool(text).expect(CHECKED),
+            text => go_syntax::bool(text).expect(CHECKED),
         }
     }
 

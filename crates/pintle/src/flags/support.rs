@@ -5,7 +5,7 @@
 
 use super::flag_values::FlagValues;
 use super::implemented::IMPLEMENTED;
-use crate::glob::matches;
+use pintle_command::glob::matches;
 
 /// What the server does with a flag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,26 +1,7 @@
 //! Parsers of flag values in the syntax of Go and pflag.
 
+use pintle_command::go_syntax;
 use pintle_config::NamedCertificate;
-use pintle_meta::time;
-use std::time::Duration;
-
-/// Boolean, in the spellings of Go's `strconv.ParseBool`.
-pub(crate) fn bool(text: &str) -> Option<bool> {
-    match text {
-        "1" | "t" | "T" | "true" | "TRUE" | "True" => Some(true),
-        "0" | "f" | "F" | "false" | "FALSE" | "False" => Some(false),
-        _ => None,
-    }
-}
-
-/// Duration in Go's syntax, not negative.
-///
-/// # Errors
-/// The parse error in Go's words, or that the duration is negative.
-pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    let nanos = time::Duration::parse(text).map_err(|error| error.to_string())?.nanos();
-    u64::try_from(nanos).map(Duration::from_nanos).map_err(|_| format!("{text} is negative"))
-}
 
 /// Integer in Go's syntax, with the prefixes 0x, 0o or 0, 0b, and `_` between digits.
 pub(crate) fn int(text: &str) -> Option<i64> {
@@ -104,7 +85,7 @@ pub(crate) fn gates(text: &str) -> Option<Vec<Gate>> {
     let gate = |pair: &str| {
         let (component, rest) = pair.split_once(':').unwrap_or(("", pair));
         let (name, on) = rest.split_once('=')?;
-        Some((component.trim().to_owned(), name.trim().to_owned(), bool(on.trim())?))
+        Some((component.trim().to_owned(), name.trim().to_owned(), go_syntax::bool(on.trim())?))
     };
     pairs.map(gate).collect()
 }

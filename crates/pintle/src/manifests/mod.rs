@@ -13,8 +13,8 @@ mod sources;
 
 pub(crate) use error::ManifestError;
 
-use crate::terminal::printable_json;
 use bytes::Bytes;
+use pintle_command::terminal::printable_json;
 use pintle_meta::value::to_json;
 use pintle_meta::{Object, Value};
 use std::path::PathBuf;

@@ -3,7 +3,7 @@
 //! Upstream: resource.Builder.FilenameParam
 
 use super::{Manifest, ManifestError, documents, download, kustomization};
-use crate::glob;
+use pintle_command::glob;
 use std::fs::{DirEntry, File};
 use std::io::{self, IsTerminal, Read};
 use std::path::Path;

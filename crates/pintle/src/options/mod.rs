@@ -26,11 +26,10 @@ mod metric_selection;
 mod serving;
 
 pub(crate) use read::read;
-pub(crate) use storage::prefix as storage_prefix;
 pub(crate) use tls::cipher_suites;
 pub(crate) use types::*;
 
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 
 /// Validation errors of a command line.
 #[derive(Debug, Default, PartialEq, Eq)]

@@ -6,7 +6,8 @@
 //! expiry and quota counts skip the resource.
 
 use super::OptionErrors;
-use crate::flags::{FlagValues, value};
+use crate::flags::FlagValues;
+use pintle_command::go_syntax;
 use pintle_config::{RuntimeConfig, RuntimeConfigKeyError};
 
 /// Reads the flag. A key that kube-apiserver rejects is an error only if it turns something off, and the API that it
@@ -21,7 +22,7 @@ pub(super) fn read(
     let mut invalid = Vec::new();
 
     for (key, text) in &switches {
-        let is_enabled = if text.is_empty() { Some(true) } else { value::bool(text) };
+        let is_enabled = if text.is_empty() { Some(true) } else { go_syntax::bool(text) };
         let Some(is_enabled) = is_enabled else {
             errors.add(format!("--runtime-config: {key}={text}: expected true or false"));
             continue;

@@ -3,10 +3,9 @@
 mod overrides;
 
 use super::read::duration;
-use super::{
-    ClientUrlTls, EmbeddedStorage, EtcdServers, OptionErrors, StorageBackend, StorageOptions, StoredAs,
-};
+use super::{ClientUrlTls, EmbeddedStorage, OptionErrors, StorageBackend, StorageOptions, StoredAs};
 use crate::flags::FlagValues;
+use pintle_command::etcd::{EtcdServers, storage_prefix};
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
 use std::time::Duration;
@@ -36,7 +35,7 @@ pub(super) fn read(
     StorageOptions {
         overrides: overrides::read(flags, &backend, errors, warnings),
         backend,
-        prefix: prefix(flags.text("etcd-prefix")),
+        prefix: storage_prefix(flags.text("etcd-prefix")),
         stored_as: stored_as(flags, errors, warnings),
         compaction_interval: errors.take(duration(flags, "etcd-compaction-interval")),
         size_interval: errors.take(duration(flags, "etcd-db-metric-poll-interval")),
@@ -180,12 +179,6 @@ fn stored_as(flags: &FlagValues, errors: &mut OptionErrors, warnings: &mut Vec<S
     }
 }
 
-/// Normalizes the key prefix to `/a/b/`.
-pub(crate) fn prefix(text: &str) -> String {
-    let parts = text.split('/').filter(|part| !part.is_empty());
-    parts.fold("/".to_owned(), |prefix, part| format!("{prefix}{part}/"))
-}
-
 /// A timeout greater than zero.
 fn timeout(flags: &FlagValues, flag: &str) -> Result<Duration, String> {
     let timeout = duration(flags, flag)?;
@@ -204,12 +197,6 @@ mod tests {
 
     fn error(words: &[&str]) -> String {
         read(words).unwrap_err().join("\n")
-    }
-
-    #[test]
-    fn key_prefix_begins_and_ends_with_a_slash() {
-        let cases = [("/registry", "/registry/"), ("a//b/", "/a/b/"), ("", "/")];
-        cases.iter().for_each(|(text, expected)| assert_eq!(prefix(text), *expected));
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Options as plain values. Those that the API server takes unchanged are its own types.
 
 use crate::span_export::SpanExportOptions;
+use pintle_command::etcd::EtcdServers;
 pub(crate) use pintle_config::AdmissionConfig;
 pub(crate) use pintle_config::AggregationConfig;
 pub(crate) use pintle_config::AuditConfig;
@@ -201,17 +202,6 @@ pub(crate) struct ClientUrlTls {
     pub(crate) key: PathBuf,
     /// CA bundle that verifies client certificates.
     pub(crate) trusted_ca: PathBuf,
-}
-
-/// Options of the etcd client.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct EtcdServers {
-    /// Client URLs of the members of one cluster; at least one.
-    pub(crate) servers: Vec<String>,
-    /// CA bundle that verifies server certificates.
-    pub(crate) ca: Option<PathBuf>,
-    /// Client certificate and its private key.
-    pub(crate) certificate: Option<(PathBuf, PathBuf)>,
 }
 
 /// Format, verbosity and streams of the log.

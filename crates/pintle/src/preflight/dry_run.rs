@@ -5,12 +5,13 @@
 use super::report::{Area, Report};
 use super::source::etcd_clusters;
 use super::{logged, no_threads};
-use crate::failure::Failure;
 use crate::options::{Certificate, Options, StorageOptions};
-use crate::{backend, pki, server, telemetry};
+use crate::{server, telemetry};
 use futures_util::FutureExt;
 use futures_util::future::pending;
 use pintle_apiserver::{ServeConnections, StartError};
+use pintle_command::failure::Failure;
+use pintle_command::{etcd, pki};
 use pintle_config::{Config, ShutdownSignals};
 use pintle_storage::memory::Memory;
 use std::sync::Arc;
@@ -70,7 +71,7 @@ fn check_etcd_files(storage: &StorageOptions, report: &mut Report) -> Result<(),
     let _entered = runtime.enter();
 
     for servers in etcd_clusters(storage) {
-        if let Err(error) = backend::etcd::client(servers, &storage.prefix) {
+        if let Err(error) = etcd::client(servers, &storage.prefix) {
             report.error(Area::Files, error, ERROR_HELP);
         }
     }

@@ -1,8 +1,8 @@
 //! Users and roles of etcd, which Pintle's storage does not have.
 
 use super::report::{Area, Report};
-use crate::options::EtcdServers;
 use http::uri::PathAndQuery;
+use pintle_command::etcd::EtcdServers;
 use pintle_raftstore::backup::EtcdAuth;
 use pintle_storage::Storage;
 use pintle_storage::dial::{Endpoint, MemberTls, TlsFiles, Transport, dial, error_chain};

@@ -3,10 +3,10 @@
 use super::logged;
 use super::manifest::ContainerCommand;
 use super::report::{Area, Report};
-use crate::failure::Failure;
 use crate::storage::config::{Configuration, LogLine};
 use crate::storage::{self, StorageArgs};
 use clap::{Args, Command, FromArgMatches};
+use pintle_command::failure::Failure;
 
 const ERROR_HELP: &str = "Pintle's storage would not start; change or remove the flag";
 const WARNING_HELP: &str = "make sure that the cluster does not depend on it";

@@ -19,10 +19,10 @@ mod skew;
 mod source;
 mod values;
 
-use crate::failure::Failure;
-use crate::terminal::print;
 use clap::{Args, ValueEnum};
 use manifest::{Component, ContainerCommand};
+use pintle_command::failure::Failure;
+use pintle_command::terminal::print;
 use pintle_meta::value::STACK_SIZE;
 use report::{Area, Report};
 use std::io;

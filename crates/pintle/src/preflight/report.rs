@@ -1,7 +1,7 @@
 //! Findings of the checks, and their output. A finding names flags, files and keys, never the content of a
 //! file or a stored value.
 
-use crate::terminal::printable;
+use pintle_command::terminal::printable;
 use serde::Serialize;
 use std::fmt::Write;
 

@@ -2,8 +2,9 @@
 
 use super::etcd_auth::{self, AuthState};
 use super::progress;
-use crate::backend;
-use crate::options::{EtcdServers, StorageBackend, StorageOptions};
+use crate::backend::kine::KINE;
+use crate::options::{StorageBackend, StorageOptions};
+use pintle_command::etcd::{self, EtcdServers};
 use pintle_raftstore::backup::BackupKeys;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::key::successor;
@@ -47,7 +48,7 @@ impl Source {
         let options = Options {
             connect_timeout: CONNECT_TIMEOUT,
             call_timeout: CALL_TIMEOUT,
-            ..backend::etcd::options(servers, prefix)
+            ..etcd::options(servers, prefix)
         };
         let client = Etcd::new(options).map_err(|error| error.to_string())?;
 
@@ -55,7 +56,7 @@ impl Source {
         let _bar = progress::waiting("connecting");
         runtime.block_on(client.revision()).map_err(|error| error.to_string())?;
         if runtime.block_on(client.is_kine()).map_err(|error| error.to_string())? {
-            return Err(backend::etcd::KINE.to_owned());
+            return Err(KINE.to_owned());
         }
 
         Ok(Source::Etcd { client: Box::new(client), servers: servers.clone(), runtime: runtime.clone() })

@@ -3,9 +3,9 @@
 use super::report::{Area, Finding, Report, Severity};
 use super::source::{NamedSource, Source, etcd_clusters};
 use super::{left_behind, no_threads, progress, skew};
-use crate::failure::Failure;
 use crate::options::StorageOptions;
 use pintle_apiserver::{ValueInspector, ValueRemark};
+use pintle_command::failure::Failure;
 use pintle_config::Config;
 use pintle_storage::KeyRange;
 use std::collections::{BTreeMap, BTreeSet};

@@ -16,7 +16,6 @@ mod tests;
 
 pub(crate) use collector::CollectorAddress;
 
-use crate::failure::Failure;
 use opentelemetry::trace::TracerProvider;
 use opentelemetry::{KeyValue, global};
 use opentelemetry_otlp::{SpanExporter, WithExportConfig, WithTonicConfig};
@@ -24,6 +23,7 @@ use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::propagation::TraceContextPropagator;
 use opentelemetry_sdk::trace::{Sampler, SdkTracer, SdkTracerProvider};
 use outage_log::OutageLog;
+use pintle_command::failure::Failure;
 use pintle_storage::trace;
 use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};

@@ -4,18 +4,19 @@ use super::auto_compaction::Retention;
 use super::config::LogLine;
 use super::permanent;
 use super::tracing_args::TracingArgs;
-use crate::clock;
-use crate::failure::Failure;
-use crate::flags::value::{self, duration};
+use crate::flags::value;
 use crate::logging;
 use clap::ArgAction;
+use pintle_command::clock;
+use pintle_command::failure::Failure;
+use pintle_command::go_syntax::{self, duration};
+use pintle_command::initial_cluster::{initial_members, listed_members};
 use pintle_raftstore::etcd_api;
 use pintle_raftstore::log;
-use pintle_raftstore::node::{Options, ResourceLimits, parse_members, parse_peer_url};
+use pintle_raftstore::node::{Options, ResourceLimits};
 use pintle_raftstore::raft::RaftTimeouts;
 use pintle_storage::Limits;
-use pintle_storage::dial::EndpointTarget;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -279,70 +280,11 @@ impl StorageArgs {
 
 /// Boolean in Go's syntax.
 pub(super) fn switch(text: &str) -> Result<bool, String> {
-    value::bool(text).ok_or_else(|| "expected true or false".to_owned())
+    go_syntax::bool(text).ok_or_else(|| "expected true or false".to_owned())
 }
 
 /// Quota in bytes. As in etcd, a negative one disables it.
 fn quota(text: &str) -> Result<u64, String> {
     let bytes = value::int(text).ok_or_else(|| "expected a number of bytes".to_owned())?;
     Ok(u64::try_from(bytes).unwrap_or(0))
-}
-
-/// Parses `--initial-cluster`: peer URLs by member name. If it is empty, the cluster has only this member.
-///
-/// # Errors
-/// If it is malformed, uses a URL twice, or contradicts this member's own flags.
-pub(crate) fn initial_members(
-    name: &str,
-    own: &[String],
-    initial_cluster: &str,
-) -> Result<BTreeMap<String, Vec<String>>, Failure> {
-    let members = named_members(name, own, initial_cluster)?;
-    let mut owners = HashMap::new();
-    for (member, url) in members.iter().flat_map(|(name, urls)| urls.iter().map(move |url| (name, url))) {
-        let address =
-            parse_peer_url(url).map_err(|error| permanent(format!("--initial-cluster: {error}")))?;
-        let place = match address.target {
-            EndpointTarget::Tcp { host, port, .. } => format!("{}:{port}", host.to_ascii_lowercase()),
-            EndpointTarget::Unix { path, .. } => path.display().to_string(),
-        };
-        if let Some(other) = owners.insert(place, member) {
-            return Err(permanent(format!(
-                "--initial-cluster names {url} twice, for {other} and {member}; each member needs its own URL"
-            )));
-        }
-    }
-    Ok(members)
-}
-
-/// Parses `--initial-cluster`, and compares it with this member's own flags only.
-fn named_members(
-    name: &str,
-    own: &[String],
-    initial_cluster: &str,
-) -> Result<BTreeMap<String, Vec<String>>, Failure> {
-    if initial_cluster.is_empty() {
-        return Ok(BTreeMap::from([(name.to_owned(), own.to_owned())]));
-    }
-    let members = listed_members(initial_cluster)?;
-    match members.get(name) {
-        None => Err(permanent(format!("--initial-cluster does not name this member, --name={name}"))),
-        Some(urls) if sorted(urls) != sorted(own) => Err(permanent(format!(
-            "--initial-cluster has {name}={}, but --initial-advertise-peer-urls={}",
-            urls.join(","),
-            own.join(",")
-        ))),
-        Some(_) => Ok(members),
-    }
-}
-
-fn listed_members(initial_cluster: &str) -> Result<BTreeMap<String, Vec<String>>, Failure> {
-    parse_members(initial_cluster)
-        .map_err(|part| permanent(format!("--initial-cluster: {part:?} is not of the form name=url")))
-}
-
-fn sorted(urls: &[String]) -> Vec<&str> {
-    let mut urls: Vec<&str> = urls.iter().map(String::as_str).collect();
-    urls.sort_unstable();
-    urls
 }

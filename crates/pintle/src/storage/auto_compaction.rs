@@ -3,6 +3,7 @@
 //! All members sample the revision, but only the leader compacts, so that a new leader continues where the previous one
 //! stopped.
 
+use pintle_command::go_syntax;
 use pintle_raftstore::node::{Node, NodeError};
 use pintle_storage::Error;
 use pintle_wire::etcdserverpb::CompactionRequest;
@@ -38,7 +39,7 @@ impl Retention {
             Ok(count) if is_by_revision => return Ok(Retention::Revisions(count)),
             Ok(hours) => HOUR.checked_mul(u32::try_from(hours).unwrap_or(u32::MAX)),
             Err(_) if is_by_revision => return Err("expected a number of revisions".to_owned()),
-            Err(_) => Some(crate::flags::value::duration(value)?),
+            Err(_) => Some(go_syntax::duration(value)?),
         };
         match kept {
             Some(Duration::ZERO) => Ok(Retention::All),

@@ -1,6 +1,6 @@
 //! `PINTLE_CRASH_AT`: makes a member kill itself at a crash point, for tests of its recovery.
 
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 use pintle_raftstore::crash_point::{self, CrashPoint};
 use rustix::process::{Signal, getpid, kill_process};
 use std::sync::OnceLock;

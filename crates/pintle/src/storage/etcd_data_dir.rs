@@ -2,7 +2,7 @@
 //! data.
 
 use super::args::MEMBER_FILE;
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 use std::path::Path;
 
 /// Paths that etcd creates in its data directory. The slash excludes the file `member/snap`, which is Pintle's guard.

@@ -12,16 +12,16 @@ mod threads;
 mod tls;
 mod tracing_args;
 
-pub(crate) use args::{MEMBER_FILE, StorageArgs, initial_members};
+pub(crate) use args::{MEMBER_FILE, StorageArgs};
 
 use crate::child;
-use crate::failure::Failure;
 use crate::logging;
 use crate::shutdown::ShutdownListener;
 use crate::span_export::SpanExport;
 use crate::systemd;
 use crate::telemetry;
 use crate::umask;
+use pintle_command::failure::Failure;
 use pintle_raftstore::etcd_api;
 use pintle_raftstore::node::{Node, StartError};
 use pintle_raftstore::serve::{HostWhitelist, Listener, ServerTls, serve};

@@ -1,7 +1,7 @@
 //! Threads of a storage member. Disk I/O has its own threads: the Raft log, the state on disk, and large ranges.
 
-use crate::failure::Failure;
-use crate::runtime;
+use pintle_command::failure::Failure;
+use pintle_command::runtime;
 use std::num::NonZero;
 use std::thread::available_parallelism;
 use tokio::runtime::Builder;

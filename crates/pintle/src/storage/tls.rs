@@ -1,8 +1,8 @@
 //! TLS options of `pintle storage`.
 
 use super::{StorageArgs, failed};
-use crate::failure::Failure;
 use crate::options::cipher_suites;
+use pintle_command::failure::Failure;
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_raftstore::serve::{AllowedClients, ServerTls, TlsFiles, TlsProtocol, TlsVersions};
 use std::path::PathBuf;

@@ -2,9 +2,9 @@
 
 use super::args::switch;
 use super::permanent;
-use crate::failure::Failure;
 use crate::span_export::{CollectorAddress, SpanExportOptions};
 use clap::ArgAction;
+use pintle_command::failure::Failure;
 
 /// Flags for distributed tracing.
 #[derive(Clone, Debug, clap::Args)]

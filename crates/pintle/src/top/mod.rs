@@ -14,13 +14,13 @@ mod table;
 pub(crate) use args::{EXAMPLES, TopArgs};
 
 use crate::api_client::{ApiClient, ApiError};
-use crate::failure::Failure;
-use crate::runtime;
-use crate::terminal::{self, printable, printable_json};
 use args::{Choice, Output, name};
 use cluster::{Cluster, Reading};
 use http::StatusCode;
 use indicatif::ProgressBar;
+use pintle_command::failure::Failure;
+use pintle_command::runtime;
+use pintle_command::terminal::{self, printable, printable_json};
 use pintle_transport::EndpointError;
 use rows::Rows;
 use serde::Serialize;

@@ -1,7 +1,7 @@
 //! The terminal while the live table has it. Its settings are restored however the command ends.
 
-use crate::failure::Failure;
 use console::{Key, Term, truncate_str};
+use pintle_command::failure::Failure;
 use rustix::termios::{OptionalActions, Termios, tcgetattr, tcsetattr};
 use std::io::{self, IsTerminal, stdin};
 use tokio::signal::unix::{Signal, SignalKind, signal};

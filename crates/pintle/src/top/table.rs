@@ -2,9 +2,9 @@
 
 use super::args::{Choice, Column, Field, View, name};
 use super::rows::{ClientRow, Row, Rows};
-use crate::terminal::{columns, printable};
 use console::{measure_text_width, truncate_str};
 use pintle_apiserver::top::{NamespaceUsage, ObjectUsage, ResourceUsage};
+use pintle_command::terminal::{columns, printable};
 
 /// Cell without a value, as in kubectl.
 const NONE: &str = "<none>";

@@ -3,9 +3,9 @@
 use super::{TraceFailure, document};
 use crate::api_client::ApiClient;
 use crate::manifests::Manifest;
-use crate::terminal::printable;
 use http::Request;
 use http::header::ACCEPT;
+use pintle_command::terminal::printable;
 use pintle_meta::{Object, Value};
 
 const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";

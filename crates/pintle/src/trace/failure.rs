@@ -2,9 +2,9 @@
 
 use super::rejection::Rejection;
 use crate::api_client::ApiError;
-use crate::failure::Failure;
 use crate::manifests::ManifestError;
 use http::StatusCode;
+use pintle_command::failure::Failure;
 use pintle_transport::EndpointError;
 
 /// Why `pintle trace` ends with status 1.

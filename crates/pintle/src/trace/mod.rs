@@ -7,14 +7,14 @@ mod report;
 mod requests;
 
 use crate::api_client::{ApiClient, ApiError, KubeconfigArgs};
-use crate::failure::Failure;
 use crate::manifests::Manifest;
-use crate::{runtime, terminal};
 use bytes::Bytes;
 use clap::{Args, Subcommand, ValueEnum};
 use discovery::Discovery;
 use failure::TraceFailure;
 use http::{HeaderValue, Request, StatusCode};
+use pintle_command::failure::Failure;
+use pintle_command::{runtime, terminal};
 use pintle_config::Sources;
 use pintle_meta::Value;
 use pintle_meta::value::parse;

@@ -1,6 +1,6 @@
 //! The stage that has rejected a request, and what the user can do about it.
 
-use crate::terminal::printable;
+use pintle_command::terminal::printable;
 use pintle_meta::Value;
 
 /// A request that has failed.

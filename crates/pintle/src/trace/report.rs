@@ -1,7 +1,7 @@
 //! A trace as text. Clients and webhooks have chosen parts of it, so all is escaped. Colors are for terminals only.
 
-use crate::terminal::{printable, printable_json};
 use console::{Style, style};
+use pintle_command::terminal::{printable, printable_json};
 use pintle_meta::Value;
 use pintle_meta::value::to_pretty_json;
 

@@ -16,11 +16,10 @@ pub(crate) use transfer::Transfer;
 use super::args::ConnectionArgs;
 use super::failed;
 use super::print::outln;
-use crate::backend::etcd;
-use crate::failure::Failure;
-use crate::options::{EtcdServers, storage_prefix};
 use checks::Revisions;
 use pintle_apiserver::OverriddenResource;
+use pintle_command::etcd::{self, EtcdServers, storage_prefix};
+use pintle_command::failure::Failure;
 use pintle_storage::etcd::Etcd;
 
 /// Flags of `move-resources`.

@@ -8,7 +8,7 @@ pub(super) use fields::Fields;
 pub(super) use key_value::{KeyValueBody, SimpleFormat};
 pub(super) use table::Table;
 
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 use pintle_wire::etcdserverpb::ResponseHeader;
 use serde::Serialize;
 use std::io::{ErrorKind, Write};

@@ -4,8 +4,8 @@ use super::plan::{MemberPorts, Plan};
 use super::process::ProcessSpec;
 use super::second_storage;
 use crate::dev::{Prepared, file_flag};
-use crate::failure::Failure;
-use crate::pki::{Authority, CertificateFiles, CertificateSpec, Renewal, make_directory};
+use pintle_command::failure::Failure;
+use pintle_command::pki::{Authority, CertificateFiles, CertificateSpec, Renewal, make_directory};
 use std::path::{Path, PathBuf};
 use time::OffsetDateTime;
 

@@ -16,12 +16,13 @@ pub(super) use plan::PLAN_FILE;
 
 use super::data_dir::in_use_failure;
 use super::{DevArgs, Prepared, greeting, reachable};
-use crate::clock;
-use crate::failure::Failure;
-use crate::pki::Renewal;
 use crate::server;
-use crate::shutdown::Signals;
 use commands::StorageCredentials;
+use pintle_command::clock;
+use pintle_command::failure::Failure;
+use pintle_command::pki::Renewal;
+use pintle_command::runtime;
+use pintle_command::signals::Signals;
 use plan::{ClusterSize, Plan};
 use process::{Event, ProcessSpec, last_lines, supervise};
 use std::fs::File;
@@ -53,7 +54,7 @@ pub(super) fn run(prepared: &Prepared<'_>, (nodes, apiservers): (usize, usize)) 
     let plan = Plan::load_or_create(&home, size)?;
     let storage = StorageCredentials::load_or_create(&directory.pki(), Renewal::IfNeeded, clock::now())?;
     let setup = Setup { args, home, plan, storage };
-    server::block_on(async {
+    runtime::block_on_multi_thread(async {
         let mut signals =
             Signals::new().map_err(|source| Failure::System { what: "can't wait for signals", source })?;
         let mut tiers = Processes::default();

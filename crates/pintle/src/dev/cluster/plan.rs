@@ -1,8 +1,8 @@
 //! Processes and ports of a cluster. The ports are chosen once and stored in the directory, because the
 //! members of the storage cluster store each other's URLs.
 
-use crate::failure::Failure;
-use crate::pki::{make_directory, write_atomically};
+use pintle_command::failure::Failure;
+use pintle_command::pki::{make_directory, write_atomically};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fs;

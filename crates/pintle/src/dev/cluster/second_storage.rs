@@ -2,11 +2,10 @@
 
 use super::commands::{StorageCredentials, endpoints};
 use super::plan::{MemberPorts, Plan};
-use crate::backend::etcd;
 use crate::ctl::Transfer;
-use crate::failure::Failure;
-use crate::options::EtcdServers;
 use pintle_apiserver::OverriddenResource;
+use pintle_command::etcd::{self, EtcdServers};
+use pintle_command::failure::Failure;
 
 const RESOURCES: [&str; 2] = ["/events", "coordination.k8s.io/leases"];
 /// Default of `--etcd-prefix`.

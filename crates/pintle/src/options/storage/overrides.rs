@@ -1,8 +1,9 @@
 //! `--etcd-servers-overrides`: further storage clusters, each for whole resources.
 
 use crate::flags::FlagValues;
-use crate::options::{EtcdServers, OptionErrors, OverrideCluster, StorageBackend};
+use crate::options::{OptionErrors, OverrideCluster, StorageBackend};
 use pintle_apiserver::{OverriddenResource, assign_prefixes};
+use pintle_command::etcd::EtcdServers;
 
 const FLAG: &str = "etcd-servers-overrides";
 

@@ -6,8 +6,8 @@ mod image;
 mod tests;
 
 use super::report::{Area, Finding, Report, Severity};
-use crate::failure::Failure;
 use expand::{Mounts, Variables};
+use pintle_command::failure::Failure;
 use pintle_meta::{Object, Value};
 use pintle_schema::yaml;
 use std::path::Path;

@@ -2,7 +2,7 @@
 
 use super::etcd_flags::EtcdFlags;
 use super::{LogLine, Setting, usage};
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 use std::ffi::{OsStr, OsString};
 
 const PREFIX: &str = "ETCD_";

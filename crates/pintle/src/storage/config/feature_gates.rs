@@ -1,8 +1,8 @@
 //! `--feature-gates`: each gate of etcd 3.6 is converted to the equivalent flag of etcd 3.5.
 
 use super::{Setting, usage};
-use crate::failure::Failure;
 use crate::flags::value;
+use pintle_command::failure::Failure;
 
 const FLAG: &str = "feature-gates";
 

@@ -2,7 +2,7 @@
 
 use super::etcd_flags::EtcdFlags;
 use super::{LogLine, Setting, usage};
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 use pintle_meta::Value;
 use pintle_schema::yaml;
 use std::path::Path;

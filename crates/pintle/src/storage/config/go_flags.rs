@@ -2,7 +2,7 @@
 
 use super::etcd_flags::EtcdFlags;
 use super::{LogLine, Setting, usage};
-use crate::failure::Failure;
+use pintle_command::failure::Failure;
 
 /// Log verbosity, whose value may follow without a space: `-v4`.
 const LEVEL: &str = "v";

@@ -19,9 +19,10 @@ pub(crate) use environment::is_variable;
 pub(crate) use etcd_flags::unimplemented_flags;
 pub(crate) use etcd_flags::{Effect, without_effect};
 
-use crate::failure::Failure;
 use clap::error::{ContextKind, ContextValue};
 use etcd_flags::EtcdFlags;
+use pintle_command::failure::Failure;
+use pintle_command::go_syntax;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::Path;
@@ -139,7 +140,7 @@ impl Configuration {
 
 /// Whether the value disables the flag: all rejected flags are off by default.
 fn is_zero(value: &str) -> bool {
-    matches!(value, "" | "0" | "0s") || crate::flags::value::bool(value) == Some(false)
+    matches!(value, "" | "0" | "0s") || go_syntax::bool(value) == Some(false)
 }
 
 fn usage(text: String) -> Failure {

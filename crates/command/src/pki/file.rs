@@ -46,7 +46,7 @@ pub(super) fn write_public(path: &Path, pem: &str) -> Result<(), Failure> {
 ///
 /// # Errors
 /// If it can't be written.
-pub(crate) fn write_atomically(path: &Path, bytes: &[u8]) -> Result<(), Failure> {
+pub fn write_atomically(path: &Path, bytes: &[u8]) -> Result<(), Failure> {
     write(path, bytes, SECRET)
 }
 
@@ -54,7 +54,7 @@ pub(crate) fn write_atomically(path: &Path, bytes: &[u8]) -> Result<(), Failure>
 ///
 /// # Errors
 /// Error of the system.
-pub(crate) fn create_private(path: &Path) -> io::Result<File> {
+pub fn create_private(path: &Path) -> io::Result<File> {
     create(path, SECRET)
 }
 
@@ -62,7 +62,7 @@ pub(crate) fn create_private(path: &Path) -> io::Result<File> {
 ///
 /// # Errors
 /// If it can't be created; `help` is the hint of the error.
-pub(crate) fn make_directory(path: &Path, help: &str) -> Result<(), Failure> {
+pub fn make_directory(path: &Path, help: &str) -> Result<(), Failure> {
     let mut builder = fs::DirBuilder::new();
     builder.recursive(true);
     #[cfg(unix)]

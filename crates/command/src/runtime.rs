@@ -2,6 +2,7 @@
 
 use crate::failure::Failure;
 use crate::watchdog;
+use pintle_meta::value::STACK_SIZE;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::num::NonZero;
 use std::thread::available_parallelism;
@@ -12,11 +13,11 @@ use tokio::runtime::Builder;
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Variable with which tokio sets the number of its threads.
-pub(crate) const WORKER_THREADS: &str = "TOKIO_WORKER_THREADS";
+pub const WORKER_THREADS: &str = "TOKIO_WORKER_THREADS";
 
 /// Settings of a runtime with a thread for each processor, but at least two: while a task occupies one, the other
 /// polls sockets and timers.
-pub(crate) fn multi_thread() -> Builder {
+pub fn multi_thread() -> Builder {
     let workers = match std::env::var(WORKER_THREADS) {
         Ok(text) => text.parse().ok(),
         Err(_) => Some(available_parallelism().map_or(1, NonZero::get)),
@@ -33,7 +34,7 @@ pub(crate) fn multi_thread() -> Builder {
 ///
 /// # Errors
 /// Error of the future, or of the system if it can't start threads.
-pub(crate) fn block_on(
+pub fn block_on(
     threads: &mut Builder,
     work: impl Future<Output = Result<(), Failure>>,
 ) -> Result<(), Failure> {
@@ -46,6 +47,15 @@ pub(crate) fn block_on(
     // A thread may block on a hanging disk; it must not prevent the process from ending.
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     done
+}
+
+/// Runs a future on a new [`multi_thread`] runtime, whose stacks fit the deepest objects of the API.
+///
+/// # Errors
+/// Error of the future, or of the system if it can't start threads.
+pub fn block_on_multi_thread(work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
+    let mut threads = multi_thread();
+    block_on(threads.thread_stack_size(STACK_SIZE), work)
 }
 
 /// Raises the soft limit of open files to the hard limit, as Go programs do. systemd and shells start processes with a

@@ -6,7 +6,7 @@ use std::str::Chars;
 /// Existing paths that match, sorted. Directories that can't be read have none.
 ///
 /// Upstream: filepath.Glob
-pub(crate) fn expand(pattern: &str) -> Vec<PathBuf> {
+pub fn expand(pattern: &str) -> Vec<PathBuf> {
     let mut paths = vec![PathBuf::new()];
     for component in Path::new(pattern).components() {
         let pattern = component.as_os_str().to_string_lossy();
@@ -31,7 +31,7 @@ fn matching_entries(directory: &Path, pattern: &str) -> Vec<PathBuf> {
 /// Whether the whole name matches. A malformed pattern matches nothing.
 ///
 /// Upstream: filepath.Match
-pub(crate) fn matches(pattern: &str, name: &str) -> bool {
+pub fn matches(pattern: &str, name: &str) -> bool {
     let mut pattern = pattern.chars();
     let mut name = name.chars();
 

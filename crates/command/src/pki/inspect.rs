@@ -7,26 +7,26 @@ use x509_parser::x509::X509Name;
 
 /// Contents of one certificate.
 #[derive(Debug)]
-pub(crate) struct CertificateInfo {
+pub struct CertificateInfo {
     /// Subject: `O=system:masters, CN=kubernetes-admin`.
-    pub(crate) subject: String,
+    pub subject: String,
     /// Subject of the CA that signed it.
-    pub(crate) issuer: String,
+    pub issuer: String,
     /// Whether it is a CA.
-    pub(crate) is_authority: bool,
+    pub is_authority: bool,
     /// Unix time in seconds from which on it is valid.
-    pub(crate) not_before: i64,
+    pub not_before: i64,
     /// Unix time in seconds at which it expires.
-    pub(crate) not_after: i64,
+    pub not_after: i64,
     /// IP addresses of a server.
-    pub(crate) addresses: Vec<IpAddr>,
+    pub addresses: Vec<IpAddr>,
 }
 
 /// Certificates of a PEM file, in order. Private keys in it are skipped.
 ///
 /// # Errors
 /// If the file contains no certificate, or one that can't be parsed.
-pub(crate) fn certificates(pem: &[u8]) -> Result<Vec<CertificateInfo>, String> {
+pub fn certificates(pem: &[u8]) -> Result<Vec<CertificateInfo>, String> {
     let file = CertificateFile::chain(pem).map_err(|error| error.to_string())?;
     if let Some(error) = file.invalid {
         return Err(format!("invalid certificate: {error}"));

@@ -7,17 +7,17 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// Subject and usage of a certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct CertificateSpec {
+pub struct CertificateSpec {
     /// Common name (CN): the user name.
-    pub(crate) common_name: &'static str,
+    pub common_name: &'static str,
     /// Organization (O): the group.
-    pub(crate) organization: Option<&'static str>,
+    pub organization: Option<&'static str>,
     /// DNS names of a server; empty for a client.
-    pub(crate) names: Vec<&'static str>,
+    pub names: Vec<&'static str>,
     /// IP addresses of a server; empty for a client.
-    pub(crate) addresses: Vec<IpAddr>,
+    pub addresses: Vec<IpAddr>,
     /// Whether a server also uses the certificate as a client of its peers.
-    pub(crate) peer: bool,
+    pub peer: bool,
 }
 
 /// DNS names of the `kubernetes` Service, and localhost.
@@ -31,7 +31,7 @@ const SERVER_NAMES: [&str; 5] = [
 
 impl CertificateSpec {
     /// Serving certificate of an API server at these addresses.
-    pub(crate) fn server(addresses: Vec<IpAddr>) -> CertificateSpec {
+    pub fn server(addresses: Vec<IpAddr>) -> CertificateSpec {
         let mut unique: Vec<IpAddr> = Vec::new();
         let reachable = addresses.into_iter().filter(|address| !address.is_unspecified());
         reachable.for_each(|address| {
@@ -49,7 +49,7 @@ impl CertificateSpec {
     }
 
     /// Certificate of a storage member on this machine, for its client and peer URLs.
-    pub(crate) fn member() -> CertificateSpec {
+    pub fn member() -> CertificateSpec {
         CertificateSpec {
             common_name: "pintle-storage",
             organization: None,
@@ -60,7 +60,7 @@ impl CertificateSpec {
     }
 
     /// Client certificate of a user, who may be in a group.
-    pub(crate) fn client(
+    pub fn client(
         common_name: &'static str,
         organization: impl Into<Option<&'static str>>,
     ) -> CertificateSpec {
@@ -74,7 +74,7 @@ impl CertificateSpec {
     }
 
     /// Whether it is a serving certificate.
-    pub(crate) fn serves(&self) -> bool {
+    pub fn serves(&self) -> bool {
         !self.names.is_empty()
     }
 

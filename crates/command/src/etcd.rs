@@ -1,16 +1,8 @@
 //! Client of etcd or of a `pintle storage` cluster.
 
 use crate::failure::Failure;
-use crate::options::EtcdServers;
 use pintle_storage::etcd::{Etcd, Options, TlsFiles};
-use std::time::Duration;
-
-/// Error for endpoints that lead to kine.
-pub(crate) const KINE: &str = "the storage is kine, on which Pintle can't run: it lacks transactions and leases that Pintle needs\n\
-    help: move the cluster to etcd first, or keep kube-apiserver";
-
-/// Delay before storage that has not responded is asked again whether it is kine.
-const RETRY_DELAY: Duration = Duration::from_secs(1);
+use std::path::PathBuf;
 
 /// Largest request, in bytes. Members reject what exceeds their own `--max-request-bytes`, which may be above
 /// the default.
@@ -18,29 +10,28 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Upstream: clientv3.defaultMaxCallSendMsgSize
 const REQUEST_BYTES: usize = 2 << 20;
 
+/// Options of the etcd client.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct EtcdServers {
+    /// Client URLs of the members of one cluster; at least one.
+    pub servers: Vec<String>,
+    /// CA bundle that verifies server certificates.
+    pub ca: Option<PathBuf>,
+    /// Client certificate and its private key.
+    pub certificate: Option<(PathBuf, PathBuf)>,
+}
+
 /// Creates the client, which connects in the background.
 ///
 /// # Errors
 /// If a URL or a TLS file is invalid.
-pub(crate) fn client(servers: &EtcdServers, prefix: &str) -> Result<Etcd, Failure> {
+pub fn client(servers: &EtcdServers, prefix: &str) -> Result<Etcd, Failure> {
     let help = "check --etcd-servers, --etcd-cafile, --etcd-certfile and --etcd-keyfile";
     Etcd::new(options(servers, prefix)).map_err(|error| Failure::with_help(error, help))
 }
 
-/// Returns if the storage turns out to be kine, and never otherwise. Storage may start after the server.
-pub(super) async fn reject_kine(client: &Etcd, endpoints: &[String]) -> Failure {
-    loop {
-        match client.is_kine().await {
-            Ok(true) => return Failure::Permanent(format!("{}: {KINE}", endpoints.join(","))),
-            Ok(false) => return std::future::pending().await,
-            // The client logs why it can't connect.
-            Err(_) => tokio::time::sleep(RETRY_DELAY).await,
-        }
-    }
-}
-
 /// Options of a client for the objects below `prefix`.
-pub(crate) fn options(servers: &EtcdServers, prefix: &str) -> Options {
+pub fn options(servers: &EtcdServers, prefix: &str) -> Options {
     let has_tls = servers.ca.is_some() || servers.certificate.is_some();
     let mut options = Options::new(servers.servers.iter().map(|server| url(server, has_tls)));
     options.verify_continuity = true;
@@ -71,5 +62,22 @@ fn url(server: &str, has_tls: bool) -> String {
         Some((scheme @ ("unix" | "unixs"), path)) => format!("{scheme}://{path}"),
         _ if has_tls => format!("https://{server}"),
         _ => format!("http://{server}"),
+    }
+}
+
+/// Normalizes the key prefix to `/a/b/`.
+pub fn storage_prefix(text: &str) -> String {
+    let parts = text.split('/').filter(|part| !part.is_empty());
+    parts.fold("/".to_owned(), |prefix, part| format!("{prefix}{part}/"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn key_prefix_begins_and_ends_with_a_slash() {
+        let cases = [("/registry", "/registry/"), ("a//b/", "/a/b/"), ("", "/")];
+        cases.iter().for_each(|(text, expected)| assert_eq!(storage_prefix(text), *expected));
     }
 }

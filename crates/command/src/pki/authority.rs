@@ -20,7 +20,7 @@ const SKEW: Duration = Duration::minutes(5);
 
 /// CA that issues certificates into its directory.
 #[derive(Debug)]
-pub(crate) struct Authority {
+pub struct Authority {
     directory: PathBuf,
     renewal: Renewal,
     certificate: String,
@@ -29,7 +29,7 @@ pub(crate) struct Authority {
 
 /// Which certificates are issued again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Renewal {
+pub enum Renewal {
     /// Those that are missing, invalid or about to expire.
     IfNeeded,
     /// All.
@@ -38,11 +38,11 @@ pub(crate) enum Renewal {
 
 /// Paths of a certificate and its private key.
 #[derive(Debug)]
-pub(crate) struct CertificateFiles {
+pub struct CertificateFiles {
     /// Certificate in PEM.
-    pub(crate) certificate: PathBuf,
+    pub certificate: PathBuf,
     /// Private key in PEM, accessible to its owner only.
-    pub(crate) key: PathBuf,
+    pub key: PathBuf,
 }
 
 /// Certificate and private key in PEM, in memory.
@@ -57,7 +57,7 @@ impl Authority {
     ///
     /// # Errors
     /// If the files can't be read or written.
-    pub(crate) fn load_or_create(
+    pub fn load_or_create(
         directory: &Path,
         name: &str,
         renewal: Renewal,
@@ -81,7 +81,7 @@ impl Authority {
     }
 
     /// CA certificate in PEM.
-    pub(crate) fn certificate(&self) -> &str {
+    pub fn certificate(&self) -> &str {
         &self.certificate
     }
 
@@ -89,7 +89,7 @@ impl Authority {
     ///
     /// # Errors
     /// If the files can't be read or written.
-    pub(crate) fn issued(
+    pub fn issued(
         &self,
         name: &str,
         spec: &CertificateSpec,
@@ -127,7 +127,7 @@ pub(super) fn self_signed_certificate(
 ///
 /// # Errors
 /// If the files can't be read or written.
-pub(crate) fn key_pair(directory: &Path, name: &str) -> Result<(PathBuf, PathBuf), Failure> {
+pub fn key_pair(directory: &Path, name: &str) -> Result<(PathBuf, PathBuf), Failure> {
     let public = directory.join(format!("{name}.pub"));
     let key = directory.join(format!("{name}.key"));
     let have = file::read(&key)?.and_then(|pem| KeyPair::from_pem(&pem).ok());

@@ -5,12 +5,12 @@ use time::OffsetDateTime;
 
 /// Current time.
 #[expect(clippy::disallowed_methods, reason = "this is the clock")]
-pub(crate) fn now() -> OffsetDateTime {
+pub fn now() -> OffsetDateTime {
     SystemTime::now().into()
 }
 
 /// Time since the Unix epoch.
-pub(crate) fn since_epoch() -> Duration {
+pub fn since_epoch() -> Duration {
     let now = now();
     Duration::from_nanos(u64::try_from(now.unix_timestamp_nanos()).unwrap_or_default())
 }

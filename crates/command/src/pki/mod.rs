@@ -11,10 +11,10 @@ mod file;
 mod inspect;
 mod verify;
 
-pub(crate) use authority::{Authority, CertificateFiles, Renewal, key_pair};
-pub(crate) use certificate_spec::CertificateSpec;
-pub(crate) use file::{create_private, make_directory, write_atomically};
-pub(crate) use inspect::{CertificateInfo, certificates};
+pub use authority::{Authority, CertificateFiles, Renewal, key_pair};
+pub use certificate_spec::CertificateSpec;
+pub use file::{create_private, make_directory, write_atomically};
+pub use inspect::{CertificateInfo, certificates};
 
 use crate::clock;
 use crate::failure::Failure;
@@ -26,7 +26,7 @@ use std::path::{Path, PathBuf};
 ///
 /// # Errors
 /// If the files can't be written.
-pub(crate) fn self_signed(directory: &Path, addresses: Vec<IpAddr>) -> Result<(PathBuf, PathBuf), Failure> {
+pub fn self_signed(directory: &Path, addresses: Vec<IpAddr>) -> Result<(PathBuf, PathBuf), Failure> {
     let files = self_signed_files(directory);
     if has_self_signed(directory) {
         return Ok(files);
@@ -42,7 +42,7 @@ pub(crate) fn self_signed(directory: &Path, addresses: Vec<IpAddr>) -> Result<(P
 }
 
 /// Whether [`self_signed`] finds its files, and so writes none.
-pub(crate) fn has_self_signed(directory: &Path) -> bool {
+pub fn has_self_signed(directory: &Path) -> bool {
     let (certificate, key) = self_signed_files(directory);
     certificate.is_file() && key.is_file()
 }

@@ -8,7 +8,7 @@ use std::io::{ErrorKind, Write};
 const GAP: &str = "   ";
 
 /// Escapes control characters, and those that change the direction of text or break lines.
-pub(crate) fn printable(text: &str) -> String {
+pub fn printable(text: &str) -> String {
     let mut printable = String::with_capacity(text.len());
     for character in text.chars() {
         if controls_terminal(character) {
@@ -21,7 +21,7 @@ pub(crate) fn printable(text: &str) -> String {
 }
 
 /// Like [`printable`], for indented JSON. Its encoders escape only the characters below the space.
-pub(crate) fn printable_json(json: &str) -> String {
+pub fn printable_json(json: &str) -> String {
     let mut printable = String::with_capacity(json.len());
     for character in json.chars() {
         if character > ' ' && controls_terminal(character) {
@@ -42,7 +42,7 @@ fn controls_terminal(character: char) -> bool {
 }
 
 /// A line for each row, with columns as kubectl aligns them. The cells must be [`printable`].
-pub(crate) fn columns(rows: &[Vec<String>]) -> Vec<String> {
+pub fn columns(rows: &[Vec<String>]) -> Vec<String> {
     let mut widths = vec![0; rows.iter().map(Vec::len).max().unwrap_or_default()];
     for row in rows {
         for (width, cell) in widths.iter_mut().zip(row) {
@@ -59,7 +59,7 @@ pub(crate) fn columns(rows: &[Vec<String>]) -> Vec<String> {
 }
 
 /// Writes to standard output. It is no error if the reader, such as `head`, has had enough.
-pub(crate) fn print(text: &str) -> Result<(), Failure> {
+pub fn print(text: &str) -> Result<(), Failure> {
     let mut stdout = std::io::stdout().lock();
     match stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()) {
         Err(source) if source.kind() != ErrorKind::BrokenPipe => {

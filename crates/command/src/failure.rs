@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 /// Error that is printed before the process exits.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Failure {
+pub enum Failure {
     /// Malformed flags, or flags with conflicting or unsupported values.
     #[error("{0}")]
     Usage(String),
@@ -44,23 +44,23 @@ pub(crate) enum Failure {
 impl Failure {
     /// Whether a restart with the same flags would fail in the same way. Missing files don't count: another program may
     /// be about to write them.
-    pub(crate) fn is_permanent(&self) -> bool {
+    pub fn is_permanent(&self) -> bool {
         matches!(self, Failure::Usage(_) | Failure::NotText(_) | Failure::Permanent(_))
     }
 
     /// Error for a file or directory.
-    pub(crate) fn file(path: &Path, error: &io::Error, help: impl Into<String>) -> Failure {
+    pub fn file(path: &Path, error: &io::Error, help: impl Into<String>) -> Failure {
         Failure::File { path: path.to_owned(), reason: io_reason(error), help: help.into() }
     }
 
     /// [`Failure::Other`] with a hint.
-    pub(crate) fn with_help(problem: impl Display, help: &str) -> Failure {
+    pub fn with_help(problem: impl Display, help: &str) -> Failure {
         Failure::Other(format!("{problem}\nhelp: {help}"))
     }
 }
 
 /// Text of an I/O error, without the error number.
-pub(crate) fn io_reason(error: &io::Error) -> String {
+pub fn io_reason(error: &io::Error) -> String {
     let text = error.to_string();
     text.split(" (os error").next().unwrap_or_default().to_owned()
 }
