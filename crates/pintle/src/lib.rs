@@ -4,25 +4,21 @@
 //! cli --> dev (certificates, kubeconfig) --+
 //!     \-> apiserver <-- flags, options ----+--> server --> backend
 //!     \-> storage
-//!     \-> ctl, encryption, preflight        administration
-//!     \-> top, trace                        diagnosis
+//!     \-> preflight
+//!     \-> ctl, encryption, top, trace       in `pintle-tools`
 //! ```
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 
-mod api_client;
 mod apiserver;
 mod backend;
 mod child;
 mod cli;
-mod ctl;
 mod dev;
-mod encryption;
 mod flags;
 mod log_filter;
 mod log_output;
 mod log_streams;
 mod logging;
-mod manifests;
 mod options;
 mod preflight;
 mod server;
@@ -31,14 +27,13 @@ mod span_export;
 mod storage;
 mod systemd;
 mod telemetry;
-mod top;
-mod trace;
 mod umask;
 mod version;
 
 use cli::CliCommand;
 use pintle_command::failure::Failure;
 use pintle_command::terminal;
+use pintle_tools::{ctl, encryption, top, trace};
 use std::process::ExitCode;
 
 pub use dev::in_process::{InProcess, serve_in_process};

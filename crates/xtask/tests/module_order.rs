@@ -117,6 +117,23 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         ],
     ),
     ("command", &["meta", "raftstore", "storage", "x509"]),
+    // `apiserver` for the documents of `/debug/top` and the keys of resources, `raftstore` for backups.
+    (
+        "tools",
+        &[
+            "apiserver",
+            "command",
+            "config",
+            "encryption",
+            "flowcontrol",
+            "meta",
+            "raftstore",
+            "schema",
+            "storage",
+            "transport",
+            "wire",
+        ],
+    ),
     // `meta` for formats that the command line and the API share, `schema` to read YAML.
     (
         "pintle",
@@ -125,9 +142,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "apiserver",
             "command",
             "config",
-            "encryption",
             "flowcontrol",
-            "transport",
             "meta",
             "origin",
             "profiling",
@@ -135,6 +150,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "schema",
             "storage",
             "telemetry",
+            "tools",
             "wire",
         ],
     ),
@@ -270,6 +286,10 @@ struct ModuleOrder {
 const MODULE_ORDERS: &[ModuleOrder] = &[
     ModuleOrder { directory: "apiserver/src", levels: &[&["inspect"], &["run"], &["background"]] },
     ModuleOrder { directory: "handlers/src", levels: &[&["test_server"], &["request"], &["server"]] },
+    ModuleOrder {
+        directory: "tools/src",
+        levels: &[&["ctl", "encryption", "load", "top", "trace"], &["api_client", "manifests"]],
+    },
     ModuleOrder { directory: "auth/src", levels: &[&["authorization"], &["authentication"]] },
     ModuleOrder {
         directory: "resources/src",

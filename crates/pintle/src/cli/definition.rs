@@ -2,17 +2,17 @@
 //! reference are made.
 
 use super::completion::{self, CompletionArgs};
-use crate::ctl::{self, CtlArgs};
 use crate::dev::{self, DevArgs};
-use crate::encryption::{self, EncryptionArgs};
 use crate::flags::{self, FlagTable};
 use crate::preflight::{self, PreflightArgs};
 use crate::storage::{self, StorageArgs};
-use crate::top::{self, TopArgs};
-use crate::trace::{self, TraceArgs};
 use crate::version;
 use clap::{Args, Command};
 use console::Term;
+use pintle_tools::ctl::{self, CtlArgs};
+use pintle_tools::encryption::{self, EncryptionArgs};
+use pintle_tools::top::{self, TopArgs};
+use pintle_tools::trace::{self, TraceArgs};
 
 /// Columns that every example fits into. Help is never wrapped at fewer, because a command with a line break in
 /// it can't be copied; the line that a narrower terminal folds can.

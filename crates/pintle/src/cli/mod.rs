@@ -6,20 +6,20 @@ mod definition;
 mod reference;
 
 use crate::child;
-use crate::ctl::{self, CtlArgs};
 use crate::dev::DevArgs;
-use crate::encryption::EncryptionArgs;
 use crate::flags::{self, FlagTable, FlagValues};
 use crate::preflight::PreflightArgs;
 use crate::storage::StorageArgs;
 use crate::storage::config::Configuration;
-use crate::top::TopArgs;
-use crate::trace::TraceArgs;
 use crate::version;
 use clap::error::ErrorKind;
 use clap::{ArgMatches, FromArgMatches};
 use pintle_command::failure::Failure;
 use pintle_raftstore::node::ETCD_VERSION;
+use pintle_tools::ctl::{self, CtlArgs};
+use pintle_tools::encryption::EncryptionArgs;
+use pintle_tools::top::TopArgs;
+use pintle_tools::trace::TraceArgs;
 use std::ffi::OsString;
 use std::path::Path;
 

@@ -1,7 +1,7 @@
 //! Users of a development server, and the roles that they are bound to.
 
-use crate::manifests::Manifest;
 use pintle_meta::Value;
+use pintle_tools::manifests::Manifest;
 
 const GROUP: &str = "rbac.authorization.k8s.io";
 

@@ -2,10 +2,10 @@
 
 use super::commands::{StorageCredentials, endpoints};
 use super::plan::{MemberPorts, Plan};
-use crate::ctl::Transfer;
 use pintle_apiserver::OverriddenResource;
 use pintle_command::etcd::{self, EtcdServers};
 use pintle_command::failure::Failure;
+use pintle_tools::ctl::Transfer;
 
 const RESOURCES: [&str; 2] = ["/events", "coordination.k8s.io/leases"];
 /// Default of `--etcd-prefix`.

@@ -32,10 +32,10 @@ mod scratch_dir;
 mod snapshot;
 mod watch;
 
-pub(crate) use args::CtlArgs;
-pub(crate) use boolean_flags::without_values;
-pub(crate) use certs::RenewCertificates;
-pub(crate) use move_resources::Transfer;
+pub use args::CtlArgs;
+pub use boolean_flags::without_values;
+pub use certs::RenewCertificates;
+pub use move_resources::Transfer;
 
 use args::{AlarmCommand, CtlCommand, EndpointCommand, MemberCommand, SnapshotCommand};
 use cluster::Cluster;
@@ -44,7 +44,7 @@ use pintle_command::runtime;
 use pintle_raftstore::node::ETCD_VERSION;
 
 /// After the help text.
-pub(crate) const EXAMPLES: &str = "\
+pub const EXAMPLES: &str = "\
 Examples:
   pintle ctl --endpoints http://10.0.0.1:2379,http://10.0.0.2:2379 \\
       endpoint status -w table
@@ -58,7 +58,7 @@ Examples:
 ///
 /// # Errors
 /// The failure, with a hint on how to fix it.
-pub(crate) fn run(args: &CtlArgs, renew: RenewCertificates) -> Result<(), Failure> {
+pub fn run(args: &CtlArgs, renew: RenewCertificates) -> Result<(), Failure> {
     dispatch(args, renew)?;
     print::check_written()
 }

@@ -23,7 +23,8 @@ use requests::PlannedRequest;
 use std::path::PathBuf;
 use tokio::runtime::Builder;
 
-pub(crate) const EXAMPLES: &str = "\
+/// After the help text.
+pub const EXAMPLES: &str = "\
 Examples:
   pintle trace -f deployment.yaml
   pintle trace -f pod.yaml --create --as jane --as-group developers
@@ -35,7 +36,7 @@ You need the verb get on the non-resource URL /debug/trace.";
 /// Arguments of `pintle trace`.
 #[derive(Debug, Args)]
 #[command(subcommand_negates_reqs = true, disable_help_subcommand = true)]
-pub(crate) struct TraceArgs {
+pub struct TraceArgs {
     #[command(subcommand)]
     read: Option<ReadCommand>,
     /// File, directory, kustomization or URL with the objects to write in a dry run; - is standard input
@@ -89,7 +90,11 @@ enum Output {
     Json,
 }
 
-pub(crate) fn run(args: &TraceArgs) -> Result<(), Failure> {
+/// Sends the requests, and prints their traces.
+///
+/// # Errors
+/// If a request is rejected, or has no trace.
+pub fn run(args: &TraceArgs) -> Result<(), Failure> {
     let manifests = requests::read_files(args)?;
     runtime::block_on(&mut Builder::new_current_thread(), run_command(args, &manifests))
 }

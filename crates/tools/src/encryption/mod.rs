@@ -11,7 +11,8 @@ use pintle_command::{runtime, terminal};
 use pintle_encryption::{ScanAction, ValueState};
 use tokio::runtime::Builder;
 
-pub(crate) const EXAMPLES: &str = "\
+/// After the help text.
+pub const EXAMPLES: &str = "\
 Examples:
   pintle encryption status
   pintle encryption status --server https://10.0.0.2:6443
@@ -21,7 +22,7 @@ The user needs the verbs get and post on the non-resource URL /debug/encryption.
 
 /// Arguments of `pintle encryption`.
 #[derive(Debug, Args)]
-pub(crate) struct EncryptionArgs {
+pub struct EncryptionArgs {
     #[command(subcommand)]
     command: EncryptionCommand,
     #[command(flatten)]
@@ -78,7 +79,11 @@ impl From<EncryptionFailure> for Failure {
     }
 }
 
-pub(crate) fn run(args: &EncryptionArgs) -> Result<(), Failure> {
+/// Runs the command.
+///
+/// # Errors
+/// If a request fails, or values are unreadable or still stale.
+pub fn run(args: &EncryptionArgs) -> Result<(), Failure> {
     runtime::block_on(&mut Builder::new_current_thread(), run_command(args))
 }
 

@@ -10,7 +10,7 @@ use std::process::ExitStatus;
 
 /// Why manifests can't be read. Each text starts with the name of the source.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ManifestError {
+pub enum ManifestError {
     #[error("{name}: {source}")]
     Unreadable { name: String, source: io::Error },
     #[error("{0}: larger than {max} MiB", max = SOURCE_BYTES_MAX >> 20)]

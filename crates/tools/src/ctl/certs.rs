@@ -12,7 +12,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Renews all certificates in a data directory of `pintle dev`. Only that command knows which ones it needs.
-pub(crate) type RenewCertificates = fn(&Path) -> Result<(), Failure>;
+pub type RenewCertificates = fn(&Path) -> Result<(), Failure>;
 
 /// Certificate in JSON.
 #[derive(Debug, Serialize)]

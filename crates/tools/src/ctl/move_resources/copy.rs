@@ -16,7 +16,7 @@ const BYTES_PER_TXN: usize = 512 << 10;
 
 /// Numbers of objects that a move has handled. Those that have expired meanwhile are in neither.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Moved {
+pub struct Moved {
     /// Objects that were written to the target.
     pub(crate) copied: u64,
     /// Objects whose keys the target had already.

@@ -1,4 +1,4 @@
-//! `--load`: applies manifests to a server that has just started, as `kubectl apply --server-side` does.
+//! `pintle dev --load`: applies manifests to a server that has just started, as `kubectl apply --server-side` does.
 
 use crate::api_client::{ApiClient, ApiError};
 use crate::manifests::{self, Manifest, Phase};
@@ -30,14 +30,17 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'
 
 /// What happens to an object that exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Existing {
+pub enum Existing {
+    /// It is applied, and takes the fields of other managers.
     Update,
+    /// It stays as it is.
     Keep,
 }
 
 /// Why manifests were not applied.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum LoadError {
+pub enum LoadError {
+    /// The kubeconfig can't be used.
     #[error(transparent)]
     Endpoint(#[from] EndpointError),
     /// With a line for each manifest that keeps failing.
@@ -59,12 +62,8 @@ enum ApplyError {
 /// Applies all manifests as the user of `kubeconfig`. Those that fail are tried again after the others.
 ///
 /// # Errors
-/// The manifests that keep failing. All others are applied then, except for [`Phase::Guards`].
-pub(super) async fn apply(
-    kubeconfig: &Path,
-    manifests: &[Manifest],
-    existing: Existing,
-) -> Result<(), LoadError> {
+/// The manifests that keep failing. All others are applied then, except for guards such as webhooks.
+pub async fn apply(kubeconfig: &Path, manifests: &[Manifest], existing: Existing) -> Result<(), LoadError> {
     let client = ApiClient::of_kubeconfig(kubeconfig)?;
     let progress = progress_bar(manifests.len());
 

@@ -8,7 +8,7 @@ const REPEAT_HELP: &str =
 
 /// Error of a move, with a hint.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum MoveError {
+pub enum MoveError {
     #[error("request to the cluster of --endpoints failed: {0}\nhelp: {REPEAT_HELP}")]
     Source(StorageError),
     #[error("request to the cluster of --to failed: {0}\nhelp: {REPEAT_HELP}")]

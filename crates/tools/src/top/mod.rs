@@ -11,7 +11,7 @@ mod rows;
 mod screen;
 mod table;
 
-pub(crate) use args::{EXAMPLES, TopArgs};
+pub use args::{EXAMPLES, TopArgs};
 
 use crate::api_client::{ApiClient, ApiError};
 use args::{Choice, Output, name};
@@ -80,7 +80,11 @@ struct Document<'a> {
     rows: Rows,
 }
 
-pub(crate) fn run(args: &TopArgs) -> Result<(), Failure> {
+/// Shows the live table, or prints it once.
+///
+/// # Errors
+/// If the flags do not fit the view, or no server responds.
+pub fn run(args: &TopArgs) -> Result<(), Failure> {
     args.choice.check()?;
     runtime::block_on(&mut Builder::new_current_thread(), run_command(args))
 }

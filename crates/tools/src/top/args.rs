@@ -5,7 +5,8 @@ use crate::api_client::KubeconfigArgs;
 use clap::{Args, ValueEnum};
 use std::num::NonZeroUsize;
 
-pub(crate) const EXAMPLES: &str = "\
+/// After the help text.
+pub const EXAMPLES: &str = "\
 Examples:
   pintle top
   pintle top --by user --sort requests --window 10s
@@ -18,7 +19,7 @@ The user needs the verb get on the non-resource URL /debug/top.";
 
 /// Arguments of `pintle top`.
 #[derive(Debug, Args)]
-pub(crate) struct TopArgs {
+pub struct TopArgs {
     #[command(flatten)]
     pub(super) choice: Choice,
     /// Print once in this format; table if the output is no terminal

@@ -14,7 +14,7 @@ const BUMP: u64 = 1_000_000_000;
 
 /// Flags and commands of `pintle ctl`.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct CtlArgs {
+pub struct CtlArgs {
     #[command(flatten)]
     pub(super) reach: ConnectionArgs,
     /// Output format

@@ -11,7 +11,7 @@ mod copy;
 mod error;
 mod transfer;
 
-pub(crate) use transfer::Transfer;
+pub use transfer::Transfer;
 
 use super::args::ConnectionArgs;
 use super::failed;

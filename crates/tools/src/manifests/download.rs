@@ -25,7 +25,7 @@ const SPINNER_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Why a download has failed.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum DownloadError {
+pub enum DownloadError {
     #[error("the URL is invalid")]
     InvalidUrl,
     #[error("can't start the download: {0}")]

@@ -15,7 +15,7 @@ const SCRATCH_KEY: &str = "pintle-move-resources";
 const PARALLEL_WRITES: usize = 128;
 
 /// Move of some resources from one storage cluster to another.
-pub(crate) struct Transfer<'a> {
+pub struct Transfer<'a> {
     pub(super) source: &'a dyn Storage,
     pub(super) target: &'a dyn Storage,
     pub(super) storage_prefix: &'a str,
@@ -25,12 +25,12 @@ pub(crate) struct Transfer<'a> {
     /// versions already.
     pub(super) merges: bool,
     /// The revision of the target is not raised, so resource versions may go back.
-    pub(crate) keeps_revision: bool,
+    pub keeps_revision: bool,
 }
 
 impl<'a> Transfer<'a> {
     /// `storage_prefix` has slashes at both ends.
-    pub(crate) fn new(
+    pub fn new(
         source: &'a dyn Storage,
         target: &'a dyn Storage,
         storage_prefix: &'a str,
@@ -43,7 +43,7 @@ impl<'a> Transfer<'a> {
     }
 
     /// Number of objects in the source.
-    pub(crate) async fn count(&self) -> Result<u64, MoveError> {
+    pub async fn count(&self) -> Result<u64, MoveError> {
         let mut total = 0;
         for range in self.ranges() {
             total += count(self.source, &range).await.map_err(Source)?;
@@ -55,7 +55,7 @@ impl<'a> Transfer<'a> {
     ///
     /// Clients keep resource versions of the source. So the copies get higher ones, and the history of the
     /// target is compacted: a watch from an old version then expires, instead of missing changes.
-    pub(crate) async fn run(&self) -> Result<Moved, MoveError> {
+    pub async fn run(&self) -> Result<Moved, MoveError> {
         let begun = self.revisions().await?;
         let behind = self.check().await?;
 

@@ -4,7 +4,7 @@ use clap::{Arg, ArgAction, Command};
 use pintle_command::go_syntax;
 
 /// Replaces `--flag=true` by `--flag`, and removes `--flag=false`, for the boolean flags of `ctl` and its subcommands.
-pub(crate) fn without_values(ctl: &Command, words: &[String]) -> Vec<String> {
+pub fn without_values(ctl: &Command, words: &[String]) -> Vec<String> {
     let names = names(ctl);
     // After `--` there are only arguments.
     let flags = words.iter().position(|word| word == "--").unwrap_or(words.len());

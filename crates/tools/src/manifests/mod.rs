@@ -34,10 +34,11 @@ pub(crate) enum Phase {
 
 /// Object of a manifest.
 #[derive(Debug)]
-pub(crate) struct Manifest {
+pub struct Manifest {
     /// File and line, for messages.
-    pub(crate) location: String,
-    pub(crate) object: Value,
+    pub location: String,
+    /// The object, as the file has it.
+    pub object: Value,
 }
 
 impl Manifest {
@@ -61,7 +62,7 @@ impl Manifest {
 ///
 /// # Errors
 /// The first problem, with its file and line.
-pub(crate) fn read(arguments: &[PathBuf]) -> Result<Vec<Manifest>, ManifestError> {
+pub fn read(arguments: &[PathBuf]) -> Result<Vec<Manifest>, ManifestError> {
     let manifests = read_for_create(arguments)?;
 
     if let Some(unnamed) = manifests.iter().find(|manifest| manifest.object.name().is_empty()) {
@@ -102,7 +103,7 @@ pub(crate) fn read_for_create(arguments: &[PathBuf]) -> Result<Vec<Manifest>, Ma
 ///
 /// # Errors
 /// As for [`read`].
-pub(crate) fn of_text(name: &str, text: &str) -> Result<Vec<Manifest>, ManifestError> {
+pub fn of_text(name: &str, text: &str) -> Result<Vec<Manifest>, ManifestError> {
     documents::objects(name, text.as_bytes())
 }
 

@@ -1,0 +1,15 @@
+//! The commands that are clients of a cluster: `ctl` of its storage; `encryption`, `top`, `trace` and the `load` of
+//! `pintle dev` of its API servers. Each command has its arguments, its examples and `run`; `pintle` parses the
+//! command line, and calls it.
+//!
+//! It starts no server, and does not know their flags.
+#![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
+
+pub mod ctl;
+pub mod encryption;
+pub mod load;
+pub mod manifests;
+pub mod top;
+pub mod trace;
+
+mod api_client;
