@@ -83,6 +83,22 @@ impl NodeError {
     /// There is no leader. Nothing was proposed.
     pub(super) const NO_LEADER: NodeError = NodeError::Storage(Error::NotApplied(Reason::NoLeader));
 
+    /// The rejection of a membership change that has this text. Members and etcd send it only as text.
+    pub fn from_membership_message(message: &str) -> Option<NodeError> {
+        const KNOWN: [NodeError; 8] = [
+            NodeError::MemberNotFound,
+            NodeError::MemberNotLearner,
+            NodeError::LearnerNotReady,
+            NodeError::PeerUrlExists,
+            NodeError::TooManyLearners,
+            NodeError::BadUrls,
+            NodeError::NotEnoughMembers,
+            NodeError::Unhealthy,
+        ];
+
+        KNOWN.into_iter().find(|error| error.to_string() == message)
+    }
+
     /// Converts the error of a command that was rejected by a state compacted at `compacted`.
     pub(super) fn from_command(error: CommandError, compacted: u64) -> NodeError {
         NodeError::Storage(match error {

@@ -268,21 +268,9 @@ pub(super) fn check_peer_urls(urls: &[String]) -> Result<()> {
 
 /// Returns the error that a leader sent as text.
 fn parse_rejection(message: &str) -> Option<NodeError> {
-    const KNOWN: [NodeError; 8] = [
-        NodeError::MemberNotFound,
-        NodeError::MemberNotLearner,
-        NodeError::LearnerNotReady,
-        NodeError::PeerUrlExists,
-        NodeError::TooManyLearners,
-        NodeError::BadUrls,
-        NodeError::NotEnoughMembers,
-        NodeError::Unhealthy,
-    ];
-
     if message.is_empty() {
         return None;
     }
 
-    let known = KNOWN.into_iter().find(|error| error.to_string() == message);
-    Some(known.unwrap_or(NodeError::NotEnoughMembers))
+    Some(NodeError::from_membership_message(message).unwrap_or(NodeError::NotEnoughMembers))
 }

@@ -2,6 +2,7 @@
 
 use super::args::ConnectionArgs;
 use super::failed;
+use super::request_error::RequestError;
 use futures_util::future::join_all;
 use pintle_command::failure::Failure;
 use pintle_storage::dial::{Endpoint, MemberTls, TlsFiles, Transport, dial, error_chain};
@@ -12,7 +13,6 @@ use pintle_wire::etcdserverpb::maintenance_client::MaintenanceClient;
 use pintle_wire::etcdserverpb::watch_client::WatchClient;
 use pintle_wire::etcdserverpb::{Member, MemberListRequest, MemberListResponse, RangeRequest};
 use std::cmp::Reverse;
-use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -179,21 +179,27 @@ impl Cluster {
     }
 
     /// Connects to one endpoint, and returns the revision of a linearizable read.
-    pub(super) async fn connect_and_read(&self, address: &Endpoint) -> Result<(Connection, i64), String> {
+    pub(super) async fn connect_and_read(
+        &self,
+        address: &Endpoint,
+    ) -> Result<(Connection, i64), RequestError> {
         let mut connection = self.connect(address).await?;
         let revision = connection.current_revision().await?;
         Ok((connection, revision))
     }
 
     /// Connects to one endpoint.
-    pub(super) async fn connect(&self, address: &Endpoint) -> Result<Connection, String> {
+    pub(super) async fn connect(&self, address: &Endpoint) -> Result<Connection, RequestError> {
         let tls = self.tls.as_ref().filter(|_| address.uses_tls());
         if address.uses_tls() && tls.is_none() {
-            return Err("the endpoint uses TLS: set --cacert".to_owned());
+            return Err(RequestError::Connection("the endpoint uses TLS: set --cacert".to_owned()));
         }
-        let dialed = timeout(self.dial_timeout, dial(address, tls)).await;
-        let dialed = dialed.map_err(|_| format!("no connection within {:?}", self.dial_timeout))?;
-        let (transport, driver) = dialed.map_err(|error| error_chain(&error))?;
+
+        let Ok(dialed) = timeout(self.dial_timeout, dial(address, tls)).await else {
+            return Err(RequestError::Connection(format!("no connection within {:?}", self.dial_timeout)));
+        };
+        let (transport, driver) = dialed.map_err(|error| RequestError::Connection(error_chain(&error)))?;
+
         let mut driving = JoinSet::new();
         driving.spawn(async move {
             // Calls on the connection report its errors.
@@ -221,10 +227,13 @@ impl Connection {
     }
 
     /// Revision of a linearizable read, which a member only serves if it has all acknowledged writes.
-    pub(super) async fn current_revision(&mut self) -> Result<i64, String> {
+    pub(super) async fn current_revision(&mut self) -> Result<i64, RequestError> {
         let read = RangeRequest { key: "health".into(), ..RangeRequest::default() };
         let response = within(self.limit, self.kv.range(read)).await?;
-        Ok(response.header.ok_or("the response has no header")?.revision)
+        match response.header {
+            Some(header) => Ok(header.revision),
+            None => Err(RequestError::Response("the response has no header".to_owned())),
+        }
     }
 
     /// Members of the cluster.
@@ -257,14 +266,12 @@ impl Connection {
     }
 
     /// Error of a request on this connection.
-    pub(super) fn failure(&self, why: &str) -> Failure {
-        let help = if why.contains("connection") {
-            "\nhelp: if the member uses TLS, use an https:// endpoint and --cacert; if it requires client certificates, also \
-             --cert and --key"
-        } else {
-            ""
-        };
-        failed(format!("{}: {why}{help}", self.endpoint))
+    pub(super) fn failure(&self, error: &RequestError) -> Failure {
+        let problem = format!("{}: {error}", self.endpoint);
+        match error.help() {
+            Some(help) => Failure::with_help(problem, help),
+            None => Failure::Other(problem),
+        }
     }
 }
 
@@ -272,19 +279,11 @@ impl Connection {
 pub(super) async fn within<T>(
     limit: Duration,
     call: impl Future<Output = Result<Response<T>, Status>>,
-) -> Result<T, String> {
+) -> Result<T, RequestError> {
     match timeout(limit, call).await {
         Ok(Ok(response)) => Ok(response.into_inner()),
-        Ok(Err(status)) => Err(status_text(&status)),
-        Err(_) => Err(format!("no response within {limit:?}; increase --command-timeout")),
-    }
-}
-
-/// Text of a gRPC error: its cause if it is local, or else the message of the member.
-pub(super) fn status_text(status: &Status) -> String {
-    match status.source() {
-        Some(cause) => error_chain(cause),
-        None => status.message().to_owned(),
+        Ok(Err(status)) => Err(status.into()),
+        Err(_) => Err(RequestError::Timeout(limit)),
     }
 }
 

@@ -5,6 +5,7 @@ use super::cluster::{Cluster, WithoutQuorum, within};
 use super::endpoint::took;
 use super::failed;
 use super::print::outln;
+use super::request_error::RequestError;
 use pintle_command::failure::Failure;
 use pintle_raftstore::etcd_api::PURGE_LOG;
 use pintle_storage::dial::Endpoint;
@@ -39,7 +40,7 @@ pub(super) async fn defrag(cluster: &Cluster, args: DefragArgs) -> Result<(), Fa
     }
 }
 
-async fn defragment(cluster: &Cluster, address: &Endpoint, purges_log: bool) -> Result<(), String> {
+async fn defragment(cluster: &Cluster, address: &Endpoint, purges_log: bool) -> Result<(), RequestError> {
     let mut request = Request::new(DefragmentRequest {});
     if purges_log {
         request.metadata_mut().insert(PURGE_LOG, MetadataValue::from_static("true"));
@@ -52,7 +53,8 @@ async fn defragment(cluster: &Cluster, address: &Endpoint, purges_log: bool) -> 
         Ok(response.map(|_| has_purged))
     };
     if !within(DEFRAG_MAX, has_purged).await? && purges_log {
-        return Err("it has kept its log: --purge-log needs a current release of Pintle".to_owned());
+        let text = "it has kept its log: --purge-log needs a current release of Pintle";
+        return Err(RequestError::Response(text.to_owned()));
     }
     Ok(())
 }

@@ -5,6 +5,7 @@ use super::args::MembersArgs;
 use super::cluster::{Cluster, Connection, WithoutQuorum, within};
 use super::failed;
 use super::print::{Fields, Format, Header, Table, bytes, json, outln};
+use super::request_error::RequestError;
 use pintle_command::failure::Failure;
 use pintle_raftstore::etcd_api::{CLUSTER_VERSION, MAX_CLUSTER_VERSION};
 use pintle_storage::dial::Endpoint;
@@ -87,11 +88,11 @@ pub(super) async fn status(cluster: &Cluster, all: MembersArgs, format: Format) 
 }
 
 /// Requests the status of a member.
-pub(super) async fn status_of(cluster: &Cluster, address: &Endpoint) -> Result<StatusResponse, String> {
+pub(super) async fn status_of(cluster: &Cluster, address: &Endpoint) -> Result<StatusResponse, RequestError> {
     member_status(cluster, address).await.map(|member| member.status)
 }
 
-async fn member_status(cluster: &Cluster, address: &Endpoint) -> Result<MemberStatus, String> {
+async fn member_status(cluster: &Cluster, address: &Endpoint) -> Result<MemberStatus, RequestError> {
     let mut connection = cluster.connect(address).await?;
     let limit = connection.timeout();
     let call = async {
@@ -232,7 +233,7 @@ pub(super) async fn health(cluster: &Cluster, all: MembersArgs, format: Format) 
             endpoint: address.to_string(),
             health: error.is_none(),
             took: took(begun.elapsed()),
-            error: error.unwrap_or_default(),
+            error: error.as_ref().map(RequestError::to_string).unwrap_or_default(),
         });
     }
     match format {
@@ -275,7 +276,7 @@ fn print_health(health: &Health) {
 }
 
 /// Checks that a member serves a linearizable read and has no active alarm.
-async fn check_health(mut connection: Connection) -> Result<(), String> {
+async fn check_health(mut connection: Connection) -> Result<(), RequestError> {
     let limit = connection.timeout();
     connection.current_revision().await?;
     let request = connection.maintenance.alarm(AlarmRequest::default());
@@ -284,7 +285,7 @@ async fn check_health(mut connection: Connection) -> Result<(), String> {
         return Ok(());
     }
     let named = alarms.iter().map(|alarm| alarm::name(alarm.alarm));
-    Err(format!("Active Alarm(s): {}", named.collect::<Vec<_>>().join(", ")))
+    Err(RequestError::Response(format!("Active Alarm(s): {}", named.collect::<Vec<_>>().join(", "))))
 }
 
 /// Formats a duration with microsecond precision.

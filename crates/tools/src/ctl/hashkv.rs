@@ -5,6 +5,7 @@ use super::cluster::{Cluster, WithoutQuorum, within};
 use super::endpoint::status_of;
 use super::failed;
 use super::print::{Fields, Format, Header, Table, json};
+use super::request_error::RequestError;
 use pintle_command::failure::Failure;
 use pintle_storage::dial::Endpoint;
 use pintle_wire::etcdserverpb::{HashKvRequest, HashKvResponse};
@@ -118,7 +119,11 @@ async fn require_one_history(cluster: &Cluster, revisions: &[(&Endpoint, i64)]) 
     Ok(())
 }
 
-async fn hash_of(cluster: &Cluster, address: &Endpoint, revision: i64) -> Result<HashKvResponse, String> {
+async fn hash_of(
+    cluster: &Cluster,
+    address: &Endpoint,
+    revision: i64,
+) -> Result<HashKvResponse, RequestError> {
     let mut connection = cluster.connect(address).await?;
     within(connection.timeout(), connection.maintenance.hash_kv(HashKvRequest { revision })).await
 }

@@ -1,9 +1,10 @@
 //! `lease`: creates, renews, lists and revokes leases.
 
-use super::cluster::{Cluster, Connection, status_text, within};
+use super::cluster::{Cluster, Connection, within};
 use super::failed;
 use super::key_args::LeaseCommand;
 use super::print::{Fields, Format, Header, HeaderOnly, json, outln, output};
+use super::request_error::RequestError;
 use pintle_command::failure::Failure;
 use pintle_meta::base64;
 use pintle_wire::etcdserverpb::{
@@ -156,8 +157,10 @@ async fn keep_alive(mut connection: Connection, id: i64, once: bool, format: For
         let requests = futures_util::stream::iter([LeaseKeepAliveRequest { id }]);
         let renewed = within(connection.timeout(), connection.lease.lease_keep_alive(requests)).await;
         let mut renewed = renewed.map_err(|error| connection.failure(&error))?;
-        let response = renewed.message().await.map_err(|status| connection.failure(&status_text(&status)))?;
-        let Some(response) = response else { return Err(connection.failure("no response")) };
+        let response = renewed.message().await.map_err(|status| connection.failure(&status.into()))?;
+        let Some(response) = response else {
+            return Err(connection.failure(&RequestError::Response("no response".to_owned())));
+        };
         let header = Header::of(response.header.as_ref());
         let ttl = response.ttl;
         if ttl <= 0 {

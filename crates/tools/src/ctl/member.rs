@@ -1,8 +1,7 @@
 //! `member`: lists and changes the members of the cluster.
 
 use super::args::{MemberAddArgs, MemberUpdateArgs};
-use super::cluster::{Cluster, Connection, WithoutQuorum, within};
-use super::failed;
+use super::cluster::{Cluster, WithoutQuorum, within};
 use super::print::{Fields, Format, Header, Table, json, outln};
 use pintle_command::failure::Failure;
 use pintle_wire::etcdserverpb::{
@@ -67,7 +66,7 @@ pub(super) async fn add(cluster: &Cluster, args: &MemberAddArgs, format: Format)
     let mut connection = cluster.connect_any().await?;
     let request = MemberAddRequest { peer_ur_ls: args.peer_urls.clone(), is_learner: args.learner };
     let added = within(connection.timeout(), connection.cluster.member_add(request)).await;
-    let added = added.map_err(|error| request_failure(&connection, &error))?;
+    let added = added.map_err(|error| connection.failure(&error))?;
     if format == Format::Json {
         json(&members(added.header.as_ref(), added.member, added.members));
         return Ok(());
@@ -101,7 +100,7 @@ pub(super) async fn remove(cluster: &Cluster, id: u64, format: Format) -> Result
     let mut connection = cluster.connect_any().await?;
     let removed =
         within(connection.timeout(), connection.cluster.member_remove(MemberRemoveRequest { id })).await;
-    let removed = removed.map_err(|error| request_failure(&connection, &error))?;
+    let removed = removed.map_err(|error| connection.failure(&error))?;
     changed("removed from", id, removed.header.as_ref(), removed.members, format);
     Ok(())
 }
@@ -115,7 +114,7 @@ pub(super) async fn update(
     let mut connection = cluster.connect_any().await?;
     let request = MemberUpdateRequest { id: args.id, peer_ur_ls: args.peer_urls.clone() };
     let updated = within(connection.timeout(), connection.cluster.member_update(request)).await;
-    let updated = updated.map_err(|error| request_failure(&connection, &error))?;
+    let updated = updated.map_err(|error| connection.failure(&error))?;
     changed("updated in", args.id, updated.header.as_ref(), updated.members, format);
     Ok(())
 }
@@ -125,7 +124,7 @@ pub(super) async fn promote(cluster: &Cluster, id: u64, format: Format) -> Resul
     let mut connection = cluster.connect_any().await?;
     let promoted =
         within(connection.timeout(), connection.cluster.member_promote(MemberPromoteRequest { id })).await;
-    let promoted = promoted.map_err(|error| request_failure(&connection, &error))?;
+    let promoted = promoted.map_err(|error| connection.failure(&error))?;
     changed("promoted in", id, promoted.header.as_ref(), promoted.members, format);
     Ok(())
 }
@@ -146,24 +145,6 @@ fn fields(header: Option<&ResponseHeader>, members: &[Member]) -> Fields {
         fields.value("IsLearner", member.is_learner).end()
     };
     members.iter().fold(Fields::of(Header::of(header)), add)
-}
-
-/// Error of a member request, with a hint.
-fn request_failure(connection: &Connection, why: &str) -> Failure {
-    let help = match why {
-        why if why.contains("not enough started members") => {
-            "start the stopped members or remove one of them first; `pintle ctl endpoint health --cluster` shows them"
-        }
-        why if why.contains("in sync with leader") => "wait until the learner has caught up, and retry",
-        why if why.contains("too many learner") => "promote or remove the existing learner first",
-        why if why.contains("member not found") => "`pintle ctl member list` shows the member IDs",
-        why if why.contains("Peer URLs already exists") => {
-            "`pintle ctl member list` shows the peer URLs in use"
-        }
-        why if why.contains("member URLs are invalid") => "a valid URL is http://10.0.0.4:2380",
-        why => return connection.failure(why),
-    };
-    failed(format!("{}: {why}\nhelp: {help}", connection.endpoint))
 }
 
 /// Value of `--initial-cluster` for a new member. Unstarted members have no name and are omitted.

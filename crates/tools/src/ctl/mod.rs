@@ -27,6 +27,7 @@ mod move_leader;
 mod move_resources;
 mod print;
 mod progress;
+mod request_error;
 mod rotate;
 mod scratch_dir;
 mod snapshot;

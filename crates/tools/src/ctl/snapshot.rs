@@ -1,7 +1,7 @@
 //! `snapshot save`, `snapshot status` and `snapshot restore`.
 
 use super::args::{SnapshotRestoreArgs, SnapshotStatusArgs};
-use super::cluster::{Cluster, Connection, status_text};
+use super::cluster::{Cluster, Connection};
 use super::failed;
 use super::print::{Fields, Format, Table, bytes, json, outln};
 use super::progress::Progress;
@@ -100,17 +100,15 @@ async fn receive(
     let silent =
         || failed(format!("no data received for {SILENCE_MAX:?}\nhelp: retry, or use another member"));
     let response = timeout(SILENCE_MAX, connection.maintenance.snapshot(SnapshotRequest {})).await;
-    let mut stream = response
-        .map_err(|_| silent())?
-        .map_err(|status| connection.failure(&status_text(&status)))?
-        .into_inner();
+    let mut stream =
+        response.map_err(|_| silent())?.map_err(|status| connection.failure(&status.into()))?.into_inner();
     // Private, because it contains all Secrets.
     let file = create_private(part).map_err(|error| unwritable(part, &error))?;
     let mut file = tokio::fs::File::from_std(file);
     let mut received = 0;
     let mut version = String::new();
     while let Some(response) = timeout(SILENCE_MAX, stream.next()).await.map_err(|_| silent())? {
-        let response = response.map_err(|status| connection.failure(&status_text(&status)))?;
+        let response = response.map_err(|status| connection.failure(&status.into()))?;
         file.write_all(&response.blob).await.map_err(|error| unwritable(part, &error))?;
         received += response.blob.len() as u64;
         version = response.version;

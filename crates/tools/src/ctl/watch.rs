@@ -1,9 +1,10 @@
 //! `watch`: prints changes of keys until it is interrupted.
 
-use super::cluster::{Cluster, status_text};
+use super::cluster::Cluster;
 use super::failed;
 use super::key_args::WatchArgs;
 use super::print::{Fields, Format, Header, KeyValueBody, SimpleFormat, json, output};
+use super::request_error::RequestError;
 use pintle_command::failure::Failure;
 use pintle_wire::etcdserverpb::watch_request::RequestUnion;
 use pintle_wire::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
@@ -62,12 +63,12 @@ pub(super) async fn watch(
         failed(format!("the watch ended: {why}{help}"))
     };
     let opened = connection.watch.watch(requests).await;
-    let mut responses = opened.map_err(|status| connection.failure(&status_text(&status)))?.into_inner();
+    let mut responses = opened.map_err(|status| connection.failure(&status.into()))?.into_inner();
     loop {
         let response = match responses.message().await {
             Ok(Some(response)) => response,
             Ok(None) => return Err(ended(next, "the member closed it")),
-            Err(status) => return Err(ended(next, &status_text(&status))),
+            Err(status) => return Err(ended(next, &RequestError::from(status).to_string())),
         };
         if response.canceled {
             return Err(match response.compact_revision {

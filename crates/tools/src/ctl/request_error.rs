@@ -1,0 +1,90 @@
+//! Why a request to a member has failed. Commands choose their hints by the variant, never by the text.
+
+use pintle_raftstore::node::NodeError;
+use pintle_storage::dial::error_chain;
+use std::error::Error as _;
+use std::time::Duration;
+use tonic::Status;
+
+/// Error of a request to one member.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum RequestError {
+    /// The connection can't be opened, or has failed.
+    #[error("{0}")]
+    Connection(String),
+    /// The member has not responded in time.
+    #[error("no response within {0:?}; increase --command-timeout")]
+    Timeout(Duration),
+    /// The member has rejected a change of the membership.
+    #[error(transparent)]
+    Membership(NodeError),
+    /// The member has sent another error, or a response that the command can't accept.
+    #[error("{0}")]
+    Response(String),
+}
+
+impl RequestError {
+    /// What the user can do about it.
+    pub(super) fn help(&self) -> Option<&'static str> {
+        match self {
+            RequestError::Connection(_) => Some(
+                "if the member uses TLS, use an https:// endpoint and --cacert; if it requires client \
+             certificates, also --cert and --key",
+            ),
+            RequestError::Membership(error) => membership_help(error),
+            RequestError::Timeout(_) | RequestError::Response(_) => None,
+        }
+    }
+}
+
+impl From<Status> for RequestError {
+    fn from(status: Status) -> RequestError {
+        // Errors that a member has sent have no source.
+        if let Some(cause) = status.source() {
+            return RequestError::Connection(error_chain(cause));
+        }
+
+        match NodeError::from_membership_message(status.message()) {
+            Some(error) => RequestError::Membership(error),
+            None => RequestError::Response(status.message().to_owned()),
+        }
+    }
+}
+
+fn membership_help(error: &NodeError) -> Option<&'static str> {
+    Some(match error {
+        NodeError::NotEnoughMembers => {
+            "start the stopped members or remove one of them first; `pintle ctl endpoint health --cluster` \
+             shows them"
+        }
+        NodeError::LearnerNotReady => "wait until the learner has caught up, and retry",
+        NodeError::TooManyLearners => "promote or remove the existing learner first",
+        NodeError::MemberNotFound => "`pintle ctl member list` shows the member IDs",
+        NodeError::PeerUrlExists => "`pintle ctl member list` shows the peer URLs in use",
+        NodeError::BadUrls => "a valid URL is http://10.0.0.4:2380",
+        _ => return None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_storage::dial::TransportError;
+
+    #[test]
+    fn rejected_membership_change_has_its_type_and_keeps_its_text() {
+        let error = RequestError::from(Status::not_found("etcdserver: member not found"));
+
+        assert!(matches!(error, RequestError::Membership(NodeError::MemberNotFound)), "{error:?}");
+        assert_eq!(error.to_string(), "etcdserver: member not found");
+    }
+
+    #[test]
+    fn only_local_errors_are_errors_of_the_connection() {
+        let local = Status::from_error(Box::new(TransportError::StreamEnded));
+        let sent = Status::unavailable("etcdserver: request timed out, possibly due to connection lost");
+
+        assert!(matches!(RequestError::from(local), RequestError::Connection(_)));
+        assert!(matches!(RequestError::from(sent), RequestError::Response(_)));
+    }
+}
