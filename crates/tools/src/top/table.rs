@@ -12,14 +12,16 @@ const UNKNOWN: &str = "<unknown>";
 
 /// Width of a resource on a narrow screen. What is cut off is usually its API group.
 const NARROW_RESOURCE_WIDTH: usize = 28;
+/// Width of a user agent on a narrow screen. It tells kube-scheduler from kube-controller-manager.
+const NARROW_AGENT_WIDTH: usize = 16;
 
 #[derive(Debug)]
 pub(super) struct Table {
     /// The headers first.
     rows: Vec<Vec<String>>,
-    /// Columns that a narrow screen can do without, in ascending order.
-    optional: Vec<usize>,
-    /// Whether the last column is the user agent, which is cut off before a column is left out.
+    /// Headers of the columns that a narrow screen can do without, from left to right.
+    optional: Vec<&'static str>,
+    /// Whether the last column is the user agent, which the edge of the screen may cut off.
     ends_with_agent: bool,
 }
 
@@ -60,8 +62,9 @@ impl Table {
             cells
         };
 
+        let unsorted = numbers.iter().copied().filter(|column| *column != choice.sort_column());
         Table {
-            optional: (0..numbers.len()).filter(|at| numbers[*at] != choice.sort_column()).collect(),
+            optional: unsorted.map(header).collect(),
             ends_with_agent: fields.contains(&Field::Agent),
             ..Table::of(&headers, rows.iter().map(cells))
         }
@@ -72,33 +75,65 @@ impl Table {
         columns(&self.rows)
     }
 
-    /// Keeps `height` lines, and leaves out optional columns from the right while names don't fit into `width`.
+    /// Keeps `height` lines, and makes room for the names in `width`. What tells least goes first: columns of zeros,
+    /// the ends of user agents and resources, and then the other optional columns from the right.
     pub(super) fn fit(&mut self, width: usize, height: usize) {
         self.rows.truncate(height);
+
+        let mut zeros = self.optional.clone();
+        zeros.retain(|header| self.has_only_zeros(header));
+        while self.full_width() > width
+            && let Some(header) = zeros.pop()
+        {
+            self.remove_column(header);
+        }
+
         if self.needed_width() > width {
             self.shorten_resources();
         }
         while self.needed_width() > width
-            && let Some(column) = self.optional.pop()
+            && let Some(header) = self.optional.pop()
         {
-            for row in &mut self.rows {
-                row.remove(column);
-            }
+            self.remove_column(header);
+        }
+    }
+
+    fn position(&self, header: &str) -> Option<usize> {
+        self.rows.first()?.iter().position(|name| name == header)
+    }
+
+    /// The cells decide, so a value that is rounded to 0.00 counts as zero.
+    fn has_only_zeros(&self, header: &str) -> bool {
+        let Some(column) = self.position(header) else { return false };
+        self.rows.iter().skip(1).all(|row| row[column].trim_matches(['0', '.']).is_empty())
+    }
+
+    fn remove_column(&mut self, header: &str) {
+        let Some(column) = self.position(header) else { return };
+        for row in &mut self.rows {
+            row.remove(column);
         }
     }
 
     fn shorten_resources(&mut self) {
-        let column = self.rows.first().and_then(|headers| headers.iter().position(|name| name == "RESOURCE"));
-        let Some(column) = column else { return };
+        let Some(column) = self.position("RESOURCE") else { return };
         for row in &mut self.rows {
             row[column] = truncate_str(&row[column], NARROW_RESOURCE_WIDTH, "…").into_owned();
         }
     }
 
+    fn full_width(&self) -> usize {
+        self.lines().iter().map(|line| measure_text_width(line)).max().unwrap_or_default()
+    }
+
+    /// Width with only the start of each user agent.
     fn needed_width(&self) -> usize {
-        let lines = self.lines();
-        let needed = if self.ends_with_agent { &lines[..lines.len().min(1)] } else { &lines[..] };
-        needed.iter().map(|line| measure_text_width(line)).max().unwrap_or_default()
+        if !self.ends_with_agent {
+            return self.full_width();
+        }
+
+        let agent_start = self.lines().first().and_then(|headers| headers.find("AGENT")).unwrap_or_default();
+        self.full_width().min(agent_start + NARROW_AGENT_WIDTH)
     }
 }
 
@@ -217,9 +252,37 @@ mod tests {
         assert_eq!(
             table.lines(),
             [
-                r"CPU     DENIED   USER           VERB   RESOURCE   AGENT",
-                r"0.000   6        bob\u{1b}[2J   list   pods       <none>",
+                r"REQ/S   DENIED   USER           VERB   RESOURCE   AGENT",
+                r"0.10    6        bob\u{1b}[2J   list   pods       <none>",
             ]
         );
+    }
+
+    /// Headers of one client with a long user agent, on a screen of this width.
+    fn headers_at(width: usize) -> String {
+        let account = Account {
+            user: "admin".to_owned(),
+            agent: "kube-scheduler/v1.36.2 (linux/amd64) kubernetes/0123456".to_owned(),
+            verb: "list".to_owned(),
+            resource: "pods".to_owned(),
+            counts: Counts { requests: 10, denied: 10, ..Counts::default() },
+        };
+        let report = ClientsReport { seconds: 1.0, accounts: vec![account], ..ClientsReport::default() };
+
+        let choice = Choice::parse("");
+        let mut table = Table::new(&Rows::new(&Data::Clients(vec![report]), &choice), &choice);
+        table.fit(width, 10);
+        table.lines()[0].split_whitespace().collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn user_agent_takes_the_place_of_zeros_first() {
+        assert_eq!(
+            headers_at(150),
+            "CPU REQ/S SENT/S EVENTS/S WATCHES REJECTED DENIED USER VERB RESOURCE AGENT"
+        );
+        assert_eq!(headers_at(130), "CPU REQ/S SENT/S EVENTS/S DENIED USER VERB RESOURCE AGENT");
+        assert_eq!(headers_at(80), "CPU REQ/S DENIED USER VERB RESOURCE AGENT");
+        assert_eq!(headers_at(60), "CPU REQ/S USER VERB RESOURCE AGENT");
     }
 }
