@@ -25,8 +25,8 @@ pub(super) struct ApiResource {
     pub(super) api_version: String,
     kind: String,
     pub(super) plural: String,
-    /// Singular and short names.
-    other_names: Vec<String>,
+    singular: String,
+    short_names: Vec<String>,
     pub(super) is_namespaced: bool,
 }
 
@@ -75,19 +75,28 @@ impl Discovery {
         Err(TraceFailure::input(problem, help))
     }
 
-    /// The resource with a name as kubectl takes it: `deployments`, `Deployment`, `deploy`, `deploy.apps` or
-    /// `deploy.v1.apps`.
+    /// The resource with a name as kubectl takes it: `deployments`, `Deployment`, `deploy`, `deploy.apps`,
+    /// `deploy.v1.apps`, or with the start of its group, `netpol.networking`.
+    ///
+    /// Upstream: restmapper.shortcutExpander.expandResourceShortcut
     pub(super) fn named(&self, text: &str) -> Result<&ApiResource, TraceFailure> {
         let lower_case = text.to_lowercase();
         let (name, group) = lower_case.split_once('.').unwrap_or((&lower_case, ""));
 
-        let mut in_group = self.resources.iter().filter(|resource| group.is_empty() || resource.is_in(group));
-        if let Some(found) = in_group.find(|resource| resource.has_name(name)) {
+        // A full name comes first, so that no short name hides the resource of another group.
+        let in_group = || self.resources.iter().filter(|resource| resource.is_in(group));
+        let similar_groups = || self.resources.iter().filter(|resource| resource.group.starts_with(group));
+        let found = in_group()
+            .find(|resource| resource.has_full_name(name))
+            .or_else(|| in_group().find(|resource| resource.has_short_name(name)))
+            .or_else(|| similar_groups().find(|resource| resource.has_full_name(name)))
+            .or_else(|| similar_groups().find(|resource| resource.has_short_name(name)));
+        if let Some(found) = found {
             return Ok(found);
         }
 
-        let help = if text.contains(['/', ',']) {
-            "name one resource, and the object after a space: `pintle trace get pods web`".to_owned()
+        let help = if text.contains(',') {
+            "name one resource: `pintle trace get pods web`".to_owned()
         } else {
             self.help_for_unknown()
         };
@@ -112,27 +121,82 @@ impl ApiResource {
     fn read(group: &Value, version: &Value, resource: &Value) -> ApiResource {
         let group = group.name();
         let version = version.text_at(&["version"]);
-        let other_names = resource.texts_at(&["shortNames"]).chain([resource.text_at(&["singularResource"])]);
 
         ApiResource {
             group: group.to_owned(),
             api_version: if group.is_empty() { version.to_owned() } else { format!("{group}/{version}") },
             kind: resource.text_at(&["responseKind", "kind"]).to_owned(),
             plural: resource.text_at(&["resource"]).to_owned(),
-            other_names: other_names.map(str::to_owned).collect(),
+            singular: resource.text_at(&["singularResource"]).to_owned(),
+            short_names: resource.texts_at(&["shortNames"]).map(str::to_owned).collect(),
             is_namespaced: resource.text_at(&["scope"]) == "Namespaced",
         }
     }
 
-    /// `group` may begin with a version: `v1.apps`.
+    /// `group` may begin with a version: `v1.apps`, or `v1.` for the core group. Without one, any group will do.
     fn is_in(&self, group: &str) -> bool {
-        let (version, rest) = group.split_once('.').unwrap_or_default();
-        self.group == group || self.api_version == format!("{rest}/{version}")
+        let has_api_version = match group.split_once('.') {
+            Some((version, "")) => self.api_version == version,
+            Some((version, rest)) => self.api_version == format!("{rest}/{version}"),
+            None => false,
+        };
+        group.is_empty() || self.group == group || has_api_version
     }
 
     /// `name` is in lower case. An extension server may list no singular name, so the kind counts too.
-    fn has_name(&self, name: &str) -> bool {
-        let is_other_name = !name.is_empty() && self.other_names.iter().any(|other| other == name);
-        self.plural == name || self.kind.eq_ignore_ascii_case(name) || is_other_name
+    fn has_full_name(&self, name: &str) -> bool {
+        let is_singular = self.singular == name || self.kind.eq_ignore_ascii_case(name);
+        !name.is_empty() && (self.plural == name || is_singular)
+    }
+
+    fn has_short_name(&self, name: &str) -> bool {
+        self.short_names.iter().any(|short_name| short_name == name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Group, version and plural of the resource with this name.
+    fn resolve(name: &str) -> Option<String> {
+        let resource = |group: &str, plural: &str, kind: &str, short_name: &str| ApiResource {
+            group: group.to_owned(),
+            api_version: format!("{group}/v1").trim_start_matches('/').to_owned(),
+            kind: kind.to_owned(),
+            plural: plural.to_owned(),
+            singular: String::new(),
+            short_names: vec![short_name.to_owned()],
+            is_namespaced: true,
+        };
+        let resources = vec![
+            resource("", "pods", "Pod", "po"),
+            resource("networking.k8s.io", "networkpolicies", "NetworkPolicy", "netpol"),
+            resource("example.com", "netpols", "Netpol", "po"),
+        ];
+
+        let discovery = Discovery { resources, unavailable: Vec::new() };
+        let found = discovery.named(name).ok()?;
+        Some(format!("{} {}", found.api_version, found.plural))
+    }
+
+    #[test]
+    fn names_are_resolved_as_in_kubectl() {
+        for (name, expected) in [
+            ("po", "v1 pods"),
+            ("Pod", "v1 pods"),
+            ("po.v1.", "v1 pods"),
+            ("po.example.com", "example.com/v1 netpols"),
+            ("netpol", "example.com/v1 netpols"),
+            ("netpol.networking", "networking.k8s.io/v1 networkpolicies"),
+            ("networkpolicies.networking", "networking.k8s.io/v1 networkpolicies"),
+            ("netpol.v1.networking.k8s.io", "networking.k8s.io/v1 networkpolicies"),
+        ] {
+            assert_eq!(resolve(name).as_deref(), Some(expected), "{name}");
+        }
+
+        for unknown in ["", "p", "pods.apps", "po.v2.", "pods,netpol"] {
+            assert_eq!(resolve(unknown), None, "{unknown}");
+        }
     }
 }

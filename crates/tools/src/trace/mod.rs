@@ -29,6 +29,7 @@ Examples:
   pintle trace -f deployment.yaml
   pintle trace -f pod.yaml --create --as jane --as-group developers
   pintle trace get pods -n shop --as system:serviceaccount:shop:frontend
+  pintle trace delete deploy/web --as jane
 
 Nothing is stored. The exit status is 1 if a request is rejected.
 You need the verb get on the non-resource URL /debug/trace.";
@@ -38,7 +39,7 @@ You need the verb get on the non-resource URL /debug/trace.";
 #[command(subcommand_negates_reqs = true, disable_help_subcommand = true)]
 pub struct TraceArgs {
     #[command(subcommand)]
-    read: Option<ReadCommand>,
+    verb: Option<Verb>,
     /// File, directory, kustomization or URL with the objects to write in a dry run; - is standard input
     #[arg(short, long = "filename", value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
@@ -68,20 +69,28 @@ pub struct TraceArgs {
 }
 
 #[derive(Debug, Subcommand)]
-enum ReadCommand {
+enum Verb {
     /// Trace a get, or a list if no name is given
     Get(GetArgs),
+    /// Trace the delete of an object, as a dry run
+    Delete(ObjectArgs),
 }
 
 #[derive(Debug, Args)]
 struct GetArgs {
-    /// Resource, such as pods, deploy or deployments.apps
-    resource: String,
-    /// Name of the object
-    name: Option<String>,
+    #[command(flatten)]
+    object: ObjectArgs,
     /// List the objects of all namespaces
     #[arg(short = 'A', long, conflicts_with = "name")]
     all_namespaces: bool,
+}
+
+#[derive(Debug, Args)]
+struct ObjectArgs {
+    /// Resource, such as pods, deploy or deployments.apps, or RESOURCE/NAME
+    resource: String,
+    /// Name of the object
+    name: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -103,8 +112,9 @@ async fn run_command(args: &TraceArgs, manifests: &[Manifest]) -> Result<(), Fai
     let client = ApiClient::new(&args.kubeconfig).map_err(TraceFailure::from)?;
     let discovery = Discovery::read(&client).await?;
 
-    let requests = match &args.read {
-        Some(ReadCommand::Get(get)) => vec![requests::read(args, get, &discovery, client.namespace())?],
+    let requests = match &args.verb {
+        Some(Verb::Get(get)) => vec![requests::read(args, get, &discovery, client.namespace())?],
+        Some(Verb::Delete(object)) => vec![requests::delete(args, object, &discovery, client.namespace())?],
         None => requests::writes(args, manifests, &discovery, client.namespace())?,
     };
 

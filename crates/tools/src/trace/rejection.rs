@@ -23,8 +23,12 @@ impl Rejection {
         let subject = printable(subject);
         let Some((stage, step)) = failed_step(trace) else {
             let cause = format!("failed with status {code}");
-            let help =
-                "run the command again; if it still fails, find its audit ID in the log of the API server";
+            let help = match code {
+                400..500 => "the lines below the response have the reason",
+                _ => {
+                    "run the command again; if it still fails, find its audit ID in the log of the API server"
+                }
+            };
             return Some(Rejection { subject, cause, help: help.to_owned() });
         };
 
@@ -108,7 +112,7 @@ fn admission_help(phase: &str, step: &Value, code: i64) -> String {
             "create the missing object first; a dry run does not create it, even from the same file"
                 .to_owned()
         }
-        _ => "change the object as the message of the plugin says".to_owned(),
+        _ => "change the object or the request as the message of the plugin says".to_owned(),
     }
 }
 
@@ -170,6 +174,10 @@ mod tests {
 
         let text = error(504, "validation", "rules of Pod", "allowed").unwrap();
         assert!(text.starts_with("Pod web: failed with status 504\nhelp: run the command again"), "{text}");
+
+        // No step rejects the delete of a system PriorityClass, and another attempt would not help.
+        let text = error(403, "authorization", "delete priorityclasses", "allowed").unwrap();
+        assert!(text.ends_with("help: the lines below the response have the reason"), "{text}");
     }
 
     #[test]

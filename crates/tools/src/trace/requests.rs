@@ -1,7 +1,7 @@
 //! The requests to trace. Each write is a dry run.
 
 use super::discovery::{ApiResource, Discovery};
-use super::{GetArgs, TraceArgs, TraceFailure};
+use super::{GetArgs, ObjectArgs, TraceArgs, TraceFailure, Verb};
 use crate::manifests::{self, Manifest};
 use bytes::Bytes;
 use http::Request;
@@ -30,9 +30,16 @@ pub(super) fn read_files(args: &TraceArgs) -> Result<Vec<Manifest>, TraceFailure
     }
 
     let has_write_flag = !args.files.is_empty() || args.create || args.force_conflicts;
-    if args.read.is_some() && has_write_flag {
-        let problem = "get takes no --filename, --create or --force-conflicts";
-        return Err(TraceFailure::input(problem, "trace a write with -f, or a read with get"));
+    if has_write_flag && let Some(verb) = &args.verb {
+        let command = match verb {
+            Verb::Get(_) => "get",
+            Verb::Delete(_) => "delete",
+        };
+        let problem = format!("{command} takes no --filename, --create or --force-conflicts");
+        return Err(TraceFailure::input(
+            problem,
+            "trace a write with -f, or name an object after get or delete",
+        ));
     }
 
     let read = if args.create { manifests::read_for_create } else { manifests::read };
@@ -89,16 +96,57 @@ pub(super) fn read(
     discovery: &Discovery,
     default_namespace: &str,
 ) -> Result<PlannedRequest, TraceFailure> {
-    let resource = discovery.named(&get.resource)?;
+    let (resource, name) = resource_and_name(&get.object)?;
+    if get.all_namespaces && name.is_some() {
+        return Err(TraceFailure::input("--all-namespaces takes no name", "name the namespace with -n"));
+    }
+
+    let resource = discovery.named(resource)?;
     let namespace = args.namespace.as_deref().unwrap_or(default_namespace);
     let collection = collection(resource, if get.all_namespaces { None } else { Some(namespace) })?;
 
     let plural = &resource.plural;
-    let (url, subject) = match &get.name {
+    let (url, subject) = match name {
         Some(name) => (format!("{collection}/{}", segment(name)?), format!("{plural} {name:?}")),
         None => (format!("{collection}?limit=1"), plural.clone()),
     };
     Ok(PlannedRequest { subject, request: build(Request::get(url), args, Bytes::new())? })
+}
+
+/// A delete of one object, with the propagation policy of `kubectl delete`.
+pub(super) fn delete(
+    args: &TraceArgs,
+    object: &ObjectArgs,
+    discovery: &Discovery,
+    default_namespace: &str,
+) -> Result<PlannedRequest, TraceFailure> {
+    let (resource, name) = resource_and_name(object)?;
+    let Some(name) = name else {
+        return Err(TraceFailure::input(
+            "delete needs a name",
+            "name one object: `pintle trace delete pod web`",
+        ));
+    };
+
+    let resource = discovery.named(resource)?;
+    let namespace = args.namespace.as_deref().unwrap_or(default_namespace);
+    let collection = collection(resource, Some(namespace))?;
+
+    // The body must stay empty. Otherwise the server takes the options from there, and ignores this dryRun.
+    let url = format!("{collection}/{}?dryRun=All&propagationPolicy=Background", segment(name)?);
+    let request = build(Request::delete(url), args, Bytes::new())?;
+    Ok(PlannedRequest { subject: format!("{} {name:?}", resource.plural), request })
+}
+
+/// Reads `RESOURCE`, `RESOURCE NAME` or `RESOURCE/NAME`.
+fn resource_and_name(object: &ObjectArgs) -> Result<(&str, Option<&str>), TraceFailure> {
+    match (object.resource.split_once('/'), object.name.as_deref()) {
+        (None, name) => Ok((object.resource.as_str(), name)),
+        (Some((resource, name)), None) => Ok((resource, Some(name))),
+        (Some(_), Some(_)) => {
+            Err(TraceFailure::input("two objects are named", "name one, as `pods web` or as `pods/web`"))
+        }
+    }
 }
 
 fn build(request: Builder, args: &TraceArgs, body: Bytes) -> Result<Request<Bytes>, TraceFailure> {

@@ -276,7 +276,13 @@ async fn bad_input_sends_nothing(fixture: &Fixture) {
         ("-f -", "a: [", "valid YAML or JSON"),
         ("get pods --as-group dev", "", "--as-group needs --as"),
         ("get pods --as=", "", "--as is empty"),
-        ("get pods/web", "", "`pintle trace get pods web`"),
+        ("get pods,services", "", "`pintle trace get pods web`"),
+        ("get pods/web db", "", "two objects are named"),
+        ("get pods/web -A", "", "--all-namespaces takes no name"),
+        ("delete pods", "", "delete needs a name"),
+        ("delete pods/", "", "is not a valid name"),
+        ("delete pods/web/proxy", "", "is not a valid name"),
+        ("--create delete pods web", "", "delete takes no"),
         ("--create get pods", "", "get takes no"),
     ] {
         let ended = fixture.trace(arguments, input).await;

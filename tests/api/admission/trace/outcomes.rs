@@ -12,6 +12,7 @@ pub(super) async fn check(fixture: &mut Fixture) {
     fixture.cluster.ok("POST", "/api/v1/namespaces", r#"{"metadata":{"name":"shop"}}"#).await;
 
     deletes_show_what_is_stored(fixture).await;
+    command_deletes_nothing(fixture).await;
     long_trace_ends_with_the_response(fixture).await;
     warning_names_pods_only_to_their_readers(fixture).await;
     quota_is_named_only_to_its_readers(fixture).await;
@@ -35,6 +36,22 @@ async fn deletes_show_what_is_stored(fixture: &mut Fixture) {
     fixture.request_traced("dry", "", "DELETE", &path, &json!({"dryRun": ["All"]})).await;
     assert_in_order(&fixture.trace_of("dry").await, &["delete, skipped by the dry run", "200 OK"]);
     fixture.cluster.ok("GET", &path, "").await;
+}
+
+async fn command_deletes_nothing(fixture: &mut Fixture) {
+    let path = format!("{CONFIG_MAPS}/menu");
+    let live = fixture.cluster.ok("GET", &path, "").await;
+
+    for arguments in ["delete configmaps menu", "delete cm/menu"] {
+        let ended = fixture.trace(arguments, "").await;
+        assert_eq!(ended.code, Some(0), "{ended:?}");
+        assert_in_order(&ended.stdout, &["DELETE", &path, "delete, skipped by the dry run", "200 OK"]);
+    }
+    assert_eq!(fixture.cluster.ok("GET", &path, "").await, live);
+
+    let absent = fixture.trace("delete cm absent", "").await;
+    assert_eq!(absent.code, Some(1), "{absent:?}");
+    assert_in_order(&absent.stderr, &["rejected in the stage `storage`", "check the name"]);
 }
 
 async fn long_trace_ends_with_the_response(fixture: &mut Fixture) {
