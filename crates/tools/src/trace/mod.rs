@@ -2,6 +2,7 @@
 
 mod discovery;
 mod failure;
+mod fold;
 mod rejection;
 mod report;
 mod requests;
@@ -61,6 +62,9 @@ pub struct TraceArgs {
     /// Group to impersonate; can be repeated
     #[arg(long = "as-group", global = true, value_name = "GROUP")]
     groups: Vec<String>,
+    /// Print the steps that did nothing, too; JSON always has them
+    #[arg(long, global = true)]
+    all_steps: bool,
     /// Output format
     #[arg(short, long, global = true, value_enum, default_value_t = Output::Text)]
     output: Output,
@@ -124,8 +128,8 @@ async fn run_command(args: &TraceArgs, manifests: &[Manifest]) -> Result<(), Fai
         rejections.extend(Rejection::of(&subject, &trace));
 
         let text = match args.output {
-            Output::Text if at == 0 => report::text(&trace),
-            Output::Text => format!("\n{}", report::text(&trace)),
+            Output::Text if at == 0 => report::text(&trace, args.all_steps),
+            Output::Text => format!("\n{}", report::text(&trace, args.all_steps)),
             Output::Json => report::json(&trace),
         };
         terminal::print(&text)?;

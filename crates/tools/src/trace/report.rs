@@ -1,5 +1,6 @@
 //! A trace as text. Clients and webhooks have chosen parts of it, so all is escaped. Colors are for terminals only.
 
+use super::fold::{FoldedSteps, fold};
 use console::{Style, style};
 use pintle_command::terminal::{printable, printable_json};
 use pintle_meta::Value;
@@ -13,7 +14,8 @@ pub(super) fn json(trace: &Value) -> String {
     printable_json(String::from_utf8_lossy(&json).trim_end()) + "\n"
 }
 
-pub(super) fn text(trace: &Value) -> String {
+/// Steps that did nothing are folded, unless `all_steps` is set.
+pub(super) fn text(trace: &Value, all_steps: bool) -> String {
     let field = |name| printable(trace.text_at(&[name]));
     let title = format!("{} {}", field("method"), field("path"));
     let mut lines = vec![
@@ -23,21 +25,36 @@ pub(super) fn text(trace: &Value) -> String {
     ];
 
     for stage in trace.items_at(&["stages"]) {
-        let name = match stage["runs"].as_int() {
-            Some(runs) if runs > 1 => format!("{} ({runs} times)", stage.text_at(&["name"])),
-            _ => stage.text_at(&["name"]).to_owned(),
-        };
-        lines.push(style(row(&name, stage).trim_end()).bold().to_string());
-
-        for step in stage.items_at(&["steps"]) {
-            add_step(&mut lines, step);
-        }
+        add_stage(&mut lines, stage, all_steps);
     }
 
     if trace["truncated"].as_bool() == Some(true) {
         lines.push("The trace is too large: some steps or details are left out.".to_owned());
     }
     lines.join("\n") + "\n"
+}
+
+fn add_stage(lines: &mut Vec<String>, stage: &Value, all_steps: bool) {
+    let FoldedSteps { shown, summary } = if all_steps {
+        FoldedSteps { shown: stage.items_at(&["steps"]).iter().collect(), summary: String::new() }
+    } else {
+        fold(stage)
+    };
+
+    let name = match stage["runs"].as_int() {
+        Some(runs) if runs > 1 => format!("{} ({runs} times)", stage.text_at(&["name"])),
+        _ => stage.text_at(&["name"]).to_owned(),
+    };
+    let row = row(&name, stage);
+    if summary.is_empty() {
+        lines.push(style(row.trim_end()).bold().to_string());
+    } else {
+        lines.push(format!("{}  {}", style(row).bold(), style(summary).dim()));
+    }
+
+    for step in shown {
+        add_step(lines, step);
+    }
 }
 
 fn add_step(lines: &mut Vec<String>, step: &Value) {

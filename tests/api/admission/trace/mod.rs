@@ -184,7 +184,7 @@ async fn dry_run_shows_each_stage(fixture: &mut Fixture) {
     configure(&mut fixture.cluster, "validating", "broken", ignored).await;
 
     let pod = "{apiVersion: v1, kind: Pod, metadata: {generateName: web-}, spec: {containers: [{name: app, image: app}]}}";
-    let ended = fixture.trace("--create -f -", &format!("---\n{pod}")).await;
+    let ended = fixture.trace("--create -f - --all-steps", &format!("---\n{pod}")).await;
     assert_eq!(ended.code, Some(0), "{ended:?}");
     assert_in_order(
         &ended.stdout,
@@ -233,7 +233,7 @@ async fn apply_shows_field_managers_and_watches(fixture: &mut Fixture) {
     assert_eq!(conflict.code, Some(1), "{conflict:?}");
     assert_in_order(&conflict.stdout, &["409 Conflict", "conflict with \"cook\""]);
 
-    let forced = fixture.trace("-f - --force-conflicts", file).await;
+    let forced = fixture.trace("-f - --force-conflicts --all-steps", file).await;
     assert_in_order(
         &forced.stdout,
         &[

@@ -13,6 +13,7 @@ pub(super) async fn check(fixture: &mut Fixture) {
 
     deletes_show_what_is_stored(fixture).await;
     command_deletes_nothing(fixture).await;
+    only_text_is_folded(fixture).await;
     long_trace_ends_with_the_response(fixture).await;
     warning_names_pods_only_to_their_readers(fixture).await;
     quota_is_named_only_to_its_readers(fixture).await;
@@ -52,6 +53,20 @@ async fn command_deletes_nothing(fixture: &mut Fixture) {
     let absent = fixture.trace("delete cm absent", "").await;
     assert_eq!(absent.code, Some(1), "{absent:?}");
     assert_in_order(&absent.stderr, &["rejected in the stage `storage`", "check the name"]);
+}
+
+async fn only_text_is_folded(fixture: &Fixture) {
+    let folded = fixture.trace("delete cm menu", "").await;
+    assert_in_order(
+        &folded.stdout,
+        &["flow control", "allowed", "mutating admission", "unchanged", "200 OK"],
+    );
+    assert_lacks(&folded.stdout, &["FlowSchema", "NamespaceLifecycle"]);
+
+    for arguments in ["delete cm menu --all-steps", "delete cm menu -o json"] {
+        let complete = fixture.trace(arguments, "").await;
+        assert_in_order(&complete.stdout, &["FlowSchema exempt", "NamespaceLifecycle"]);
+    }
 }
 
 async fn long_trace_ends_with_the_response(fixture: &mut Fixture) {
