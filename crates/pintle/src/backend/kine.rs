@@ -5,7 +5,8 @@ use pintle_storage::etcd::Etcd;
 use std::time::Duration;
 
 /// Error for endpoints that lead to kine.
-pub(crate) const KINE: &str = "the storage is kine, on which Pintle can't run: it lacks transactions and leases that Pintle needs\n\
+pub(crate) const KINE: &str = "the storage is kine, on which Pintle can't run: it lacks transactions \
+    and leases that Pintle needs\n\
     help: move the cluster to etcd first, or keep kube-apiserver";
 
 /// Delay before storage that has not responded is asked again whether it is kine.

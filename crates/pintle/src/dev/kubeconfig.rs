@@ -4,7 +4,7 @@
 use super::credentials::Credentials;
 use super::data_dir::DataDir;
 use pintle_command::failure::Failure;
-use pintle_command::pki::write_atomically;
+use pintle_command::pki::{make_directory, write_atomically};
 use pintle_meta::base64;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -66,7 +66,7 @@ pub(super) fn copy(own: &Path, path: &Path) -> Result<PathBuf, Failure> {
     let help = "give --kubeconfig a path that you can write";
     let path = std::path::absolute(path).map_err(|error| Failure::file(path, &error, help))?;
     let text = fs::read(own).map_err(|error| Failure::file(own, &error, "start again"))?;
-    path.parent().map(|directory| pintle_command::pki::make_directory(directory, help)).transpose()?;
+    path.parent().map(|directory| make_directory(directory, help)).transpose()?;
     write_atomically(&path, &[COPY_MARK.as_bytes(), &text].concat()).map(|()| path)
 }
 

@@ -29,7 +29,7 @@ impl RequestError {
         match self {
             RequestError::Connection(_) => Some(
                 "if the member uses TLS, use an https:// endpoint and --cacert; if it requires client \
-             certificates, also --cert and --key",
+                 certificates, also --cert and --key",
             ),
             RequestError::Membership(error) => membership_help(error),
             RequestError::Timeout(_) | RequestError::Response(_) => None,
