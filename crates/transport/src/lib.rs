@@ -5,6 +5,7 @@
 
 mod grpc;
 mod http_client;
+mod kubeconfig;
 mod kubelet;
 mod server;
 mod spdy;
@@ -15,6 +16,9 @@ pub use http_client::{
     AllowedAddresses, Dialer, FetchOptions, HttpClient, HttpOptions, Redirects, Resolver, UnreadableBody,
     authority, black_hole_outgoing_connections, clean_path, innermost_error, is_proxyable, lookup_host,
 };
+pub use kubeconfig::{
+    ApiEndpoint, EndpointError, EndpointFlags, Kubeconfig, KubeconfigChoice, KubeconfigError, KubeconfigUsers,
+};
 pub use kubelet::{Backend, KubeletAddress, Kubelets, Unreachable};
 pub use server::{
     Body, BodyError, ClientConnection, DISCARDED_MAX, Handler, Incoming, Listener, LongRunning, LongTarget,
@@ -22,10 +26,7 @@ pub use server::{
     serve_connection, server_tls, watch_files, yield_to_connection,
 };
 pub use spdy::{SPDY_PROTOCOL, SpdyFrame, SpdyReader, SpdyWriter};
-pub use webhook_client::{
-    ApiEndpoint, EndpointError, EndpointFlags, Kubeconfig, KubeconfigChoice, KubeconfigError,
-    KubeconfigUsers, WebhookClient, WebhookError, WebhookRetry,
-};
+pub use webhook_client::{WebhookClient, WebhookError, WebhookRetry};
 
 /// Constructors of responses.
 pub mod response {

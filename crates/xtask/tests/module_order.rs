@@ -302,7 +302,12 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
     },
     ModuleOrder {
         directory: "transport/src",
-        levels: &[&["kubelet", "spdy", "webhook_client"], &["http_client"], &["grpc", "server"]],
+        levels: &[
+            &["kubelet", "spdy", "webhook_client"],
+            &["kubeconfig"],
+            &["http_client"],
+            &["grpc", "server"],
+        ],
     },
     ModuleOrder {
         directory: "config/src",

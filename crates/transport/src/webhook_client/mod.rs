@@ -4,21 +4,17 @@
 //! Upstream: webhook.GenericWebhook
 
 mod call_metrics;
-mod kubeconfig;
 mod response;
 mod retry;
 
-pub use kubeconfig::{
-    ApiEndpoint, EndpointError, EndpointFlags, Kubeconfig, KubeconfigChoice, KubeconfigError, KubeconfigUsers,
-};
 pub use retry::WebhookRetry;
 
 use crate::http_client::{FetchOptions, HttpClient, HttpOptions, Redirects, innermost_error};
+use crate::kubeconfig::{Credentials, Kubeconfig, KubeconfigError};
 use bytes::Bytes;
 use call_metrics::CallMetrics;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
 use http::{HeaderValue, Method, Request, StatusCode, Uri};
-use kubeconfig::Credentials;
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
 use std::time::Duration;

@@ -11,7 +11,7 @@ mod oidc;
 mod saved_tokens;
 mod token_file;
 
-pub(super) use credentials::Credentials;
+pub(crate) use credentials::Credentials;
 pub use endpoint::{ApiEndpoint, EndpointError, EndpointFlags};
 pub use merged::KubeconfigChoice;
 
@@ -35,12 +35,12 @@ use std::time::Duration;
 #[derive(Debug)]
 pub struct Kubeconfig {
     /// URL of the server.
-    pub(super) server: Uri,
-    pub(super) credentials: Credentials,
-    pub(super) user_agent: &'static str,
+    pub(crate) server: Uri,
+    pub(crate) credentials: Credentials,
+    pub(crate) user_agent: &'static str,
     /// Whether requests ask for gzip.
-    pub(super) compression: bool,
-    pub(super) redirects: Redirects,
+    pub(crate) compression: bool,
+    pub(crate) redirects: Redirects,
     /// Name in the server's certificate, if it is not the host of the URL.
     server_name: Option<String>,
     resolver: Option<Arc<dyn Resolver>>,
@@ -263,7 +263,7 @@ impl Kubeconfig {
     }
 
     /// Opens connections to the server, each within `timeout`.
-    pub(super) fn dialer(&self, timeout: Duration) -> Result<Dialer, TlsError> {
+    pub(crate) fn dialer(&self, timeout: Duration) -> Result<Dialer, TlsError> {
         let dialer = Dialer::new(self.tls()?, timeout, AllowedAddresses::Anywhere)
             .with_server_name(self.server_name.clone())
             .with_resolver(self.resolver.clone())

@@ -42,7 +42,7 @@ struct Credential {
 
 /// Why a plugin has given no credential.
 #[derive(Debug, thiserror::Error)]
-pub(in crate::webhook_client) enum ExecError {
+pub(crate) enum ExecError {
     #[error("{}", format!("exec: executable {program} not found\n\n{install_hint}").trim_end())]
     NotFound { program: String, install_hint: String },
     #[error("exec: executable {program}: {source}")]

@@ -23,7 +23,7 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'
 
 /// Credentials of a user, except for a client certificate in the file.
 #[derive(Debug, Default)]
-pub(in crate::webhook_client) struct Credentials {
+pub(crate) struct Credentials {
     pub(super) authorization: Authorization,
     impersonation: HeaderMap,
 }
@@ -41,7 +41,7 @@ pub(super) enum Authorization {
 
 /// Why a request has no credentials. It contains no secret.
 #[derive(Debug, thiserror::Error)]
-pub(in crate::webhook_client) enum CredentialError {
+pub(crate) enum CredentialError {
     /// Clients see this error, so it lacks the path: that may be a token in the wrong field.
     #[error("tokenFile of the kubeconfig: {0}")]
     TokenFile(#[from] TokenFileError),
@@ -79,10 +79,7 @@ impl Credentials {
     ///
     /// # Errors
     /// If the token file has never been readable, or the plugin fails.
-    pub(in crate::webhook_client) async fn headers(
-        &self,
-        tls: &ClientTls,
-    ) -> Result<HeaderMap, CredentialError> {
+    pub(crate) async fn headers(&self, tls: &ClientTls) -> Result<HeaderMap, CredentialError> {
         let authorization = match &self.authorization {
             Authorization::None => None,
             Authorization::Fixed(value) => Some(value.clone()),
@@ -99,7 +96,7 @@ impl Credentials {
     }
 
     /// Takes note that the server has responded with 401 to this value of `Authorization`.
-    pub(in crate::webhook_client) async fn rejected(&self, sent: Option<&HeaderValue>) {
+    pub(crate) async fn rejected(&self, sent: Option<&HeaderValue>) {
         if let Authorization::Exec(plugin) = &self.authorization {
             plugin.forget(sent).await;
         }

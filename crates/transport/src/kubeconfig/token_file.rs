@@ -29,7 +29,7 @@ pub(super) struct TokenFile {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub(in crate::webhook_client) enum TokenFileError {
+pub(crate) enum TokenFileError {
     #[error(transparent)]
     Unreadable(#[from] io::Error),
     #[error("the file is empty")]

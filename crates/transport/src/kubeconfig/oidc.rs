@@ -52,7 +52,7 @@ struct State {
 
 /// Why there is no valid ID token.
 #[derive(Debug, thiserror::Error)]
-pub(in crate::webhook_client) enum OidcError {
+pub(crate) enum OidcError {
     #[error("there is no valid id-token, and no refresh-token; log in again")]
     NoRefreshToken,
     #[error(transparent)]

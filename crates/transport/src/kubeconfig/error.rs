@@ -75,4 +75,4 @@ pub(super) enum SettingError {
 /// A token or a name can't be the value of a header.
 #[derive(Debug, thiserror::Error)]
 #[error("the credentials contain control characters")]
-pub(in crate::webhook_client) struct ControlCharacters;
+pub(crate) struct ControlCharacters;
