@@ -9,14 +9,16 @@ mod test_server;
 pub use request::RequestHandler;
 pub use request::read::all_objects;
 pub use request::route::build_info;
-pub use request::write::controller::{ControllerAuthorizer, ControllerClient};
-pub use request::write::managed_loopback::ManagedLoopback;
+pub use request::write::clients::controller::{ControllerAuthorizer, ControllerClient};
+pub use request::write::clients::managed_loopback::ManagedLoopback;
 pub use server::{KeyCheck, KeyChecks, Server, ServerParts, StorageHealth, key_prefixes};
 pub use test_server::test_server;
 
 /// ClusterIPs and node ports, for their repair.
 pub mod allocator {
-    pub use crate::request::write::allocator::{Owner, ip_address, is_managed, parent, repair_node_ports};
+    pub use crate::request::write::stages::allocator::{
+        Owner, ip_address, is_managed, parent, repair_node_ports,
+    };
 }
 
 /// The documents of `/debug/top`, for `pintle top`.
@@ -28,7 +30,7 @@ pub mod top {
 
 /// Requests of the server itself, through the stages of those of clients.
 pub mod loopback {
-    pub use crate::request::write::loopback::{
+    pub use crate::request::write::clients::loopback::{
         Loopback, create, delete, delete_named, get_cached, get_stored, named, update, without_webhooks,
     };
 }

@@ -1,6 +1,6 @@
 //! A server without a listener, for the tests of this crate and of the loops above it.
 
-use crate::request::write::loopback::Loopback;
+use crate::request::write::clients::loopback::Loopback;
 use crate::server::{Server, ServerParts};
 use pintle_admission::Admission;
 use pintle_auth::{Authentication, Authorization, Rbac};

@@ -11,13 +11,15 @@
 //! Steps that few writes take are boxed: the future of a write is as large as its largest step, and is copied
 //! once for each request.
 
-use super::allocator::{self, Allocation};
-use super::commit::{self, CommitOptions, CommitOutcome};
-use super::live::{self, LiveObject, Refreshed};
-use super::mutating_admission::{self, Mutated};
-use super::options::WriteOptions;
-use super::validating_admission::{self, Admitted};
-use super::{WriteContext, escalation, field_manager, metadata, prepare, scale, trace, validate};
+use super::context::options::WriteOptions;
+use super::context::{WriteContext, trace};
+use super::scale;
+use super::stages::allocator::{self, Allocation};
+use super::stages::commit::{self, CommitOptions, CommitOutcome};
+use super::stages::live::{self, LiveObject, Refreshed};
+use super::stages::mutating_admission::{self, Mutated};
+use super::stages::validating_admission::{self, Admitted};
+use super::stages::{escalation, field_manager, metadata, prepare, validate};
 use pintle_auth::Attributes;
 use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_meta::{Object, ResourceVersion, Status, Str, Value};

@@ -1,7 +1,7 @@
 //! Writes whose CRD changes before they are stored. If only its descriptions or checks have changed, the server repeats
 //! the write itself, because many clients don't retry a 503.
 
-use super::WriteContext;
+use super::context::WriteContext;
 use pintle_meta::Status;
 use pintle_resources::ResourceEndpoint;
 use pintle_transport::Response;

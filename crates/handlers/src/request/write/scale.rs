@@ -1,9 +1,10 @@
 //! The Scale subresource: clients send and get a Scale, the later stages work on the whole object. For other
 //! resources the document is the object.
 
-use super::live::LiveObject;
-use super::mutating_admission::Mutated;
-use super::{WriteContext, metadata};
+use super::context::WriteContext;
+use super::stages::live::LiveObject;
+use super::stages::metadata;
+use super::stages::mutating_admission::Mutated;
 use pintle_meta::{Object, Status, Value};
 use pintle_schema::managed_fields::ManagedFields;
 use pintle_schema::object_meta;

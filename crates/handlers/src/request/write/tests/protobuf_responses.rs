@@ -2,8 +2,9 @@
 
 use super::*;
 use crate::request::respond::Format;
-use crate::request::write::commit::CommitOptions;
-use crate::request::write::update::Replacement;
+use crate::request::write::stages::commit::CommitOptions;
+use crate::request::write::stages::mutating_admission;
+use crate::request::write::verbs::update::Replacement;
 use http_body_util::BodyExt;
 use pintle_schema::form;
 use pintle_schema::protobuf::wire::ReverseWriter;

@@ -1,7 +1,7 @@
 //! Writes of a server whose resources are in two storage clusters. The second one has higher revisions.
 
 use super::test_server;
-use crate::request::write::loopback;
+use crate::request::write::clients::loopback;
 use crate::server::Server;
 use futures_util::future::join_all;
 use pintle_meta::value::parse;

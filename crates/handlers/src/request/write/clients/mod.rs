@@ -1,0 +1,5 @@
+//! Internal clients: writes that the server makes itself, without HTTP. They pass the same stages as requests.
+
+pub(crate) mod controller;
+pub(crate) mod loopback;
+pub(crate) mod managed_loopback;

@@ -1,0 +1,144 @@
+//! The live object: from the watch cache first, from storage if the cache does not have it.
+//!
+//! An error that was computed from a cached object is not final: the caller compares with storage
+//! ([`refresh`]), and starts again if the object has changed.
+//!
+//! The stored object is decoded for each write. Decoded objects are not cached, to save memory.
+
+use crate::request::write::context::{WriteContext, workload};
+use bytes::Bytes;
+use pintle_config::{cache_status, storage_status, undecodable_status};
+use pintle_meta::{Status, Value};
+use pintle_schema::form;
+use pintle_storage::{KeyRange, KeyValue, RangeRequest, Revision};
+use pintle_watchcache::{Error as CacheError, Freshness};
+
+/// A stored object, in the requested version.
+#[derive(Clone, Debug)]
+pub(crate) struct LiveObject {
+    /// Its bytes in the storage version, decrypted.
+    pub(crate) stored: Bytes,
+    /// Decoded, with its resourceVersion.
+    pub(crate) object: Value,
+    /// Revision of its last write.
+    pub(crate) revision: Revision,
+    /// It must be written again even if nothing changes, for a new encryption key. Only storage tells that,
+    /// because the keys may have changed since the watch cache got the object.
+    pub(crate) stale: bool,
+    /// It comes from the watch cache, which may be behind.
+    pub(crate) cached: bool,
+    /// `stored` is known to be the protobuf encoding of `object`, except for the resourceVersion. Only the
+    /// request that has encoded it knows that.
+    pub(crate) is_served_as_stored: bool,
+}
+
+/// Version of a live object, to compare with storage.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LiveVersion {
+    revision: Revision,
+    cached: bool,
+}
+
+impl LiveObject {
+    pub(crate) fn version(&self) -> LiveVersion {
+        LiveVersion { revision: self.revision, cached: self.cached }
+    }
+}
+
+/// The object of this name from the watch cache, or from storage if the cache does not have it.
+pub(crate) async fn get(ctx: &WriteContext, name: &str) -> Result<Option<LiveObject>, Status> {
+    match get_cached(ctx, name).await? {
+        Some(live) => Ok(Some(live)),
+        None => get_stored(ctx, name).await,
+    }
+}
+
+/// The object of this name from the watch cache; `None` also if it could not be decrypted at that time.
+pub(crate) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<LiveObject>, Status> {
+    let found = match ctx.view().get(&ctx.key(name), Freshness::Any).await {
+        Err(CacheError::Undecryptable(_)) => return Ok(None),
+        found => found.map_err(cache_status)?,
+    };
+    let Some(entry) = found.entry else { return Ok(None) };
+
+    let stored = entry.value().map_err(Status::internal)?.clone();
+    workload::expect(stored.len()).await;
+    crate::request::receive::reserve_for_object(&ctx.head, &ctx.info, &stored)?;
+
+    let revision = entry.mod_revision();
+    let resource = &ctx.endpoint.resource;
+    let readable = ctx.server.conversions.stored(resource, ctx.endpoint.version(), stored.clone()).await?;
+    let object = read_object(ctx, entry.key(), &readable, revision)?;
+    Ok(Some(LiveObject { stored, object, revision, stale: false, cached: true, is_served_as_stored: false }))
+}
+
+/// The object of this name from storage.
+pub(crate) async fn get_stored(ctx: &WriteContext, name: &str) -> Result<Option<LiveObject>, Status> {
+    let Some(kv) = read(ctx, name).await? else { return Ok(None) };
+    let size = kv.bytes().map_err(Status::internal)?.len();
+    workload::expect(size).await;
+    from_storage(ctx, &kv).await.map(Some)
+}
+
+/// The value of this name in storage.
+pub(crate) async fn read(ctx: &WriteContext, name: &str) -> Result<Option<KeyValue>, Status> {
+    let request = RangeRequest::new(KeyRange::key(ctx.key(name)));
+    let response = ctx.stages.run("storage", ctx.view().storage().range(request)).await;
+    let response = response.map_err(|error| storage_status(&error))?;
+    Ok(response.kvs.into_iter().next())
+}
+
+/// Decodes a value of storage.
+pub(crate) async fn from_storage(ctx: &WriteContext, kv: &KeyValue) -> Result<LiveObject, Status> {
+    let stored = kv.bytes().map_err(Status::internal)?.clone();
+    crate::request::receive::reserve_for_object(&ctx.head, &ctx.info, &stored)?;
+
+    let resource = &ctx.endpoint.resource;
+    let readable = ctx.server.conversions.stored(resource, ctx.endpoint.version(), stored.clone()).await?;
+    let object = read_object(ctx, &kv.key, &readable, kv.mod_revision)?;
+    Ok(LiveObject {
+        stored,
+        object,
+        revision: kv.mod_revision,
+        stale: kv.stale,
+        cached: false,
+        is_served_as_stored: false,
+    })
+}
+
+/// Reads the object from storage, and compares it with `version`. A stale one counts as changed.
+pub(crate) async fn refresh(
+    ctx: &WriteContext,
+    name: &str,
+    version: LiveVersion,
+) -> Result<Refreshed, Status> {
+    if !version.cached {
+        return Ok(Refreshed::Current);
+    }
+
+    Ok(match read(ctx, name).await? {
+        Some(now) if now.mod_revision == version.revision && !now.stale => Refreshed::Current,
+        Some(now) => Refreshed::Changed(from_storage(ctx, &now).await?),
+        None => Refreshed::Deleted,
+    })
+}
+
+fn read_object(ctx: &WriteContext, key: &[u8], bytes: &[u8], revision: Revision) -> Result<Value, Status> {
+    let endpoint = &ctx.endpoint;
+    let storage = ctx.storage()?;
+    form::from_stored_with_hidden_fields(
+        &endpoint.resource,
+        storage,
+        endpoint.version(),
+        bytes,
+        revision.get(),
+    )
+    .map_err(|error| undecodable_status(key, &error))
+}
+
+/// Outcome of [`refresh`].
+pub(crate) enum Refreshed {
+    Current,
+    Changed(LiveObject),
+    Deleted,
+}

@@ -1,0 +1,114 @@
+//! Reviews: documents that the server evaluates and returns, but does not store.
+
+mod access;
+mod rules;
+mod subject;
+
+use crate::request::write::context::options::{OptionsKind, WriteOptions};
+use crate::request::write::context::{WriteContext, begin};
+use crate::request::write::stages::{
+    decode, field_manager, metadata, mutating_admission, validate, validating_admission,
+};
+use crate::server::Server;
+use pintle_auth::{Authorized, review_token};
+use pintle_meta::{Object, Status, Value};
+use pintle_resources::{ResourceEndpoint, Warnings};
+use pintle_schema::object_meta;
+use pintle_transport::{Incoming, Response};
+use std::sync::Arc;
+
+/// Kind of a review.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Review {
+    /// SubjectAccessReview and LocalSubjectAccessReview: whether a user may do something.
+    SubjectAccess,
+    /// SelfSubjectAccessReview: whether the client may do something.
+    SelfSubjectAccess,
+    /// SelfSubjectRulesReview: what the client may do in a namespace.
+    SelfSubjectRules,
+    /// SelfSubjectReview: who the client is.
+    SelfSubject,
+    /// TokenReview: whose token this is.
+    Token,
+}
+
+impl Review {
+    /// Review that a POST to `endpoint` requests.
+    pub(crate) fn of(endpoint: &ResourceEndpoint) -> Option<Review> {
+        let kind = endpoint.document_kind();
+        match (kind.group.as_str(), kind.kind.as_str()) {
+            ("authorization.k8s.io", "SubjectAccessReview" | "LocalSubjectAccessReview") => {
+                Some(Review::SubjectAccess)
+            }
+            ("authorization.k8s.io", "SelfSubjectAccessReview") => Some(Review::SelfSubjectAccess),
+            ("authorization.k8s.io", "SelfSubjectRulesReview") => Some(Review::SelfSubjectRules),
+            ("authentication.k8s.io", "SelfSubjectReview") => Some(Review::SelfSubject),
+            ("authentication.k8s.io", "TokenReview") => Some(Review::Token),
+            _ => None,
+        }
+    }
+
+    fn validate(self, ctx: &WriteContext, document: &Value) -> Result<(), Status> {
+        let lacks = |field: &str| document.text_at(&["spec", field]).is_empty();
+        match self {
+            Review::SubjectAccess | Review::SelfSubjectAccess => validate::review(ctx, document),
+            Review::SelfSubjectRules if lacks("namespace") => {
+                Err(Status::bad_request("no namespace on request"))
+            }
+            Review::Token if lacks("token") => {
+                Err(Status::bad_request("token is required for TokenReview in authentication"))
+            }
+            Review::SelfSubjectRules | Review::SelfSubject | Review::Token => Ok(()),
+        }
+    }
+}
+
+/// Handles a review.
+///
+/// # Errors
+/// Those of the document and of admission, with kube-apiserver's messages.
+pub(crate) async fn review(
+    server: Arc<Server>,
+    request: Authorized,
+    endpoint: ResourceEndpoint,
+    review: Review,
+    warnings: Arc<Warnings>,
+) -> Result<Response, Status> {
+    let (ctx, body) = begin(server, request, endpoint, warnings)?;
+    Box::pin(respond(ctx, review, body)).await
+}
+
+async fn respond(ctx: WriteContext, review: Review, body: Incoming) -> Result<Response, Status> {
+    let format = decode::body_format(&ctx.head.headers)?;
+    let body = ctx.read_body(body).await?;
+    let options = WriteOptions::read(&ctx.query, OptionsKind::Create)?;
+    let mut document = decode::object(&ctx, format, &body, options.field_validation)?;
+    ctx.record(|audit| audit.record_object(&document));
+
+    object_meta::wipe_system(&mut document);
+    metadata::set_namespace(&ctx, &mut document)?;
+    metadata::dedup_owner_references(&ctx, &mut document, metadata::Source::Client);
+    field_manager::track_create(&ctx, &mut document);
+
+    let ctx = WriteContext { name: document.name().into(), ..ctx };
+    let document = mutating_admission::create(&ctx, document, options.dry_run).await?.document;
+    review.validate(&ctx, &document)?;
+    validating_admission::document(&ctx, &document, options.dry_run).await?;
+
+    let reviewed = match review {
+        Review::SubjectAccess => access::subject(&ctx, document).await,
+        Review::SelfSubjectAccess => access::self_subject(&ctx, document).await,
+        Review::SelfSubjectRules => rules::review(&ctx, &document).await,
+        Review::SelfSubject => subject::review(&ctx),
+        Review::Token => review_token(&ctx.server.authentication.tokens, document).await?,
+    };
+    ctx.respond(201, reviewed)
+}
+
+/// Sets the status of a review.
+fn with_status(mut document: Value, status: Value) -> Value {
+    if let Some(map) = document.as_map_mut() {
+        map.insert("status", status);
+    }
+    document
+}
