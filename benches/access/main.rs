@@ -7,7 +7,7 @@ mod tokens;
 use divan::{Bencher, black_box};
 use pintle_auth::rbac::{GROUP, Index};
 use pintle_auth::{Attributes, Decision};
-use pintle_config::User;
+use pintle_identity::User;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
 

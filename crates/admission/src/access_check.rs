@@ -3,7 +3,7 @@
 
 use super::Rejection;
 use pintle_auth::{Attributes, Authorization, Decision, Evaluation};
-use pintle_config::User;
+use pintle_identity::User;
 use pintle_meta::{Status, Str};
 use std::cell::RefCell;
 use std::collections::HashMap;

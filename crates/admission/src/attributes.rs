@@ -1,7 +1,8 @@
 //! Attributes of a request, as admission plugins see them.
 
 use super::Rejection;
-use pintle_config::{FeatureGates, User};
+use pintle_config::FeatureGates;
+use pintle_identity::User;
 use pintle_meta::{GroupResource, Object, Status, Value};
 use pintle_schema::Struct;
 
@@ -27,7 +28,7 @@ pub enum Operation<'a> {
 impl Operation<'_> {
     /// Name in rules and reviews.
     pub(super) fn name(&self) -> &'static str {
-        pintle_config::ADMISSION_OPERATIONS[self.position()]
+        crate::metrics::ADMISSION_OPERATIONS[self.position()]
     }
 
     /// Position in the list CREATE, UPDATE, DELETE, CONNECT, for metrics.

@@ -17,6 +17,7 @@ mod dynamic;
 mod lister;
 mod lister_snapshot;
 mod measured_plugin;
+mod metrics;
 mod plugin;
 mod plugin_chains;
 mod plugin_registry;
@@ -34,9 +35,10 @@ pub use access_check::AccessCheck;
 pub use attributes::{Attributes, Operation};
 pub use dynamic::{
     CompileError, ManifestError, ManifestLoad, ManifestNames, WebhookState, compile_errors, run_expressions,
-    type_warnings,
+    type_warnings, webhook_type,
 };
 pub use lister::{Call, CallResult, Finding, Lister};
+pub use metrics::AdmissionPhase;
 pub use plugin::{Mutates, PluginPhases, Rejection, Retry, Validates};
 pub use plugin_registry::{PLUGINS, PluginEntry};
 pub use quota::{CountLimits, EncodedQuota, QuotaCharge, QuotaReservation, StoredQuota};
@@ -46,11 +48,13 @@ pub use watched_resources::WatchedResource;
 
 use configuration_file::ConfigurationFile;
 use dynamic::{DynamicAdmission, Reinvocation};
+use metrics::AdmissionDurations;
+use metrics::AdmissionPhase::{Admit, Validate};
 use pintle_auth::Authorization;
-use pintle_config::AdmissionPhase::{Admit, Validate};
-use pintle_config::{AdmissionConfig, AdmissionDurations, AdmissionPhase, FeatureGates};
+use pintle_config::{AdmissionConfig, FeatureGates};
+use pintle_context::Sensitivity;
 use pintle_meta::{Status, Value};
-use pintle_resources::{ClusterServices, Sensitivity, ServedResources};
+use pintle_resources::{ClusterServices, ServedResources};
 use pintle_schema::Resource;
 use pintle_storage::Revision;
 use pintle_watchcache::WatchCache;

@@ -10,9 +10,8 @@ use super::{
 };
 use futures_util::FutureExt;
 use pintle_auth::{Authorization, Evaluation};
-use pintle_config::cache_status;
 use pintle_meta::{GroupVersionKind, Status, Value};
-use pintle_resources::ResourceEndpoint;
+use pintle_resources::{ResourceEndpoint, cache_status};
 use pintle_watchcache::{Error as CacheError, Freshness, Snapshot};
 use std::cell::RefCell;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Plugin whose duration is measured.
 
 use super::{Attributes, Rejection};
-use pintle_config::{AdmissionDurations, AdmissionPhase};
+use crate::metrics::{AdmissionDurations, AdmissionPhase};
 use std::sync::Arc;
 use tokio::time::Instant;
 

@@ -9,11 +9,11 @@ use super::{
     AdmissionRequest, Attributes, MUTATING_STAGE, Mutates, PLUGINS, PluginEntry, PluginPhases,
     VALIDATING_STAGE, Validates,
 };
+use crate::metrics::AdmissionPhase::{Admit, Validate};
 use foldhash::HashMap;
 use pintle_auth::Authorization;
-use pintle_config::AdmissionPhase::{Admit, Validate};
+use pintle_context::Sensitivity;
 use pintle_meta::{GroupResource, Status, Value};
-use pintle_resources::Sensitivity;
 use pintle_schema::Resource;
 use pintle_storage::Revision;
 use pintle_watchcache::WatchCache;

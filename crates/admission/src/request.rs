@@ -1,11 +1,9 @@
 //! A request in admission control, with all that policies and webhooks need besides its attributes.
 
 use super::Attributes;
+use pintle_context::{AuditAnnotations, ObjectRef, Tracer, Warnings};
 use pintle_meta::{GroupResource, Value, names};
-use pintle_resources::{
-    Aggregation, AuditAnnotations, Conversions, ObjectRef, ResourceEndpoint, ServedResources, Tracer,
-    Warnings,
-};
+use pintle_resources::{Aggregation, Conversions, ResourceEndpoint, ServedResources};
 use std::sync::Arc;
 use tokio::time::Instant;
 

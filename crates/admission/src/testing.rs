@@ -8,7 +8,8 @@ use super::{
 };
 use pintle_auth::Evaluation;
 use pintle_catalog::catalog;
-use pintle_config::{AdmissionConfig, User};
+use pintle_config::AdmissionConfig;
+use pintle_identity::User;
 use pintle_meta::value::parse;
 use pintle_meta::{GroupVersion, GroupVersionKind, Object, Status, Value};
 use pintle_resources::ResourceEndpoint;

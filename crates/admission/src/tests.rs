@@ -3,7 +3,7 @@
 
 use super::*;
 use pintle_catalog::{catalog, custom};
-use pintle_config::User;
+use pintle_identity::User;
 use pintle_meta::value::parse;
 use pintle_resources::{Conversions, CustomGroups, Group, ResourceEndpoint, ServedResources};
 use pintle_storage::memory::Memory;

@@ -3,9 +3,8 @@
 use super::AdmissionRequest;
 use super::lister_snapshot::ListerSnapshot;
 use pintle_auth::Authorization;
-use pintle_config::cache_status;
 use pintle_meta::Status;
-use pintle_resources::CachedResource;
+use pintle_resources::{CachedResource, cache_status};
 use pintle_schema::Resource;
 use pintle_storage::Revision;
 use pintle_watchcache::{Error as CacheError, ResourceView, WatchCache};

@@ -15,4 +15,4 @@ pub use run::{OverriddenResource, SERVER_KEY_PREFIXES, SplitRbacError, assign_pr
 
 pub use inspect::{InspectedValue, ValueInspector, ValueRemark};
 
-pub use pintle_handlers::top;
+pub use pintle_handlers::{ShutdownSignals, top};

@@ -9,11 +9,12 @@ use super::source_ips::source_ips;
 use bytes::Bytes;
 use http::HeaderMap;
 use http::header::USER_AGENT;
-use pintle_config::{User, micro_time};
+use pintle_context::{AuditContent, RequestInfo, header_text};
+use pintle_identity::User;
 use pintle_meta::time::MicroTime;
 use pintle_meta::value::{DEPTH_MAX, check_depth, write_json, write_json_string};
 use pintle_meta::{Status, Str};
-use pintle_resources::{AuditContent, RequestInfo, header_text};
+use pintle_sources::micro_time;
 use std::borrow::Cow;
 use std::io::Write;
 

@@ -4,8 +4,8 @@
 //! Audit::open (policy) > AuditRecord (stages) > event (JSON) > backend: log file, webhook
 //! ```
 //! The stages of a request add what only they know to its
-//! [`AuditContext`](pintle_resources::AuditContext) and
-//! [`AuditAnnotations`](pintle_resources::AuditAnnotations).
+//! [`AuditContext`](pintle_context::AuditContext) and
+//! [`AuditAnnotations`](pintle_context::AuditAnnotations).
 
 mod backend;
 mod event;
@@ -25,8 +25,10 @@ pub use record::AuditRecord;
 pub use request::AuditedRequest;
 
 use backend::Backends;
-use pintle_config::{AuditConfig, EgressSelector, Sources, User};
-use pintle_resources::Received;
+use pintle_config::{AuditConfig, EgressSelector};
+use pintle_context::Received;
+use pintle_identity::User;
+use pintle_sources::Sources;
 use policy::{Level, Policy};
 use std::sync::Arc;
 

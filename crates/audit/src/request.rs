@@ -1,7 +1,7 @@
 //! What the events of a request say about the request itself.
 
 use http::HeaderMap;
-use pintle_resources::{AuditAnnotations, Received, RequestInfo};
+use pintle_context::{AuditAnnotations, Received, RequestInfo};
 use std::borrow::Cow;
 use std::net::IpAddr;
 use std::sync::Arc;

@@ -2,9 +2,9 @@
 
 use super::*;
 use pintle_config::{AuditDelivery, AuditLogConfig, AuditMode};
+use pintle_context::{AuditAnnotations, Query, RequestInfo};
 use pintle_meta::Value;
 use pintle_meta::value::{DEPTH_MAX, parse, to_json};
-use pintle_resources::{AuditAnnotations, Query, RequestInfo};
 use pintle_transport::{ClientConnection, Incoming, response};
 use std::path::PathBuf;
 use std::time::Duration;

@@ -4,6 +4,7 @@
 
 mod authentication;
 mod authorization;
+mod metrics;
 
 pub use authentication::jwt::{Algorithm, Claims, Jwt, KeySet, PublicKey};
 pub use authentication::service_account::{

@@ -11,7 +11,10 @@ pub use request::read::all_objects;
 pub use request::route::build_info;
 pub use request::write::clients::controller::{ControllerAuthorizer, ControllerClient};
 pub use request::write::clients::managed_loopback::ManagedLoopback;
-pub use server::{KeyCheck, KeyChecks, Server, ServerParts, StorageHealth, key_prefixes};
+pub use server::{
+    KeyCheck, KeyChecks, Server, ServerMetrics, ServerParts, ShutdownSignals, StartHook, StorageHealth,
+    key_prefixes,
+};
 pub use test_server::test_server;
 
 /// ClusterIPs and node ports, for their repair.

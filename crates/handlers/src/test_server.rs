@@ -1,14 +1,15 @@
 //! A server without a listener, for the tests of this crate and of the loops above it.
 
 use crate::request::write::clients::loopback::Loopback;
-use crate::server::{Server, ServerParts};
+use crate::server::{Server, ServerMetrics, ServerParts, ShutdownSignals};
 use pintle_admission::Admission;
 use pintle_auth::{Authentication, Authorization, Rbac};
 use pintle_config::{
-    AdmissionConfig, AuthorizationConfig, AuthorizationMode, Build, Cidr, Config, Connections, ServerMetrics,
-    ShutdownSignals, Sources, StoredAs, TlsFiles, TlsVersion,
+    AdmissionConfig, AuthorizationConfig, AuthorizationMode, Build, Cidr, Config, Connections, StoredAs,
+    TlsFiles, TlsVersion,
 };
 use pintle_resources::{Aggregation, ClusterServices, ServedResources};
+use pintle_sources::Sources;
 use pintle_storage::StorageClusters;
 use pintle_telemetry::Exporter;
 use pintle_transport::Kubelets;

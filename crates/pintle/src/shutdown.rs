@@ -2,9 +2,9 @@
 
 use crate::child;
 use crate::systemd;
+use pintle_apiserver::ShutdownSignals;
 use pintle_command::failure::Failure;
 use pintle_command::signals::Signals;
-use pintle_config::ShutdownSignals;
 use std::time::Duration;
 use tokio::task::JoinSet;
 

@@ -1,10 +1,10 @@
 //! CustomResourceDefinitions in the watch cache, and how far the served resources are synced with them.
 
 use crate::cached_resource::{CachedResource, decode_entry};
+use crate::storage_errors::cache_status;
 use crate::synced_revision::SyncedRevision;
 use parking_lot::Mutex;
 use pintle_catalog::custom::{has_condition, has_current_spec_conditions, is_true};
-use pintle_config::cache_status;
 use pintle_meta::{Status, Str, Value};
 use pintle_schema::Resource;
 use pintle_storage::{Compare, Revision};

@@ -1,6 +1,6 @@
 //! Progress of a controller that watches a resource in the watch cache.
 
-use pintle_config::cache_status;
+use crate::storage_errors::cache_status;
 use pintle_meta::Status;
 use pintle_storage::{ClusterRevision, Revision};
 use pintle_watchcache::ResourceView;

@@ -1,11 +1,13 @@
-//! Exporter of metrics in Prometheus' text format. All crates record through the facade `metrics`; only the
-//! program installs the exporter, and only the `/metrics` handlers read it.
+//! Exporter of metrics in Prometheus' text format, and the descriptors of the API server's metrics. All crates
+//! record through the facade `metrics`; only the program installs the exporter, and only the `/metrics` handlers
+//! read it.
 //!
 //! ```text
 //! metrics::counter!(..)  -->  Exporter  -->  Registry of metrics-util  -->  metrics-exporter-prometheus
 //! ```
-//! The crate does not know what is measured, or HTTP.
+//! The crate does not know HTTP, or the code that it measures.
 
+mod apiserver;
 mod expiry;
 mod exporter;
 mod number;
@@ -13,6 +15,7 @@ mod selection;
 mod storage;
 mod text;
 
+pub use apiserver::{ConfigReloads, describe_metrics, histogram_buckets, metric_labels};
 pub use exporter::{Exporter, ScrapeHook};
 pub use selection::MetricSelection;
 pub use storage::Buckets;

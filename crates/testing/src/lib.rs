@@ -21,7 +21,7 @@
 //! [`Server::builder`] installs your CustomResourceDefinitions first, and takes flags of kube-apiserver.
 
 use pintle::{InProcess, serve_in_process};
-use pintle_config::ShutdownSignals;
+use pintle_apiserver::ShutdownSignals;
 use pintle_meta::value::STACK_SIZE;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};

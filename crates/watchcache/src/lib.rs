@@ -56,6 +56,7 @@ mod read;
 mod reflector;
 mod resource;
 mod stats;
+mod ttl_cache;
 mod watch;
 
 pub use cache::{ClusterCache, WatchCache};
@@ -73,4 +74,5 @@ pub use label_hint::LabelHint;
 pub use read::{Converter, GetResponse, ListReader, ListRequest, NextPage, Page, ResourceView};
 pub use resource::Snapshot;
 pub use stats::{ResourceStats, Stats};
+pub use ttl_cache::TtlCache;
 pub use watch::{EncodedEvent, Start, WatchRequest, WatchScope, Watcher};

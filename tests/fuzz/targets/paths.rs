@@ -3,7 +3,7 @@
 
 use http::Method;
 use libfuzzer_sys::fuzz_target;
-use pintle_resources::{Query, RequestInfo};
+use pintle_context::{Query, RequestInfo};
 
 fuzz_target!(|bytes: &[u8]| {
     let Some((method, target)) = bytes.split_first() else { return };

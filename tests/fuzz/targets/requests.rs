@@ -9,7 +9,8 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto::Builder;
 use libfuzzer_sys::fuzz_target;
 use parking_lot::Mutex;
-use pintle_config::{Connections, Sources};
+use pintle_config::Connections;
+use pintle_sources::Sources;
 use pintle_transport::{
     ClientConnection, Handler, Incoming, Response, ServeOptions, response, serve_connection,
 };

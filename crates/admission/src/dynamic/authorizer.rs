@@ -6,7 +6,7 @@ use super::workload::run_expressions;
 use parking_lot::Mutex;
 use pintle_auth::{Attributes, Decision};
 use pintle_cel::{self as cel, Authorizer, ResourceAttributes};
-use pintle_config::{User, service_account};
+use pintle_identity::{User, service_account};
 use pintle_meta::{FieldSelector, LabelSelector};
 use std::sync::{Arc, OnceLock};
 

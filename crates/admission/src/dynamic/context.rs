@@ -5,7 +5,7 @@ use super::Cluster;
 use super::authorizer::AuthorizerChecks;
 use super::printed::printed;
 use crate::{AdmissionRequest, Operation};
-use pintle_config::user_info;
+use pintle_identity::user_info;
 use pintle_meta::{GroupResource, LabelSelector, Map, Object, ObjectMut, Status, Str, Value};
 use pintle_resources::ResourceEndpoint;
 use pintle_schema::decode::DecodeError;

@@ -4,9 +4,9 @@
 //! Upstream: cel.evaluationActivation, cel.compositionContext, matchconditions.Matcher
 
 use super::context::{AdmissionContext, VersionedAttributes};
+use super::metrics::ConditionMetrics;
 use pintle_catalog::admission_expressions::{Compiler, Purpose, VARIABLE_PREFIX};
 use pintle_cel::{CALL_COST_MAX, EvalError, Extension, Map, Program, ResourceAttributes, Val, Variables};
-use pintle_config::ConditionMetrics;
 use pintle_meta::field::aggregate;
 use pintle_meta::{Str, Value};
 use std::cell::{Cell, RefCell};

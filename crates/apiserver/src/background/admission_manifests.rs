@@ -2,8 +2,8 @@
 
 use metrics::{Key, gauge};
 use pintle_admission::ManifestLoad;
-use pintle_config::ConfigReloads;
 use pintle_handlers::Server;
+use pintle_telemetry::ConfigReloads;
 use std::sync::Arc;
 use std::time::Duration;
 

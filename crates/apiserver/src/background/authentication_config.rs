@@ -1,7 +1,8 @@
 //! Replaces the issuers of JSON Web Tokens when the file of `--authentication-config` changes.
 
 use pintle_auth::{AuthenticationFile, JwtAuthenticators};
-use pintle_config::{ConfigReloads, Sources};
+use pintle_sources::Sources;
+use pintle_telemetry::ConfigReloads;
 use std::time::Duration;
 
 /// Interval at which the file is read.

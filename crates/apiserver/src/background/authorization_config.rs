@@ -1,8 +1,8 @@
 //! Replaces the authorizers when the file of `--authorization-config` changes.
 
 use pintle_auth::{AuthorizationFile, AuthorizerFactory};
-use pintle_config::ConfigReloads;
 use pintle_handlers::{ControllerAuthorizer, Server};
+use pintle_telemetry::ConfigReloads;
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -8,12 +8,13 @@ mod api_services;
 
 use super::flow_control::{self, ConfigController, ensurer};
 use super::rbac_policy::{PREDECESSORS, Predecessor, Reconciliation, reconcile, successor};
+use super::work_queue::WorkQueue;
 use super::{authentication_trust, repair, service_ranges, settings};
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use pintle_auth::rbac::GROUP as RBAC;
-use pintle_config::{AuthorizationMode, StartHook, WorkQueue};
-use pintle_handlers::{KeyCheck, Server, loopback};
+use pintle_config::AuthorizationMode;
+use pintle_handlers::{KeyCheck, Server, StartHook, loopback};
 use pintle_meta::{Object, Status, Str, Value};
 use pintle_resources::{API_REGISTRATION_GROUP, ResourceEndpoint, ServedResources, decode_entry};
 use pintle_retry::{Backoff, Outage};

@@ -5,9 +5,9 @@
 
 use futures_util::future::select;
 use metrics::gauge;
-use pintle_config::micro_time;
 use pintle_handlers::{Server, loopback};
 use pintle_meta::{Object, Status, Value};
+use pintle_sources::micro_time;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;

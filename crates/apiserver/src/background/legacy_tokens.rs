@@ -1,8 +1,8 @@
 //! Labels Secrets with the date on which their legacy service account token was last used. The controller
 //! manager removes tokens that were not used for a year.
 
+use super::work_queue::WorkQueue;
 use pintle_auth::UsedSecret;
-use pintle_config::WorkQueue;
 use pintle_handlers::{Server, loopback};
 use pintle_meta::Status;
 use std::sync::Arc;

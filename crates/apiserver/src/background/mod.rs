@@ -26,6 +26,7 @@ mod service_ranges;
 mod settings;
 mod storage_health;
 mod storage_metrics;
+pub(crate) mod work_queue;
 
 use controllers::{cluster_role_aggregation, service_accounts};
 use futures_util::FutureExt;

@@ -6,9 +6,9 @@ use pintle_auth::{
     Anonymous, AudienceAgnostic, Authentication, AuthenticationConfigError, AuthenticationFile, FrontProxy,
     IssuerError, JwtAuthenticators, JwtIssuer, TokenAuthenticator, TokenFile, TokenWebhook, Tokens,
 };
-use pintle_config::{
-    AuthenticationConfig, EgressSelector, FrontProxyConfig, MASTERS, OidcConfig, Sources, User,
-};
+use pintle_config::{AuthenticationConfig, EgressSelector, FrontProxyConfig, OidcConfig};
+use pintle_identity::{MASTERS, User};
+use pintle_sources::Sources;
 use pintle_tls::ServerTls;
 use pintle_watchcache::Caches;
 use std::path::PathBuf;

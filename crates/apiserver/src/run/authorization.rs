@@ -5,8 +5,9 @@ use pintle_auth::{
     Abac, AlwaysDeny, Authorization, AuthorizationFile, Authorizer, AuthorizerError, AuthorizerFactory,
     ConfiguredAuthorizer, NodeAuthorizer, Rbac,
 };
-use pintle_config::{AuthorizationConfig, AuthorizationMode, EgressSelector, FeatureGates, Sources};
+use pintle_config::{AuthorizationConfig, AuthorizationMode, EgressSelector, FeatureGates};
 use pintle_handlers::ControllerAuthorizer;
+use pintle_sources::Sources;
 use pintle_watchcache::WatchCache;
 use std::sync::Arc;
 

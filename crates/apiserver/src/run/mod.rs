@@ -28,15 +28,16 @@ use pintle_auth::{
     TokenFileError,
 };
 use pintle_catalog::catalog;
-use pintle_config::{Config, ConfigReloads, ServerMetrics, ShutdownSignals, Sources, describe_metrics};
+use pintle_config::Config;
 use pintle_encryption::{ConfigError, Encryption};
 use pintle_flowcontrol::memory::MemoryMonitor;
 use pintle_handlers::loopback::Loopback;
-use pintle_handlers::{RequestHandler, Server, ServerParts};
+use pintle_handlers::{RequestHandler, Server, ServerMetrics, ServerParts, ShutdownSignals};
 use pintle_resources::{Aggregation, ClusterServices, ServedResources, indexed_field};
 use pintle_schema::resource::Storage as ResourceStorage;
+use pintle_sources::Sources;
 use pintle_storage::{Storage, StorageClusters};
-use pintle_telemetry::Exporter;
+use pintle_telemetry::{ConfigReloads, Exporter, describe_metrics};
 use pintle_tls::TlsError;
 use pintle_transport::{
     KubeconfigError, Kubelets, ServeOptions, ShutdownPhases, UpgradedConnections, server_tls, watch_files,

@@ -9,7 +9,8 @@
 use super::frontend::Frontend;
 use super::{StartError, start_and_serve};
 use futures_util::future::join_all;
-use pintle_config::{Config, ShutdownSignals};
+use pintle_config::Config;
+use pintle_handlers::ShutdownSignals;
 use pintle_storage::{ClusterIndex, StorageClusters, Switchable};
 use pintle_telemetry::Exporter;
 use pintle_transport::ShutdownPhases;

@@ -2,11 +2,12 @@
 //! watches.
 
 use super::stale_series::StaleSeries;
+use crate::background::work_queue::observe_work_queues;
 use ::metrics::{Key, Label, counter, gauge};
 use futures_util::FutureExt;
-use pintle_config::{
-    DryRun, EndpointLabels, FeatureGates, Gate, Scope, VerbLabel, observe_work_queues, webhook_type,
-};
+use pintle_admission::webhook_type;
+use pintle_config::{FeatureGates, Gate};
+use pintle_context::{DryRun, EndpointLabels, Scope, VerbLabel};
 use pintle_handlers::{Server, build_info};
 use pintle_meta::GroupResource;
 use pintle_telemetry::ScrapeHook;

@@ -5,8 +5,7 @@
 //! somebody has a handle of it, and until Prometheus has seen its last value (`Exporter::expire`).
 
 use metrics::{Key, Label};
-use pintle_admission::ManifestNames;
-use pintle_config::{AdmissionPhase, webhook_type};
+use pintle_admission::{AdmissionPhase, ManifestNames, webhook_type};
 use pintle_flowcontrol::priority::{CATCH_ALL, EXEMPT};
 use pintle_handlers::Server;
 use pintle_meta::{Status, Str};

@@ -27,8 +27,9 @@ use bytes::Bytes;
 use log_file::LogFile;
 use lost_events::LostEvents;
 use pintle_config::{
-    AuditConfig, AuditDelivery, AuditLogConfig, AuditMode, AuditWebhookConfig, EgressSelector, Sources,
+    AuditConfig, AuditDelivery, AuditLogConfig, AuditMode, AuditWebhookConfig, EgressSelector,
 };
+use pintle_sources::Sources;
 use pintle_transport::KubeconfigError;
 use queue::{Queue, Room};
 use receipt::Receipt;

@@ -4,7 +4,8 @@
 
 use crate::event;
 use bytes::Bytes;
-use pintle_config::{AuditWebhookConfig, EgressSelector, Network, Sources};
+use pintle_config::{AuditWebhookConfig, EgressSelector, Network};
+use pintle_sources::Sources;
 use pintle_transport::{Kubeconfig, KubeconfigError, WebhookClient, WebhookError, WebhookRetry};
 use std::time::Duration;
 

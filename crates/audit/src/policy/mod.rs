@@ -11,8 +11,8 @@ mod validation;
 
 pub use read::PolicyError;
 
-use pintle_config::User;
-use pintle_resources::RequestInfo;
+use pintle_context::RequestInfo;
+use pintle_identity::User;
 use rule::Rule;
 
 /// Audit policy.

@@ -150,8 +150,8 @@ fn texts(document: &Value, list: &str) -> Vec<Str> {
 mod tests {
     use super::*;
     use http::Method;
-    use pintle_config::User;
-    use pintle_resources::{Query, RequestInfo};
+    use pintle_context::{Query, RequestInfo};
+    use pintle_identity::User;
 
     fn parse(fields: &str) -> Result<ParsedPolicy, Problem> {
         Policy::parse(format!("apiVersion: audit.k8s.io/v1\nkind: Policy\n{fields}").as_bytes())

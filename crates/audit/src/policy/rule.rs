@@ -1,9 +1,9 @@
 //! Rules of an audit policy.
 
 use super::AuditDetail;
-use pintle_config::User;
+use pintle_context::{RequestInfo, path_matches};
+use pintle_identity::User;
 use pintle_meta::Str;
-use pintle_resources::{RequestInfo, path_matches};
 
 /// Rule: which requests it matches, and how they are audited. An empty list matches everything.
 ///

@@ -2,7 +2,7 @@
 //!
 //! Upstream: anonymous.AuthenticateRequest
 
-use pintle_config::{ANONYMOUS, UNAUTHENTICATED, User};
+use pintle_identity::{ANONYMOUS, UNAUTHENTICATED, User};
 use std::collections::BTreeSet;
 
 /// Whether requests without credentials are accepted, as the user `system:anonymous`.

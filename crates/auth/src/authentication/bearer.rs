@@ -4,7 +4,7 @@
 
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
-use pintle_resources::{Warnings, header_text};
+use pintle_context::{Warnings, header_text};
 use std::borrow::Cow;
 
 const SCHEME: &[u8] = b"bearer ";

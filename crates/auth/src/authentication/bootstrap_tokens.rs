@@ -6,10 +6,11 @@
 use super::{TokenAuthenticator, TokenError, TokenUser};
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use futures_util::future::BoxFuture;
-use pintle_config::{Sources, User};
+use pintle_identity::User;
 use pintle_meta::time::Time;
 use pintle_meta::{Object, Value, base64};
 use pintle_resources::CachedResource;
+use pintle_sources::Sources;
 use pintle_watchcache::{Freshness, WatchCache};
 use std::collections::BTreeSet;
 

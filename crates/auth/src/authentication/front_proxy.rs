@@ -4,7 +4,8 @@
 //! Upstream: x509.Verifier, headerrequest.AuthenticateRequest
 
 use http::{HeaderMap, HeaderName, HeaderValue};
-use pintle_config::{ClientCertificate, FrontProxyConfig, User, unescaped_extra_key};
+use pintle_config::FrontProxyConfig;
+use pintle_identity::{ClientCertificate, User, unescaped_extra_key};
 use pintle_tls::{CaBundle, InvalidCertificate};
 use std::collections::BTreeMap;
 use std::sync::Arc;

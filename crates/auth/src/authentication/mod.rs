@@ -32,11 +32,11 @@ pub use token_review::review_token;
 pub use token_webhook::TokenWebhook;
 pub use websocket::TOKEN_PROTOCOL;
 
-use pintle_config::{
-    AuthenticationResult, FeatureGates, User, client_certificate_expires, record_authentication,
-};
+use crate::metrics::{AuthenticationResult, client_certificate_expires, record_authentication};
+use pintle_config::FeatureGates;
+use pintle_context::{Received, Warnings};
+use pintle_identity::User;
 use pintle_meta::Status;
-use pintle_resources::{Received, Warnings};
 use pintle_tls::ServerTls;
 use service_account::{IssuerDiscovery, LegacyTokenUses, TokenIssuer};
 use std::sync::Arc;

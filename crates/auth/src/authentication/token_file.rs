@@ -5,7 +5,8 @@
 use super::csv::{ParseError, Records};
 use super::{TokenAuthenticator, TokenError, TokenUser};
 use futures_util::future::BoxFuture;
-use pintle_config::{User, warn_ignored};
+use pintle_config::warn_ignored;
+use pintle_identity::User;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 

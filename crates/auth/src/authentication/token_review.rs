@@ -3,7 +3,7 @@
 //! Upstream: tokenreview.REST.Create
 
 use super::{TokenError, TokenUser, Tokens, bearer};
-use pintle_config::user_info;
+use pintle_identity::user_info;
 use pintle_meta::{Map, Status, Value};
 
 /// The TokenReview `document` with its status. A token that kube-apiserver would not find in an
@@ -85,7 +85,7 @@ mod tests {
     use super::*;
     use crate::authentication::{AudienceAgnostic, TokenAuthenticator, TokenError, TokenUser};
     use futures_util::future::BoxFuture;
-    use pintle_config::User;
+    use pintle_identity::User;
     use pintle_meta::value::{parse, to_json};
 
     /// Knows the token `abc`.

@@ -1,8 +1,8 @@
 //! Steps of authentication in the trace of a request.
 
 use super::{Rejected, bearer, websocket};
-use pintle_config::User;
-use pintle_resources::{Received, Sensitivity, Step, Verdict, Warnings};
+use pintle_context::{Received, Sensitivity, Step, Verdict, Warnings};
+use pintle_identity::User;
 use std::borrow::Cow;
 use std::sync::Arc;
 

@@ -1,10 +1,10 @@
 //! Attributes of an authorization check.
 
-use pintle_config::User;
+use pintle_context::RequestInfo;
+use pintle_identity::User;
 use pintle_meta::field::go_quote;
 use pintle_meta::selector::{FieldRequirement, FieldSelector, LabelRequirement, LabelSelector};
 use pintle_meta::{GroupResource, Status};
-use pintle_resources::RequestInfo;
 use std::borrow::Cow;
 
 /// Attributes of an authorization check: who wants to do what.

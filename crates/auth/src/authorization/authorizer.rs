@@ -2,9 +2,9 @@
 
 use super::{Attributes, PolicyRule};
 use futures_util::future::BoxFuture;
-use pintle_config::User;
+use pintle_context::Step;
+use pintle_identity::User;
 use pintle_meta::Status;
-use pintle_resources::Step;
 
 /// Decision of an authorizer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -1,7 +1,8 @@
 //! Creates the authorizers of a configuration.
 
 use super::{AlwaysAllow, AlwaysDeny, Authorizer, ConfiguredAuthorizer, Webhook};
-use pintle_config::{AuthorizationMode, EgressSelector, Sources};
+use pintle_config::{AuthorizationMode, EgressSelector};
+use pintle_sources::Sources;
 use pintle_transport::KubeconfigError;
 use pintle_watchcache::Caches;
 use std::sync::Arc;

@@ -28,11 +28,12 @@ pub use node::NodeAuthorizer;
 pub use rbac::{PolicyRule, Rbac};
 pub(crate) use webhook::Webhook;
 
+use crate::metrics::{AuthorizationResult, record_authorization};
 use impersonation::Acting;
 use parking_lot::RwLock;
-use pintle_config::{ANONYMOUS, AuthorizationResult, MASTERS, User, record_authorization};
+use pintle_context::{Received, Tracer};
+use pintle_identity::{ANONYMOUS, MASTERS, User};
 use pintle_meta::Status;
-use pintle_resources::{Received, Tracer};
 use std::sync::Arc;
 use tokio::time::Instant;
 

@@ -1,8 +1,8 @@
 //! Steps of authorization in the trace of a request.
 
 use super::{Attributes, Authorization, Decision, Evaluation};
-use pintle_config::MASTERS;
-use pintle_resources::{Sensitivity, Tracer, Verdict};
+use pintle_context::{Sensitivity, Tracer, Verdict};
+use pintle_identity::MASTERS;
 use std::fmt;
 use std::sync::Arc;
 

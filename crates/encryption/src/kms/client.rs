@@ -9,7 +9,7 @@ use crate::configuration::KmsSettings;
 use crate::measure::KmsMetrics;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use pintle_config::Sources;
+use pintle_sources::Sources;
 use pintle_transport::GrpcClient;
 use prost::Message;
 use std::error::Error;

@@ -5,8 +5,8 @@ use crate::server::Server;
 use http::header::USER_AGENT;
 use http::{HeaderMap, HeaderName, StatusCode};
 use http_body::Body as _;
+use pintle_context::{Received, RequestInfo, header_text};
 use pintle_flowcontrol::accounts::{Key, Meter};
-use pintle_resources::{Received, RequestInfo, header_text};
 use pintle_transport::{Response, UpgradedConnection};
 use std::borrow::Cow;
 

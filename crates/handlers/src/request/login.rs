@@ -3,9 +3,10 @@
 use crate::server::Server;
 use pintle_audit::Audit;
 use pintle_auth::Identified;
-use pintle_config::{ANONYMOUS, Gate, UNAUTHENTICATED};
+use pintle_config::Gate;
+use pintle_context::{Received, Warnings};
+use pintle_identity::{ANONYMOUS, UNAUTHENTICATED};
 use pintle_meta::Status;
-use pintle_resources::{Received, Warnings};
 
 /// Request during its authentication, when it has no audit record yet. If its client disconnects, it is
 /// dropped, and audited without a user.

@@ -5,13 +5,12 @@
 use super::accounting::Accounting;
 use super::request_log::RequestLine;
 use super::unrouted;
-use crate::server::Server;
+use crate::server::{InFlightGuard, Server};
 use http::header;
 use http::request::Parts;
 use metrics::Gauge;
-use pintle_config::{InFlightGuard, SystemClient};
+use pintle_context::{MeasuredRequest, Received, SystemClient};
 use pintle_flowcontrol::{RequestUsage, Wait};
-use pintle_resources::{MeasuredRequest, Received};
 use pintle_transport::{Response, UpgradedConnection};
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! The query of a request as a trace may show it. A query can hold secrets, such as the command of an exec, so
 //! only what is known to be harmless is kept.
 
-use pintle_resources::{Query, RequestInfo};
+use pintle_context::{Query, RequestInfo};
 
 /// Options of the API whose values say nothing about the content of an object.
 const SHOWN: [&str; 17] = [

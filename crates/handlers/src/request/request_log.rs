@@ -5,8 +5,8 @@
 
 use http::header::USER_AGENT;
 use http::request::Parts;
+use pintle_context::{MeasuredRequest, Received, RequestInfo};
 use pintle_flowcontrol::RequestUsage;
-use pintle_resources::{MeasuredRequest, Received, RequestInfo};
 use pintle_storage::trace::shorten;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -125,7 +125,7 @@ fn uri(head: &Parts, info: &RequestInfo) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pintle_resources::Query;
+    use pintle_context::Query;
 
     fn logged(target: &str) -> String {
         let head = http::Request::get(target).body(()).unwrap().into_parts().0;

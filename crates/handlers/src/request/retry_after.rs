@@ -2,7 +2,7 @@
 
 use crate::server::Server;
 use http::{HeaderValue, Version, header};
-use pintle_resources::Received;
+use pintle_context::Received;
 use pintle_transport::{Response, response};
 
 /// Paths that are served until the end.

@@ -6,13 +6,14 @@ mod rejection;
 use super::query_summary::summarize;
 use crate::server::Server;
 use pintle_auth::{Attributes, Authenticated};
-use pintle_config::{Sources, User};
-use pintle_flowcontrol::{RequestUsage, Wait};
-use pintle_meta::Status;
-use pintle_resources::{
+use pintle_context::{
     FinishedTrace, ObjectRef, Purpose, Received, RequestInfo, Sensitivity, Stages, TRACE_PATH, Tracer,
     Verdict, Warnings, is_polled_by_page,
 };
+use pintle_flowcontrol::{RequestUsage, Wait};
+use pintle_identity::User;
+use pintle_meta::Status;
+use pintle_sources::Sources;
 use pintle_storage::trace::shorten;
 use pintle_transport::Response;
 use std::sync::Arc;

@@ -3,8 +3,8 @@
 use crate::server::Server;
 use http::header;
 use http::request::Parts;
-use pintle_config::{DryRun, EndpointLabels, EndpointMetrics, Scope, VerbLabel};
-use pintle_resources::{Query, RequestInfo, ResourceEndpoint};
+use pintle_context::{DryRun, EndpointLabels, EndpointMetrics, Query, RequestInfo, Scope, VerbLabel};
+use pintle_resources::ResourceEndpoint;
 use pintle_transport::LongTarget;
 use std::sync::Arc;
 

@@ -2,8 +2,8 @@
 //! mask of the process alone.
 
 use super::{DevArgs, Prepared, serve};
+use pintle_apiserver::ShutdownSignals;
 use pintle_command::runtime;
-use pintle_config::ShutdownSignals;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 

@@ -4,7 +4,7 @@
 use super::data_dir::DataDir;
 use pintle_command::failure::Failure;
 use pintle_command::pki::write_atomically;
-use pintle_config::Sources;
+use pintle_sources::Sources;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 

@@ -15,7 +15,7 @@ struct Telemetry {
 
 static TELEMETRY: LazyLock<Telemetry> = LazyLock::new(|| {
     // Other histograms have Prometheus' default buckets.
-    let buckets = HISTOGRAMS.into_iter().chain(pintle_config::histogram_buckets());
+    let buckets = HISTOGRAMS.into_iter().chain(pintle_telemetry::histogram_buckets());
     let exporter = Exporter::new(buckets);
     if exporter.install().is_err() {
         // Only in the tests of another project.

@@ -14,7 +14,7 @@ fn metric_reference_is_current() {
     let storage_labels = [node::METRIC_LABELS, storage::health::METRIC_LABELS].concat();
     let blocks = [
         "## Metrics of the API server".to_owned(),
-        table(pintle_config::describe_metrics, &pintle_config::metric_labels()),
+        table(pintle_telemetry::describe_metrics, &pintle_telemetry::metric_labels()),
         "## Metrics of every process".to_owned(),
         table(process::describe, &[]),
         "## Metrics of the storage".to_owned(),

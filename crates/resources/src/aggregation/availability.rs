@@ -9,7 +9,7 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::select_ok;
 use http::{HeaderMap, HeaderValue, Method, Response, header};
-use pintle_config::{MASTERS, User};
+use pintle_identity::{MASTERS, User};
 use std::time::Duration;
 use tokio::time::Instant;
 

@@ -9,7 +9,8 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, Uri, h
 use hyper::body::Incoming;
 use parking_lot::RwLock;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use pintle_config::{AggregationConfig, Network, User};
+use pintle_config::{AggregationConfig, Network};
+use pintle_identity::User;
 use pintle_meta::{Object, Str, Value, base64};
 use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, Pem, TlsError};
 use pintle_transport::{

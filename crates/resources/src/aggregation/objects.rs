@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http::{Method, Request, Response, header};
 use hyper::body::{Body, Incoming};
 use pintle_catalog::custom::compare_versions;
-use pintle_config::User;
+use pintle_identity::User;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{GroupResource, GroupVersionKind, Object, ObjectMut, Status, Value};
 use pintle_transport::{innermost_error, response};

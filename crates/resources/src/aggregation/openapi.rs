@@ -7,7 +7,7 @@ use super::openapi_conversion::v3_of_v2;
 use crate::served::{Document, ExtensionDocuments};
 use bytes::Bytes;
 use http::{HeaderValue, Method, StatusCode, header};
-use pintle_config::User;
+use pintle_identity::User;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use std::collections::HashSet;

@@ -7,8 +7,8 @@ mod object_in_use;
 pub use entry_memo::EntryMemo;
 pub use object_in_use::ObjectInUse;
 
+use crate::storage_errors::{cache_status, undecodable_status};
 use pintle_catalog::catalog;
-use pintle_config::{cache_status, undecodable_status};
 use pintle_meta::{Status, Str, Value};
 use pintle_schema::protobuf::numbers;
 use pintle_schema::resource::{Scope, Storage, Version};

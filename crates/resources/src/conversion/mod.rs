@@ -21,16 +21,16 @@ pub use table::ConversionTable;
 
 use crate::cluster_services::ClusterServices;
 use crate::served::ServedResources;
+use crate::storage_errors::stored_status;
 use bytes::Bytes;
 use cache::ConversionCache;
 use client::WebhookClients;
 use entries::Calls;
-use pintle_config::{TtlCache, stored_status};
 use pintle_meta::{GroupResource, ObjectMut, Status, Value};
 use pintle_schema::decode::{self, DecodeError};
 use pintle_schema::resource::Version;
 use pintle_schema::{Resource, form};
-use pintle_watchcache::Caches;
+use pintle_watchcache::{Caches, TtlCache};
 use std::collections::HashSet;
 use std::sync::Arc;
 

@@ -4,11 +4,11 @@ use super::client::WebhookClients;
 use super::review::{Failure, FailureType, Review};
 use bytes::Bytes;
 use metrics::{counter, histogram};
-use pintle_config::Sources;
 use pintle_meta::value::to_json;
 use pintle_meta::{Object, Status, Value};
 use pintle_schema::Resource;
 use pintle_schema::resource::Version;
+use pintle_sources::Sources;
 use std::time::Duration;
 use tokio::time::Instant;
 

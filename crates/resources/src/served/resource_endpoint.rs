@@ -1,7 +1,6 @@
 //! Endpoint of a resource: the resource, one of its versions, and optionally a subresource.
 
-use crate::context::RequestInfo;
-use pintle_config::{EndpointLabels, EndpointMetrics, RequestMetrics};
+use pintle_context::{EndpointLabels, EndpointMetrics, RequestInfo, RequestMetrics};
 use pintle_meta::{GroupResource, GroupVersionKind, ObjectMut, Status, Str, Value};
 use pintle_schema::resource::{Column, Scope, Subresource, Verb, Version, View};
 use pintle_schema::{Resource, Struct, scale};

@@ -3,11 +3,11 @@
 use super::connection_drain::ConnectionDrain;
 use super::request_body::{Source, discardable};
 use super::request_target::{self, HEAD_MAX, HEAD_SLACK, TooLarge};
-use super::{Incoming, Response, ServeOptions, http1, http2, response};
+use super::{Incoming, Response, ServeOptions, UnsentChanges, http1, http2, response};
 use http::{HeaderValue, header};
 use http_body::Body;
-use pintle_config::{ClientCertificate, LastToken, UnsentChanges};
 use pintle_flowcontrol::memory::{ConnectionMemory, RequestMemory};
+use pintle_identity::{ClientCertificate, LastToken};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncWrite};

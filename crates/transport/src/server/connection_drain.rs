@@ -2,7 +2,7 @@
 //! spread over new servers. The client is notified by GOAWAY (RFC 9113, section 6.8), or over HTTP/1.1 by
 //! `Connection: close`. No request is lost.
 
-use pintle_config::Sources;
+use pintle_sources::Sources;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;

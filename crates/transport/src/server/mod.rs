@@ -24,6 +24,7 @@ pub(crate) mod tcp_keepalive;
 mod tests;
 mod timeouts;
 mod tls_records;
+mod unsent_changes;
 mod upgraded_connections;
 pub(crate) mod websocket;
 
@@ -35,4 +36,5 @@ pub use request_target::LongTarget;
 pub use response::{LongRunning, ProxiedResponse, Response};
 pub use server_tls::{server_tls, watch_files};
 pub use shutdown_phases::ShutdownPhases;
+pub use unsent_changes::{ChangeOrigin, UnsentChanges};
 pub use upgraded_connections::{UpgradedConnection, UpgradedConnections};

@@ -1,7 +1,7 @@
 //! Retries of requests to a webhook.
 
 use super::WebhookError;
-use pintle_config::Sources;
+use pintle_sources::Sources;
 use std::time::Duration;
 
 /// Exponential backoff between attempts.

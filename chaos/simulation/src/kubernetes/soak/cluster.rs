@@ -10,8 +10,8 @@ use crate::random::Random;
 use crate::trace::Trace;
 use futures_util::FutureExt;
 use futures_util::future::select_all;
-use pintle_apiserver::run_without_port;
-use pintle_config::{AuthorizationMode, Config, ServiceAccountConfig, ShutdownSignals};
+use pintle_apiserver::{ShutdownSignals, run_without_port};
+use pintle_config::{AuthorizationMode, Config, ServiceAccountConfig};
 use pintle_fakedisk::Disk;
 use pintle_raftstore::HISTOGRAMS;
 use pintle_raftstore::embedded::Embedded;
@@ -58,7 +58,7 @@ impl Cluster {
     /// Starts the members, but not the API server.
     pub(super) async fn start(count: usize, mut random: Random) -> io::Result<Cluster> {
         let start = Instant::now();
-        let exporter = Exporter::new(HISTOGRAMS.into_iter().chain(pintle_config::histogram_buckets()));
+        let exporter = Exporter::new(HISTOGRAMS.into_iter().chain(pintle_telemetry::histogram_buckets()));
         exporter.install().map_err(|error| io::Error::other(error.to_string()))?;
 
         let transport = InProcessTransport::default();

@@ -10,8 +10,9 @@ mod tests;
 
 use crate::settings_error::{PathProblem, SettingsError};
 use objects::{InvalidManifest, Objects};
-use pintle_config::{ConfigReloads, FeatureGates, Gate};
+use pintle_config::{FeatureGates, Gate};
 use pintle_meta::{Str, Value};
+use pintle_telemetry::ConfigReloads;
 use std::io;
 use std::path::{Path, PathBuf};
 

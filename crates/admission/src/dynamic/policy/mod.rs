@@ -15,12 +15,13 @@ use super::configurations::{BindingCandidate, PolicyCandidate};
 use super::context::{AdmissionContext, VersionedAttributes};
 use super::expression::{CompileError, Expression, Inputs};
 use super::matching::MatchResources;
+use super::metrics::ConditionMetrics;
 use crate::AdmissionRequest;
 use params::{ParamEndpoint, ParamError, ParamKind, ParamRef};
 use pintle_catalog::admission_expressions::{Compiler, Purpose};
-use pintle_config::ConditionMetrics;
+use pintle_context::{Step, Verdict};
 use pintle_meta::{Object, Status, Str, Value};
-use pintle_resources::{ResourceEndpoint, Step, Verdict};
+use pintle_resources::ResourceEndpoint;
 use std::sync::Arc;
 
 /// Cost from which an evaluation takes so long that other requests get the thread afterwards.

@@ -9,10 +9,10 @@ use crate::dynamic::Reinvocation;
 use crate::dynamic::configurations::PolicyCandidate;
 use crate::dynamic::context::AdmissionContext;
 use crate::dynamic::expression::BUDGET;
-use pintle_config::mutating_policy_checked;
+use crate::dynamic::metrics::mutating_policy_checked;
+use pintle_context::{Step, Verdict};
 use pintle_meta::status::Cause;
 use pintle_meta::{Object, Reason, Status, Str, Value};
-use pintle_resources::{Step, Verdict};
 use tokio::time::Instant;
 
 /// Errors of the policies that don't ignore their failures.

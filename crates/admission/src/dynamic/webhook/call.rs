@@ -4,9 +4,9 @@ use super::Webhook;
 use super::clients::CallError;
 use super::review::{self, Patch, Response};
 use crate::dynamic::context::{AdmissionContext, VersionedAttributes};
-use pintle_config::Sources;
+use pintle_context::{Step, Verdict};
 use pintle_meta::Status;
-use pintle_resources::{Step, Verdict};
+use pintle_sources::Sources;
 use pintle_transport::WebhookError;
 use tokio::time::Instant;
 

@@ -3,7 +3,7 @@
 
 use super::request_subject;
 use crate::{Attributes, Lister, Rejection, Validates};
-use pintle_config::MASTERS;
+use pintle_identity::MASTERS;
 use pintle_meta::Value;
 
 /// Signer of certificates for clients of the API server.

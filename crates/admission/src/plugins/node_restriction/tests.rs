@@ -3,7 +3,7 @@
 use super::*;
 use crate::WatchedResource;
 use crate::testing::{FakeLister, TestRequest, certificate_request};
-use pintle_config::NODES;
+use pintle_identity::NODES;
 
 const NODE: &str = r#"{"metadata":{"name":"n1","uid":"node-uid"}}"#;
 

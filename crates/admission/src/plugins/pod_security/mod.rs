@@ -5,14 +5,15 @@
 
 mod configuration;
 mod namespaces;
+mod recorder;
 
 use super::namespace_lifecycle::namespace_of;
 use crate::{Attributes, Finding, Lister, Operation, Rejection, Validates};
 use metrics::Counter;
 use pintle_catalog::pod_security::{Mode, Policy, Standard, describe, violations};
-use pintle_config::PodSecurityRecorder;
 use pintle_meta::field::aggregate;
 use pintle_meta::{FieldError, Value};
+use recorder::PodSecurityRecorder;
 use std::borrow::Cow;
 use std::sync::OnceLock;
 

@@ -2,10 +2,10 @@
 
 use crate::plugins::with_item;
 use pintle_catalog::fields::{definition, items_mut, set_at};
-use pintle_config::Sources;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_schema::Struct;
+use pintle_sources::Sources;
 
 /// Mount path. Client libraries read it from here.
 const PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";

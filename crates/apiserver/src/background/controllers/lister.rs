@@ -2,11 +2,10 @@
 
 use super::queue::{Queue, Synced};
 use futures_util::stream::{FuturesUnordered, StreamExt};
-use pintle_config::cache_status;
 use pintle_handlers::Server;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut, Status, Str, Value};
-use pintle_resources::{API_REGISTRATION_GROUP, ResourceEndpoint, decode_entry};
+use pintle_resources::{API_REGISTRATION_GROUP, ResourceEndpoint, cache_status, decode_entry};
 use pintle_schema::Resource;
 use pintle_storage::ClusterRevision;
 use pintle_watchcache::{

@@ -3,9 +3,9 @@
 //!
 //! Upstream: workqueue.TypedRateLimitingInterface
 
+use crate::background::work_queue::{WaitingItem, WorkQueue};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use parking_lot::Mutex;
-use pintle_config::{WaitingItem, WorkQueue};
 use pintle_meta::Status;
 use pintle_retry::{Backoff, Outage};
 use std::collections::{BTreeMap, BTreeSet};

@@ -7,10 +7,9 @@
 
 use super::{endpoint, named};
 use pintle_catalog::custom::{CLEANUP_FINALIZER, set_condition};
-use pintle_config::cache_status;
 use pintle_handlers::{Server, loopback};
 use pintle_meta::{Object, ObjectMut, Status, Str, Value};
-use pintle_resources::ResourceEndpoint;
+use pintle_resources::{ResourceEndpoint, cache_status};
 use pintle_retry::Outage;
 use pintle_schema::Resource;
 use pintle_storage::Revision;

@@ -13,11 +13,11 @@ mod deletion;
 mod names;
 mod state;
 
+use super::work_queue::WorkQueue;
 use api_services::{ApiServices, Edits};
 use futures_util::future::join_all;
 use parking_lot::Mutex;
-use pintle_config::{StartHook, WorkQueue};
-use pintle_handlers::{Server, loopback};
+use pintle_handlers::{Server, StartHook, loopback};
 use pintle_meta::{Status, Str, Value};
 use pintle_resources::{
     API_EXTENSIONS_GROUP, API_REGISTRATION_GROUP, CRD_PLURAL, CachedResource, CustomGroups, Group,

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::background::cleanup;
-use pintle_config::{DryRun, EndpointLabels, Scope, VerbLabel};
+use pintle_context::{DryRun, EndpointLabels, Scope, VerbLabel};
 use pintle_handlers::{loopback, test_server};
 use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut};

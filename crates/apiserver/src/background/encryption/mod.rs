@@ -7,8 +7,7 @@ mod retry;
 mod unmatched;
 
 use metrics::{Key, gauge};
-use pintle_config::StartHook;
-use pintle_handlers::Server;
+use pintle_handlers::{Server, StartHook};
 use std::sync::Arc;
 
 /// Publishes the configuration that is in use, and returns the loops.

@@ -2,10 +2,10 @@
 //!
 //! Upstream: controller.DynamicEncryptionConfigContent
 
-use pintle_config::ConfigReloads;
 use pintle_encryption::{ConfigError, ConfigFile, ReloadError};
 use pintle_handlers::Server;
 use pintle_retry::Backoff;
+use pintle_telemetry::ConfigReloads;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 

@@ -4,7 +4,7 @@
 
 use super::identity_lease::{IDENTITY, IDENTITY_LABEL, NAMESPACE};
 use super::ready;
-use pintle_config::WorkQueue;
+use crate::background::work_queue::WorkQueue;
 use pintle_handlers::{Server, all_objects, loopback};
 use pintle_meta::time::MicroTime;
 use pintle_meta::{Object, Status, Value};

@@ -3,9 +3,9 @@
 //! Upstream: lease.controller, apiserver.labelAPIServerHeartbeatFunc
 
 use super::{Renewals, peer_endpoint, ready, stopping, with_timeout};
-use pintle_config::micro_time;
 use pintle_handlers::{Server, loopback};
 use pintle_meta::{Status, Value, names};
+use pintle_sources::micro_time;
 use std::sync::Arc;
 use tokio::time::sleep_until;
 

@@ -14,9 +14,9 @@ mod identity_lease;
 mod peer_endpoint;
 mod server_key;
 
-use pintle_config::{StartHook, WorkQueue};
+use super::work_queue::WorkQueue;
 use pintle_handlers::key_prefixes::{MASTER_LEASES, PEER_LEASES};
-use pintle_handlers::{KeyCheck, Server};
+use pintle_handlers::{KeyCheck, Server, StartHook};
 use pintle_meta::Status;
 use pintle_retry::Outage;
 use pintle_storage::ClusterIndex;

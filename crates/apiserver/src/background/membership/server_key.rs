@@ -3,9 +3,9 @@
 //! can run in one cluster.
 
 use bytes::Bytes;
-use pintle_config::storage_status;
 use pintle_handlers::Server;
 use pintle_meta::{Object, ObjectMut, Status, Value};
+use pintle_resources::storage_status;
 use pintle_schema::{decode, form};
 use pintle_storage::{
     ClusterIndex, Compare, KeyRange, KeyValue, LeaseId, Op, OpResponse, RangeRequest, Relation, Revision,

@@ -5,8 +5,8 @@
 mod ip_addresses;
 mod node_ports;
 
+use super::work_queue::WorkQueue;
 use node_ports::LeakedPorts;
-use pintle_config::WorkQueue;
 use pintle_handlers::Server;
 use pintle_meta::Status;
 use pintle_retry::{Outage, OutageChange};

@@ -5,8 +5,9 @@
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use parking_lot::Mutex;
-use pintle_config::{AuditLogConfig, micro_time};
+use pintle_config::AuditLogConfig;
 use pintle_meta::time::MicroTime;
+use pintle_sources::micro_time;
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
 use std::io;

@@ -8,7 +8,8 @@ mod rotation;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use pintle_config::{AuditLogConfig, Sources};
+use pintle_config::AuditLogConfig;
+use pintle_sources::Sources;
 use rotation::RotatingFile;
 use std::borrow::Cow;
 use std::io::{self, Write};

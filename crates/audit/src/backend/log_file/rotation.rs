@@ -2,7 +2,8 @@
 
 use super::backups::Backups;
 use bytes::Bytes;
-use pintle_config::{AuditLogConfig, Sources};
+use pintle_config::AuditLogConfig;
+use pintle_sources::Sources;
 use std::fs::{DirBuilder, File, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};

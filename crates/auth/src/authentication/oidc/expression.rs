@@ -2,7 +2,7 @@
 
 use crate::authentication::configuration::Rule;
 use pintle_cel::{CALL_COST_MAX, DeclaredKind, DeclaredType, EvalError, Program, Val};
-use pintle_config::User;
+use pintle_identity::User;
 use pintle_meta::{Map, Str, Value};
 use std::sync::LazyLock;
 

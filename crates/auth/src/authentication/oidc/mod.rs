@@ -33,7 +33,8 @@ use super::{TokenAuthenticator, TokenError, TokenUser};
 use futures_util::future::{BoxFuture, join_all};
 use jwt_authenticator::JwtAuthenticator;
 use parking_lot::RwLock;
-use pintle_config::{EgressSelector, Sources};
+use pintle_config::EgressSelector;
+use pintle_sources::Sources;
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -2,7 +2,7 @@
 
 use super::expression::{self, EvaluationError};
 use crate::authentication::configuration::{ExtraMapping, JwtIssuer};
-use pintle_config::User;
+use pintle_identity::User;
 use pintle_meta::Value;
 use pintle_meta::field::go_quote;
 

@@ -8,8 +8,8 @@ use crate::authentication::jwt::{Algorithm, Claims, Json, Jwt};
 use crate::authentication::token::{intersect_audiences, quoted};
 use crate::authentication::{TokenAuthenticator, TokenError, TokenUser};
 use futures_util::future::BoxFuture;
-use pintle_config::Sources;
 use pintle_meta::field::go_quote;
+use pintle_sources::Sources;
 use std::sync::Arc;
 
 /// Accepts tokens of some issuers that one of the keys signed.

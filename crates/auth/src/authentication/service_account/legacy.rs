@@ -8,7 +8,7 @@ use super::user::{Extra, user};
 use crate::authentication::jwt::Claims;
 use crate::authentication::{TokenError, TokenUser};
 use aws_lc_rs::constant_time::verify_slices_are_equal;
-use pintle_config::service_account::split_user_name;
+use pintle_identity::service_account::split_user_name;
 use pintle_meta::{Object, Value, base64};
 use pintle_resources::ObjectInUse;
 use pintle_watchcache::Freshness;

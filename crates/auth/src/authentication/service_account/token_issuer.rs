@@ -6,7 +6,7 @@ use super::external_signer::{ExternalSigner, SignerError};
 use super::keys::Signer;
 use super::legacy;
 use pintle_config::ServiceAccountConfig;
-use pintle_config::service_account::user_name;
+use pintle_identity::service_account::user_name;
 use pintle_meta::{FieldError, Map, Object, Value};
 
 /// Shortest lifetime that can be requested, in seconds.

@@ -1,6 +1,6 @@
 //! Users of service accounts.
 
-use pintle_config::{User, service_account};
+use pintle_identity::{User, service_account};
 
 /// Further attributes of a token's user. Absent ones are "".
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

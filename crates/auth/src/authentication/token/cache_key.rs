@@ -10,7 +10,7 @@ use aws_lc_rs::hmac;
 use aws_lc_rs::rand::SystemRandom;
 
 /// Key of a token for certain audiences.
-pub(in crate::authentication) type CacheKey = pintle_config::TokenHash;
+pub(in crate::authentication) type CacheKey = pintle_identity::TokenHash;
 
 /// Secret of one cache. `Debug` prints only its algorithm.
 #[derive(Debug)]

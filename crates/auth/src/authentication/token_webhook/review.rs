@@ -2,7 +2,7 @@
 
 use crate::authentication::token::intersect_audiences;
 use crate::authentication::{TokenError, TokenUser};
-use pintle_config::User;
+use pintle_identity::User;
 use pintle_meta::{Map, Value};
 use pintle_transport::WebhookError;
 

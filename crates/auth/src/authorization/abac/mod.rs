@@ -10,7 +10,7 @@ pub use policy_file::PolicyFileError;
 
 use super::{Attributes, Authorizer, Evaluation, UserRules};
 use futures_util::future::BoxFuture;
-use pintle_config::User;
+use pintle_identity::User;
 use policy::Policy;
 use std::path::Path;
 

@@ -1,9 +1,9 @@
 //! One policy, and the requests that it allows.
 
 use crate::authorization::{Attributes, PolicyRule};
-use pintle_config::{AUTHENTICATED, User};
+use pintle_context::path_matches;
+use pintle_identity::{AUTHENTICATED, User};
 use pintle_meta::{Str, Value};
-use pintle_resources::path_matches;
 
 /// Matches every value.
 const ALL: &str = "*";

@@ -3,10 +3,10 @@
 //! Upstream: impersonation.processImpersonationHeaders
 
 use http::{HeaderMap, HeaderValue};
-use pintle_config::{User, unescaped_extra_key};
+use pintle_context::header_text;
+use pintle_identity::{User, unescaped_extra_key};
 use pintle_meta::Status;
 use pintle_meta::field::go_quote;
-use pintle_resources::header_text;
 use std::collections::BTreeMap;
 
 const PREFIX: &str = "impersonate-";

@@ -4,7 +4,7 @@
 
 use super::rights::{self, Rights};
 use crate::authorization::{Attributes, Authorization};
-use pintle_config::{NODE_PREFIX, User, service_account};
+use pintle_identity::{NODE_PREFIX, User, service_account};
 use pintle_meta::{Status, names};
 
 /// Extra attribute of a pod's token with the node of the pod.

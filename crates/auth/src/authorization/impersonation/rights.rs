@@ -4,7 +4,7 @@
 
 use super::mode::node_name;
 use crate::authorization::{Attributes, Authorization};
-use pintle_config::{ANONYMOUS, AUTHENTICATED, MASTERS, NODES, UNAUTHENTICATED, User, service_account};
+use pintle_identity::{ANONYMOUS, AUTHENTICATED, MASTERS, NODES, UNAUTHENTICATED, User, service_account};
 use pintle_meta::field::go_quote;
 use pintle_meta::{Status, names};
 

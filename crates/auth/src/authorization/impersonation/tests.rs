@@ -60,7 +60,7 @@ async fn constrained_modes_need_rights_to_the_request_and_to_the_user() {
         Some((Mode::UserInfo, groups))
     );
 
-    let masters = user("jane", &[pintle_config::MASTERS]);
+    let masters = user("jane", &[pintle_identity::MASTERS]);
     let all = [to_request, to_user[0], "impersonate:user-info groups system:masters"];
     assert_eq!(mode(&client, &masters, &all).await, None);
 

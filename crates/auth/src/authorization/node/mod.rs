@@ -19,7 +19,8 @@ mod tests;
 use super::{Attributes, Authorizer, Evaluation, PolicyRule, UserRules};
 use futures_util::future::BoxFuture;
 use node_objects::{NodeObjects, ObjectKind};
-use pintle_config::{FeatureGates, Gate, User};
+use pintle_config::{FeatureGates, Gate};
+use pintle_identity::User;
 use pintle_meta::{Object, Status};
 use pintle_watchcache::WatchCache;
 

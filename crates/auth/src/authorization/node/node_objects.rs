@@ -3,9 +3,8 @@
 use super::pod_references::PodReferences;
 use futures_util::future::join_all;
 use pintle_catalog::references::persistent_volume_secrets;
-use pintle_config::cache_status;
 use pintle_meta::{Status, Str, Value};
-use pintle_resources::{CachedResource, EntryMemo, indexed_field};
+use pintle_resources::{CachedResource, EntryMemo, cache_status, indexed_field};
 use pintle_watchcache::{Entry, Freshness, IndexedField, ListRequest, Snapshot, WatchCache};
 use std::sync::Arc;
 use std::time::Duration;

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::authorization::Decision;
-use pintle_config::NODES;
+use pintle_identity::NODES;
 use pintle_meta::selector::FieldSelector;
 use pintle_storage::memory::Memory;
 use pintle_storage::{Op, Storage, Txn};

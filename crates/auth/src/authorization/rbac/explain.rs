@@ -3,9 +3,9 @@
 use super::index::ALLOWED;
 use super::{Index, PolicyRule};
 use crate::authorization::{Attributes, Decision, Evaluation};
-use pintle_config::{ANONYMOUS, service_account};
+use pintle_context::{Sensitivity, Step};
+use pintle_identity::{ANONYMOUS, service_account};
 use pintle_meta::Str;
-use pintle_resources::{Sensitivity, Step};
 
 /// Returns whether the notes replace the reason of `evaluation`.
 pub(super) fn explain(
@@ -91,7 +91,7 @@ fn commands(attributes: &Attributes<'_>) -> Option<[String; 2]> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pintle_config::User;
+    use pintle_identity::User;
 
     #[test]
     fn commands_name_the_right_and_have_only_plain_words() {

@@ -8,10 +8,10 @@ use foldhash::HashSet;
 use foldhash::fast::RandomState;
 use imbl::GenericHashMap;
 use imbl::shared_ptr::DefaultSharedPtr;
-use pintle_config::{User, service_account};
+use pintle_context::ObjectRef;
+use pintle_identity::{User, service_account};
 use pintle_meta::field::{aggregate, go_quote};
 use pintle_meta::{GroupResource, Object, Str, Value};
-use pintle_resources::ObjectRef;
 use pintle_storage::Revision;
 use std::sync::{Arc, OnceLock};
 

@@ -2,9 +2,9 @@
 
 use crate::authorization::Attributes;
 use foldhash::HashMap;
+use pintle_context::path_matches;
 use pintle_meta::field::go_quote;
 use pintle_meta::{Str, Value};
-use pintle_resources::path_matches;
 
 /// Matches every verb, group, resource and path.
 pub(super) const ALL: &str = "*";
@@ -156,7 +156,7 @@ fn resource_matches(allowed: &str, resource: &str, subresource: &str) -> bool {
 mod tests {
     use super::*;
     use crate::authorization::rbac::missing;
-    use pintle_config::User;
+    use pintle_identity::User;
     use pintle_schema::yaml;
 
     pub(crate) fn rule(text: &str) -> PolicyRule {

@@ -70,7 +70,7 @@ impl Role {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pintle_config::User;
+    use pintle_identity::User;
 
     fn rule(group: &str, resource: &str) -> PolicyRule {
         let one = |text: &str| vec![Str::from(text)];

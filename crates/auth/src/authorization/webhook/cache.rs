@@ -2,10 +2,9 @@
 
 use super::review::ReviewStatus;
 use aws_lc_rs::digest::{SHA256, digest};
-use pintle_config::TtlCache;
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
-use pintle_watchcache::Caches;
+use pintle_watchcache::{Caches, TtlCache};
 use std::sync::Arc;
 use std::time::Duration;
 

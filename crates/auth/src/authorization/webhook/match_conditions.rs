@@ -1,11 +1,11 @@
 //! Match conditions: CEL expressions that decide which requests a webhook gets.
 
+use super::metrics::record_match_conditions;
 use super::review;
 use crate::authorization::Attributes;
 use pintle_cel::{
     CALL_COST_MAX, CompileError, DeclaredKind, DeclaredObject, DeclaredType, Environment, Program, Type, Val,
 };
-use pintle_config::record_match_conditions;
 use pintle_meta::Value;
 use pintle_meta::field::aggregate;
 use std::sync::{Arc, LazyLock};
@@ -170,8 +170,8 @@ fn set_default(object: &mut Value, name: &'static str, value: Value) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pintle_config::User;
-    use pintle_resources::RequestInfo;
+    use pintle_context::RequestInfo;
+    use pintle_identity::User;
 
     fn check(conditions: &[&str], attributes: &Attributes<'_>) -> Result<bool, String> {
         let conditions: Vec<_> = conditions.iter().map(|text| compile(text).unwrap()).collect();

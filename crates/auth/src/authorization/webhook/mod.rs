@@ -3,15 +3,18 @@
 
 mod cache;
 pub(super) mod match_conditions;
+mod metrics;
 mod review;
 
 use super::{Attributes, Authorizer, Decision, Evaluation, UserRules};
 use bytes::Bytes;
 use cache::{Key, ResponseCache};
 use futures_util::future::BoxFuture;
-use pintle_config::{AuthorizationWebhookConfig, EgressSelector, FailurePolicy, Network, Sources, User};
+use pintle_config::{AuthorizationWebhookConfig, EgressSelector, FailurePolicy, Network};
+use pintle_identity::User;
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
+use pintle_sources::Sources;
 use pintle_transport::{Kubeconfig, KubeconfigError, WebhookClient, WebhookRetry};
 use pintle_watchcache::Caches;
 use review::{ReviewError, ReviewStatus};

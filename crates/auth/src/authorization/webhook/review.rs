@@ -1,7 +1,7 @@
 //! SubjectAccessReview: the request to a webhook, and its response.
 
 use crate::authorization::Attributes;
-use pintle_config::User;
+use pintle_identity::User;
 use pintle_meta::selector::{FieldRequirement, LabelOperator, LabelRequirement};
 use pintle_meta::{Map, Str, Value};
 use pintle_transport::WebhookError;
@@ -207,8 +207,8 @@ fn list(texts: &[String]) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use pintle_context::RequestInfo;
     use pintle_meta::value::{parse, to_json};
-    use pintle_resources::RequestInfo;
 
     fn json(value: &Value) -> String {
         String::from_utf8(to_json(value)).unwrap()

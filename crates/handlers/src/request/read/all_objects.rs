@@ -1,9 +1,8 @@
 //! Lists for the server itself.
 
 use crate::server::Server;
-use pintle_config::cache_status;
 use pintle_meta::{Status, Value};
-use pintle_resources::{ResourceEndpoint, decode_entry};
+use pintle_resources::{ResourceEndpoint, cache_status, decode_entry};
 use pintle_watchcache::{Entry, Freshness, ListRequest};
 use std::sync::Arc;
 

@@ -2,9 +2,10 @@
 //! messages.
 
 use pintle_config::{FeatureGates, Gate};
+use pintle_context::Query;
 use pintle_meta::selector::{FieldSelector, LabelSelector};
 use pintle_meta::{FieldError, ResourceVersion, Status, Value};
-use pintle_resources::{Query, ResourceEndpoint};
+use pintle_resources::ResourceEndpoint;
 use std::time::Duration;
 
 /// `resourceVersionMatch`: how a resourceVersion applies.

@@ -6,10 +6,9 @@ use super::list_options::{ListOptions, ResourceVersionMatch, resource_version_in
 use super::selection_predicate::SelectionPredicate;
 use crate::request::respond::{ListMeta, ListPage, ResponseEncoder};
 use crate::server::Server;
-use pintle_config::cache_status;
 use pintle_meta::names::{dns1123_label, path_segment_name};
 use pintle_meta::{ResourceVersion, Status};
-use pintle_resources::ResourceEndpoint;
+use pintle_resources::{ResourceEndpoint, cache_status};
 use pintle_storage::{KeyRange, Revision};
 use pintle_watchcache::{
     Error as CacheError, Filter, Freshness, ListReader, ListRequest, Page, ResourceView,

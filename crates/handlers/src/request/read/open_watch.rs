@@ -4,8 +4,8 @@ use super::selection_predicate::SelectionPredicate;
 use crate::server::Server;
 use http::header::USER_AGENT;
 use pintle_auth::Authorized;
+use pintle_context::{ListedWatch, WatchClient};
 use pintle_meta::{Object, Str, Value};
-use pintle_resources::{ListedWatch, WatchClient};
 use pintle_storage::trace::shorten;
 
 /// Lists a watch of the resource with this storage prefix. `namespace` is "" for all.

@@ -5,9 +5,9 @@ use super::list_options::ListOptions;
 use super::watch_metrics::WatchMetrics;
 use super::watch_timer::{Due, WatchTimer};
 use crate::request::respond::ResponseEncoder;
+use crate::server::OpenWatch;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use pintle_config::OpenWatch;
 use pintle_flowcontrol::cpu::yield_while_busy;
 use pintle_meta::Status;
 use pintle_watchcache::{Delivery, EndReason, EventFormat, WatchEvent, Watcher};
@@ -28,7 +28,7 @@ pub(super) struct WatchEvents {
     encoder: Box<ResponseEncoder>,
     metrics: WatchMetrics,
     /// Its entry in the list of open watches.
-    _listed: Option<pintle_resources::ListedWatch>,
+    _listed: Option<pintle_context::ListedWatch>,
     /// Selectors that the watcher can't apply, because they need a conversion webhook.
     selection: Option<Arc<ConvertingSelection>>,
     /// Event whose object a webhook converts. It becomes `None` if it is not selected.
@@ -91,7 +91,7 @@ impl WatchEvents {
     }
 
     /// Keeps the entry in the list of open watches until this one ends.
-    pub(super) fn listed_as(self, listed: pintle_resources::ListedWatch) -> WatchEvents {
+    pub(super) fn listed_as(self, listed: pintle_context::ListedWatch) -> WatchEvents {
         WatchEvents { _listed: Some(listed), ..self }
     }
 

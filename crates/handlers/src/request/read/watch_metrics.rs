@@ -1,10 +1,10 @@
 //! Metrics of one watch.
 
-use crate::server::Server;
+use crate::server::{CommitTimes, Server};
 use metrics::{Counter, Histogram};
-use pintle_config::{ChangeOrigin, CommitTimes, Scope, UnsentChanges};
-use pintle_resources::{MeasuredRequest, Received};
+use pintle_context::{MeasuredRequest, Received, Scope};
 use pintle_storage::{ClusterIndex, Revision};
+use pintle_transport::{ChangeOrigin, UnsentChanges};
 use std::sync::Arc;
 use tokio::time::Instant;
 

@@ -15,8 +15,8 @@ pub(crate) use memory::{
 use crate::request::respond;
 use crate::server::Server;
 use pintle_auth::Unauthenticated;
+use pintle_context::{AuditAnnotations, MeasuredRequest, Query, Received, RequestInfo};
 use pintle_meta::Status;
-use pintle_resources::{AuditAnnotations, MeasuredRequest, Query, Received, RequestInfo};
 use pintle_transport::{ClientConnection, Incoming, LongTarget, Response, response};
 use std::sync::Arc;
 use std::time::Duration;

@@ -4,9 +4,9 @@ use super::negotiate::{Format, Negotiated, negotiate_error};
 use super::protobuf::enveloped;
 use bytes::Bytes;
 use http::{HeaderName, HeaderValue, header};
+use pintle_context::Warnings;
 use pintle_meta::value::{to_json, to_pretty_json};
 use pintle_meta::{Status, Value};
-use pintle_resources::Warnings;
 use pintle_transport::{Response, response};
 
 /// Header with the ID of a request in audit events.

@@ -289,7 +289,7 @@ fn shape(clause: &Clause) -> Option<As> {
 
 /// Value of `?pretty=` if set, else whether the user agent is a browser, curl or Wget.
 fn is_pretty(head: &Parts) -> bool {
-    let query = pintle_resources::Query::of(head);
+    let query = pintle_context::Query::of(head);
     if let Some(pretty) = query.first("pretty").filter(|text| !text.is_empty()) {
         return matches!(pretty, "1" | "t" | "T" | "true" | "TRUE" | "True");
     }

@@ -4,8 +4,9 @@
 //! Upstream: apiserver.crdHandler
 
 use crate::server::Server;
+use pintle_context::RequestInfo;
 use pintle_meta::Status;
-use pintle_resources::{RequestInfo, ResourceEndpoint, ServedResources};
+use pintle_resources::{ResourceEndpoint, ServedResources};
 use pintle_schema::resource::Verb;
 use std::sync::Arc;
 

@@ -4,9 +4,9 @@
 use crate::server::Server;
 use http::Method;
 use pintle_auth::Authorized;
-use pintle_config::storage_status;
 use pintle_encryption::{InventoryError, ScanAction};
 use pintle_meta::Status;
+use pintle_resources::storage_status;
 use pintle_transport::{Response, response};
 use std::sync::Arc;
 

@@ -5,11 +5,10 @@
 //! responses of single checks.
 
 use super::{measure, not_found};
-use crate::server::{FailingChecks, Server};
+use crate::server::{FailingChecks, Server, record_health_check};
 use pintle_auth::Authorized;
-use pintle_config::record_health_check;
+use pintle_context::Query;
 use pintle_meta::Status;
-use pintle_resources::Query;
 use pintle_storage::ClusterIndex;
 use pintle_transport::{Response, response};
 use std::borrow::Cow;

@@ -2,8 +2,8 @@
 
 use http::Method;
 use pintle_auth::{Attributes, Authorization};
-use pintle_config::User;
-use pintle_resources::{ObjectRef, Query, RequestInfo};
+use pintle_context::{ObjectRef, Query, RequestInfo};
+use pintle_identity::User;
 
 const HIDDEN: &str = "(hidden)";
 

@@ -5,7 +5,7 @@
 use crate::server::Server;
 use http::header;
 use pintle_auth::Authorized;
-use pintle_config::{DryRun, EndpointLabels, Scope, VerbLabel};
+use pintle_context::{DryRun, EndpointLabels, Scope, VerbLabel};
 use pintle_resources::ResourceEndpoint;
 use pintle_schema::resource::{Access, Verb};
 

@@ -19,8 +19,8 @@ use futures_util::future::BoxFuture;
 use http::header;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use pintle_auth::{Authorized, OPENID_CONFIGURATION_PATH, OPENID_KEYS_PATH};
+use pintle_context::UI_PATH;
 use pintle_meta::Status;
-use pintle_resources::UI_PATH;
 use pintle_transport::Response;
 use std::sync::{Arc, LazyLock};
 use tower_service::Service;
@@ -52,7 +52,7 @@ static ROUTER: LazyLock<Router> = LazyLock::new(|| {
         .route("/debug/admission/webhooks", handler(debug_webhooks::respond))
         .route("/debug/top", handler(super::top::respond))
         .route("/debug/encryption", handler(debug_encryption::respond))
-        .route(pintle_resources::TRACE_PATH, handler(super::debug_trace::respond))
+        .route(pintle_context::TRACE_PATH, handler(super::debug_trace::respond))
         .route(UI_PATH, handler(ui::respond))
         .route(&format!("{UI_PATH}{{*file}}"), handler(ui::respond))
         .fallback(handler(async |_, _| Ok(not_found())));

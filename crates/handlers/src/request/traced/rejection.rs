@@ -1,9 +1,9 @@
 //! Names the stage that has rejected a request, if none of its steps says so. Checks of the path, the body and
 //! the stored object record no steps, so the stage follows from the error that they return.
 
+use pintle_context::{Sensitivity, Stages, Step, Tracer, Verdict};
 use pintle_meta::status::Cause;
 use pintle_meta::{Reason, Status};
-use pintle_resources::{Sensitivity, Stages, Step, Tracer, Verdict};
 
 /// Records the step that has returned `status`. An error that several stages can return gets none.
 pub(super) fn report(stages: &Stages, status: &Status) {

@@ -21,9 +21,9 @@ use super::stages::mutating_admission::{self, Mutated};
 use super::stages::validating_admission::{self, Admitted};
 use super::stages::{escalation, field_manager, metadata, prepare, validate};
 use pintle_auth::Attributes;
+use pintle_context::check_object_name;
 use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_meta::{Object, ResourceVersion, Status, Str, Value};
-use pintle_resources::check_object_name;
 use pintle_schema::object_meta;
 
 /// How many generated names are tried.

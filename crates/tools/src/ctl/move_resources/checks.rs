@@ -4,7 +4,7 @@ use super::copy::{OBJECTS_PER_TXN, Pages, count, key_text};
 use super::error::MoveError::{self, Source, Target};
 use super::transfer::Transfer;
 use pintle_apiserver::SERVER_KEY_PREFIXES;
-use pintle_config::Sources;
+use pintle_sources::Sources;
 use pintle_storage::{KeyRange, KeyValue, Op, OpResponse, RangeRequest, Revision, Txn};
 
 /// Most revisions by which the target is raised. Each takes a write.

@@ -11,7 +11,7 @@ use super::packet::{CloseRequest, Data, DialRequest, PROXY, Packet, Payload};
 use crate::grpc::GrpcClient;
 use bytes::Bytes;
 use futures_util::stream;
-use pintle_config::Sources;
+use pintle_sources::Sources;
 use std::io;
 use std::pin::pin;
 use std::time::Duration;

@@ -5,7 +5,7 @@
 use super::in_flight::InFlightRequests;
 use crate::server::request_target::{HEAD_MAX, HEAD_SLACK, URI_MAX, escaped};
 use http::HeaderName;
-use pintle_config::Sources;
+use pintle_sources::Sources;
 use std::sync::LazyLock;
 
 /// Header that carries a long target. An empty value marks a request whose headers are too large. The name is random,

@@ -6,8 +6,8 @@
 //! ignored), the kernel resets the connection, and the client loses the part of the response that it has not read.
 
 use super::in_flight::InFlightRequests;
+use crate::server::UnsentChanges;
 use crate::server::timeouts::{HEAD_TIMEOUT, IDLE_TIMEOUT, LINGER_TIMEOUT, STALL_TIMEOUT, stalled};
-use pintle_config::UnsentChanges;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Value of the Date header, formatted once a second on each thread.
 
-use pintle_config::Sources;
+use pintle_sources::Sources;
 use std::cell::Cell;
 use std::time::{Duration, UNIX_EPOCH};
 

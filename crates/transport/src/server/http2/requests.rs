@@ -13,9 +13,9 @@ use crate::server::{ClientConnection, Handler, Response, ServeOptions, response}
 use http::header::EXPECT;
 use http::uri::Parts;
 use http::{Method, Request, Uri, Version};
-use pintle_config::Sources;
 use pintle_flowcontrol::memory::{ConnectionMemory, RequestMemory};
 use pintle_http2::{HeadTooLarge, Malformed, RequestHead};
+use pintle_sources::Sources;
 use std::sync::Arc;
 use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 

@@ -1,9 +1,9 @@
 //! Reads and writes of a connection, and the timeout for a client that does not read.
 
 use super::exchange::Exchange;
+use crate::server::UnsentChanges;
 use crate::server::timeouts::{LINGER_TIMEOUT, STALL_TIMEOUT, stalled};
 use futures_util::FutureExt;
-use pintle_config::UnsentChanges;
 use pintle_http2::ServerConnection;
 use std::future::poll_fn;
 use std::io;

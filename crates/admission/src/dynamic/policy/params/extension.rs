@@ -3,7 +3,7 @@
 
 use super::{ParamError, ParamRef};
 use parking_lot::Mutex;
-use pintle_config::{AUTHENTICATED, MASTERS, User};
+use pintle_identity::{AUTHENTICATED, MASTERS, User};
 use pintle_meta::{GroupVersionKind, Object, Str, Value};
 use pintle_resources::{Aggregation, ExtensionClient, ExtensionEvent};
 use std::collections::BTreeMap;

@@ -6,9 +6,11 @@ mod extension;
 
 use crate::dynamic::context::AdmissionContext;
 use extension::ExtensionParams;
-use pintle_config::cache_status;
+use pintle_context::ObjectRef;
 use pintle_meta::{GroupVersion, GroupVersionKind, LabelSelector, Object, Status, Str, Value};
-use pintle_resources::{EntryMemo, ExtensionClient, ObjectRef, ResourceEndpoint, decode_entry, decoded_size};
+use pintle_resources::{
+    EntryMemo, ExtensionClient, ResourceEndpoint, cache_status, decode_entry, decoded_size,
+};
 use pintle_schema::resource::Storage;
 use pintle_watchcache::{Entry, Freshness, ListRequest};
 use std::sync::{Arc, OnceLock};

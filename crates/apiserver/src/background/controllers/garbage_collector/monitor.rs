@@ -5,9 +5,8 @@
 use super::super::extensions;
 use super::super::lister::{Key, Lister, wait_for_resources};
 use super::{CATCH_UP_DELAY, Collector, VERBS};
-use pintle_config::cache_status;
 use pintle_meta::{GroupResource, Object, Status, Str, Value};
-use pintle_resources::{ExtensionClient, ExtensionEvent};
+use pintle_resources::{ExtensionClient, ExtensionEvent, cache_status};
 use pintle_storage::{ClusterRevision, Revision};
 use pintle_watchcache::{Delivery, Entry, EventKind, WatchEvent};
 use std::collections::{HashMap, HashSet};

@@ -3,9 +3,9 @@
 use super::super::{MASTER_LEASES, RETRY_DELAY, server_key};
 use futures_util::StreamExt;
 use pintle_catalog::validation::is_endpoint_ip;
-use pintle_config::storage_status;
 use pintle_handlers::Server;
 use pintle_meta::{Status, Value};
+use pintle_resources::storage_status;
 use pintle_storage::{
     Compare, Event, KeyRange, KeyValue, Op, RangeRequest, Storage, Txn, WatchRequest, WatchStream,
     WatchUpdate,

@@ -11,10 +11,11 @@ mod publish;
 
 use super::server_key::ServerKey;
 use super::{MASTER_LEASES, RETRY_DELAY, Renewals, ready, stopping, with_timeout};
+use crate::background::work_queue::WorkQueue;
 use keys::Changes;
 use objects::{Addresses, Ports};
 use pintle_catalog::validation::is_endpoint_ip;
-use pintle_config::{EndpointReconciler, WorkQueue};
+use pintle_config::EndpointReconciler;
 use pintle_handlers::Server;
 use pintle_meta::{Status, Value};
 use pintle_retry::Outage;

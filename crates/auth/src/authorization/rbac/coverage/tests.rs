@@ -1,7 +1,7 @@
 //! Comparisons with the definition, and their cost.
 
 use super::*;
-use pintle_resources::path_matches;
+use pintle_context::path_matches;
 
 fn texts(prefix: &str, count: usize) -> Vec<Str> {
     (0..count).map(|index| format!("{prefix}{index}").into()).collect()

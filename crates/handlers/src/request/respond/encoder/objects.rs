@@ -2,9 +2,9 @@
 
 use super::ResponseEncoder;
 use crate::request::respond::As;
-use pintle_config::cache_status;
 use pintle_flowcontrol::cpu::check_slice;
 use pintle_meta::{Status, Value};
+use pintle_resources::cache_status;
 use pintle_watchcache::{Entry, ListReader};
 use std::sync::Arc;
 use std::vec;

@@ -1,8 +1,9 @@
 //! The step of aggregation in the trace of a request.
 
 use http::StatusCode;
+use pintle_context::{ObjectRef, Sensitivity, Step, Tracer, Verdict};
 use pintle_meta::{GroupResource, Str};
-use pintle_resources::{API_REGISTRATION_GROUP, Extension, ObjectRef, Sensitivity, Step, Tracer, Verdict};
+use pintle_resources::{API_REGISTRATION_GROUP, Extension};
 use std::fmt::Display;
 
 /// Begins the step, which lasts until the head of the extension server's response.

@@ -22,9 +22,10 @@ use crate::server::Server;
 use pintle_admission::{AdmissionRequest, Attributes, Operation};
 use pintle_auth::Authorized;
 use pintle_catalog::catalog;
-use pintle_config::User;
+use pintle_context::{AuditAnnotations, AuditContext, RequestInfo, Warnings};
+use pintle_identity::User;
 use pintle_meta::{ObjectMut, Status, Value};
-use pintle_resources::{AuditAnnotations, AuditContext, RequestInfo, ResourceEndpoint, Warnings};
+use pintle_resources::ResourceEndpoint;
 use pintle_transport::{ClientConnection, KubeletAddress, Response};
 use std::sync::Arc;
 

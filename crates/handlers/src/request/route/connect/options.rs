@@ -2,9 +2,10 @@
 //! kube-apiserver does.
 
 use pintle_catalog::catalog;
+use pintle_context::{Query, RequestInfo};
 use pintle_meta::time::Time;
 use pintle_meta::{GroupVersionKind, Map, Status, Value};
-use pintle_resources::{Query, RequestInfo, ResourceEndpoint};
+use pintle_resources::ResourceEndpoint;
 use pintle_schema::resource::Access;
 use pintle_schema::types::{Special, Type};
 use pintle_schema::{Struct, decode};

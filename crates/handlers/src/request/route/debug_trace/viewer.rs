@@ -2,8 +2,8 @@
 
 use super::super::hidden_names;
 use pintle_auth::{Attributes, Authorization, Decision};
-use pintle_config::User;
-use pintle_resources::{ObjectRef, Sensitivity, Trace};
+use pintle_context::{ObjectRef, Sensitivity, Trace};
+use pintle_identity::User;
 
 /// Stages whose steps may quote the URL of the request.
 const QUOTING_STAGES: [&str; 4] = ["impersonation", "authorization", "second authorization", "response"];

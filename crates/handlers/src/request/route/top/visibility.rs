@@ -4,7 +4,7 @@ use super::scan::{Ranking, Scan};
 use super::{NamespaceUsage, ObjectUsage, Ranked, StorageReport};
 use crate::server::Server;
 use pintle_auth::Attributes;
-use pintle_config::User;
+use pintle_identity::User;
 
 pub(super) async fn report(server: &Server, viewer: &User, scan: Scan) -> StorageReport {
     StorageReport {

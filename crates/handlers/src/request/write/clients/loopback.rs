@@ -16,10 +16,12 @@ use crate::server::{LoopbackClient, Server};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http::HeaderValue;
-use pintle_config::{AUTHENTICATED, MASTERS, Sources, User};
+use pintle_context::{Query, RequestInfo, Warnings};
+use pintle_identity::{AUTHENTICATED, MASTERS, User};
 use pintle_meta::{Object, ObjectMut, Status, Str, Value};
-use pintle_resources::{Query, RequestInfo, ResourceEndpoint, Warnings};
+use pintle_resources::ResourceEndpoint;
 use pintle_schema::{decode, form, object_meta};
+use pintle_sources::Sources;
 use std::sync::{Arc, LazyLock};
 use tokio::time::Instant;
 

@@ -6,9 +6,10 @@ use crate::request::write::context::WriteContext;
 use crate::request::write::context::options::WriteOptions;
 use crate::request::write::verbs::apply::ApplyConfiguration;
 use crate::server::Server;
+use pintle_context::Query;
 use pintle_meta::value::to_json;
 use pintle_meta::{ObjectMut, Status, Value};
-use pintle_resources::{Query, ResourceEndpoint};
+use pintle_resources::ResourceEndpoint;
 use std::sync::Arc;
 
 /// Client of the server itself, as one field manager.

@@ -12,13 +12,11 @@ use crate::server::Server;
 use bytes::Bytes;
 use pintle_admission::{AdmissionRequest, Attributes, Operation};
 use pintle_auth::Authorized;
-use pintle_config::User;
+use pintle_context::{AuditAnnotations, AuditContext, Query, RequestInfo, Stages, Tracer, Warnings};
 use pintle_flowcontrol::cpu::yield_to_cohort;
+use pintle_identity::User;
 use pintle_meta::{GroupResource, Object, Status, Str, Value, names};
-use pintle_resources::{
-    AuditAnnotations, AuditContext, ConversionTable, Query, RequestInfo, ResourceEndpoint, Stages, Tracer,
-    Warnings,
-};
+use pintle_resources::{ConversionTable, ResourceEndpoint};
 use pintle_schema::resource::{NameRule, Storage};
 use pintle_schema::validation::object_meta::NameCheck;
 use pintle_schema::validation::{UserInfo, ValidationContext};

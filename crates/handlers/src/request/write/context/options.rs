@@ -2,8 +2,8 @@
 //! order.
 
 use pintle_admission::{Attributes, OperationOptions};
+use pintle_context::Query;
 use pintle_meta::{FieldError, List, Map, Status, Value};
-use pintle_resources::Query;
 use pintle_schema::validation::object_meta::field_manager_errors;
 
 /// Handling of unknown and duplicate fields.

@@ -6,8 +6,8 @@ use crate::request::write::stages::live::LiveObject;
 use crate::request::write::stages::mutating_admission::Mutated;
 use crate::request::write::stages::prepare::Prepared;
 use crate::request::write::stages::validate::Valid;
+use pintle_context::{ObjectRef, Sensitivity, Step, Verdict};
 use pintle_meta::{GroupResource, Object, Status, Str, Value};
-use pintle_resources::{ObjectRef, Sensitivity, Step, Verdict};
 use pintle_schema::managed_fields::{FieldSet, ManagedFields, PathElement};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -8,10 +8,10 @@ use crate::request::write::context::WriteContext;
 use crate::request::write::scale;
 use pintle_auth::rbac::Index;
 use pintle_auth::{Attributes, Decision, PolicyRule, rbac};
-use pintle_config::MASTERS;
+use pintle_context::{ObjectRef, Sensitivity, check_object_name};
+use pintle_identity::MASTERS;
 use pintle_meta::field::{aggregate, go_quote};
 use pintle_meta::{GroupResource, Object, Status, Str, Value};
-use pintle_resources::{ObjectRef, Sensitivity, check_object_name};
 use pintle_schema::object_meta::changes_only_garbage_collection;
 use std::collections::BTreeSet;
 

@@ -7,8 +7,8 @@
 
 use crate::request::write::context::{WriteContext, workload};
 use bytes::Bytes;
-use pintle_config::{cache_status, storage_status, undecodable_status};
 use pintle_meta::{Status, Value};
+use pintle_resources::{cache_status, storage_status, undecodable_status};
 use pintle_schema::form;
 use pintle_storage::{KeyRange, KeyValue, RangeRequest, Revision};
 use pintle_watchcache::{Error as CacheError, Freshness};

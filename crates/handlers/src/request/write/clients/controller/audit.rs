@@ -4,8 +4,8 @@ use crate::request::respond;
 use crate::request::write::context::WriteContext;
 use http::Method;
 use pintle_audit::{AuditRecord, AuditedRequest};
+use pintle_context::{AuditAnnotations, RequestInfo};
 use pintle_meta::{Status, Value};
-use pintle_resources::{AuditAnnotations, RequestInfo};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 

@@ -112,7 +112,7 @@ impl AddressAllocator<'_> {
         let endpoint = ip_address_endpoint(server)?;
         let view = server.cache.resource(endpoint.storage_prefix().ok_or(Failure::NoRange)?);
         let used = view.list(ListRequest::new(view.range(None), freshness)).await;
-        let used = used.map_err(|error| Failure::Rejected(pintle_config::cache_status(error)))?;
+        let used = used.map_err(|error| Failure::Rejected(pintle_resources::cache_status(error)))?;
 
         let is_free = |address: &IpAddr| used.get(&view.key(None, &address.to_string())).is_none();
         let candidates = range.candidates(&mut |below| server.sources.below(below));

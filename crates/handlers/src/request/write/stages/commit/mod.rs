@@ -17,9 +17,9 @@ use crate::request::write::changed_crd;
 use crate::request::write::context::{WriteContext, trace};
 use bytes::Bytes;
 use pintle_admission::{EncodedQuota, QuotaReservation};
-use pintle_config::storage_status;
 use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_meta::{Object, ResourceVersion, Status};
+use pintle_resources::storage_status;
 use pintle_storage::trace::{STAGE, shorten};
 use pintle_storage::{
     Compare, Error as StorageError, Op, Result as StorageResult, Revision, Txn, TxnResponse,

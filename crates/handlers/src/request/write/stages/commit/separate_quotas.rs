@@ -9,8 +9,8 @@ use super::{CommitOutcome, Put, quota};
 use crate::request::write::context::WriteContext;
 use crate::request::write::stages::live;
 use pintle_admission::{CountLimits, QuotaCharge};
-use pintle_config::storage_status;
 use pintle_meta::Status;
+use pintle_resources::storage_status;
 use pintle_storage::{Compare, RangeRequest, Revision, Txn};
 use std::ops::ControlFlow;
 

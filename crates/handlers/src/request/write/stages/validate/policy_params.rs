@@ -4,7 +4,7 @@
 use crate::request::write::clients::loopback;
 use crate::request::write::context::WriteContext;
 use pintle_auth::{Attributes, Decision, Evaluation};
-use pintle_config::{MASTERS, User};
+use pintle_identity::{MASTERS, User};
 use pintle_meta::{FieldError, GroupVersion, Status, Str, Value};
 
 /// API group of policies and bindings.

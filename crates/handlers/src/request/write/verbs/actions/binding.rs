@@ -10,8 +10,8 @@ use crate::request::write::stages::commit::{self, CommitOptions};
 use crate::request::write::stages::validating_admission::{self, AdmissionPermit};
 use crate::request::write::stages::{metadata, prepare};
 use pintle_config::{FeatureGates, Gate};
+use pintle_context::check_object_name;
 use pintle_meta::{Map, Object, ObjectMut, Status, Value};
-use pintle_resources::check_object_name;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Node of a pod, and what else a Binding sets.

@@ -19,9 +19,9 @@ use crate::request::write::stages::validating_admission::{self, AdmissionPermit}
 use crate::request::write::stages::{field_manager, metadata, prepare};
 use crate::request::write::verbs::delete::{self, DeleteOptions};
 use pintle_catalog::fields::set_at;
+use pintle_context::Query;
 use pintle_meta::status::{Cause, Details};
 use pintle_meta::{FieldError, Object, Reason, Status, Value};
-use pintle_resources::Query;
 
 /// The delete that an Eviction requests.
 struct EvictionRequest {

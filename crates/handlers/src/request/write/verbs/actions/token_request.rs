@@ -10,9 +10,10 @@ use crate::request::write::stages::{field_manager, metadata, mutating_admission,
 use crate::server::Server;
 use pintle_auth::{Authorized, BoundObject, NewToken, SignError, TokenIssuer, validate_token_request};
 use pintle_config::Gate;
+use pintle_context::{Warnings, check_object_name};
 use pintle_meta::time::Time;
 use pintle_meta::{FieldError, GroupResource, GroupVersion, GroupVersionKind, Object, Status, Value};
-use pintle_resources::{ResourceEndpoint, Warnings, check_object_name};
+use pintle_resources::ResourceEndpoint;
 use pintle_schema::decode::{set_field, zero};
 use pintle_schema::defaults;
 use pintle_schema::object_meta::set_meta;

@@ -8,9 +8,10 @@ use crate::request::respond;
 use crate::request::write::context::WriteContext;
 use crate::request::write::stages::live;
 use pintle_auth::{Attributes, Decision, Evaluation};
-use pintle_config::{Gate, storage_status};
+use pintle_config::Gate;
 use pintle_meta::Status;
 use pintle_meta::status::Details;
+use pintle_resources::storage_status;
 use pintle_storage::{Compare, KeyValue, Op, Revision, Txn};
 use pintle_transport::Response;
 

@@ -5,7 +5,7 @@
 use super::{WriteContext, with_status};
 use crate::request::write::clients::controller;
 use pintle_auth::{Attributes, Decision, Evaluation};
-use pintle_config::User;
+use pintle_identity::User;
 use pintle_meta::selector::{
     FieldRequirement, FieldSelector, LabelOperator, LabelRequirement, LabelSelector,
 };

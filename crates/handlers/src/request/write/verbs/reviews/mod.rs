@@ -11,8 +11,9 @@ use crate::request::write::stages::{
 };
 use crate::server::Server;
 use pintle_auth::{Authorized, review_token};
+use pintle_context::Warnings;
 use pintle_meta::{Object, Status, Value};
-use pintle_resources::{ResourceEndpoint, Warnings};
+use pintle_resources::ResourceEndpoint;
 use pintle_schema::object_meta;
 use pintle_transport::{Incoming, Response};
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 //! Upstream: selfsubjectreview.REST
 
 use super::WriteContext;
-use pintle_config::user_info;
+use pintle_identity::user_info;
 use pintle_meta::{Str, Value};
 
 /// The user of the request.

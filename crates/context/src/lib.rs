@@ -1,0 +1,35 @@
+//! Context that the stages of a request share: request info, query, client connection, the warnings of its
+//! response, what they add to its audit events and metrics, and their times and spans.
+//!
+//! Nothing here knows which resources are served, or decides about a request.
+
+mod audit_annotations;
+mod audit_context;
+mod header_text;
+mod metrics;
+mod object_name;
+mod query;
+mod received;
+mod request_info;
+mod stages;
+mod trace;
+mod warnings;
+
+pub use audit_annotations::AuditAnnotations;
+pub use audit_context::{AuditContent, AuditContext, remove_managed_fields};
+pub use header_text::header_text;
+pub use metrics::{
+    DryRun, EndpointLabels, EndpointMetrics, MeasuredRequest, RequestMetrics, Scope, SystemClient, VerbLabel,
+};
+pub use object_name::check_object_name;
+pub use query::Query;
+pub use received::Received;
+pub use request_info::{RequestInfo, path_matches};
+pub use stages::{
+    RecentRequests, RequestTrace, Stages, TRACE_PATH, UI_PATH, handler_span, is_polled_by_page,
+};
+pub use trace::{
+    Change, FinishedTrace, ListedWatch, Note, ObjectRef, OpenWatches, Purpose, RecordedStep, Sensitivity,
+    Step, Trace, Tracer, Traces, Verdict, WatchClient,
+};
+pub use warnings::Warnings;

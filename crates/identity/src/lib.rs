@@ -1,0 +1,97 @@
+//! Users, their well-known names and groups, and the credentials that a connection remembers.
+//!
+//! Nothing here knows of requests: `auth` decides which credential counts.
+
+mod client_certificate;
+mod last_token;
+pub mod service_account;
+mod user_info;
+
+pub use client_certificate::ClientCertificate;
+pub use last_token::{LastToken, TokenHash};
+pub use user_info::user_info;
+
+/// Group of all authenticated users.
+pub const AUTHENTICATED: &str = "system:authenticated";
+/// Group of anonymous users.
+pub const UNAUTHENTICATED: &str = "system:unauthenticated";
+/// Name of anonymous users.
+pub const ANONYMOUS: &str = "system:anonymous";
+/// Group of kubelets.
+pub const NODES: &str = "system:nodes";
+/// Prefix of the user names of kubelets, before the name of the node.
+pub const NODE_PREFIX: &str = "system:node:";
+/// Group that passes every authorization check.
+pub const MASTERS: &str = "system:masters";
+
+/// Key of an extra attribute in the name of a header, where it is percent-encoded.
+///
+/// Upstream: headerrequest.unescapeExtraKey
+pub fn unescaped_extra_key(name: &str) -> String {
+    // As in Go, one invalid escape leaves all as they are.
+    let is_escape = |rest: &str| rest.len() >= 2 && rest.bytes().take(2).all(|byte| byte.is_ascii_hexdigit());
+    if !name.split('%').skip(1).all(is_escape) {
+        return name.to_owned();
+    }
+
+    percent_encoding::percent_decode_str(name).decode_utf8_lossy().into_owned()
+}
+
+/// User of a request.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct User {
+    /// Unique among the users that exist at one time.
+    pub name: String,
+    /// Tells the user from an earlier one with the same name; "" if unknown.
+    pub uid: String,
+    /// In the order of the credential; a group may occur twice.
+    pub groups: Vec<String>,
+    /// Further attributes that the authenticator knows.
+    pub extra: Vec<(String, Vec<String>)>,
+}
+
+impl User {
+    /// Whether the user is in `group`.
+    pub fn is_in(&self, group: &str) -> bool {
+        self.groups.iter().any(|have| have == group)
+    }
+
+    /// The user with the group `system:authenticated`, unless it is anonymous.
+    ///
+    /// Upstream: group.AuthenticatedGroupAdder
+    #[must_use]
+    pub fn with_authenticated_group(mut self) -> User {
+        if self.name != ANONYMOUS && !self.is_in(AUTHENTICATED) && !self.is_in(UNAUTHENTICATED) {
+            self.groups.push(AUTHENTICATED.to_owned());
+        }
+        self
+    }
+
+    /// Name of the user's node if the user is a kubelet: `system:node:NAME` in the group `system:nodes`. It
+    /// can be empty: then the user is a kubelet whose node is not known, and must be rejected.
+    ///
+    /// Upstream: nodeidentifier.NodeIdentity
+    pub fn node_name(&self) -> Option<&str> {
+        let node = self.name.strip_prefix(NODE_PREFIX)?;
+        if self.is_in(NODES) { Some(node) } else { None }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn kubelets_have_the_name_and_the_group_of_nodes() {
+        for (name, group, node) in [
+            ("system:node:n1", NODES, Some("n1")),
+            ("system:node:", NODES, Some("")),
+            ("system:node:n1", MASTERS, None),
+            ("system:node", NODES, None),
+            ("n1", NODES, None),
+        ] {
+            let user = User { name: name.into(), groups: vec![group.into()], ..User::default() };
+            assert_eq!(user.node_name(), node, "{name} {group}");
+        }
+    }
+}
