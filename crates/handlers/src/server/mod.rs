@@ -2,17 +2,17 @@
 
 mod key_checks;
 pub mod key_prefixes;
-mod metrics;
+mod lifecycle;
+mod monitoring;
 mod shared_leases;
-mod shutdown;
 mod start_hooks;
 mod watch_termination;
 
 pub use key_checks::{KeyCheck, KeyChecks};
-pub use metrics::ServerMetrics;
-pub(crate) use metrics::{CommitTimes, InFlightGuard, record_health_check};
+pub use lifecycle::ShutdownSignals;
+pub use monitoring::ServerMetrics;
+pub(crate) use monitoring::{CommitTimes, InFlightGuard, record_health_check};
 pub(crate) use shared_leases::SharedLeases;
-pub use shutdown::ShutdownSignals;
 pub use start_hooks::StartHook;
 pub(crate) use start_hooks::StartHooks;
 pub(crate) use watch_termination::{OpenWatch, WatchTermination};
