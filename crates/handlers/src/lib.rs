@@ -12,8 +12,8 @@ pub use request::route::build_info;
 pub use request::write::clients::controller::{ControllerAuthorizer, ControllerClient};
 pub use request::write::clients::managed_loopback::ManagedLoopback;
 pub use server::{
-    KeyCheck, KeyChecks, Server, ServerMetrics, ServerParts, ShutdownSignals, StartHook, StorageHealth,
-    key_prefixes,
+    AccessControl, Allocations, Apis, Flows, KeyCheck, Lifecycle, Monitoring, Network, Server, ServerStorage,
+    ShutdownSignals, StartHook, StorageHealth, key_prefixes,
 };
 pub use test_server::test_server;
 

@@ -1,14 +1,15 @@
 //! A server without a listener, for the tests of this crate and of the loops above it.
 
 use crate::request::write::clients::loopback::Loopback;
-use crate::server::{Server, ServerMetrics, ServerParts, ShutdownSignals};
+use crate::server::{AccessControl, Apis, Flows, Lifecycle, Monitoring, Network, Server, ServerStorage};
 use pintle_admission::Admission;
 use pintle_auth::{Authentication, Authorization, Rbac};
 use pintle_config::{
     AdmissionConfig, AuthorizationConfig, AuthorizationMode, Build, Cidr, Config, Connections, StoredAs,
     TlsFiles, TlsVersion,
 };
-use pintle_resources::{Aggregation, ClusterServices, ServedResources};
+use pintle_encryption::Encryption;
+use pintle_resources::{Aggregation, ClusterServices};
 use pintle_sources::Sources;
 use pintle_storage::StorageClusters;
 use pintle_telemetry::Exporter;
@@ -38,27 +39,32 @@ pub fn test_server(
         Admission::new(&config.admission, config.feature_gates, &cache, &authorization, &services);
     let aggregation = Aggregation::new(&config.aggregation, &services);
     let kubelets = Kubelets::load(&Default::default(), &config.egress);
+    let encryption = Arc::new(Encryption::without_keys(&config.storage_prefix));
 
-    Arc::new(Server::new(ServerParts {
-        admission: admission.expect("default settings are valid"),
-        aggregation: aggregation.expect("default settings are valid"),
-        services,
-        kubelets: kubelets.expect("default settings are valid"),
-        loopback: &Loopback,
-        upgraded_connections: Default::default(),
-        audit: Default::default(),
-        authentication: Authentication::default(),
-        authorization,
-        rbac: Rbac::new(&cache),
-        served: ServedResources::new(&config.runtime_config, config.feature_gates, Sources.now()),
-        address: config.bind_address,
-        metrics: ServerMetrics::new(Exporter::new([])),
-        stopping: ShutdownSignals::default(),
-        encryption: Arc::new(pintle_encryption::Encryption::without_keys(&config.storage_prefix)),
+    Arc::new(Server {
+        sources: Sources,
+        access: AccessControl {
+            authentication: Authentication::default(),
+            authorization,
+            impersonation_modes: Default::default(),
+            rbac: Rbac::new(&cache),
+            admission: admission.expect("default settings are valid"),
+            audit: Default::default(),
+        },
+        flows: Flows::new(config.serving.concurrency),
+        apis: Apis::new(&config, &cache, &services, aggregation.expect("default settings are valid")),
+        storage: ServerStorage::new(storage, cache, encryption, config.expiry),
+        network: Network {
+            address: config.bind_address,
+            kubelets: kubelets.expect("default settings are valid"),
+            upgraded_connections: Default::default(),
+            loopback: &Loopback,
+        },
+        allocations: Default::default(),
+        lifecycle: Lifecycle::new(Default::default(), config.shutdown_watch_grace_period),
+        monitoring: Monitoring::new(Exporter::new([])),
         config,
-        storage,
-        cache,
-    }))
+    })
 }
 
 fn config() -> Config {

@@ -4,5 +4,5 @@ use pintle_handlers::Server;
 use std::sync::Arc;
 
 pub(super) async fn run(server: Arc<Server>) {
-    server.accounts.run().await;
+    server.flows.accounts.run().await;
 }

@@ -13,7 +13,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Reports the manifests that the start has loaded. Returns the loop that reloads them; `None` if no plugin
 /// has a directory.
 pub(super) fn start(server: Arc<Server>) -> Option<impl Future<Output = ()>> {
-    let loaded = server.admission.loaded_manifests();
+    let loaded = server.access.admission.loaded_manifests();
     if loaded.is_empty() {
         return None;
     }
@@ -29,7 +29,7 @@ async fn run(server: Arc<Server>) {
         tokio::time::sleep(POLL_INTERVAL).await;
 
         let shared = Arc::clone(&server);
-        match tokio::task::spawn_blocking(move || shared.admission.reload_manifests()).await {
+        match tokio::task::spawn_blocking(move || shared.access.admission.reload_manifests()).await {
             Ok(loads) => {
                 for load in loads {
                     report(&server, load);
@@ -68,5 +68,5 @@ fn export_hash(server: &Server, server_id: &str, plugin: &'static str, hash: &st
 
     let has_label = |key: &Key, value: &str| key.labels().any(|label| label.value() == value);
     let is_stale = |key: &Key| key.name() == METRIC && has_label(key, plugin) && !has_label(key, hash);
-    server.metrics.exporter.retain(|key| !is_stale(key));
+    server.monitoring.exporter.retain(|key| !is_stale(key));
 }

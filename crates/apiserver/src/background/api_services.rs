@@ -35,15 +35,15 @@ const FIRST_CHECKS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Adds the start hooks at once. The returned task runs until it is dropped.
 pub(super) fn run(server: Arc<Server>) -> impl Future<Output = ()> {
-    server.start_hooks.add(StartHook::ApiServiceRegistration);
-    server.start_hooks.add(StartHook::ApiServiceDiscovery);
+    server.lifecycle.start_hooks.add(StartHook::ApiServiceRegistration);
+    server.lifecycle.start_hooks.add(StartHook::ApiServiceDiscovery);
     watch_and_check(server)
 }
 
 async fn watch_and_check(server: Arc<Server>) {
-    server.cache.wait_ready().await;
+    server.storage.cache.wait_ready().await;
 
-    let api_services = CachedResource::new(&server.cache, API_REGISTRATION_GROUP, "apiservices");
+    let api_services = CachedResource::new(&server.storage.cache, API_REGISTRATION_GROUP, "apiservices");
     // Signals each change of the APIServices, and each check.
     let updates = Sender::new(());
     let changed = Notify::new();
@@ -60,17 +60,17 @@ async fn watch_and_check(server: Arc<Server>) {
 /// Without the wait for the first checks, each restart would show healthy extension servers as stale, and drop them
 /// from OpenAPI.
 async fn pass_start_hooks(server: &Server, updates: Receiver<()>) {
-    wait_until(updates.clone(), || server.aggregation.api_services().is_some()).await;
-    server.start_hooks.pass(StartHook::ApiServiceRegistration);
+    wait_until(updates.clone(), || server.apis.aggregation.api_services().is_some()).await;
+    server.lifecycle.start_hooks.pass(StartHook::ApiServiceRegistration);
 
     let is_checked = |extension: &Arc<Extension>| {
         extension.has_tried_documents() || extension.availability().is_some_and(|found| !found.is_available())
     };
-    let all_checked = wait_until(updates, || server.aggregation.extensions().iter().all(is_checked));
+    let all_checked = wait_until(updates, || server.apis.aggregation.extensions().iter().all(is_checked));
     if timeout(FIRST_CHECKS_TIMEOUT, all_checked).await.is_err() {
         tracing::info!("an extension server has not responded yet; starting without it");
     }
-    server.start_hooks.pass(StartHook::ApiServiceDiscovery);
+    server.lifecycle.start_hooks.pass(StartHook::ApiServiceDiscovery);
 }
 
 async fn sync_after_changes(
@@ -99,7 +99,7 @@ async fn sync_after_changes(
 
 async fn sync(server: &Server, api_services: &CachedResource) -> Result<(), Status> {
     let entries = api_services.list_with_unreadable(Freshness::Any).await?;
-    let previous = server.aggregation.api_services().unwrap_or_default();
+    let previous = server.apis.aggregation.api_services().unwrap_or_default();
 
     let mut objects = Vec::new();
     let mut unreadable = BTreeSet::new();
@@ -118,9 +118,9 @@ async fn sync(server: &Server, api_services: &CachedResource) -> Result<(), Stat
 
     // Controllers that delete objects wait until all resources are known.
     let has_all = unreadable.is_empty();
-    server.aggregation.sync(&objects, unreadable);
+    server.apis.aggregation.sync(&objects, unreadable);
     if has_all {
-        server.aggregation.synced_revision().set(entries.revision());
+        server.apis.aggregation.synced_revision().set(entries.revision());
     }
     Ok(())
 }
@@ -138,7 +138,7 @@ async fn check_all(server: &Server, updates: &Sender<()>) {
     let mut running: Vec<RunningCheck> = Vec::new();
 
     loop {
-        let extensions = server.aggregation.extensions();
+        let extensions = server.apis.aggregation.extensions();
 
         let is_removed = |check: &mut RunningCheck| {
             !extensions.iter().any(|extension| Arc::ptr_eq(extension, &check.extension))
@@ -174,7 +174,7 @@ async fn check(server: &Server, extension: Arc<Extension>, updates: &Sender<()>)
     let mut fetched: Option<Instant> = None;
 
     loop {
-        let service_changed = server.aggregation.services().next_change(&extension.service).await;
+        let service_changed = server.apis.aggregation.services().next_change(&extension.service).await;
         let availability = extension.check(Duration::ZERO).await;
         let is_available = availability.is_available();
 
@@ -209,7 +209,7 @@ async fn check(server: &Server, extension: Arc<Extension>, updates: &Sender<()>)
 }
 
 fn publish_documents(server: &Server) {
-    let extensions = server.aggregation.extensions();
+    let extensions = server.apis.aggregation.extensions();
     let documents = extensions
         .iter()
         .map(|extension| (format!("apis/{}/{}", extension.group, extension.version), extension.documents()));
@@ -224,11 +224,11 @@ fn publish_documents(server: &Server) {
 async fn report(server: &Arc<Server>, api_services: &CachedResource, updates: Receiver<()>) {
     let start_revision = api_services.view().last_change();
     let write_all = || keep_conditions_written(server, api_services, updates.clone(), start_revision);
-    let has_extensions = || !server.aggregation.extensions().is_empty();
+    let has_extensions = || !server.apis.aggregation.extensions().is_empty();
 
-    while !server.stopping.announced.is_cancelled() {
+    while !server.lifecycle.stopping.announced.is_cancelled() {
         let first_added = wait_until(updates.clone(), has_extensions);
-        if server.stopping.announced.run_until_cancelled(first_added).await.is_some() {
+        if server.lifecycle.stopping.announced.run_until_cancelled(first_added).await.is_some() {
             let last_removed = wait_until(updates.clone(), || !has_extensions());
             leader::lead(server, LEASE, write_all, last_removed).await;
         }
@@ -272,7 +272,7 @@ async fn write_conditions(
     start_revision: Revision,
 ) -> Result<(), Status> {
     let mut outcome = Ok(());
-    for extension in server.aggregation.extensions() {
+    for extension in server.apis.aggregation.extensions() {
         if let Err(status) = write_condition(server, api_services, &extension, start_revision).await
             && !matches!(status.code, 404 | 409)
         {

@@ -31,7 +31,7 @@ const RESYNC_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Updates the ConfigMap after each change of it or of a CA file, until the future is dropped.
 pub(super) async fn run(server: &Arc<Server>) {
-    let config_maps = CachedResource::new(&server.cache, "", "configmaps");
+    let config_maps = CachedResource::new(&server.storage.cache, "", "configmaps");
     let files = [&server.config.tls.client_ca, &server.config.authentication.front_proxy.client_ca];
     let files: Vec<&PathBuf> = files.into_iter().flatten().collect();
     let mut last = None;

@@ -40,7 +40,7 @@ pub(crate) async fn run(server: Arc<Server>, mut file: AuthorizationFile, factor
             Ok(None) => last_error = None,
             Ok(Some(authorizers)) => {
                 let count = authorizers.len();
-                server.authorization.replace(ControllerAuthorizer::before(authorizers));
+                server.access.authorization.replace(ControllerAuthorizer::before(authorizers));
 
                 tracing::info!(authorizers = count, "authorization config reloaded");
                 reloads.record(true, server.sources.since_epoch());

@@ -67,7 +67,7 @@ impl BootstrapObject {
     async fn is_unreadable(&self, server: &Server) -> bool {
         let Some(endpoint) = server.served().preferred(&self.group, &self.resource) else { return false };
         let Some(prefix) = endpoint.storage_prefix() else { return false };
-        let view = server.cache.resource(prefix);
+        let view = server.storage.cache.resource(prefix);
 
         let namespace = if endpoint.is_namespaced() { Some(self.object.namespace()) } else { None };
         match view.get(&view.key(namespace, self.object.name()), Freshness::Any).await {
@@ -114,7 +114,7 @@ pub(super) fn run(
 
     let hooks = wanted.iter().flat_map(BootstrapObject::start_hooks).chain(&OTHER_HOOKS);
     for hook in hooks {
-        server.start_hooks.add(*hook);
+        server.lifecycle.start_hooks.add(*hook);
     }
 
     ensure_all(server, wanted, flow_controller)
@@ -178,9 +178,9 @@ async fn start<'a>(
     queue: &WorkQueue,
     flow_controller: Option<&ConfigController>,
 ) -> Vec<&'a BootstrapObject> {
-    server.cache.wait_ready().await;
-    server.start_hooks.pass(StartHook::Informers);
-    server.start_hooks.pass(StartHook::StorageReadiness);
+    server.storage.cache.wait_ready().await;
+    server.lifecycle.start_hooks.pass(StartHook::Informers);
+    server.lifecycle.start_hooks.pass(StartHook::StorageReadiness);
 
     wait_for_keys(server, wanted).await;
 
@@ -206,8 +206,8 @@ async fn start<'a>(
     // Before the first allocation: Services of older versions may have ClusterIPs that are not allocated yet.
     repair::run_once(server).await;
 
-    server.start_hooks.pass(StartHook::ServiceIpRepair);
-    server.start_hooks.pass(StartHook::BootstrapObjects);
+    server.lifecycle.start_hooks.pass(StartHook::ServiceIpRepair);
+    server.lifecycle.start_hooks.pass(StartHook::BootstrapObjects);
     skipped
 }
 
@@ -225,7 +225,7 @@ async fn wait_for_keys(server: &Server, wanted: &[BootstrapObject]) {
             KeyCheck::Failed(missing) => missing.iter().all(|key| key.resource != resource),
             KeyCheck::Passed => true,
         };
-        server.key_checks.wait_for(server.storage.index_of(prefix), has_keys).await;
+        server.storage.key_checks.wait_for(server.storage.clusters.index_of(prefix), has_keys).await;
     }
 }
 
@@ -255,7 +255,7 @@ async fn create_in_order<'a>(
                 continue;
             }
             for hook in hooks {
-                server.start_hooks.pass(*hook);
+                server.lifecycle.start_hooks.pass(*hook);
             }
         }
     }

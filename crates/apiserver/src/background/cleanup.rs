@@ -15,7 +15,7 @@ const CHANGE_DELAY: Duration = Duration::from_secs(1);
 pub(super) async fn drop_unused_values(server: Arc<Server>) {
     loop {
         sleep(INTERVAL).await;
-        server.cache.caches().drop_unused().await;
+        server.storage.cache.caches().drop_unused().await;
     }
 }
 
@@ -28,9 +28,9 @@ pub(super) async fn forget_replaced_resources(server: Arc<Server>) {
         sleep(CHANGE_DELAY).await;
 
         let served = server.served();
-        server.admission.forget_replaced(&served);
-        server.conversions.forget_replaced(&served);
-        server.cache.remove_unused_prefixes(|prefix| is_of_deleted_crd(&server, prefix));
+        server.access.admission.forget_replaced(&served);
+        server.apis.conversions.forget_replaced(&served);
+        server.storage.cache.remove_unused_prefixes(|prefix| is_of_deleted_crd(&server, prefix));
     }
 }
 

@@ -30,16 +30,17 @@ const POLL_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Compacts each storage cluster by its own key and revisions.
 pub(super) async fn run(server: Arc<Server>) {
-    let used = server.storage.indexes().filter(|cluster| server.storage.is_used(*cluster));
+    let used = server.storage.clusters.indexes().filter(|cluster| server.storage.clusters.is_used(*cluster));
     let server = &*server;
-    join_all(used.map(|cluster| server.cache.restart_on_reload(move || run_for(server, cluster)))).await;
+    join_all(used.map(|cluster| server.storage.cache.restart_on_reload(move || run_for(server, cluster))))
+        .await;
 }
 
 /// Compacts at every interval, unless that is zero, and tells the watch cache of all compactions.
 async fn run_for(server: &Server, cluster: ClusterIndex) {
     let interval = server.config.compaction_interval;
-    let storage = &**server.storage.get(cluster);
-    let compacted = |revision| server.cache.cluster(cluster).set_compacted(revision);
+    let storage = &**server.storage.clusters.get(cluster);
+    let compacted = |revision| server.storage.cache.cluster(cluster).set_compacted(revision);
 
     let compacting = async {
         if !interval.is_zero() {

@@ -58,7 +58,7 @@ pub(super) async fn lead<F: Future<Output = ()>>(
     work: impl Fn() -> F,
     end: impl Future<Output = ()>,
 ) {
-    let _delays_the_shutdown = server.pre_shutdown_hooks.token();
+    let _delays_the_shutdown = server.lifecycle.pre_shutdown_hooks.token();
     let identity = identity(server);
     let mut candidate =
         Candidate { server, name, identity, observed: Observation::default(), is_holder: false };
@@ -81,7 +81,7 @@ pub(super) async fn lead<F: Future<Output = ()>>(
             sleep(POLL_INTERVAL).await;
         }
     };
-    server.stopping.announced.run_until_cancelled(select(pin!(terms), pin!(end))).await;
+    server.lifecycle.stopping.announced.run_until_cancelled(select(pin!(terms), pin!(end))).await;
 
     is_leader.set(0);
     let released = timeout(RELEASE_TIMEOUT, candidate.release()).await;

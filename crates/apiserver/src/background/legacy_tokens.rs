@@ -14,7 +14,7 @@ const ATTEMPTS: usize = 3;
 pub(super) async fn run(server: Arc<Server>) {
     let queue = WorkQueue::new("legacy_service_account_token_tracking_controller");
     loop {
-        let used = server.authentication.legacy_token_uses.next().await;
+        let used = server.access.authentication.legacy_token_uses.next().await;
         if let Err(status) = queue.run(label(&server, &used)).await {
             queue.retry();
             let UsedSecret { namespace, name, .. } = &used;

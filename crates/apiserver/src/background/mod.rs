@@ -48,7 +48,7 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
 
     let flow_controller = flow_control::ConfigController::new(server);
     spawn(bootstrap::run(shared(), flow_controller.clone()).boxed());
-    spawn(server.rbac.clone().run_informers().boxed());
+    spawn(server.access.rbac.clone().run_informers().boxed());
     spawn(storage_health::run(shared()).boxed());
     spawn(repair::run(shared()).boxed());
     spawn(compaction::run(shared()).boxed());

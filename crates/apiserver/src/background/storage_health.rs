@@ -13,15 +13,15 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Checks each storage cluster, and that the changes of roles arrive, at each interval.
 pub(super) async fn run(server: Arc<Server>) {
-    let reads = server.storage.indexes().map(|cluster| check_reads(&server, cluster));
+    let reads = server.storage.clusters.indexes().map(|cluster| check_reads(&server, cluster));
     tokio::join!(join_all(reads), check_watches(&server));
 }
 
 async fn check_watches(server: &Server) {
     loop {
         // Without progress notifications, a quiet watch looks like one that is behind.
-        if server.storage.for_prefix("roles").reports_progress() {
-            server.rbac.check_freshness().await;
+        if server.storage.clusters.for_prefix("roles").reports_progress() {
+            server.access.rbac.check_freshness().await;
         }
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
@@ -33,10 +33,10 @@ async fn check_reads(server: &Server, cluster: ClusterIndex) {
     let mut outage = Outage::default();
 
     loop {
-        let outcome = check(&**server.storage.get(cluster), health_timeout.max(ready_timeout)).await;
+        let outcome = check(&**server.storage.clusters.get(cluster), health_timeout.max(ready_timeout)).await;
         let health = verdict(&outcome, health_timeout);
         let readiness = verdict(&outcome, ready_timeout);
-        server.set_storage_health(cluster, StorageHealth { health, readiness });
+        server.storage.set_health(cluster, StorageHealth { health, readiness });
 
         match outage.record(&outcome) {
             Some(OutageChange::Began(error)) => {

@@ -23,7 +23,7 @@ pub(super) async fn sizes(server: Arc<Server>) {
             pause_after(read_size(server, cluster).await, interval).await;
         }
     };
-    join_all(server.storage.indexes().map(poll)).await;
+    join_all(server.storage.clusters.indexes().map(poll)).await;
 }
 
 /// Counts objects at each interval. Returns at once if the interval is zero.
@@ -48,7 +48,7 @@ async fn pause_after(outcome: Result<()>, interval: Duration) {
 }
 
 async fn read_size(server: &Server, cluster: ClusterIndex) -> Result<()> {
-    let size = server.storage.get(cluster).status().await?.size;
+    let size = server.storage.clusters.get(cluster).status().await?.size;
     #[expect(clippy::cast_precision_loss, reason = "metrics are floating-point numbers")]
     gauge!("apiserver_storage_size_bytes", "storage_cluster_id" => cluster.to_string()).set(size as f64);
     Ok(())
@@ -57,7 +57,7 @@ async fn read_size(server: &Server, cluster: ClusterIndex) -> Result<()> {
 async fn count_objects(server: &Server) -> Result<()> {
     for resource in pintle_catalog::catalog().resources() {
         let Some(storage) = &resource.storage else { continue };
-        let view = server.cache.resource(&storage.prefix);
+        let view = server.storage.cache.resource(&storage.prefix);
         if view.is_cached() {
             continue;
         }

@@ -12,7 +12,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// Runs until it is dropped.
 pub(super) async fn run(server: Arc<Server>) {
     loop {
-        server.cache.caches().set_total_limit(server.memory.capacity());
+        server.storage.cache.caches().set_total_limit(server.flows.memory.capacity());
         tokio::time::sleep(INTERVAL).await;
     }
 }

@@ -13,17 +13,17 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// Searches each cluster once. Waits for those that are down.
 pub(super) async fn warn(server: Arc<Server>) {
-    join_all(server.storage.indexes().map(|cluster| search(&server, cluster))).await;
+    join_all(server.storage.clusters.indexes().map(|cluster| search(&server, cluster))).await;
 }
 
 async fn search(server: &Server, cluster: ClusterIndex) {
-    let storage = &**server.storage.get(cluster);
+    let storage = &**server.storage.clusters.get(cluster);
     for (resource, prefix) in OverriddenResource::all() {
-        if server.storage.index_of(prefix) == cluster {
+        if server.storage.clusters.index_of(prefix) == cluster {
             continue;
         }
 
-        let view = server.cache.resource(prefix);
+        let view = server.storage.cache.resource(prefix);
         let objects = loop {
             match count(storage, &view).await {
                 Ok(objects) => break objects,
@@ -82,7 +82,7 @@ mod tests {
         let _halted = halt.drop_guard();
 
         for (prefix, objects) in [("events", 2), ("pods", 0), ("leases", 0)] {
-            assert_eq!(count(&*main, &server.cache.resource(prefix)).await, Ok(objects), "{prefix}");
+            assert_eq!(count(&*main, &server.storage.cache.resource(prefix)).await, Ok(objects), "{prefix}");
         }
     }
 }

@@ -24,16 +24,19 @@ use futures_util::future::{BoxFuture, LocalBoxFuture};
 use pintle_admission::{Admission, AdmissionConfigError};
 use pintle_audit::{Audit, AuditError};
 use pintle_auth::{
-    AuthenticationFileError, AuthorizationFileError, AuthorizerError, KeyFileError, PolicyFileError, Rbac,
-    TokenFileError,
+    AuthenticationFileError, AuthorizationFileError, AuthorizerError, KeyFileError, LastModes,
+    PolicyFileError, Rbac, TokenFileError,
 };
 use pintle_catalog::catalog;
 use pintle_config::Config;
 use pintle_encryption::{ConfigError, Encryption};
 use pintle_flowcontrol::memory::MemoryMonitor;
 use pintle_handlers::loopback::Loopback;
-use pintle_handlers::{RequestHandler, Server, ServerMetrics, ServerParts, ShutdownSignals};
-use pintle_resources::{Aggregation, ClusterServices, ServedResources, indexed_field};
+use pintle_handlers::{
+    AccessControl, Allocations, Apis, Flows, Lifecycle, Monitoring, Network, RequestHandler, Server,
+    ServerStorage, ShutdownSignals,
+};
+use pintle_resources::{Aggregation, ClusterServices, indexed_field};
 use pintle_schema::resource::Storage as ResourceStorage;
 use pintle_sources::Sources;
 use pintle_storage::{Storage, StorageClusters};
@@ -198,35 +201,40 @@ async fn start_and_serve(
         Admission::new(&config.admission, config.feature_gates, &cache, &authorization, &services)?;
     let aggregation = Aggregation::new(&config.aggregation, &services)?;
 
-    let server = Arc::new(Server::new(ServerParts {
-        admission,
-        aggregation,
-        services,
-        authentication: authenticators.authentication,
-        authorization,
-        rbac,
-        audit,
-        kubelets,
-        loopback: &Loopback,
-        upgraded_connections: UpgradedConnections::new(&tasks, &phases.close),
-        served: ServedResources::new(&config.runtime_config, config.feature_gates, Sources.now()),
-        address,
-        metrics: ServerMetrics::new(exporter),
-        stopping: ShutdownSignals { announced: stopping.announced, begun: phases.drain.clone() },
-        encryption,
+    let draining = ShutdownSignals { announced: stopping.announced, begun: phases.drain.clone() };
+    let server = Arc::new(Server {
+        sources: Sources,
+        access: AccessControl {
+            authentication: authenticators.authentication,
+            authorization,
+            impersonation_modes: LastModes::default(),
+            rbac,
+            admission,
+            audit,
+        },
+        flows: Flows::new(config.serving.concurrency),
+        apis: Apis::new(&config, &cache, &services, aggregation),
+        storage: ServerStorage::new(storage, cache, encryption, config.expiry),
+        network: Network {
+            address,
+            kubelets,
+            upgraded_connections: UpgradedConnections::new(&tasks, &phases.close),
+            loopback: &Loopback,
+        },
+        allocations: Allocations::default(),
+        lifecycle: Lifecycle::new(draining, config.shutdown_watch_grace_period),
+        monitoring: Monitoring::new(exporter),
         config,
-        storage,
-        cache,
-    }));
+    });
 
     let spawn = |work: BoxFuture<'static, ()>| {
         tasks.spawn(halt.clone().run_until_cancelled_owned(work));
     };
-    let stale_series = Arc::new(stale_series::StaleSeries::new(&server.cache));
+    let stale_series = Arc::new(stale_series::StaleSeries::new(&server.storage.cache));
     let _observed = scrape::observe(&server, Arc::clone(&stale_series));
     spawn(stale_series.run(Arc::clone(&server)).boxed());
     background::start(&server, &tasks, &halt);
-    spawn(replacements.clone().reload_clusters(Arc::clone(&server.cache)).boxed());
+    spawn(replacements.clone().reload_clusters(Arc::clone(&server.storage.cache)).boxed());
     spawn(left_behind::warn(Arc::clone(&server)).boxed());
 
     tasks.spawn(watch_files(tls.clone(), halt.clone()));
@@ -240,14 +248,14 @@ async fn start_and_serve(
 
     // A server on a simulated network must not depend on the memory of the real machine.
     if matches!(frontend, BoundFrontend::Port { .. }) {
-        let monitor = MemoryMonitor::new(Arc::clone(&server.memory), server.config.memory_limit);
+        let monitor = MemoryMonitor::new(Arc::clone(&server.flows.memory), server.config.memory_limit);
         spawn(monitor.run().boxed());
         spawn(cache_budget::run(Arc::clone(&server)).boxed());
     }
 
     // Last: no error can follow.
     let options = ServeOptions {
-        memory: Arc::clone(&server.memory),
+        memory: Arc::clone(&server.flows.memory),
         connections: server.config.connections,
         sources: server.sources,
         phases: phases.clone(),
@@ -274,26 +282,28 @@ async fn start_and_serve(
 
 /// Ends what has outlived the connections.
 async fn finish(server: &Server, tasks: &TaskTracker, halt: &CancellationToken) {
-    server.releases.close();
-    server.releases.wait().await;
+    server.allocations.releases.close();
+    server.allocations.releases.wait().await;
 
     halt.cancel();
     tasks.close();
     tasks.wait().await;
 
     // Last, because all requests have ended now.
-    server.audit.shutdown().await;
+    server.access.audit.shutdown().await;
 }
 
 async fn wait_started(server: &Server) {
     let is_ready = |cluster| {
-        let is_loaded = !server.storage.is_used(cluster) || server.cache.cluster(cluster).is_ready();
+        let is_loaded =
+            !server.storage.clusters.is_used(cluster) || server.storage.cache.cluster(cluster).is_ready();
         is_loaded
-            && server.key_checks.get(cluster).has_passed()
-            && server.storage_health(cluster).readiness.is_ok()
+            && server.storage.key_checks.get(cluster).has_passed()
+            && server.storage.health(cluster).readiness.is_ok()
     };
 
-    while !(server.start_hooks.have_all_passed() && server.storage.indexes().all(is_ready)) {
+    while !(server.lifecycle.start_hooks.have_all_passed() && server.storage.clusters.indexes().all(is_ready))
+    {
         tokio::time::sleep(READY_POLL_INTERVAL).await;
     }
 }

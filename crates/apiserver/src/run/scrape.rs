@@ -22,7 +22,7 @@ pub(super) fn observe(server: &Arc<Server>, stale_series: Arc<StaleSeries>) -> S
     create_series(server);
 
     let observed = Arc::downgrade(server);
-    server.metrics.exporter.before_scrape(move || {
+    server.monitoring.exporter.before_scrape(move || {
         if let Some(server) = observed.upgrade() {
             set_request_metrics(&server);
             set_object_metrics(&server);
@@ -58,17 +58,17 @@ fn create_series(server: &Server) {
     ];
     for (verb, scope) in all {
         let labels = EndpointLabels { verb, scope, dry_run: DryRun::No };
-        pods.metrics(&server.metrics.requests, labels).total(500, None).increment(0);
+        pods.metrics(&server.monitoring.requests, labels).total(500, None).increment(0);
     }
 }
 
 #[expect(clippy::cast_precision_loss, reason = "metrics are floating-point numbers")]
 fn set_request_metrics(server: &Server) {
-    for (kind, maximum) in server.metrics.in_flight.maximums() {
+    for (kind, maximum) in server.monitoring.in_flight.maximums() {
         gauge!("apiserver_current_inflight_requests", "request_kind" => kind).set(maximum as f64);
     }
 
-    let audit = server.audit.counts();
+    let audit = server.access.audit.counts();
     counter!("apiserver_audit_event_total").absolute(audit.events);
     for (plugin, lost) in [("log", audit.lost_by_log), ("webhook", audit.lost_by_webhook)] {
         if lost > 0 {
@@ -87,11 +87,14 @@ fn set_object_metrics(server: &Server) {
     let resources = custom.chain(pintle_catalog::catalog().resources());
     let resources: HashMap<String, _> =
         resources.map(|resource| (resource.group_resource().to_string(), resource)).collect();
-    server.metrics.exporter.retain(|key| resource_of(key).is_none_or(|name| resources.contains_key(&name)));
+    server
+        .monitoring
+        .exporter
+        .retain(|key| resource_of(key).is_none_or(|name| resources.contains_key(&name)));
 
     for resource in resources.values() {
         let Some(storage) = &resource.storage else { continue };
-        let view = server.cache.resource(&storage.prefix);
+        let view = server.storage.cache.resource(&storage.prefix);
         let name = resource.group_resource();
         let stats = view.stats();
         let labels = || {
@@ -133,8 +136,8 @@ fn resource_of(key: &Key) -> Option<String> {
 fn set_cache_metrics(server: &Server) {
     let served = server.served();
 
-    let mut sizes = server.cache.caches().sizes();
-    sizes.extend(server.cache.sizes());
+    let mut sizes = server.storage.cache.caches().sizes();
+    sizes.extend(server.storage.cache.sizes());
     sizes.push(("openapi", served.documents().size()));
     for (name, size) in sizes {
         gauge!("pintle_cache_entries", "cache" => name).set(size.entries as f64);
@@ -151,7 +154,7 @@ fn set_cache_metrics(server: &Server) {
 
 /// Circuit breakers of admission webhooks.
 fn set_webhook_metrics(server: &Server) {
-    for state in server.admission.webhook_states() {
+    for state in server.access.admission.webhook_states() {
         let labels = [
             ("configuration", state.configuration.to_string()),
             ("name", state.name.to_string()),
@@ -163,11 +166,11 @@ fn set_webhook_metrics(server: &Server) {
 
 /// Limits of the priority levels.
 fn set_level_metrics(server: &Server) {
-    if !server.flow_control.has_levels() {
+    if !server.flows.priority.has_levels() {
         return;
     }
 
-    for level in server.flow_control.levels() {
+    for level in server.flows.priority.levels() {
         for (metric, seats) in [
             ("apiserver_flowcontrol_nominal_limit_seats", level.limits.nominal),
             ("apiserver_flowcontrol_lower_limit_seats", level.limits.lower),
@@ -189,12 +192,12 @@ fn set_api_service_metrics(server: &Server) {
             is_unavailable.insert(format!("{}.{}", version.version, group.name), false);
         }
     }
-    for extension in server.aggregation.extensions() {
+    for extension in server.apis.aggregation.extensions() {
         is_unavailable.insert(extension.name.to_string(), !extension.is_available());
     }
 
     let exists = |key: &Key| key.labels().all(|name| is_unavailable.contains_key(name.value()));
-    server.metrics.exporter.retain(|key| key.name() != METRIC || exists(key));
+    server.monitoring.exporter.retain(|key| key.name() != METRIC || exists(key));
     for (name, is_unavailable) in is_unavailable {
         gauge!(METRIC, "name" => name).set(u8::from(is_unavailable));
     }

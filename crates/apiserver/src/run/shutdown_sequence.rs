@@ -17,15 +17,15 @@ pub(super) async fn run(server: &Server, requested: &CancellationToken, phases: 
     requested.cancelled().await;
 
     // Without a delay, both may be requested at once.
-    server.stopping.announced.cancel();
-    server.pre_shutdown_hooks.close();
-    if timeout(PRE_SHUTDOWN_TIMEOUT, server.pre_shutdown_hooks.wait()).await.is_err() {
+    server.lifecycle.stopping.announced.cancel();
+    server.lifecycle.pre_shutdown_hooks.close();
+    if timeout(PRE_SHUTDOWN_TIMEOUT, server.lifecycle.pre_shutdown_hooks.wait()).await.is_err() {
         tracing::warn!("endpoint or Lease of this server not removed in time; they expire");
     }
 
     tracing::info!("shutdown: no more requests are accepted; open requests finish");
     // `drain` is the same token.
-    server.stopping.begun.cancel();
+    server.lifecycle.stopping.begun.cancel();
     if !server.config.shutdown_send_retry_after {
         phases.close_port.cancel();
     }
@@ -34,7 +34,7 @@ pub(super) async fn run(server: &Server, requested: &CancellationToken, phases: 
         phases.requests.close();
         timeout(server.config.request_timeout, phases.requests.wait()).await.is_err()
     };
-    let (timed_out, watches) = tokio::join!(requests, server.watches.finish());
+    let (timed_out, watches) = tokio::join!(requests, server.lifecycle.watches.finish());
     if timed_out || watches > 0 {
         tracing::warn!(requests = phases.requests.len(), watches, "shutdown: closing open requests");
     }

@@ -103,11 +103,11 @@ impl StaleSeries {
 
     /// Makes one pass over all series. It waits only while the watch cache loads.
     pub(super) async fn expire(&self, server: &Server) {
-        server.metrics.requests.forget_dropped_resources();
+        server.monitoring.requests.forget_dropped_resources();
 
         match self.existing(server).await {
             Ok(existing) => {
-                server.metrics.exporter.expire(Instant::now().into_std(), |key| !existing.keeps(key))
+                server.monitoring.exporter.expire(Instant::now().into_std(), |key| !existing.keeps(key))
             }
             Err(status) => {
                 tracing::debug!(%status, "listing objects with metrics failed; keeping their series")
@@ -116,7 +116,7 @@ impl StaleSeries {
     }
 
     async fn existing(&self, server: &Server) -> Result<Existing<'_>, Status> {
-        let manifests = |phase| server.admission.manifest_names(phase);
+        let manifests = |phase| server.access.admission.manifest_names(phase);
         Ok(Existing {
             mutating: Phase::list(&self.mutating, manifests(AdmissionPhase::Admit)).await?,
             validating: Phase::list(&self.validating, manifests(AdmissionPhase::Validate)).await?,
@@ -291,13 +291,13 @@ mod tests {
             ("apiserver_envelope_encryption_key_id_hash_total", &[("key_id_hash", "old")], false),
             ("rest_client_requests_total", &[("host", "deleted")], false),
         ];
-        let exporter = &server.metrics.exporter;
+        let exporter = &server.monitoring.exporter;
         for (number, (name, labels, _)) in (1..).zip(cases) {
             let labels: Vec<Label> = labels.iter().map(Label::from).collect();
             with_local_recorder(exporter, || counter!(name, labels).increment(number));
         }
 
-        let running = Arc::new(StaleSeries::new(&server.cache)).run(Arc::clone(&server));
+        let running = Arc::new(StaleSeries::new(&server.storage.cache)).run(Arc::clone(&server));
         timeout(10 * INTERVAL, running).await.unwrap_err();
 
         let text = exporter.render(|_| true);

@@ -26,7 +26,7 @@ pub(super) struct Accounting(Meter);
 impl Accounting {
     pub(super) fn begin(server: &Server, received: &Received) -> Accounting {
         let key = key(&received.head.headers, &received.info);
-        Accounting(server.accounts.meter(key, &received.usage))
+        Accounting(server.flows.accounts.meter(key, &received.usage))
     }
 
     pub(super) fn authenticated(&mut self, user: &str) {

@@ -44,9 +44,13 @@ pub(super) async fn authenticate(
     received: &Received,
     warnings: &Warnings,
 ) -> Result<Identified, Status> {
-    let identified =
-        pintle_auth::authenticate(&server.authentication, server.config.feature_gates, received, warnings)
-            .await;
+    let identified = pintle_auth::authenticate(
+        &server.access.authentication,
+        server.config.feature_gates,
+        received,
+        warnings,
+    )
+    .await;
 
     // CVE-2023-44487: over HTTP/2, unauthenticated clients could cause much work at little cost. They get one
     // request for each connection.

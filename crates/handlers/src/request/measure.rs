@@ -33,7 +33,7 @@ impl Measurement {
         let request = Arc::clone(&received.measured);
         let agent = received.head.headers.get(header::USER_AGENT);
         let in_flight = if received.deadline.is_some() {
-            Some(server.metrics.in_flight.begin(received.info.is_read(), request.arrived))
+            Some(server.monitoring.in_flight.begin(received.info.is_read(), request.arrived))
         } else {
             None
         };

@@ -76,7 +76,7 @@ impl Handler for RequestHandler {
 
 impl AsRef<CpuScheduler> for RequestHandler {
     fn as_ref(&self) -> &CpuScheduler {
-        &self.0.cpu
+        &self.0.flows.cpu
     }
 }
 
@@ -116,10 +116,10 @@ async fn respond_to(
 
     let mut open = OpenRequest::begin(&server, &received, warnings);
     // Stages wait for their turns inside of the guards, so that the deadline also ends that wait.
-    let cpu = server.cpu.request(&received.usage, &received.client.cpu);
+    let cpu = server.flows.cpu.request(&received.usage, &received.client.cpu);
 
     // Authentication comes before all expensive work, so that unauthenticated requests stay cheap.
-    let login = PendingLogin::new(&server.audit, received);
+    let login = PendingLogin::new(&server.access.audit, received);
     let identified = {
         // Futures of stages are large: they are pinned, because each function that takes one would copy it.
         let work = pin!(authenticate(&server, login.request(), &open.warnings));
@@ -133,7 +133,7 @@ async fn respond_to(
         Outcome::Completed(Ok(identified)) => {
             let mut authenticated = identified.with_request(received);
             open.authenticated(&authenticated.user);
-            open.record = server.audit.open(&mut authenticated.received, Some(&authenticated.user));
+            open.record = server.access.audit.open(&mut authenticated.received, Some(&authenticated.user));
 
             if let Some(outcome) = audit_failure(&mut open).await {
                 outcome
@@ -153,11 +153,11 @@ async fn respond_to(
             return open.unauthenticated(&server, response);
         }
         Outcome::Panicked(message) => {
-            open.record = server.audit.open(&mut received, None);
+            open.record = server.access.audit.open(&mut received, None);
             Outcome::Panicked(message)
         }
         Outcome::TimedOut => {
-            open.record = server.audit.open(&mut received, None);
+            open.record = server.access.audit.open(&mut received, None);
             Outcome::TimedOut
         }
     };
@@ -199,7 +199,7 @@ async fn reject(server: &Server, failed: Unauthenticated, warnings: &Warnings) -
     let mut response = respond::status(&received.head, status);
     request_log::log_early_response(&received, response.status().as_u16());
 
-    if let Some(record) = server.audit.open(&mut received, None) {
+    if let Some(record) = server.access.audit.open(&mut received, None) {
         record.rejected(&mut response).await;
     }
     respond::finish(response, &received.audit_id, warnings)
@@ -216,8 +216,8 @@ async fn process(
 
     let acting = {
         let work = pin!(impersonate(
-            &server.authorization,
-            &server.impersonation_modes,
+            &server.access.authorization,
+            &server.access.impersonation_modes,
             server.config.feature_gates,
             authenticated
         ));
@@ -229,11 +229,11 @@ async fn process(
     let Ok(_permit) = flow_control::admit(&server, &acting.received, &acting.user).await else {
         return Ok(flow_control::too_many_requests());
     };
-    server.cpu.enter_flow(&acting.received.usage).await;
+    server.flows.cpu.enter_flow(&acting.received.usage).await;
 
     // Before routing, so that a forbidden request does not reveal what exists.
     let authorized = {
-        let work = pin!(authorize(&server.authorization, acting));
+        let work = pin!(authorize(&server.access.authorization, acting));
         stages.run("authorization", work).await
     };
 

@@ -101,7 +101,7 @@ impl OpenRequest {
 
         // After compression, which is a part of the work.
         let is_long_running = self.deadline.is_none();
-        response = respond::scheduled(&server.cpu, &self.usage, is_long_running, response);
+        response = respond::scheduled(&server.flows.cpu, &self.usage, is_long_running, response);
 
         response = respond::finish(response, &self.audit_id, &self.warnings);
         response = flow_control::finish(server, &self.head, &self.usage, response);
@@ -131,6 +131,11 @@ impl OpenRequest {
 
     fn end_traces(&mut self, server: &Server, response: &Response) {
         self.traced.responded(response);
-        self.trace.responded(&self.head, &self.audit_id, response.status(), &server.recent_requests);
+        self.trace.responded(
+            &self.head,
+            &self.audit_id,
+            response.status(),
+            &server.monitoring.recent_requests,
+        );
     }
 }

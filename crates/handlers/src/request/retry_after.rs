@@ -13,7 +13,7 @@ const EXEMPT: [&str; 4] = ["/readyz", "/livez", "/healthz", "/metrics"];
 ///
 /// Upstream: filters.WithRetryAfter
 pub(super) fn rejection(server: &Server, received: &Received) -> Option<Response> {
-    let is_closed = server.config.shutdown_send_retry_after && server.stopping.begun.is_cancelled();
+    let is_closed = server.config.shutdown_send_retry_after && server.lifecycle.stopping.begun.is_cancelled();
     if !is_closed || EXEMPT.iter().any(|exempt| received.info.path.starts_with(exempt)) {
         return None;
     }

@@ -51,7 +51,8 @@ impl TracedRequest {
         received: &Received,
         warnings: &Arc<Warnings>,
     ) -> TracedRequest {
-        let may_be_sampled = server.traces.is_sampling() && !is_polled_by_page(&received.info.path);
+        let may_be_sampled =
+            server.monitoring.traces.is_sampling() && !is_polled_by_page(&received.info.path);
         if !may_be_sampled && !received.head.headers.contains_key(HEADER) {
             return TracedRequest(None);
         }
@@ -71,7 +72,7 @@ impl TracedRequest {
             arrival: Sources.timestamp(),
             has_subresource: !received.info.subresource.is_empty(),
             started: received.measured.arrived,
-            audit_level: server.audit.level(received, None),
+            audit_level: server.access.audit.level(received, None),
         })))
     }
 
@@ -102,7 +103,8 @@ pub(super) async fn authenticated(server: &Server, request: &Authenticated) {
 async fn decide(server: &Server, request: &Authenticated) {
     let Authenticated { received, user, .. } = request;
     let is_requested = received.head.headers.contains_key(HEADER) && may_read_traces(server, user).await;
-    let purpose = if is_requested { Some(Purpose::Requested) } else { server.traces.sample(&user.name) };
+    let purpose =
+        if is_requested { Some(Purpose::Requested) } else { server.monitoring.traces.sample(&user.name) };
     if purpose.is_none() {
         received.stages.take_trace();
         return;
@@ -111,13 +113,13 @@ async fn decide(server: &Server, request: &Authenticated) {
     let tracer = received.stages.tracer();
     tracer.edit(|trace| trace.purpose = purpose);
     tracer.acts_as(&user.name);
-    report_audit_level(tracer, server.audit.level(received, Some(user)));
+    report_audit_level(tracer, server.access.audit.level(received, Some(user)));
 }
 
 /// This comes before flow control, so a client without the right must cause no read of storage.
 async fn may_read_traces(server: &Server, user: &User) -> bool {
     let info = RequestInfo { verb: "get".into(), path: TRACE_PATH.to_owned(), ..RequestInfo::default() };
-    server.authorization.allows_now(&Attributes::of_request(user, &info)).await
+    server.access.authorization.allows_now(&Attributes::of_request(user, &info)).await
 }
 
 impl Running {
@@ -134,7 +136,7 @@ impl Running {
             has_object = trace.has_object();
         });
         if has_no_user {
-            let purpose = self.server.traces.sample("");
+            let purpose = self.server.monitoring.traces.sample("");
             tracer.edit(|trace| trace.purpose = purpose);
             report_audit_level(tracer, self.audit_level);
         }
@@ -146,7 +148,7 @@ impl Running {
         self.report_response(response, has_object);
 
         let Some(trace) = self.stages.take_trace() else { return };
-        self.server.traces.add(FinishedTrace {
+        self.server.monitoring.traces.add(FinishedTrace {
             id: 0,
             audit_id: self.audit_id,
             method: self.method,
@@ -164,7 +166,7 @@ impl Running {
         let Some(flow) = self.usage.flow.get() else { return };
         let tracer = self.stages.tracer();
 
-        let mut step = if self.server.flow_control.has_levels() {
+        let mut step = if self.server.flows.priority.has_levels() {
             let mut step = tracer.report("flow control", format_args!("FlowSchema {}", flow.schema));
             step.note(Sensitivity::None, format_args!("priority level: {}", flow.level));
             step

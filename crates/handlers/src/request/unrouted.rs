@@ -18,7 +18,7 @@ pub(super) fn request_info(head: &Parts) -> Option<RequestInfo> {
 /// none, so that clients can't create series.
 pub(super) fn endpoint_metrics(server: &Server, head: &Parts) -> Arc<EndpointMetrics> {
     resource_metrics(server, head)
-        .unwrap_or_else(|| server.metrics.requests.path("", VerbLabel::of_method(&head.method)))
+        .unwrap_or_else(|| server.monitoring.requests.path("", VerbLabel::of_method(&head.method)))
 }
 
 fn resource_metrics(server: &Server, head: &Parts) -> Option<Arc<EndpointMetrics>> {
@@ -30,7 +30,7 @@ fn resource_metrics(server: &Server, head: &Parts) -> Option<Arc<EndpointMetrics
     if !info.subresource.is_empty() {
         endpoint = endpoint.with_subresource(&info.subresource)?;
     }
-    Some(endpoint.metrics(&server.metrics.requests, labels(head, &info)))
+    Some(endpoint.metrics(&server.monitoring.requests, labels(head, &info)))
 }
 
 /// Upstream: metrics.RecordDroppedRequest

@@ -1,6 +1,26 @@
-//! The two steps of a graceful shutdown.
+//! Start and graceful shutdown of a server.
 
+use super::start_hooks::StartHooks;
+use super::watch_termination::WatchTermination;
+use std::time::Duration;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+/// How far a server has started or stopped.
+pub struct Lifecycle {
+    /// Time at which this server started.
+    pub started: Instant,
+    /// Work that this server does once after its start.
+    pub start_hooks: StartHooks,
+    /// Phases of the shutdown, for requests and loops that end with one.
+    pub stopping: ShutdownSignals,
+    /// Tasks that undo what a running server has published, such as its endpoint. They start when the
+    /// shutdown is announced. Requests are served until they have ended.
+    pub pre_shutdown_hooks: TaskTracker,
+    /// Ends the open watches at shutdown, spread over the grace period.
+    pub watches: WatchTermination,
+}
 
 /// Shutdown signals for an API server.
 #[derive(Clone, Debug, Default)]
@@ -9,4 +29,17 @@ pub struct ShutdownSignals {
     pub announced: CancellationToken,
     /// Second step: no new connections are accepted, watches end, and requests in flight finish.
     pub begun: CancellationToken,
+}
+
+impl Lifecycle {
+    /// A server that starts now. On shutdown, its watches end over `watch_grace_period`.
+    pub fn new(stopping: ShutdownSignals, watch_grace_period: Duration) -> Lifecycle {
+        Lifecycle {
+            started: Instant::now(),
+            start_hooks: StartHooks::default(),
+            watches: WatchTermination::new(watch_grace_period, stopping.begun.clone()),
+            stopping,
+            pre_shutdown_hooks: TaskTracker::new(),
+        }
+    }
 }

@@ -19,7 +19,7 @@ const REUSE_DIVISOR: u32 = 20;
 /// Storage leases for writes of objects that expire. Only Events do, so all leases are of one storage
 /// cluster.
 #[derive(Debug)]
-pub struct SharedLeases {
+pub(crate) struct SharedLeases {
     ttl: Duration,
     reuse: Duration,
     current: Mutex<SharedLease>,
@@ -37,7 +37,7 @@ struct SharedLease {
 
 impl SharedLeases {
     /// No lease is granted until the first object needs one.
-    pub fn new(config: ExpiryConfig) -> SharedLeases {
+    pub(crate) fn new(config: ExpiryConfig) -> SharedLeases {
         let reuse = config.lease_reuse.min(config.ttl / REUSE_DIVISOR);
         SharedLeases { ttl: config.ttl, reuse, current: Mutex::default() }
     }
@@ -48,7 +48,7 @@ impl SharedLeases {
     ///
     /// # Errors
     /// Those of storage.
-    pub async fn get(&self, storage: &dyn Storage) -> Result<Option<LeaseId>> {
+    pub(crate) async fn get(&self, storage: &dyn Storage) -> Result<Option<LeaseId>> {
         if self.ttl.is_zero() {
             return Ok(None);
         }
@@ -70,7 +70,7 @@ impl SharedLeases {
     }
 
     /// Gives this lease to no more objects, because storage does not know it.
-    pub fn forget(&self, lease: LeaseId) {
+    pub(crate) fn forget(&self, lease: LeaseId) {
         let mut current = self.current.lock();
         if current.id.get() == Some(&lease) {
             *current = SharedLease::default();

@@ -104,7 +104,7 @@ pub(super) async fn sync_stored(server: &Arc<Server>, wanted: &[BootstrapObject]
 }
 
 async fn sync_all(server: &Arc<Server>, wanted: &[BootstrapObject]) -> Result<(), Status> {
-    let cached = CachedResource::new(&server.cache, API_REGISTRATION_GROUP, PLURAL);
+    let cached = CachedResource::new(&server.storage.cache, API_REGISTRATION_GROUP, PLURAL);
     let entries: Vec<_> = cached.list_with_unreadable(Freshness::Any).await?.iter().cloned().collect();
 
     for entry in entries {

@@ -87,7 +87,7 @@ async fn restart_keeps_hardened_roles_and_bindings_closed() {
     let tasks = TaskTracker::new();
     let halt = CancellationToken::new();
     let earlier = test_server(Arc::<Memory>::clone(&memory), &tasks, halt.clone());
-    earlier.cache.wait_ready().await;
+    earlier.storage.cache.wait_ready().await;
     for (resource, object) in [("clusterrolebindings", binding), ("clusterroles", role)] {
         let endpoint = earlier.served().preferred(RBAC, resource).unwrap();
         let creation = loopback::create(&earlier, &endpoint, parse(object.as_bytes()).unwrap());
@@ -125,7 +125,7 @@ pub(in crate::background) async fn bootstraps(memory: &Arc<Memory>, writes: u64)
     };
     if finished {
         let has_default_levels =
-            server.flow_control.levels().iter().any(|level| level.name == "workload-low");
+            server.flows.priority.levels().iter().any(|level| level.name == "workload-low");
         assert!(has_default_levels, "the server is ready before its priority levels are in effect");
     }
 

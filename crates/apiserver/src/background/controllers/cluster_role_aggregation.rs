@@ -20,11 +20,11 @@ const NAME: &str = "clusterrole-aggregation-controller";
 
 /// Fills the rules now and after each change of a ClusterRole.
 pub(in crate::background) async fn run(server: Arc<Server>) {
-    server.cache.wait_ready().await;
+    server.storage.cache.wait_ready().await;
 
     let client = ControllerClient { server: &server, name: NAME };
     let lister = Lister::built_in(&server, GROUP, "clusterroles");
-    let roles = CachedResource::new(&server.cache, GROUP, "clusterroles");
+    let roles = CachedResource::new(&server.storage.cache, GROUP, "clusterroles");
 
     // Any change can affect every aggregated role, so there is only one key.
     let queue = Queue::new("ClusterRoleAggregator");

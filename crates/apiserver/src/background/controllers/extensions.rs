@@ -16,7 +16,7 @@ const DISCOVERY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The resources that have all these verbs, each in its preferred version.
 pub(super) fn with_verbs(client: ControllerClient<'_>, verbs: &[&str]) -> Vec<ExtensionClient> {
-    let Some(api_services) = client.server.aggregation.api_services() else { return Vec::new() };
+    let Some(api_services) = client.server.apis.aggregation.api_services() else { return Vec::new() };
     let mut all = ExtensionClient::preferred(&api_services, &client.extension_user());
     all.retain(|extension| verbs.iter().all(|verb| extension.resource.has_verb(verb)));
     all

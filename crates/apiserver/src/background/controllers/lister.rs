@@ -54,7 +54,7 @@ impl Lister {
         Some(Lister {
             endpoint: ResourceEndpoint::new(Arc::clone(resource), version_index),
             prefix: storage.prefix.clone(),
-            view: server.cache.resource(&storage.prefix),
+            view: server.storage.cache.resource(&storage.prefix),
         })
     }
 
@@ -226,10 +226,10 @@ impl Lister {
 /// Waits until this server knows every resource that existed at `revision`. Another server may have stored
 /// objects for a CRD or an APIService that this one has not read yet.
 pub(super) async fn wait_for_resources(server: &Server, revision: ClusterRevision) -> Result<(), Status> {
-    server.crds.synced_revision().wait_for(server.crds.cached().view(), revision).await?;
+    server.apis.crds.synced_revision().wait_for(server.apis.crds.cached().view(), revision).await?;
 
     let api_services = Lister::built_in(server, API_REGISTRATION_GROUP, "apiservices");
-    server.aggregation.synced_revision().wait_for(&api_services.view, revision).await
+    server.apis.aggregation.synced_revision().wait_for(&api_services.view, revision).await
 }
 
 pub(super) fn remove_finalizer(object: &mut Value, finalizer: &str) {

@@ -33,17 +33,17 @@ const CONTROLLER_MANAGER_LEASE: &str = "kube-controller-manager";
 
 /// Runs until the shutdown is announced.
 pub(super) async fn run(server: Arc<Server>) {
-    server.cache.wait_ready().await;
+    server.storage.cache.wait_ready().await;
     // A leader without its keys would keep the work from servers that can do it.
-    server.key_checks.wait_for(ClusterIndex::MAIN, KeyCheck::has_passed).await;
+    server.storage.key_checks.wait_for(ClusterIndex::MAIN, KeyCheck::has_passed).await;
 
-    let work = || server.cache.restart_on_reload(|| run_without_controller_manager(&server));
+    let work = || server.storage.cache.restart_on_reload(|| run_without_controller_manager(&server));
     leader::lead(&server, LEASE, work, std::future::pending()).await;
 }
 
 /// Runs the controllers whenever there is no controller manager.
 async fn run_without_controller_manager(server: &Arc<Server>) {
-    let leases = CachedResource::new(&server.cache, "coordination.k8s.io", "leases");
+    let leases = CachedResource::new(&server.storage.cache, "coordination.k8s.io", "leases");
     let mut observed = Observation::default();
     let mut running = JoinSet::new();
     let mut was_held = None;

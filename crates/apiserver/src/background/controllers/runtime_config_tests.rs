@@ -76,7 +76,7 @@ impl Cluster {
         let halt = CancellationToken::new();
         let server = test_server(Arc::new(Memory::new()), &TaskTracker::new(), halt.clone());
         server.change_served(|_| ServedResources::new(&runtime_config, FeatureGates::default(), UNIX_EPOCH));
-        server.cache.wait_ready().await;
+        server.storage.cache.wait_ready().await;
 
         let mut loops = JoinSet::new();
         loops.spawn(crds::run(Arc::clone(&server)));

@@ -15,7 +15,7 @@ use std::sync::Arc;
 const NAME: &str = "default";
 
 pub(in crate::background) async fn run(server: Arc<Server>) {
-    server.cache.wait_ready().await;
+    server.storage.cache.wait_ready().await;
 
     let client = ControllerClient { server: &server, name: "service-account-controller" };
     let accounts = Lister::built_in(&server, "", "serviceaccounts");

@@ -159,8 +159,8 @@ impl Cluster {
         let halt = CancellationToken::new();
         let leader = test_server(Arc::<Memory>::clone(&storage), &TaskTracker::new(), halt.clone());
         let other = test_server(Arc::<Memory>::clone(&storage), &TaskTracker::new(), halt.clone());
-        leader.cache.wait_ready().await;
-        other.cache.wait_ready().await;
+        leader.storage.cache.wait_ready().await;
+        other.storage.cache.wait_ready().await;
 
         Cluster::run(storage, leader, other, halt).await
     }
@@ -178,8 +178,8 @@ impl Cluster {
         let halt = CancellationToken::new();
         let leader = test_server(clusters.clone(), &TaskTracker::new(), halt.clone());
         let other = test_server(clusters, &TaskTracker::new(), halt.clone());
-        leader.cache.wait_ready().await;
-        other.cache.wait_ready().await;
+        leader.storage.cache.wait_ready().await;
+        other.storage.cache.wait_ready().await;
 
         Cluster::run(second, leader, other, halt).await
     }
@@ -210,7 +210,7 @@ impl Cluster {
         self.crds_of_leader.shutdown().await;
 
         self.create("customresourcedefinitions", TABS).await;
-        assert!(self.other.crds.wait_for("example.com", "tabs").await.unwrap());
+        assert!(self.other.apis.crds.wait_for("example.com", "tabs").await.unwrap());
     }
 
     async fn resume_crds_later(&mut self) {

@@ -40,7 +40,7 @@ struct TokensController<'a> {
 
 /// Does nothing if the server has no key to sign tokens.
 pub(super) async fn run(server: Arc<Server>) {
-    let Some(issuer) = &server.authentication.token_issuer else { return };
+    let Some(issuer) = &server.access.authentication.token_issuer else { return };
     if issuer.external_signer().is_some() {
         tracing::warn!(
             "legacy token Secrets are not filled, because the external signer limits the lifetime of tokens"

@@ -126,7 +126,7 @@ async fn list_managed(
     server: &Server,
     served: &BTreeMap<Str, GroupVersion>,
 ) -> Result<BTreeSet<Str>, Status> {
-    let cached = CachedResource::new(&server.cache, API_REGISTRATION_GROUP, "apiservices");
+    let cached = CachedResource::new(&server.storage.cache, API_REGISTRATION_GROUP, "apiservices");
     let listed = cached.list_with_unreadable(Freshness::Latest).await?;
 
     let mut managed = BTreeSet::new();

@@ -164,7 +164,7 @@ async fn delete_objects(
     let Some(storage) = &resource.storage else { return Ok(()) };
     let stored = resource.versions.iter().position(|version| version.kind == storage.kind);
     let endpoint = ResourceEndpoint::new(Arc::clone(resource), stored.unwrap_or_default());
-    let view = server.cache.resource(&storage.prefix);
+    let view = server.storage.cache.resource(&storage.prefix);
 
     let mut seen = Revision::ZERO;
     loop {

@@ -45,20 +45,20 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 /// Adds the start hook at once. The returned task syncs CRDs until it is dropped.
 pub(super) fn run(server: Arc<Server>) -> impl Future<Output = ()> {
-    server.start_hooks.add(StartHook::CrdInformerSynced);
+    server.lifecycle.start_hooks.add(StartHook::CrdInformerSynced);
     watch_and_sync(server)
 }
 
 async fn watch_and_sync(server: Arc<Server>) {
     let queue = WorkQueue::new("crd_naming_condition_controller");
-    server.cache.wait_ready().await;
+    server.storage.cache.wait_ready().await;
 
-    let api_services = CachedResource::new(&server.cache, API_REGISTRATION_GROUP, "apiservices");
+    let api_services = CachedResource::new(&server.storage.cache, API_REGISTRATION_GROUP, "apiservices");
     let changed = Notify::new();
     let edits = Mutex::new(Edits::default());
 
     tokio::join!(
-        Informer::run(server.crds.cached().view(), |_| changed.notify_one()),
+        Informer::run(server.apis.crds.cached().view(), |_| changed.notify_one()),
         Informer::run(api_services.view(), |delivery| {
             let needs_sync = edits.lock().record(delivery);
             if needs_sync {
@@ -122,7 +122,7 @@ impl CrdController {
             if let Ok(is_waiting) = outcome {
                 tokio::select! {
                     () = changed.notified() => {}
-                    () = server.crds.next_own_write(), if is_waiting => {}
+                    () = server.apis.crds.next_own_write(), if is_waiting => {}
                     () = sleep(if is_waiting { NAMING_TIMEOUT } else { IDLE_TIMEOUT }) => {}
                 }
                 sleep_until(next).await;
@@ -130,7 +130,7 @@ impl CrdController {
                 queue.retry();
                 self.api_services = ApiServices::default();
                 sleep(RETRY_DELAY).await;
-                server.cache.wait_ready().await;
+                server.storage.cache.wait_ready().await;
             }
         }
     }
@@ -138,7 +138,7 @@ impl CrdController {
     /// Serves the resources of the CRDs as they are now, and accepts their names. True if another server has
     /// to accept some first.
     async fn update(&mut self, server: &Arc<Server>, edits: Edits) -> Result<bool, Status> {
-        let listed = server.crds.cached().list_with_unreadable(Freshness::Any).await?;
+        let listed = server.apis.crds.cached().list_with_unreadable(Freshness::Any).await?;
         let mut changed = Changes::default();
         self.read_crds(server, &listed, &mut changed).await;
         let has_all_crds = self.unreadable.is_empty();
@@ -148,9 +148,9 @@ impl CrdController {
         join_all(deletions).await;
 
         self.serve(server, &changed);
-        server.start_hooks.pass(StartHook::CrdInformerSynced);
+        server.lifecycle.start_hooks.pass(StartHook::CrdInformerSynced);
         if has_all_crds {
-            server.crds.synced_revision().set(listed.revision());
+            server.apis.crds.synced_revision().set(listed.revision());
         }
 
         // First, because admission may reject the status of another CRD for a long time.
@@ -247,13 +247,13 @@ impl CrdController {
         }
 
         let synced = self.crds.iter().map(|(name, state)| (name.clone(), state.synced()));
-        server.crds.set_synced(synced.collect());
+        server.apis.crds.set_synced(synced.collect());
 
         for storage in changed.outdated.iter().filter_map(|resource| resource.storage.as_ref()) {
-            server.cache.end_watches(&storage.prefix);
+            server.storage.cache.end_watches(&storage.prefix);
         }
         for storage in changed.gone.iter().filter_map(|resource| resource.storage.as_ref()) {
-            server.cache.remove_prefix(&storage.prefix);
+            server.storage.cache.remove_prefix(&storage.prefix);
         }
     }
 
@@ -281,7 +281,7 @@ impl CrdController {
 
         for name in names {
             let state = &self.crds[&name];
-            if !server.crds.is_own_write(state.revision) && state.since.elapsed() < NAMING_TIMEOUT {
+            if !server.apis.crds.is_own_write(state.revision) && state.since.elapsed() < NAMING_TIMEOUT {
                 is_waiting = true;
                 continue;
             }
@@ -341,7 +341,7 @@ impl CrdController {
 /// watches deliver them before they end. They can come through another storage watch than the CRD.
 async fn wait_for_deletions(server: &Server, resource: &Resource, revision: Revision) {
     let Some(storage) = &resource.storage else { return };
-    let view = server.cache.resource(&storage.prefix);
+    let view = server.storage.cache.resource(&storage.prefix);
     if view.stats().objects > 0
         && let Err(error) = view.wait_for_revision(revision).await
     {

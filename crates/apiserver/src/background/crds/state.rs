@@ -44,9 +44,9 @@ impl CrdState {
         entry: &Arc<Entry>,
         old: Option<&CrdState>,
     ) -> Result<CrdState, Status> {
-        let crd = server.crds.read(entry)?;
+        let crd = server.apis.crds.read(entry)?;
 
-        let resource = server.crds.cached().shared_resource();
+        let resource = server.apis.crds.cached().shared_resource();
         let stored = Arc::clone(entry);
         let source = Arc::new(move || match read_crd(&resource, &stored) {
             Ok(crd) => crd,

@@ -23,14 +23,14 @@ impl Cluster {
         let halt = CancellationToken::new();
         let tasks = TaskTracker::new();
         let server = test_server(storage, &tasks, halt.clone());
-        server.cache.wait_ready().await;
+        server.storage.cache.wait_ready().await;
         tasks.spawn(halt.clone().run_until_cancelled_owned(run(Arc::clone(&server))));
         tasks.spawn(
             halt.clone().run_until_cancelled_owned(cleanup::forget_replaced_resources(Arc::clone(&server))),
         );
 
         let cluster = Cluster { server, _shutdown: halt.drop_guard() };
-        while cluster.server.crds.wait_for("example.com", "none").await.is_err() {
+        while cluster.server.apis.crds.wait_for("example.com", "none").await.is_err() {
             tokio::task::yield_now().await;
         }
         cluster
@@ -53,7 +53,7 @@ impl Cluster {
 
     /// Endpoint of a custom resource, as a request finds it.
     async fn served(&self, plural: &str) -> Option<ResourceEndpoint> {
-        let is_served = self.server.crds.wait_for("example.com", plural).await.unwrap();
+        let is_served = self.server.apis.crds.wait_for("example.com", plural).await.unwrap();
         if !is_served {
             return None;
         }
@@ -98,7 +98,7 @@ async fn schema_of_an_unchanged_crd_is_freed_after_each_pause() {
     for name in ["a", "b", "c"] {
         let tabs = cluster.served("tabs").await.unwrap();
         let labels = EndpointLabels { verb: VerbLabel::Post, scope: Scope::Object, dry_run: DryRun::No };
-        tabs.metrics(&cluster.server.metrics.requests, labels);
+        tabs.metrics(&cluster.server.monitoring.requests, labels);
         loopback::create(&cluster.server, &tabs, named(name)).await.unwrap();
 
         let schema = Arc::downgrade(tabs.version().schema.open().unwrap().structural().unwrap());
@@ -168,7 +168,7 @@ async fn object_of_a_deleted_crd_is_never_stored() {
 #[tokio::test(start_paused = true)]
 async fn history_of_a_deleted_crd_leaves_although_a_request_has_held_it() {
     let cluster = Cluster::start(Arc::new(Memory::new())).await;
-    let cache = &cluster.server.cache;
+    let cache = &cluster.server.storage.cache;
     cluster.define("tabs", "Tab").await;
     let tabs = cluster.served("tabs").await.unwrap();
     loopback::create(&cluster.server, &tabs, named("a")).await.unwrap();
@@ -270,7 +270,7 @@ async fn own_crd_is_named_at_once_if_its_watch_event_comes_before_the_response_o
     sleep(NAMING_TIMEOUT / 4).await;
     assert!(cluster.server.served().preferred("example.com", "tabs").is_none());
 
-    cluster.server.crds.wrote(&endpoint(&cluster.server).unwrap().resource, response.revision);
+    cluster.server.apis.crds.wrote(&endpoint(&cluster.server).unwrap().resource, response.revision);
     sleep(NAMING_TIMEOUT / 4).await;
     assert!(cluster.server.served().preferred("example.com", "tabs").is_some());
 }

@@ -18,12 +18,12 @@ const PAUSE_FACTOR: u32 = 100;
 /// Counts until the future is dropped.
 pub(super) async fn run(server: &Server) {
     // The watch cache has the first claim on storage.
-    server.cache.wait_ready().await;
+    server.storage.cache.wait_ready().await;
 
     loop {
         let started = Instant::now();
         let mut pause = INTERVAL;
-        match server.encryption.count().await {
+        match server.storage.encryption.count().await {
             Ok(inventory) => {
                 pause = pause.max(started.elapsed() * PAUSE_FACTOR);
                 export(server, inventory);
@@ -34,7 +34,7 @@ pub(super) async fn run(server: &Server) {
             }
         }
 
-        let _are_outdated = timeout(pause, server.encryption.counts_outdated()).await;
+        let _are_outdated = timeout(pause, server.storage.encryption.counts_outdated()).await;
     }
 }
 
@@ -52,6 +52,6 @@ fn export(server: &Server, inventory: Inventory) {
         series.push(Key::from_parts(METRIC, labels));
     }
 
-    server.metrics.exporter.retain(|key| key.name() != METRIC || series.contains(key));
+    server.monitoring.exporter.retain(|key| key.name() != METRIC || series.contains(key));
     gauge!("pintle_encryption_last_count_timestamp_seconds").set(server.sources.since_epoch());
 }

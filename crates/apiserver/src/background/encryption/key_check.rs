@@ -22,10 +22,14 @@ const PAUSE_FACTOR: u32 = 4;
 
 /// Sets the checks to pending at once. The returned task ends when all have passed.
 pub(super) fn start(server: Arc<Server>) -> impl Future<Output = ()> + Send {
-    let clusters: Vec<ClusterIndex> =
-        server.storage.indexes().filter(|cluster| server.storage.is_used(*cluster)).collect();
+    let clusters: Vec<ClusterIndex> = server
+        .storage
+        .clusters
+        .indexes()
+        .filter(|cluster| server.storage.clusters.is_used(*cluster))
+        .collect();
     for cluster in &clusters {
-        server.key_checks.set(*cluster, KeyCheck::Pending);
+        server.storage.key_checks.set(*cluster, KeyCheck::Pending);
     }
 
     async move {
@@ -34,7 +38,7 @@ pub(super) fn start(server: Arc<Server>) -> impl Future<Output = ()> + Send {
 }
 
 async fn check_until_passed(server: &Server, cluster: ClusterIndex) {
-    server.cache.cluster(cluster).wait_ready().await;
+    server.storage.cache.cluster(cluster).wait_ready().await;
 
     let mut first_revision = None;
     let mut backoff = BACKOFF;
@@ -50,7 +54,7 @@ async fn check_until_passed(server: &Server, cluster: ClusterIndex) {
                         "encryption key is missing; the server is not ready until it has the key, or its values are deleted"
                     );
                 }
-                server.key_checks.set(cluster, KeyCheck::Failed(missing));
+                server.storage.key_checks.set(cluster, KeyCheck::Failed(missing));
             }
             // The health check of storage logs an outage.
             Err(error) => tracing::debug!(%cluster, %error, "check of the encryption keys failed; retrying"),
@@ -59,7 +63,7 @@ async fn check_until_passed(server: &Server, cluster: ClusterIndex) {
         sleep(backoff.next_delay().max(started.elapsed() * PAUSE_FACTOR)).await;
     }
 
-    server.key_checks.set(cluster, KeyCheck::Passed);
+    server.storage.key_checks.set(cluster, KeyCheck::Passed);
 }
 
 /// The keys that keep the server unready. `first_revision` is that of the cluster at the first call.
@@ -68,17 +72,17 @@ async fn check(
     cluster: ClusterIndex,
     first_revision: &mut Option<Revision>,
 ) -> Result<Vec<MissingKey>, Error> {
-    if !server.encryption.has_met_undecryptable() {
+    if !server.storage.encryption.has_met_undecryptable() {
         return Ok(Vec::new());
     }
 
     let revision = match *first_revision {
         Some(revision) => revision,
-        None => *first_revision.insert(server.storage.get(cluster).revision().await?),
+        None => *first_revision.insert(server.storage.clusters.get(cluster).revision().await?),
     };
 
     let mut missing = Vec::new();
-    for key in server.encryption.missing_keys(cluster, revision).await? {
+    for key in server.storage.encryption.missing_keys(cluster, revision).await? {
         if is_needed(server, cluster, &key.resource).await {
             missing.push(key);
         }
@@ -93,20 +97,20 @@ async fn check(
 /// Brings the values of a key that has just come back into the watch cache.
 async fn load_recovered(server: &Server, cluster: ClusterIndex, revision: Revision) -> Result<(), Error> {
     // First, because they add resources.
-    let crds = server.crds.cached().view();
+    let crds = server.apis.crds.cached().view();
     if crds.cluster() == cluster {
         crds.reload_undecryptable().await?;
 
         // With a damaged CRD the sync is never complete, so its timeout is no failure.
         let synced =
-            server.crds.synced_revision().wait_for(crds, ClusterRevision::new(cluster, revision)).await;
+            server.apis.crds.synced_revision().wait_for(crds, ClusterRevision::new(cluster, revision)).await;
         if let Err(status) = synced {
             tracing::debug!(%status, "not all CRDs are synced after the check of the encryption keys");
         }
     }
 
     for prefix in prefixes(server) {
-        let view = server.cache.resource(&prefix);
+        let view = server.storage.cache.resource(&prefix);
         if view.cluster() == cluster {
             view.reload_undecryptable().await?;
         }
@@ -120,13 +124,13 @@ async fn is_needed(server: &Server, cluster: ClusterIndex, resource: &GroupResou
     let served = server.served();
     let endpoint = served.preferred(&resource.group, &resource.resource);
     if let Some(prefix) = endpoint.as_ref().and_then(ResourceEndpoint::storage_prefix) {
-        let view = server.cache.resource(prefix);
+        let view = server.storage.cache.resource(prefix);
         return view.cluster() == cluster
             && view.is_cached()
             && served.is_served(&resource.group, &resource.resource);
     }
 
     // Its CRD may not be synced yet, or be unreadable itself.
-    let crd = server.crds.cached().get("", &resource.to_string(), Freshness::Any).await;
+    let crd = server.apis.crds.cached().get("", &resource.to_string(), Freshness::Any).await;
     cluster == ClusterIndex::MAIN && !matches!(crd, Ok(None))
 }

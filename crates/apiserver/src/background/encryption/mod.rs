@@ -16,7 +16,7 @@ pub(super) fn start(server: Arc<Server>) -> impl Future<Output = ()> + Send {
     if has_file {
         export_config_hash(&server);
         if server.config.encryption.automatic_reload {
-            server.start_hooks.pass(StartHook::EncryptionReload);
+            server.lifecycle.start_hooks.pass(StartHook::EncryptionReload);
         }
     }
     let checking_keys = key_check::start(Arc::clone(&server));
@@ -35,10 +35,10 @@ pub(super) fn start(server: Arc<Server>) -> impl Future<Output = ()> + Send {
 fn export_config_hash(server: &Server) {
     const METRIC: &str = "apiserver_encryption_config_controller_last_config_info";
 
-    let hash = server.encryption.config_hash();
-    let server_id_hash = server.encryption.server_id_hash().to_owned();
+    let hash = server.storage.encryption.config_hash();
+    let server_id_hash = server.storage.encryption.server_id_hash().to_owned();
     gauge!(METRIC, "apiserver_id_hash" => server_id_hash, "hash" => hash.clone()).set(1);
 
     let is_current = |key: &Key| key.labels().any(|label| label.value() == hash);
-    server.metrics.exporter.retain(|key| key.name() != METRIC || is_current(key));
+    server.monitoring.exporter.retain(|key| key.name() != METRIC || is_current(key));
 }

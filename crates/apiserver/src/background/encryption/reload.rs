@@ -47,7 +47,7 @@ pub(super) async fn run(server: &Server) {
         let hash = file.as_ref().ok().map(|file| file.hash().to_owned());
         rejected.take_if(|rejected| rejected.hash != hash);
 
-        let is_in_use = hash == Some(server.encryption.config_hash());
+        let is_in_use = hash == Some(server.storage.encryption.config_hash());
         if is_in_use || rejected.as_ref().is_some_and(|rejected| Instant::now() < rejected.retry_at) {
             continue;
         }
@@ -72,10 +72,10 @@ pub(super) async fn run(server: &Server) {
 }
 
 async fn reload(server: &Server, file: Result<ConfigFile, ConfigError>) -> Result<(), ReloadError> {
-    server.encryption.reload(&file?).await?;
+    server.storage.encryption.reload(&file?).await?;
 
     super::export_config_hash(server);
-    tracing::info!(hash = server.encryption.config_hash(), "encryption config reloaded");
+    tracing::info!(hash = server.storage.encryption.config_hash(), "encryption config reloaded");
     Ok(())
 }
 

@@ -24,10 +24,10 @@ pub(super) async fn run(server: &Server) {
 
     loop {
         let pause = backoff.next_delay().max(duration * PAUSE_FACTOR);
-        let is_requested = timeout(pause, server.encryption.retry_requested()).await.is_ok();
+        let is_requested = timeout(pause, server.storage.encryption.retry_requested()).await.is_ok();
 
         let started = Instant::now();
-        let outcome = server.encryption.retry(reload_all(server)).await;
+        let outcome = server.storage.encryption.retry(reload_all(server)).await;
         duration = if outcome.is_ok() { Duration::ZERO } else { started.elapsed() };
         if is_requested || outcome.is_ok() {
             backoff.reset();
@@ -56,7 +56,7 @@ enum MissingValue {
 async fn reload_all(server: &Server) -> Result<(), MissingValue> {
     let mut outcome = Ok(());
     for prefix in prefixes(server) {
-        let reloaded = match server.cache.resource(&prefix).reload_undecryptable().await {
+        let reloaded = match server.storage.cache.resource(&prefix).reload_undecryptable().await {
             Ok(None) => Ok(()),
             Ok(Some(reason)) => Err(MissingValue::Undecryptable(reason)),
             Err(source) => Err(MissingValue::Unreadable { prefix, source }),

@@ -16,7 +16,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 pub(super) async fn run(server: &Server) {
     let mut reported = None;
     loop {
-        server.cache.wait_ready().await;
+        server.storage.cache.wait_ready().await;
         match server.unmatched_encrypted_resources().await {
             Ok(unmatched) if reported.as_ref() == Some(&unmatched) => {}
             Ok(unmatched) => {
@@ -46,5 +46,5 @@ fn report(server: &Server, unmatched: &[GroupResource]) {
         );
     }
 
-    server.metrics.exporter.retain(|key| key.name() != METRIC || series.contains(key));
+    server.monitoring.exporter.retain(|key| key.name() != METRIC || series.contains(key));
 }

@@ -58,7 +58,7 @@ async fn remove_from(
     is_default: &impl Fn(&str, &str) -> bool,
 ) -> Result<(), Status> {
     let Some(endpoint) = server.served().preferred(GROUP, plural) else { return Ok(()) };
-    let resource = CachedResource::new(&server.cache, GROUP, plural);
+    let resource = CachedResource::new(&server.storage.cache, GROUP, plural);
 
     for object in list(&resource, Freshness::Any).await?.objects {
         if auto_update(&object) == Some(true) && !is_default(plural, object.name()) {

@@ -51,21 +51,21 @@ enum Progress {
 impl ConfigController {
     /// Returns `None` if priority and fairness is off.
     pub(super) fn new(server: &Arc<Server>) -> Option<Arc<ConfigController>> {
-        if !server.flow_control.has_levels() {
+        if !server.flows.priority.has_levels() {
             return None;
         }
 
         Some(Arc::new(ConfigController {
             server: Arc::clone(server),
-            levels: CachedResource::new(&server.cache, GROUP, LEVELS),
-            schemas: CachedResource::new(&server.cache, GROUP, SCHEMAS),
+            levels: CachedResource::new(&server.storage.cache, GROUP, LEVELS),
+            schemas: CachedResource::new(&server.storage.cache, GROUP, SCHEMAS),
             status: StatusWriter::default(),
         }))
     }
 
     /// Runs until the future is dropped.
     pub(super) async fn run(self: Arc<Self>) {
-        self.server.cache.wait_ready().await;
+        self.server.storage.cache.wait_ready().await;
 
         let changed = Notify::new();
         tokio::join!(
@@ -132,7 +132,7 @@ impl ConfigController {
 
         let levels = objects.levels.iter().map(|level| specs::level(level)).collect();
         let schemas = objects.schemas.iter().map(|schema| specs::schema(schema)).collect();
-        self.server.flow_control.configure(levels, schemas);
+        self.server.flows.priority.configure(levels, schemas);
 
         match failure {
             Some(status) => Err(status),

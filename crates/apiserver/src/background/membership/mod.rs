@@ -32,32 +32,32 @@ const READY_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Starts the loops that publish something. They end by themselves, and the server waits for them.
 pub(super) fn start(server: &Arc<Server>) {
-    server.pre_shutdown_hooks.spawn(endpoints::run(Arc::clone(server)));
+    server.lifecycle.pre_shutdown_hooks.spawn(endpoints::run(Arc::clone(server)));
     let shared = Arc::clone(server);
-    server.pre_shutdown_hooks.spawn(async move { peer_endpoint::run(&shared).await });
+    server.lifecycle.pre_shutdown_hooks.spawn(async move { peer_endpoint::run(&shared).await });
     let shared = Arc::clone(server);
-    server.pre_shutdown_hooks.spawn(async move { identity_lease::run(&shared).await });
+    server.lifecycle.pre_shutdown_hooks.spawn(async move { identity_lease::run(&shared).await });
 
     for hook in [StartHook::PeerEndpoint, StartHook::IdentityLease, StartHook::IdentityLeaseGarbageCollector]
     {
-        server.start_hooks.pass(hook);
+        server.lifecycle.start_hooks.pass(hook);
     }
 }
 
 /// Waits until the server is ready for the resources of its main storage cluster. Returns false if a shutdown
 /// begins before.
 async fn ready(server: &Server) -> bool {
-    let may_lack_keys = |cluster| match server.key_checks.get(cluster) {
+    let may_lack_keys = |cluster| match server.storage.key_checks.get(cluster) {
         KeyCheck::Passed => false,
         KeyCheck::Failed(_) => true,
         // A further cluster that is down must not hold up the endpoints.
-        KeyCheck::Pending => server.storage_health(cluster).readiness.is_ok(),
+        KeyCheck::Pending => server.storage.health(cluster).readiness.is_ok(),
     };
     let is_ready = || {
-        server.start_hooks.have_all_passed()
-            && server.storage_health(ClusterIndex::MAIN).readiness.is_ok()
-            && server.cache.is_ready()
-            && !server.storage.indexes().any(may_lack_keys)
+        server.lifecycle.start_hooks.have_all_passed()
+            && server.storage.health(ClusterIndex::MAIN).readiness.is_ok()
+            && server.storage.cache.is_ready()
+            && !server.storage.clusters.indexes().any(may_lack_keys)
     };
     let ready = async {
         while !is_ready() {
@@ -74,8 +74,8 @@ async fn ready(server: &Server) -> bool {
 /// Waits until a shutdown begins.
 async fn stopping(server: &Server) {
     tokio::select! {
-        () = server.stopping.announced.cancelled() => {}
-        () = server.stopping.begun.cancelled() => {}
+        () = server.lifecycle.stopping.announced.cancelled() => {}
+        () = server.lifecycle.stopping.begun.cancelled() => {}
     }
 }
 

@@ -37,7 +37,7 @@ impl ServerKey {
         let key = format!("{}{prefix}/{name}", server.config.storage_prefix);
         ServerKey {
             key: key.into(),
-            cluster: server.storage.index_of(prefix),
+            cluster: server.storage.clusters.index_of(prefix),
             object,
             lease: None,
             is_exclusive: false,
@@ -51,7 +51,7 @@ impl ServerKey {
     /// # Errors
     /// Those of storage.
     pub(super) async fn renew(&mut self, server: &Server) -> Result<(), Status> {
-        let storage = &**server.storage.get(self.cluster);
+        let storage = &**server.storage.clusters.get(self.cluster);
         let lease = storage.lease_grant(TTL, None).await.map_err(|error| storage_status(&error))?.id;
         let mut found = self.read(storage).await?;
 
@@ -100,7 +100,7 @@ impl ServerKey {
 
         let has_our_lease = Compare::new(self.key.clone(), Relation::Equal, Target::Lease(Some(lease)));
         let txn = Txn::new().when(has_our_lease).then(Op::delete(self.key.clone()));
-        server.storage.get(self.cluster).txn(txn).await.map_err(|error| storage_status(&error))?;
+        server.storage.clusters.get(self.cluster).txn(txn).await.map_err(|error| storage_status(&error))?;
         Ok(())
     }
 

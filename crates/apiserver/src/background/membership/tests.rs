@@ -38,9 +38,9 @@ impl TestServer {
         config.membership.hostname = format!("host-{host}");
         change(config);
 
-        server.cache.wait_ready().await;
-        server.start_hooks.pass(StartHook::BootstrapObjects);
-        server.set_storage_health(ClusterIndex::MAIN, StorageHealth { health: Ok(()), readiness: Ok(()) });
+        server.storage.cache.wait_ready().await;
+        server.lifecycle.start_hooks.pass(StartHook::BootstrapObjects);
+        server.storage.set_health(ClusterIndex::MAIN, StorageHealth { health: Ok(()), readiness: Ok(()) });
 
         let mut loops = JoinSet::new();
         loops.spawn(endpoints::run(Arc::clone(&server)));
@@ -52,7 +52,7 @@ impl TestServer {
     }
 
     async fn stop(mut self) {
-        self.server.stopping.announced.cancel();
+        self.server.lifecycle.stopping.announced.cancel();
         while self.loops.join_next().await.is_some() {}
         self.halt.cancel();
     }
@@ -363,7 +363,7 @@ async fn expired_identity_leases_are_deleted() {
     let tasks = TaskTracker::new();
     let halt = CancellationToken::new();
     let server = test_server(Arc::<Memory>::clone(&storage), &tasks, halt.clone());
-    server.cache.wait_ready().await;
+    server.storage.cache.wait_ready().await;
 
     expired_leases::delete_expired(&server).await.unwrap();
     let found = storage.range(RangeRequest::new(KeyRange::prefix("/registry/leases/"))).await.unwrap();

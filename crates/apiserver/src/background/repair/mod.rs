@@ -49,7 +49,7 @@ pub(super) async fn run(server: Arc<Server>) {
             |interval: Interval| tokio::time::sleep(server.sources.spread(interval.min, interval.jitter));
         tokio::select! {
             () = wait(interval) => {}
-            () = server.possible_leak.notified(), if interval == INTERVAL => wait(SHORT_INTERVAL).await,
+            () = server.allocations.possible_leak.notified(), if interval == INTERVAL => wait(SHORT_INTERVAL).await,
         }
         if !server.is_bootstrapped() {
             continue;

@@ -49,8 +49,8 @@ async fn interrupted(writes: u64, server_continues: bool) -> bool {
     };
     if server_continues {
         storage.unblock();
-        first.releases.close();
-        first.releases.wait().await;
+        first.allocations.releases.close();
+        first.allocations.releases.wait().await;
     }
 
     let next = test_server(BlockingStorage::new(&memory, u64::MAX), &tasks, halt.clone());

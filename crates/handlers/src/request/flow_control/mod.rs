@@ -47,12 +47,12 @@ pub(super) async fn admit(server: &Server, received: &Received, user: &User) -> 
         is_long_running: received.deadline.is_none(),
     };
     let classified =
-        server.flow_control.classify(&request, Arc::<Parts>::downgrade(&received.head), &received.usage);
+        server.flows.priority.classify(&request, Arc::<Parts>::downgrade(&received.head), &received.usage);
 
     // Before it queues, where it takes memory, too.
     receive::reserve_memory(received).map_err(|_| Rejection::Memory)?;
 
-    let is_busy = || server.cpu.is_contended() || server.memory.is_tight();
+    let is_busy = || server.flows.cpu.is_contended() || server.flows.memory.is_tight();
     classified.admit(wait_deadline(server, received), is_busy).await
 }
 

@@ -77,7 +77,13 @@ pub(super) async fn list(
 /// Components by name, with the source of their health.
 fn components(server: &Server) -> Vec<(String, HealthSource)> {
     let mut all = vec![("controller-manager".to_owned(), HealthSource::Port(10257))];
-    all.extend(server.storage.indexes().map(|cluster| (cluster.to_string(), HealthSource::Storage(cluster))));
+    all.extend(
+        server
+            .storage
+            .clusters
+            .indexes()
+            .map(|cluster| (cluster.to_string(), HealthSource::Storage(cluster))),
+    );
     all.push(("scheduler".to_owned(), HealthSource::Port(10259)));
     all
 }
@@ -91,7 +97,7 @@ fn is_selected(component: &Value, options: &ListOptions) -> bool {
 async fn component(server: &Server, name: &str, source: HealthSource) -> Value {
     let health = match source {
         HealthSource::Port(port) => probe(server, port).await,
-        HealthSource::Storage(cluster) => match server.storage_health(cluster).health {
+        HealthSource::Storage(cluster) => match server.storage.health(cluster).health {
             Ok(()) => Health::healthy("ok".to_owned()),
             Err(error) => Health { status: "False", error, ..Health::default() },
         },
@@ -112,8 +118,12 @@ async fn probe(server: &Server, port: u16) -> Health {
     };
 
     let exchange = async {
-        let response =
-            server.kubelets.send(Backend::Component, request).await.map_err(|error| error.to_string())?;
+        let response = server
+            .network
+            .kubelets
+            .send(Backend::Component, request)
+            .await
+            .map_err(|error| error.to_string())?;
         let (head, body) = response.into_parts();
         let body = Limited::new(body, RESPONSE_MAX).collect().await.map_err(|error| error.to_string())?;
         Ok((head.status, String::from_utf8_lossy(&body.to_bytes()).into_owned()))

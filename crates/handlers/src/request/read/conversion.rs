@@ -32,7 +32,7 @@ impl ConvertingSelection {
         }
 
         Some(Arc::new(ConvertingSelection {
-            conversions: server.conversions.clone(),
+            conversions: server.apis.conversions.clone(),
             endpoint: endpoint.clone(),
             selection: selection.clone(),
             is_metadata_only: false,

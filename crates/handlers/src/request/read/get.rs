@@ -29,7 +29,7 @@ pub(super) async fn get(
     check_object_name(&info.name)?;
 
     let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
-    let view = server.cache.resource(prefix);
+    let view = server.storage.cache.resource(prefix);
     let version = query.first("resourceVersion").unwrap_or_default();
     // Upstream's watch cache and its etcd storage return different errors for an invalid version.
     let version = if view.is_cached() {
@@ -72,7 +72,7 @@ pub(crate) async fn object(
     check_object_name(name)?;
 
     let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
-    let view = server.cache.resource(prefix);
+    let view = server.storage.cache.resource(prefix);
 
     let found = view.get(&view.key(namespace, name), Freshness::Latest).await.map_err(cache_status)?;
     found.entry.map(|entry| decode(endpoint, &entry)).transpose()
@@ -89,7 +89,7 @@ pub(crate) async fn objects(
     query: &Query,
 ) -> Result<Vec<Value>, Status> {
     let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
-    let view = server.cache.resource(prefix);
+    let view = server.storage.cache.resource(prefix);
 
     let options = ListOptions::read(query, endpoint, false)?;
     let mut found = ListQuery::new(server, &view, endpoint, Some(namespace), &options)?.read().await?;

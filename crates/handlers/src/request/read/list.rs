@@ -19,7 +19,7 @@ pub(super) async fn list(
     let query = &request.received.query;
     let options = ListOptions::read(query, endpoint, false)?;
     let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
-    let view = server.cache.resource(prefix);
+    let view = server.storage.cache.resource(prefix);
 
     let namespace = endpoint.namespace_of(&request.received.info);
     let list_query = ListQuery::new(server, &view, endpoint, namespace, &options)?;

@@ -28,5 +28,5 @@ pub(super) fn list(
         user_agent: shorten(user_agent.unwrap_or("no user agent")).into(),
         selects: Box::new(selects),
     };
-    server.open_watches.add(prefix, client)
+    server.monitoring.open_watches.add(prefix, client)
 }

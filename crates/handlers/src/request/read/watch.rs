@@ -46,7 +46,7 @@ pub(super) async fn watch(
     let encoder = ResponseEncoder::new(&server, &endpoint, negotiated, query)?;
 
     let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
-    let view = server.cache.resource(prefix);
+    let view = server.storage.cache.resource(prefix);
     let selection = SelectionPredicate::new(&endpoint, &view, &options);
     let namespace = endpoint.namespace_of(info).unwrap_or_default();
     let start = start(&options)?;
@@ -71,7 +71,7 @@ pub(super) async fn watch(
         Ok(_) if is_outdated(&server, &endpoint) => whole(Bytes::new()),
         Ok(watcher) => {
             let draining = request.received.client.draining.clone();
-            let open = server.watches.open();
+            let open = server.lifecycle.watches.open();
             let metrics = WatchMetrics::new(&server, &request.received, view.cluster());
             let events = WatchEvents::new(watcher, encoder, &options, timeout, draining, open, metrics)
                 .listed_as(listed)
@@ -80,7 +80,7 @@ pub(super) async fn watch(
             let usage = &request.received.usage;
             let flow = usage.flow.get().expect("flow control comes before routing");
             let memory = WatchMemory::new(&request.received.head);
-            Body::streamed(WatchBody { events, memory, cpu: server.cpu.body(flow, usage, true) })
+            Body::streamed(WatchBody { events, memory, cpu: server.flows.cpu.body(flow, usage, true) })
         }
         Err(CacheError::NotReady) => return Err(cache_status(CacheError::NotReady)),
         // As in kube-apiserver, errors after validation are events of a successful response.
@@ -117,7 +117,7 @@ fn over_websocket(server: &Server, head: &Parts, format: Format, events: Body) -
     let accepted = websocket::accept(&head.headers, protocol.map_or("", String::as_str))?;
 
     let message = if format == Format::Protobuf { binary } else { text };
-    Ok(server.upgraded_connections.serve(accepted, websocket::send(client, None, events, message)))
+    Ok(server.network.upgraded_connections.serve(accepted, websocket::send(client, None, events, message)))
 }
 
 /// Message without the length prefix, which WebSocket does not need.

@@ -42,7 +42,7 @@ impl WatchMetrics {
             scope,
             started: Instant::now(),
             cluster,
-            commits: Arc::clone(&server.metrics.commits),
+            commits: Arc::clone(&server.monitoring.commits),
             unsent: Arc::clone(&received.client.unsent_changes),
             usage: Arc::clone(&received.usage),
         }

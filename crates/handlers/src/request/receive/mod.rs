@@ -65,7 +65,7 @@ pub(crate) fn receive(
 
     let timeout = timeout(server.config.request_timeout, &info, &query);
     let annotations =
-        if server.audit.is_enabled() { AuditAnnotations::enabled() } else { Default::default() };
+        if server.access.audit.is_enabled() { AuditAnnotations::enabled() } else { Default::default() };
 
     // Boxed, because it is moved through the futures of all stages.
     let mut received = Box::new(Received {

@@ -33,7 +33,7 @@ pub(super) fn extension_of(server: &Server, path: &str) -> Result<Option<Arc<Ext
 
     let is_served_here =
         || server.served().group(group).is_some_and(|group| group.version(version).is_some());
-    let Some(api_services) = server.aggregation.api_services() else {
+    let Some(api_services) = server.apis.aggregation.api_services() else {
         return if is_served_here() { Ok(None) } else { Err(known_apis::not_loaded()) };
     };
     if let Some(extension) = api_services.extension(group, version) {
@@ -74,8 +74,12 @@ pub(super) async fn proxy(
     let body =
         if is_upgrade { response::whole(Bytes::new()) } else { backend_response::streamed(received.body) };
 
-    let mut fields =
-        headers::of_request(&head.headers, &server.authentication.front_proxy, &received.client, false);
+    let mut fields = headers::of_request(
+        &head.headers,
+        &server.access.authentication.front_proxy,
+        &received.client,
+        false,
+    );
     fields.remove(header::HOST);
     // An audit event here and one there then have the same ID.
     if let Ok(id) = HeaderValue::from_str(&received.audit_id) {
@@ -131,7 +135,7 @@ fn forward_upgrade(received: &HeaderMap, forwarded: &mut HeaderMap) {
 /// Checks again if the APIService says that it is available: a client may have seen that, and our last check
 /// may be older.
 async fn is_available_now(server: &Server, extension: &Extension) -> bool {
-    let stored = CachedResource::new(&server.cache, API_REGISTRATION_GROUP, "apiservices")
+    let stored = CachedResource::new(&server.storage.cache, API_REGISTRATION_GROUP, "apiservices")
         .get("", &extension.name, Freshness::Any)
         .await;
     let Ok(Some(stored)) = stored else { return false };

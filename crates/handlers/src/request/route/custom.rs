@@ -20,14 +20,16 @@ pub(super) async fn served(server: &Server, info: &RequestInfo) -> Result<Arc<Se
     let served = server.served();
     let is_write = matches!(info.verb.as_str(), "create" | "update" | "patch");
     let must_wait = match served.resource(&info.group, &info.version, &info.resource) {
-        Some((resource, _)) => is_write && resource.is_custom() && server.crds.is_outdated(resource).await,
+        Some((resource, _)) => {
+            is_write && resource.is_custom() && server.apis.crds.is_outdated(resource).await
+        }
         None => info.prefix == "apis" && !is_built_in(&served, info),
     };
     if !must_wait {
         return Ok(served);
     }
 
-    let has_crd = Box::pin(server.crds.wait_for(&info.group, &info.resource)).await?;
+    let has_crd = Box::pin(server.apis.crds.wait_for(&info.group, &info.resource)).await?;
     Ok(if has_crd { server.served() } else { served })
 }
 

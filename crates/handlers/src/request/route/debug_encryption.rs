@@ -20,7 +20,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
 
     let token = received.query.first("continue").map(str::to_owned);
     let mut page =
-        server.encryption.scan_page(action, token.as_deref()).await.map_err(|error| match error {
+        server.storage.encryption.scan_page(action, token.as_deref()).await.map_err(|error| match error {
             InventoryError::InvalidToken => Status::bad_request(error.to_string()),
             InventoryError::Storage(error) => storage_status(&error),
         })?;

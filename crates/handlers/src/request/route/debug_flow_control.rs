@@ -35,12 +35,12 @@ const DETAIL_COLUMNS: &str = "UserName Verb APIPath Namespace Name APIVersion Re
 type Row = Vec<String>;
 
 pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
-    if !server.flow_control.has_levels() {
+    if !server.flows.priority.has_levels() {
         return Ok(not_found());
     }
 
-    let levels = server.flow_control.levels();
-    let requests = server.flow_control.requests(&levels);
+    let levels = server.flows.priority.levels();
+    let requests = server.flows.priority.requests(&levels);
     let all = levels.iter().zip(&requests);
 
     let rows = match request.received.info.path.strip_prefix(PATH) {

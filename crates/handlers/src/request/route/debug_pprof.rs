@@ -17,6 +17,6 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
 
     let path = request.received.info.path.as_str();
     let query = request.received.head.uri.query().unwrap_or_default();
-    let page = pintle_profiling::respond(path, query, server.stopping.begun.cancelled()).await;
+    let page = pintle_profiling::respond(path, query, server.lifecycle.stopping.begun.cancelled()).await;
     Ok(page.map(response::whole))
 }

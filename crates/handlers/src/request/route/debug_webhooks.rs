@@ -10,7 +10,7 @@ use pintle_transport::{Response, response};
 use std::sync::Arc;
 
 pub(super) async fn respond(server: Arc<Server>, _: Authorized) -> Result<Response, Status> {
-    let webhooks: Value = server.admission.webhook_states().into_iter().map(describe).collect();
+    let webhooks: Value = server.access.admission.webhook_states().into_iter().map(describe).collect();
     let document = Value::from([("webhooks", webhooks)]);
     Ok(response::bytes(200, "application/json", to_pretty_json(&document)))
 }

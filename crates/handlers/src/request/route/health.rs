@@ -48,7 +48,7 @@ fn run(server: &Server, path: &str) -> Vec<Check> {
         Check::new("log", !(server.config.log_is_blocked)(), "logging blocked"),
     ];
 
-    for cluster in server.storage.indexes() {
+    for cluster in server.storage.clusters.indexes() {
         checks.push(storage_health(server, cluster));
         if is_readyz {
             checks.push(storage_readiness(server, cluster));
@@ -60,26 +60,26 @@ fn run(server: &Server, path: &str) -> Vec<Check> {
 
     // A restart does not help a KMS plugin.
     if path != "livez"
-        && let Some(outcome) = server.encryption.health()
+        && let Some(outcome) = server.storage.encryption.health()
     {
         checks.push(Check::with_outcome("kms-providers", outcome));
     }
 
     // A restart would only delay a long start. One that waits for a key must stay up, so that it can be repaired.
-    let is_in_grace_period = server.started.elapsed() <= server.config.livez_grace_period;
-    let is_starting = path == "livez" && (is_in_grace_period || server.key_checks.has_failure());
-    for (hook, has_passed) in server.start_hooks.all() {
+    let is_in_grace_period = server.lifecycle.started.elapsed() <= server.config.livez_grace_period;
+    let is_starting = path == "livez" && (is_in_grace_period || server.storage.key_checks.has_failure());
+    for (hook, has_passed) in server.lifecycle.start_hooks.all() {
         checks.push(Check::new(hook.check_name(), has_passed || is_starting, "not finished"));
     }
 
     if is_readyz {
-        let issuer = server.authentication.token_issuer.as_ref();
+        let issuer = server.access.authentication.token_issuer.as_ref();
         if let Some(signer) = issuer.and_then(|issuer| issuer.external_signer()) {
             let reason = "--service-account-signing-endpoint has not sent its keys";
             checks.push(Check::new("external-jwt-signer", signer.is_ready(), reason));
         }
 
-        let is_stopping = server.stopping.announced.is_cancelled();
+        let is_stopping = server.lifecycle.stopping.announced.is_cancelled();
         checks.push(Check::new("shutdown", !is_stopping, "process is shutting down"));
     }
     checks
@@ -89,7 +89,7 @@ fn run(server: &Server, path: &str) -> Vec<Check> {
 fn storage_health(server: &Server, cluster: ClusterIndex) -> Check {
     const NAME: &str = "etcd";
 
-    let outcome = server.storage_health(cluster).health;
+    let outcome = server.storage.health(cluster).health;
     if cluster == ClusterIndex::MAIN {
         return Check::with_outcome(NAME, outcome);
     }
@@ -101,16 +101,19 @@ fn storage_health(server: &Server, cluster: ClusterIndex) -> Check {
 fn storage_readiness(server: &Server, cluster: ClusterIndex) -> Check {
     const NAME: &str = "etcd-readiness";
 
-    let mut outcome = server.storage_health(cluster).readiness;
+    let mut outcome = server.storage.health(cluster).readiness;
     if cluster == ClusterIndex::MAIN {
         return Check::with_outcome(NAME, outcome);
     }
 
-    if outcome.is_ok() && server.storage.is_used(cluster) && !server.cache.cluster(cluster).is_ready() {
+    if outcome.is_ok()
+        && server.storage.clusters.is_used(cluster)
+        && !server.storage.cache.cluster(cluster).is_ready()
+    {
         outcome = Err("the watch cache is not loaded".to_owned());
     }
     if outcome.is_ok() {
-        outcome = server.key_checks.get(cluster).readiness();
+        outcome = server.storage.key_checks.get(cluster).readiness();
     }
     Check::with_outcome(format!("etcd-override-readiness-{}", cluster.get() - 1), outcome).in_group(NAME)
 }
@@ -120,15 +123,16 @@ fn storage_readiness(server: &Server, cluster: ClusterIndex) -> Check {
 fn informer_sync(server: &Server) -> Check {
     const NAME: &str = "informer-sync";
 
-    if !server.cache.is_ready() {
+    if !server.storage.cache.is_ready() {
         return Check::new(NAME, false, "the watch cache is not loaded");
     }
-    if let Err(reason) = server.key_checks.get(ClusterIndex::MAIN).readiness() {
+    if let Err(reason) = server.storage.key_checks.get(ClusterIndex::MAIN).readiness() {
         return Check::new(NAME, false, &reason);
     }
 
     // Without progress notifications, a quiet watch may look like one that is behind.
-    let is_fresh = server.rbac.is_fresh() || !server.storage.for_prefix("roles").reports_progress();
+    let is_fresh =
+        server.access.rbac.is_fresh() || !server.storage.clusters.for_prefix("roles").reports_progress();
     Check::new(NAME, is_fresh, "roles and role bindings are behind the storage")
 }
 
@@ -142,7 +146,7 @@ pub(super) async fn respond(
     let Some(name) = request.received.info.path[path.len()..].strip_prefix('/') else {
         // Single checks are not counted, as in kube-apiserver.
         measure::path(&server, &request, path);
-        return Ok(all(&path[1..], checks, &request.received.query, &server.failing_checks));
+        return Ok(all(&path[1..], checks, &request.received.query, &server.monitoring.failing_checks));
     };
 
     let Some(check) = checks.into_iter().find(|check| check.name == name) else { return Ok(not_found()) };
@@ -239,16 +243,16 @@ mod tests {
         let is_synced = || {
             run(&server, "readyz").iter().any(|check| check.name == "informer-sync" && check.outcome.is_ok())
         };
-        server.cache.wait_ready().await;
+        server.storage.cache.wait_ready().await;
         assert!(is_synced());
 
         // Without its informers the index does not advance, although storage and the watch cache work.
         tokio::time::sleep(Duration::from_secs(21)).await;
-        server.rbac.check_freshness().await;
+        server.access.rbac.check_freshness().await;
         assert!(!is_synced());
 
-        tasks.spawn(server.rbac.clone().run_informers());
-        server.rbac.check_freshness().await;
+        tasks.spawn(server.access.rbac.clone().run_informers());
+        server.access.rbac.check_freshness().await;
         assert!(is_synced());
     }
 

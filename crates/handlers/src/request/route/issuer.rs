@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 /// Paths of the documents, for the index.
 pub(super) fn paths(server: &Server) -> Vec<String> {
-    if server.authentication.issuer_discovery.is_none() {
+    if server.access.authentication.issuer_discovery.is_none() {
         return Vec::new();
     }
     vec![OPENID_CONFIGURATION_PATH.to_owned(), OPENID_KEYS_PATH.to_owned()]
@@ -23,7 +23,8 @@ pub(super) fn paths(server: &Server) -> Vec<String> {
 /// # Errors
 /// 404 below the paths, 405 for methods other than GET, 406 if the client does not accept the media type.
 pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
-    let documents = server.authentication.issuer_discovery.as_ref().and_then(IssuerDiscovery::documents);
+    let documents =
+        server.access.authentication.issuer_discovery.as_ref().and_then(IssuerDiscovery::documents);
     let Some(documents) = documents else { return Ok(super::not_found()) };
 
     let path = request.received.info.path.as_str();

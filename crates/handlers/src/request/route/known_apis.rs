@@ -17,7 +17,7 @@ impl KnownApis {
     /// 503 until the CRDs and APIServices are first loaded.
     pub(super) fn of(server: &Server) -> Result<KnownApis, Status> {
         let served = server.served();
-        match server.aggregation.api_services() {
+        match server.apis.aggregation.api_services() {
             Some(api_services) if served.has_loaded_crds() => Ok(KnownApis { served, api_services }),
             _ => Err(not_loaded()),
         }

@@ -34,19 +34,19 @@ pub(super) fn resource(server: &Server, request: &Authorized, endpoint: &Resourc
     let labels =
         EndpointLabels { verb: verb_label, scope, dry_run: DryRun::of(received.query.all("dryRun")) };
     // Each request is routed once.
-    let _is_new = received.measured.endpoint.set(endpoint.metrics(&server.metrics.requests, labels));
+    let _is_new = received.measured.endpoint.set(endpoint.metrics(&server.monitoring.requests, labels));
 }
 
 /// Sets the endpoint of a request to a path that is no resource.
 pub(super) fn path(server: &Server, request: &Authorized, path: &'static str) {
     let verb = VerbLabel::of_method(&request.received.head.method);
-    let _is_new = request.received.measured.endpoint.set(server.metrics.requests.path(path, verb));
+    let _is_new = request.received.measured.endpoint.set(server.monitoring.requests.path(path, verb));
 }
 
 /// Sets the endpoint of a request to `/statusz` or `/flagz`.
 pub(super) fn status_page(server: &Server, request: &Authorized, name: &'static str, version: &'static str) {
     let verb = VerbLabel::of_method(&request.received.head.method);
-    let endpoint = server.metrics.requests.status_page(name, version, verb);
+    let endpoint = server.monitoring.requests.status_page(name, version, verb);
     let _is_new = request.received.measured.endpoint.set(endpoint);
 }
 

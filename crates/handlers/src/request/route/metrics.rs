@@ -20,13 +20,13 @@ pub(super) const SLIS_PATH: &str = "/metrics/slis";
 /// Responds to both paths.
 pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
     if request.received.head.method == Method::DELETE {
-        server.metrics.exporter.reset();
+        server.monitoring.exporter.reset();
         return Ok(response::text(200, "metrics reset\n"));
     }
 
     let is_health = request.received.info.path == SLIS_PATH;
-    let _one_at_a_time = server.metrics.scraping.lock().await;
-    let exporter = server.metrics.exporter.clone();
+    let _one_at_a_time = server.monitoring.scraping.lock().await;
+    let exporter = server.monitoring.exporter.clone();
     // It takes milliseconds, which other requests of this thread would wait.
     let rendering = pintle_flowcontrol::cpu::spawn_blocking(move || {
         exporter.render(|name| name.starts_with(HEALTH_CHECKS) == is_health)

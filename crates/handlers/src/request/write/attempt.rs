@@ -369,5 +369,5 @@ async fn finish_deletion(
 /// Creating with an update or an apply needs permission to create, too.
 async fn authorize_create(ctx: &WriteContext) -> Result<(), Status> {
     let attributes = Attributes { verb: "create", ..Attributes::of_request(&ctx.user, &ctx.info) };
-    ctx.server.authorization.check_traced(&attributes, ctx.tracer()).await
+    ctx.server.access.authorization.check_traced(&attributes, ctx.tracer()).await
 }

@@ -113,7 +113,7 @@ impl Collector<'_> {
                 Vec::new()
             }
             None => {
-                let extensions = self.client.server.aggregation.extensions();
+                let extensions = self.client.server.apis.aggregation.extensions();
                 let is_served =
                     |other: &GroupResource| extensions.iter().any(|extension| extension.group == other.group);
 
@@ -211,7 +211,7 @@ impl Collector<'_> {
 
     /// An extension server that is down must not stop the collector, so a failed list counts too.
     fn has_tried_extensions(&self) -> bool {
-        let Some(api_services) = self.client.server.aggregation.api_services() else { return false };
+        let Some(api_services) = self.client.server.apis.aggregation.api_services() else { return false };
 
         let is_tried =
             |client: &ExtensionClient| self.monitors.lock().tried.contains(&client.group_resource());

@@ -36,7 +36,7 @@ pub(super) async fn state(
     }
 
     let unknown = || Status::bad_request(format!("the kind of the owner is not served: {kind}"));
-    let api_services = client.server.aggregation.api_services().ok_or_else(unknown)?;
+    let api_services = client.server.apis.aggregation.api_services().ok_or_else(unknown)?;
 
     let Some(extension) = api_services.extension(&kind.group, &kind.version) else {
         let lister = lister_of(client.server, &kind).ok_or_else(unknown)?;

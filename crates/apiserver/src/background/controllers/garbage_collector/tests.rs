@@ -24,7 +24,7 @@ async fn orphaning_waits_for_an_object_that_cannot_be_decrypted() {
     let halt = CancellationToken::new();
     let server = test_server(encryption.wrap(Arc::clone(&storage)), &TaskTracker::new(), halt.clone());
     let _halted = halt.drop_guard();
-    server.cache.wait_ready().await;
+    server.storage.cache.wait_ready().await;
 
     let mut loops = JoinSet::new();
     loops.spawn(crds::run(Arc::clone(&server)));

@@ -146,7 +146,7 @@ impl Deleter<'_> {
     /// An extension server that is down only blocks if it may have objects to delete. One for metrics has
     /// none.
     fn check_discovery(&self, progress: &mut Progress) -> Result<(), Status> {
-        let Some(api_services) = self.client.server.aggregation.api_services() else {
+        let Some(api_services) = self.client.server.apis.aggregation.api_services() else {
             return Err(Status::service_unavailable("the server has not read the APIServices yet"));
         };
 

@@ -21,7 +21,7 @@ fn prefix(server: &Server) -> String {
 
 /// The storage cluster that has the keys.
 pub(super) fn storage(server: &Server) -> &dyn Storage {
-    &**server.storage.for_prefix(MASTER_LEASES)
+    &**server.storage.clusters.for_prefix(MASTER_LEASES)
 }
 
 /// Addresses of all API servers, sorted as text. Deletes keys without a storage lease, which would never

@@ -34,7 +34,7 @@ pub(super) async fn publish(
 async fn try_publish(server: &Arc<Server>, required: Addresses<'_>, ports: Ports) -> Result<(), Status> {
     let Some(endpoint) = server.served().preferred("", "endpoints") else { return Ok(()) };
     let found = loopback::get_stored(server, &endpoint, &named()).await?;
-    let port = server.config.advertised_port(server.address.port());
+    let port = server.config.advertised_port(server.network.address.port());
     let changed = objects::endpoints(found.as_ref(), required, port, ports);
 
     let endpoints = match (found, changed) {

@@ -143,11 +143,14 @@ impl ResponseEncoder {
     async fn convert(&self, stored: Vec<Arc<Entry>>) -> Result<Vec<Arc<Entry>>, Status> {
         let ResponseEncoder { server, endpoint, .. } = self;
         if self.is_metadata_only() {
-            return Ok(
-                Box::pin(server.conversions.metadata(&endpoint.resource, endpoint.version(), stored)).await
-            );
+            return Ok(Box::pin(server.apis.conversions.metadata(
+                &endpoint.resource,
+                endpoint.version(),
+                stored,
+            ))
+            .await);
         }
-        Box::pin(server.conversions.entries(&endpoint.resource, endpoint.version(), stored)).await
+        Box::pin(server.apis.conversions.entries(&endpoint.resource, endpoint.version(), stored)).await
     }
 
     /// Response with an object.

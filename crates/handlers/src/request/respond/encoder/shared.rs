@@ -112,7 +112,7 @@ impl ResponseEncoder {
         if entry.note_request()
             && let Some(key) = self.key_of_printed(entry)
         {
-            self.server.cache.encodings().offer(key, &[body.as_slice()]);
+            self.server.storage.cache.encodings().offer(key, &[body.as_slice()]);
         }
         Ok(Bytes::from(body))
     }
@@ -146,7 +146,7 @@ impl ResponseEncoder {
                 &out[start + "{".len()..],
                 json::LINE_END,
             ];
-            self.server.cache.encodings().offer(key, &body);
+            self.server.storage.cache.encodings().offer(key, &body);
         }
         Some(())
     }
@@ -187,7 +187,7 @@ impl ResponseEncoder {
         let can_be_copied = form == SharedForm::Json
             && self.stored(entry, revision).is_some_and(|stored| stored.compare_with_decoded(&made));
         if !can_be_copied && let Some(key) = self.key(form, entry, revision) {
-            self.server.cache.encodings().put(key, form.body(made.clone()));
+            self.server.storage.cache.encodings().put(key, form.body(made.clone()));
         }
         Ok(made)
     }
@@ -202,7 +202,7 @@ impl ResponseEncoder {
 
     /// The cache has whole response bodies, so that a get copies nothing.
     fn cached_body(&self, form: SharedForm, entry: &Entry, revision: Revision) -> Option<Bytes> {
-        self.server.cache.encodings().get(&self.key(form, entry, revision)?)
+        self.server.storage.cache.encodings().get(&self.key(form, entry, revision)?)
     }
 
     /// Key of the JSON that is printed from a stored message. `None` for stored JSON: a copy of it costs no more than

@@ -113,18 +113,18 @@ impl Connect {
             trace: Default::default(),
             audits_objects: audit.is_some_and(AuditContext::records_objects),
             served: self.server.served(),
-            conversions: &self.server.conversions,
-            aggregation: &self.server.aggregation,
+            conversions: &self.server.apis.conversions,
+            aggregation: &self.server.apis.aggregation,
         };
 
         self.options.set_group_version_kind(kind);
-        self.server.admission.mutate(&request, &mut self.options).await?;
-        self.server.admission.validate(&request, &self.options).await.map(drop)
+        self.server.access.admission.mutate(&request, &mut self.options).await?;
+        self.server.access.admission.validate(&request, &self.options).await.map(drop)
     }
 
     /// Returns the headers of the request for the backend. With `upgrades`, those for an upgrade are kept.
     fn backend_headers(&self, upgrades: bool) -> http::HeaderMap {
-        let front_proxy = &self.server.authentication.front_proxy;
+        let front_proxy = &self.server.access.authentication.front_proxy;
         headers::of_request(&self.head.headers, front_proxy, &self.client, upgrades)
     }
 
@@ -141,6 +141,6 @@ impl Connect {
     /// Returns the address of the kubelet of a node.
     async fn kubelet(&self, node: &str) -> Result<KubeletAddress, Status> {
         let node = self.object("nodes", node).await?;
-        self.server.kubelets.address_of(&node).map_err(Status::unclassified)
+        self.server.network.kubelets.address_of(&node).map_err(Status::unclassified)
     }
 }

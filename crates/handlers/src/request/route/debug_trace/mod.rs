@@ -53,11 +53,11 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
     let query = &request.received.query;
     let id = query.integer("id").map_err(Status::bad_request)?;
     let found = match (id, query.first("auditID")) {
-        (Some(id), _) => server.traces.find(|trace| u64::try_from(id) == Ok(trace.id)),
-        (None, Some(audit_id)) => server.traces.find(|trace| trace.audit_id == audit_id),
+        (Some(id), _) => server.monitoring.traces.find(|trace| u64::try_from(id) == Ok(trace.id)),
+        (None, Some(audit_id)) => server.monitoring.traces.find(|trace| trace.audit_id == audit_id),
         (None, None) => {
             let mut traces = Vec::new();
-            for finished in server.traces.list() {
+            for finished in server.monitoring.traces.list() {
                 traces.push(Value::Map(summary(&server, &request.user, &finished).await));
             }
             return Ok(json(&Value::from([("traces", traces.into_iter().collect())])));
@@ -66,7 +66,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
 
     let text = "this API server has no such trace; it keeps only the last ones of its own requests";
     let finished = found.ok_or_else(|| Status::failure(404, Reason::NotFound, text))?;
-    let viewer = Viewer::new(&server.authorization, &request.user, &finished.trace).await;
+    let viewer = Viewer::new(&server.access.authorization, &request.user, &finished.trace).await;
 
     let mut document = summary(&server, &request.user, &finished).await;
     document.insert("truncated", finished.trace.is_truncated);
@@ -83,7 +83,7 @@ async fn summary(server: &Server, viewer: &User, finished: &FinishedTrace) -> Ma
     let path = if finished.trace.user == viewer.name {
         finished.path.clone()
     } else {
-        hidden_names::in_path(&server.authorization, viewer, &finished.path).await
+        hidden_names::in_path(&server.access.authorization, viewer, &finished.path).await
     };
 
     let mut summary = Map::new();

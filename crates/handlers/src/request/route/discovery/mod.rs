@@ -66,7 +66,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
             if let Some(negotiated) = aggregated::wanted(head) {
                 return Ok(aggregated::respond(&listed(), true, &negotiated, head));
             }
-            let address = server.config.external_address(server.address.port());
+            let address = server.config.external_address(server.network.address.port());
             document_response(head, &legacy::core(&served, &address))
         }
         DiscoveryPath::Resources(group, version) => {

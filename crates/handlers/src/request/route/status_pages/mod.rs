@@ -121,7 +121,7 @@ fn header_value(text: String) -> HeaderValue {
 }
 
 fn status_text(server: &Server) -> String {
-    let uptime = server.started.elapsed().as_secs();
+    let uptime = server.lifecycle.started.elapsed().as_secs();
     let lines = [
         format!("Started: {}", unix_date(start_time(server))),
         format!("Up: {} hr {:02} min {:02} sec", uptime / 3600, uptime / 60 % 60, uptime % 60),
@@ -135,7 +135,7 @@ fn status_text(server: &Server) -> String {
 
 fn status_fields(server: &Server, document: &mut Map) {
     document.insert("startTime", Time::from_unix(seconds(start_time(server))).to_value());
-    document.insert("uptimeSeconds", seconds(server.started.elapsed()));
+    document.insert("uptimeSeconds", seconds(server.lifecycle.started.elapsed()));
     document.insert("goVersion", GO_VERSION);
     document.insert("binaryVersion", binary_version());
     document.insert("emulationVersion", format!("1.{MINOR}"));
@@ -167,7 +167,7 @@ fn binary_version() -> &'static str {
 
 /// Since the Unix epoch.
 fn start_time(server: &Server) -> Duration {
-    server.sources.since_epoch().saturating_sub(server.started.elapsed())
+    server.sources.since_epoch().saturating_sub(server.lifecycle.started.elapsed())
 }
 
 fn seconds(time: Duration) -> i64 {

@@ -45,10 +45,10 @@ fn window(seconds: Option<&str>) -> Result<Duration, Status> {
 }
 
 async fn clients(server: &Server, window: Duration) -> ClientsReport {
-    let (accounts, covered) = server.accounts.read(window).await;
+    let (accounts, covered) = server.flows.accounts.read(window).await;
     ClientsReport {
         server: server.advertised_address().to_string(),
-        instance: format!("{}/{}", server.config.membership.hostname, server.address),
+        instance: format!("{}/{}", server.config.membership.hostname, server.network.address),
         seconds: covered.as_secs_f64(),
         accounts,
     }

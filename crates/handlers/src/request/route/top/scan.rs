@@ -51,14 +51,14 @@ struct Size {
 /// # Errors
 /// 503 while the cache is loading.
 pub(super) async fn scan(server: &Server, window: Duration) -> Result<Scan, Status> {
-    if !server.cache.is_ready() {
+    if !server.storage.cache.is_ready() {
         return Err(Status::service_unavailable("the watch cache is loading"));
     }
 
     let mut scan = Scan::default();
     let mut namespaces = BTreeMap::new();
     for (prefix, endpoint) in server.served().stored() {
-        let view = server.cache.resource(&prefix);
+        let view = server.storage.cache.resource(&prefix);
         let resource = endpoint.group_resource().to_string();
 
         let writes = count_writes(&view, window).await;

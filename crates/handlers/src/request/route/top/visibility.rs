@@ -54,5 +54,5 @@ async fn objects(server: &Server, viewer: &User, ranking: Ranking) -> Ranked<Obj
 
 /// If an authorizer fails, the object stays hidden. A report has hundreds of checks, so none reads storage.
 async fn is_allowed(server: &Server, attributes: &Attributes<'_>) -> bool {
-    server.authorization.allows_now(attributes).await
+    server.access.authorization.allows_now(attributes).await
 }

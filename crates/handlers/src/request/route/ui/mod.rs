@@ -90,7 +90,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
 }
 
 async fn state(server: &Server, viewer: &User) -> Result<Value, Status> {
-    let clusters = try_join_all(server.storage.iter().map(|(_, storage)| storage.members())).await;
+    let clusters = try_join_all(server.storage.clusters.iter().map(|(_, storage)| storage.members())).await;
     let clusters = clusters.map_err(|error| Status::service_unavailable(error.to_string()))?;
 
     Ok(Value::from([
@@ -102,9 +102,10 @@ async fn state(server: &Server, viewer: &User) -> Result<Value, Status> {
 }
 
 async fn requests(server: &Server, viewer: &User) -> Value {
-    let mut requests = server.recent_requests.read().items_at(&[]).to_vec();
+    let mut requests = server.monitoring.recent_requests.read().items_at(&[]).to_vec();
     for request in &mut requests {
-        let shown = hidden_names::in_path(&server.authorization, viewer, request.text_at(&["path"])).await;
+        let shown =
+            hidden_names::in_path(&server.access.authorization, viewer, request.text_at(&["path"])).await;
         if let Some(path) = request.entry_at(&["path"]) {
             *path = shown.into();
         }
@@ -115,7 +116,7 @@ async fn requests(server: &Server, viewer: &User) -> Value {
 /// Each stored resource, in its preferred version.
 fn resources(server: &Server, served: &ServedResources) -> Value {
     let described = served.stored().into_iter().map(|(prefix, endpoint)| {
-        let view = server.cache.resource(&prefix);
+        let view = server.storage.cache.resource(&prefix);
         let resource = &endpoint.resource;
         let version = &endpoint.version().name;
         let base = if resource.group.is_empty() {

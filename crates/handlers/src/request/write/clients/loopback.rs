@@ -213,7 +213,7 @@ impl WriteContext {
         let skips_webhooks = SKIPS_WEBHOOKS.try_with(|()| ()).is_ok();
 
         Ok(WriteContext {
-            view: Some(server.cache.resource(&prefix)),
+            view: Some(server.storage.cache.resource(&prefix)),
             query: Query::default(),
             head: Arc::new(head),
             deadline: Some(Instant::now() + server.config.request_timeout),

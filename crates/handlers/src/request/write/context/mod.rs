@@ -77,7 +77,7 @@ pub(super) fn begin(
     let negotiated = respond::negotiate(&received.head, false, endpoint.encodings())?;
 
     let ctx = WriteContext {
-        view: endpoint.storage_prefix().map(|prefix| server.cache.resource(prefix)),
+        view: endpoint.storage_prefix().map(|prefix| server.storage.cache.resource(prefix)),
         namespace: if endpoint.is_namespaced() { received.info.namespace.clone() } else { Str::new() },
         name: received.info.name.clone(),
         user: request.user,
@@ -240,8 +240,8 @@ impl WriteContext {
             trace: self.tracer(),
             audits_objects: self.audit.as_deref().is_some_and(AuditContext::records_objects),
             served: self.server.served(),
-            conversions: &self.server.conversions,
-            aggregation: &self.server.aggregation,
+            conversions: &self.server.apis.conversions,
+            aggregation: &self.server.apis.aggregation,
         }
     }
 

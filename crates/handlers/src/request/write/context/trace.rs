@@ -187,7 +187,7 @@ fn managers(all: &ManagedFields, path: &[PathElement]) -> String {
 /// Names the clients whose watches select the object before or after the write.
 fn watches(ctx: &WriteContext, before: &Value, after: &Value, is_dry_run: bool) {
     let Some(prefix) = ctx.endpoint.storage_prefix() else { return };
-    let open = ctx.server.open_watches.of_resource(prefix);
+    let open = ctx.server.monitoring.open_watches.of_resource(prefix);
 
     let mut clients: BTreeMap<(&Str, &Str), usize> = BTreeMap::new();
     for watch in open.iter().filter(|watch| (watch.selects)(after) || (watch.selects)(before)) {

@@ -43,7 +43,7 @@ async fn check_rights(
     live: Option<&LiveObject>,
 ) -> Result<(), Status> {
     // A right that was just taken away must not be granted any more.
-    let index = ctx.server.rbac.latest().await?;
+    let index = ctx.server.access.rbac.latest().await?;
 
     let is_role = matches!(resource.resource.as_str(), "roles" | "clusterroles");
     // As in authorization, a POST has no name, so a right for some names does not cover it.
@@ -126,7 +126,7 @@ async fn check_binding(
 ///
 /// Upstream: rbac.RoleEscalationAuthorized, rbac.BindingAuthorized
 async fn is_allowed(ctx: &WriteContext, attributes: &Attributes<'_>) -> bool {
-    let evaluation = ctx.server.authorization.evaluate(attributes).await;
+    let evaluation = ctx.server.access.authorization.evaluate(attributes).await;
     if let Some(error) = &evaluation.error {
         let verb = attributes.verb;
         tracing::warn!(%error, verb, "authorization failed; comparing the rights of the user");

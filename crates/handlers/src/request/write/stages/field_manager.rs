@@ -23,7 +23,7 @@ pub(crate) async fn with_conversions(
 ) -> Result<Value, Status> {
     yield_to_cohort().await;
 
-    let document = ctx.conversions.complete(&ctx.server.conversions, &ctx.endpoint.resource, step).await;
+    let document = ctx.conversions.complete(&ctx.server.apis.conversions, &ctx.endpoint.resource, step).await;
     document.inspect_err(|status| trace::invalid_document(ctx, status))
 }
 

@@ -67,7 +67,8 @@ pub(crate) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<
 
     let revision = entry.mod_revision();
     let resource = &ctx.endpoint.resource;
-    let readable = ctx.server.conversions.stored(resource, ctx.endpoint.version(), stored.clone()).await?;
+    let readable =
+        ctx.server.apis.conversions.stored(resource, ctx.endpoint.version(), stored.clone()).await?;
     let object = read_object(ctx, entry.key(), &readable, revision)?;
     Ok(Some(LiveObject { stored, object, revision, stale: false, cached: true, is_served_as_stored: false }))
 }
@@ -94,7 +95,8 @@ pub(crate) async fn from_storage(ctx: &WriteContext, kv: &KeyValue) -> Result<Li
     crate::request::receive::reserve_for_object(&ctx.head, &ctx.info, &stored)?;
 
     let resource = &ctx.endpoint.resource;
-    let readable = ctx.server.conversions.stored(resource, ctx.endpoint.version(), stored.clone()).await?;
+    let readable =
+        ctx.server.apis.conversions.stored(resource, ctx.endpoint.version(), stored.clone()).await?;
     let object = read_object(ctx, &kv.key, &readable, kv.mod_revision)?;
     Ok(LiveObject {
         stored,

@@ -27,7 +27,7 @@ pub(crate) async fn create(ctx: &WriteContext, document: Value, is_dry_run: bool
     }
     reserve_for_document(&ctx.head, &document)?;
 
-    if ctx.server.admission.provisions_namespaces() && !ctx.namespace.is_empty() && !is_dry_run {
+    if ctx.server.access.admission.provisions_namespaces() && !ctx.namespace.is_empty() && !is_dry_run {
         Box::pin(provision_namespace(ctx, &document)).await?;
     }
     mutate(ctx, Operation::Create, document, is_dry_run).await
@@ -38,11 +38,11 @@ async fn provision_namespace(ctx: &WriteContext, document: &Value) -> Result<(),
     let server = &ctx.server;
     let namespaces = server.served().preferred("", "namespaces").ok_or_else(Status::no_such_path)?;
     let namespace = Value::from([("metadata", Value::from([("name", ctx.namespace.clone().into())]))]);
-    if server.loopback.get(server, &namespaces, &namespace).await?.is_some() {
+    if server.network.loopback.get(server, &namespaces, &namespace).await?.is_some() {
         return Ok(());
     }
 
-    match server.loopback.create(server, &namespaces, namespace).await {
+    match server.network.loopback.create(server, &namespaces, namespace).await {
         Err(status) if status.code != 409 => {
             Err(Status::forbidden(&ctx.group_resource(), document.name(), &status.message))
         }
@@ -73,7 +73,7 @@ async fn mutate(
     is_dry_run: bool,
 ) -> Result<Mutated, Status> {
     let request = ctx.admission_request(operation, is_dry_run);
-    ctx.stages.run("mutating admission", ctx.server.admission.mutate(&request, &mut document)).await?;
+    ctx.stages.run("mutating admission", ctx.server.access.admission.mutate(&request, &mut document)).await?;
 
     // The user is only authorized for the namespace of the URL, and a webhook may have set another.
     metadata::set_namespace(ctx, &mut document)?;

@@ -104,7 +104,9 @@ pub(crate) async fn delete(
     // The delete of a collection has no name.
     request.attributes.name = &ctx.name;
 
-    ctx.stages.run("mutating admission", ctx.server.admission.mutate(&request, &mut Value::Null)).await?;
+    ctx.stages
+        .run("mutating admission", ctx.server.access.admission.mutate(&request, &mut Value::Null))
+        .await?;
     run(ctx, &request, &Value::Null).await?;
     Ok(AdmissionPermit(()))
 }
@@ -114,5 +116,5 @@ async fn run(
     request: &AdmissionRequest<'_>,
     document: &Value,
 ) -> Result<Option<QuotaCharge>, Status> {
-    ctx.stages.run("validating admission", ctx.server.admission.validate(request, document)).await
+    ctx.stages.run("validating admission", ctx.server.access.admission.validate(request, document)).await
 }

@@ -46,7 +46,7 @@ impl Cluster {
         let storage = Arc::new(Memory::new());
         let mut server = test_server(storage.clone(), &TaskTracker::new(), halt.clone());
         Arc::get_mut(&mut server).unwrap().config.stored_as = stored_as;
-        server.cache.wait_ready().await;
+        server.storage.cache.wait_ready().await;
 
         let cluster = Cluster { server, storage, _shutdown: halt.drop_guard() };
         for (plural, object) in [

@@ -126,8 +126,8 @@ impl Cluster {
         let halt = CancellationToken::new();
         let clusters = StorageClusters::from(Arc::clone(&main)).with_override(second.clone(), &SECOND);
         let server = test_server(clusters, &TaskTracker::new(), halt.clone());
-        for index in server.storage.indexes() {
-            server.cache.cluster(index).wait_ready().await;
+        for index in server.storage.clusters.indexes() {
+            server.storage.cache.cluster(index).wait_ready().await;
         }
 
         let cluster = Cluster { server, main, second, _shutdown: halt.drop_guard() };
@@ -167,7 +167,7 @@ impl Cluster {
         Box::pin(loopback::update(&self.server, &status, quota)).await.unwrap();
 
         let written = self.main.revision().await.unwrap();
-        self.server.cache.resource("resourcequotas").wait_for_revision(written).await.unwrap();
+        self.server.storage.cache.resource("resourcequotas").wait_for_revision(written).await.unwrap();
     }
 }
 

@@ -49,7 +49,7 @@ impl Connect {
         let request = http::Request::get(url).body(response::whole(Bytes::new()));
         let request = request.map_err(|error| Status::unclassified(error.to_string()))?;
 
-        let response = self.server.kubelets.send(peer, request).await;
+        let response = self.server.network.kubelets.send(peer, request).await;
         let response = response.map_err(|error| Status::unclassified(format!("Get \"{url}\": {error}")))?;
         if !(200..=206).contains(&response.status().as_u16()) {
             return Err(error_status::status(response, &self.info.name).await);

@@ -31,7 +31,7 @@ impl Connect {
         // An empty first message signals that the log is open.
         let first = Some(message(Bytes::new()));
         let messages = websocket::send(client, first, streamed(log), message);
-        Ok(self.server.upgraded_connections.serve(accepted, messages))
+        Ok(self.server.network.upgraded_connections.serve(accepted, messages))
     }
 }
 

@@ -54,7 +54,7 @@ async fn in_slices(connect: &Connect, service: &str, port: &str) -> Result<Optio
 
     // All ports of a service have the same slices.
     let any_port = ServicePort { namespace: connect.info.namespace.clone(), name: service.into(), port: 0 };
-    let slices = connect.server.aggregation.services().slices(&any_port).await?;
+    let slices = connect.server.apis.aggregation.services().slices(&any_port).await?;
 
     let mut ready = Vec::new();
     for slice in slices.iter().filter(|slice| slice.text_at(&["addressType"]) == family) {

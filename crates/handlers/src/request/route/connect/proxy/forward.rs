@@ -119,7 +119,7 @@ impl Connect {
 
         let host = self.host();
         let request = self.backend_request(path.url(location)?, &host, body);
-        let response = self.server.kubelets.send(location.peer, request).await;
+        let response = self.server.network.kubelets.send(location.peer, request).await;
         let response = response.map_err(|error| {
             Status::service_unavailable(format!("error trying to reach service: {error}"))
         })?;

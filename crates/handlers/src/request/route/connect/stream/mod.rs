@@ -79,7 +79,7 @@ impl Connect {
         }
 
         let attributes = Attributes { verb: "create", ..Attributes::of_request(&self.user, &self.info) };
-        let evaluation = self.server.authorization.evaluate(&attributes).await.loaded()?;
+        let evaluation = self.server.access.authorization.evaluate(&attributes).await.loaded()?;
         if let Some(error) = evaluation.error {
             return Err(Status::unclassified(error));
         }

@@ -72,7 +72,7 @@ impl Connect {
 
         let upgrade = self.spdy_upgrade(url, &[TO_KUBELET]);
         let session = run(Arc::clone(&self.server), client, upgrade, self.requested_streams());
-        Ok(self.server.upgraded_connections.serve(accepted, session))
+        Ok(self.server.network.upgraded_connections.serve(accepted, session))
     }
 
     fn requested_streams(&self) -> Vec<Stream> {

@@ -51,7 +51,7 @@ impl Connect {
         let accepted = websocket::accept(&self.head.headers, &protocol)?;
 
         let backend = hyper::upgrade::on(&mut response);
-        Ok(self.server.upgraded_connections.serve(accepted, copy_tunnel(client, backend)))
+        Ok(self.server.network.upgraded_connections.serve(accepted, copy_tunnel(client, backend)))
     }
 }
 

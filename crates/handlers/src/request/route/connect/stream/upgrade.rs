@@ -41,7 +41,7 @@ impl Upgrade {
         *request.uri_mut() = self.url;
         *request.headers_mut() = self.headers;
 
-        server.kubelets.send(self.peer, request).await
+        server.network.kubelets.send(self.peer, request).await
     }
 }
 
@@ -70,5 +70,5 @@ pub(in crate::request::route) fn join(
 
     let backend = hyper::upgrade::on(&mut response);
     let accepted = response.map(|_| response::whole(Bytes::new()));
-    Ok(server.upgraded_connections.serve(accepted, copy::between(client, backend)))
+    Ok(server.network.upgraded_connections.serve(accepted, copy::between(client, backend)))
 }

@@ -53,7 +53,7 @@ impl AuditedWrite {
 }
 
 fn open(ctx: &mut WriteContext, method: &Method, name: &str) -> Result<Option<Box<AuditRecord>>, Status> {
-    if !ctx.server.audit.is_enabled() {
+    if !ctx.server.access.audit.is_enabled() {
         return Ok(None);
     }
     ctx.annotations = Arc::new(AuditAnnotations::enabled());
@@ -69,7 +69,7 @@ fn open(ctx: &mut WriteContext, method: &Method, name: &str) -> Result<Option<Bo
         deadline: ctx.deadline,
         annotations: &ctx.annotations,
     };
-    Ok(ctx.server.audit.open_request(&request, Some(&ctx.user)))
+    Ok(ctx.server.access.audit.open_request(&request, Some(&ctx.user)))
 }
 
 fn path(ctx: &WriteContext, name: &str) -> String {

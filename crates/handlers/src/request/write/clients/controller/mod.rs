@@ -299,7 +299,7 @@ pub(crate) fn is_allowed_on_extension(server: &Server, attributes: &Attributes<'
         return false;
     };
     let [controller] = &names[..] else { return false };
-    let Some(api_services) = server.aggregation.api_services() else { return false };
+    let Some(api_services) = server.apis.aggregation.api_services() else { return false };
 
     api_services.extension(attributes.group, attributes.version).is_some()
         && has_default_right(controller, attributes)

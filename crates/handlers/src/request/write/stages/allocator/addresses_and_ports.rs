@@ -46,7 +46,7 @@ impl AddressesAndPorts {
         for address in self.addresses {
             if let Err(status) = ip_addresses::release(server, owner, address).await {
                 tracing::warn!(%address, service = %owner, %status, "ClusterIP release failed; the repair loop will release it");
-                server.possible_leak.notify_one();
+                server.allocations.possible_leak.notify_one();
             }
         }
 
@@ -55,7 +55,7 @@ impl AddressesAndPorts {
         }
         if let Err(status) = node_ports::release(server, &self.ports).await {
             tracing::warn!(ports = ?self.ports, service = %owner, %status, "node port release failed; the repair loop will release them");
-            server.possible_leak.notify_one();
+            server.allocations.possible_leak.notify_one();
         }
     }
 }

@@ -110,7 +110,7 @@ impl AddressAllocator<'_> {
     async fn allocate_from(&self, range: &Range, freshness: Freshness) -> Result<Allocated, Failure> {
         let server = &self.ctx.server;
         let endpoint = ip_address_endpoint(server)?;
-        let view = server.cache.resource(endpoint.storage_prefix().ok_or(Failure::NoRange)?);
+        let view = server.storage.cache.resource(endpoint.storage_prefix().ok_or(Failure::NoRange)?);
         let used = view.list(ListRequest::new(view.range(None), freshness)).await;
         let used = used.map_err(|error| Failure::Rejected(pintle_resources::cache_status(error)))?;
 
@@ -141,7 +141,7 @@ impl AddressAllocator<'_> {
     async fn create(&self, address: IpAddr) -> Result<Allocated, Failure> {
         let server = &self.ctx.server;
         let endpoint = ip_address_endpoint(server)?;
-        match server.loopback.create(server, &endpoint, ip_address(self.owner, address)).await {
+        match server.network.loopback.create(server, &endpoint, ip_address(self.owner, address)).await {
             Ok(_) => Ok(Allocated { address, is_new: true }),
             Err(status) if status.code == 409 && self.was_allocated(address).await? => {
                 Ok(Allocated { address, is_new: false })
@@ -161,7 +161,8 @@ impl AddressAllocator<'_> {
         let server = &self.ctx.server;
         let endpoint = ip_address_endpoint(server)?;
         let named = ip_address(self.owner, address);
-        let found = server.loopback.get(server, &endpoint, &named).await.map_err(Failure::Rejected)?;
+        let found =
+            server.network.loopback.get(server, &endpoint, &named).await.map_err(Failure::Rejected)?;
         Ok(found.as_ref().and_then(parent).as_ref() == Some(self.owner))
     }
 
@@ -176,9 +177,9 @@ impl AddressAllocator<'_> {
 pub(super) async fn release(server: &Arc<Server>, owner: &Owner, address: IpAddr) -> Result<(), Status> {
     let endpoint = ip_address_endpoint(server).map_err(|failure| Status::internal(failure.to_string()))?;
     let named = ip_address(owner, address);
-    match server.loopback.get(server, &endpoint, &named).await? {
+    match server.network.loopback.get(server, &endpoint, &named).await? {
         Some(found) if parent(&found).as_ref() == Some(owner) => {
-            server.loopback.delete(server, &endpoint, &found).await
+            server.network.loopback.delete(server, &endpoint, &found).await
         }
         _ => Ok(()),
     }

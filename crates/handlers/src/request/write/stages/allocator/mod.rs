@@ -48,7 +48,7 @@ pub(crate) async fn allocate(
     // dropped, which releases it.
     let old = live.map(|live| live.object.clone());
     let work = allocate_service(ctx.clone(), object.clone(), old, dry_run);
-    let task = ctx.server.releases.spawn(work.in_current_span());
+    let task = ctx.server.allocations.releases.spawn(work.in_current_span());
     let (service, allocation) = task.await.map_err(|error| Status::internal(error.to_string()))??;
 
     *object = service;
@@ -74,7 +74,7 @@ async fn allocate_service(
     if status.code >= 500 {
         // A write whose response was lost may have succeeded, and leaked addresses are missed when none is
         // free.
-        ctx.server.possible_leak.notify_one();
+        ctx.server.allocations.possible_leak.notify_one();
     }
     allocation.settle().await;
     Err(status)
@@ -143,7 +143,7 @@ impl Allocation {
             Outcome::NotStored => std::mem::take(&mut self.allocated),
             Outcome::Stored => std::mem::take(&mut self.unused),
             Outcome::Unknown => {
-                server.possible_leak.notify_one();
+                server.allocations.possible_leak.notify_one();
                 return None;
             }
         };
@@ -163,12 +163,12 @@ impl Allocation {
 /// nothing may be released later than that, because another Service may use it by then.
 fn spawn_release(server: &Arc<Server>, work: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
     let server_for_repair = Arc::clone(server);
-    server.releases.spawn(async move {
+    server.allocations.releases.spawn(async move {
         if timeout(TASK_TIMEOUT, work).await.is_err() {
             tracing::warn!(
                 "release of ClusterIPs and node ports timed out; the repair loop will release them"
             );
-            server_for_repair.possible_leak.notify_one();
+            server_for_repair.allocations.possible_leak.notify_one();
         }
     })
 }

@@ -172,7 +172,7 @@ async fn put(
         .otherwise(Op::get(key));
 
     let response =
-        server.storage.for_prefix(PREFIX).txn(txn).await.map_err(|error| storage_status(&error))?;
+        server.storage.clusters.for_prefix(PREFIX).txn(txn).await.map_err(|error| storage_status(&error))?;
     if response.succeeded {
         return Ok(PutOutcome::Stored);
     }
@@ -183,8 +183,13 @@ async fn put(
 }
 
 async fn cached(server: &Server) -> Result<StoredPorts, Status> {
-    let found =
-        server.cache.resource(PREFIX).get(&key(server), Freshness::Any).await.map_err(cache_status)?;
+    let found = server
+        .storage
+        .cache
+        .resource(PREFIX)
+        .get(&key(server), Freshness::Any)
+        .await
+        .map_err(cache_status)?;
     match found.entry {
         Some(entry) => {
             StoredPorts::read(entry.value().map_err(Status::internal)?, entry.mod_revision(), true)
@@ -195,8 +200,13 @@ async fn cached(server: &Server) -> Result<StoredPorts, Status> {
 
 async fn stored(server: &Server) -> Result<StoredPorts, Status> {
     let request = RangeRequest::new(KeyRange::key(key(server)));
-    let response =
-        server.storage.for_prefix(PREFIX).range(request).await.map_err(|error| storage_status(&error))?;
+    let response = server
+        .storage
+        .clusters
+        .for_prefix(PREFIX)
+        .range(request)
+        .await
+        .map_err(|error| storage_status(&error))?;
     StoredPorts::of(response.kvs.into_iter().next())
 }
 
@@ -269,5 +279,5 @@ fn storage_of_bitmap() -> Result<Storage, Status> {
 }
 
 fn key(server: &Server) -> Bytes {
-    Bytes::from(server.cache.resource(PREFIX).key(None, NAME))
+    Bytes::from(server.storage.cache.resource(PREFIX).key(None, NAME))
 }

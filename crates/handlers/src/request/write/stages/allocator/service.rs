@@ -48,8 +48,8 @@ pub(super) fn release_deleted(server: &Arc<Server>, gone: Value) -> JoinHandle<(
 
 async fn delete_endpoints(server: &Arc<Server>, service: &Value) -> Result<(), Status> {
     let Some(endpoint) = server.served().preferred("", "endpoints") else { return Ok(()) };
-    match server.loopback.get(server, &endpoint, service).await? {
-        Some(endpoints) => server.loopback.delete(server, &endpoint, &endpoints).await,
+    match server.network.loopback.get(server, &endpoint, service).await? {
+        Some(endpoints) => server.network.loopback.delete(server, &endpoint, &endpoints).await,
         None => Ok(()),
     }
 }

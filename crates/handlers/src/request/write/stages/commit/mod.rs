@@ -236,7 +236,7 @@ impl Put<'_> {
     fn transaction(&self, reservation: Option<&QuotaReservation<'_>>, quotas: &[EncodedQuota]) -> Txn {
         let ctx = self.ctx;
         let mut txn = Txn::new();
-        if let Some(crd_is_unchanged) = ctx.server.crds.unchanged(&ctx.endpoint.resource) {
+        if let Some(crd_is_unchanged) = ctx.server.apis.crds.unchanged(&ctx.endpoint.resource) {
             txn.compares.push(crd_is_unchanged);
         }
         txn.compares.extend_from_slice(&ctx.conditions);
@@ -291,14 +291,14 @@ impl Put<'_> {
 /// 404 if the CRD was deleted, and 503 if the new one may reject the request, or make another object of it.
 async fn wait_for_crd(ctx: &WriteContext) -> Result<(), Status> {
     let resource = &ctx.endpoint.resource;
-    let has_crd = ctx.server.crds.wait_for(&resource.group, &resource.names.plural).await?;
+    let has_crd = ctx.server.apis.crds.wait_for(&resource.group, &resource.names.plural).await?;
     if !has_crd {
         return Err(Status::no_such_path());
     }
 
     let served = ctx.server.served();
     let current = served.resource(&resource.group, &ctx.endpoint.version().name, &resource.names.plural);
-    if current.is_some() && ctx.server.crds.defines(resource) {
+    if current.is_some() && ctx.server.apis.crds.defines(resource) {
         return Ok(());
     }
 
@@ -316,7 +316,7 @@ async fn put_bytes(ctx: &WriteContext, txn: &Txn, key: &Bytes, value: Bytes) -> 
         return put(value, None).await;
     }
 
-    let leases = &ctx.server.shared_leases;
+    let leases = &ctx.server.storage.shared_leases;
     let lease = leases.get(storage).await?;
     let result = put(value.clone(), lease).await;
     if let Some(lease) = lease
@@ -397,11 +397,11 @@ pub(crate) async fn delete(
 /// Makes the write visible to later requests of the same client: to admission and authorization, which read
 /// the watch cache.
 async fn settle(ctx: &WriteContext, revision: Revision) {
-    ctx.server.metrics.commits.committed(ctx.view().cluster(), revision);
-    ctx.server.crds.wrote(&ctx.endpoint.resource, revision);
-    ctx.server.admission.wrote(&ctx.endpoint.resource, revision);
+    ctx.server.monitoring.commits.committed(ctx.view().cluster(), revision);
+    ctx.server.apis.crds.wrote(&ctx.endpoint.resource, revision);
+    ctx.server.access.admission.wrote(&ctx.endpoint.resource, revision);
     if !ctx.is_loopback() {
-        ctx.server.rbac.wrote(&ctx.endpoint.resource, revision).await;
+        ctx.server.access.rbac.wrote(&ctx.endpoint.resource, revision).await;
     }
 }
 

@@ -40,7 +40,7 @@ pub(crate) async fn to_stored(
 
     let object = object?;
     let (version, object) =
-        ctx.server.conversions.to_storage(resource, ctx.endpoint.version(), object).await?;
+        ctx.server.apis.conversions.to_storage(resource, ctx.endpoint.version(), object).await?;
     let mut object = form::to_stored(resource, storage, version, object);
     if let Some(live) = live
         && resource.strategy.loses_fields_in(&version.name)
@@ -170,7 +170,7 @@ async fn served(ctx: &WriteContext, stored: Value, revision: Revision) -> Result
     }
 
     let bytes = Bytes::from(to_json(&stored));
-    let readable = ctx.server.conversions.stored(resource, version, bytes).await?;
+    let readable = ctx.server.apis.conversions.stored(resource, version, bytes).await?;
     form::from_stored(resource, storage, version, &readable, revision.get())
         .map_err(|error| stored_status(&error))
 }

@@ -186,11 +186,11 @@ async fn cancelled_request_releases_its_allocations_unless_the_service_was_sent(
         }
 
         cluster.storage.resumed.notify_one();
-        cluster.server.releases.close();
-        cluster.server.releases.wait().await;
+        cluster.server.allocations.releases.close();
+        cluster.server.allocations.releases.wait().await;
         // The result of the last task is dropped after its end.
         tokio::task::yield_now().await;
-        cluster.server.releases.wait().await;
+        cluster.server.allocations.releases.wait().await;
         assert_eq!(cluster.allocations().await, allocations, "{prefix}");
     }
 }
@@ -228,7 +228,7 @@ impl Cluster {
         });
         let halt = CancellationToken::new();
         let server = test_server(Arc::<FaultyStorage>::clone(&storage), &TaskTracker::new(), halt.clone());
-        server.cache.wait_ready().await;
+        server.storage.cache.wait_ready().await;
 
         let cluster = Cluster { server, storage, _shutdown: halt.drop_guard() };
         for (plural, object) in [

@@ -25,7 +25,7 @@ pub(super) async fn check_status(
     for name in [signer, &format!("{domain}/*")] {
         let attributes =
             Attributes { version: "*", name, ..Attributes::of_resource(&ctx.user, "sign", GROUP, "signers") };
-        let evaluation = ctx.server.authorization.evaluate(&attributes).await.loaded()?;
+        let evaluation = ctx.server.access.authorization.evaluate(&attributes).await.loaded()?;
         if evaluation.decision == Decision::Allow {
             return Ok(None);
         }

@@ -106,7 +106,7 @@ pub(super) async fn check_binding(
 }
 
 async fn evaluate(ctx: &WriteContext, attributes: &Attributes<'_>) -> Result<Evaluation, Status> {
-    ctx.server.authorization.evaluate(attributes).await.loaded()
+    ctx.server.access.authorization.evaluate(attributes).await.loaded()
 }
 
 impl ParamResource {
@@ -119,7 +119,7 @@ impl ParamResource {
         let server = &ctx.server;
         let endpoint = server.served().preferred(GROUP, policies).ok_or_else(Status::no_such_path)?;
         let named = loopback::named("", name);
-        let Some(policy) = server.loopback.get(server, &endpoint, &named).await? else {
+        let Some(policy) = server.network.loopback.get(server, &endpoint, &named).await? else {
             return Ok(ParamResource::any(Some(format!("get policy {name}"))));
         };
 
@@ -160,7 +160,7 @@ fn resolve(ctx: &WriteContext, group_version: &GroupVersion, kind: &str) -> Opti
         return Some(endpoint.resource.names.plural.clone());
     }
 
-    let api_services = ctx.server.aggregation.api_services()?;
+    let api_services = ctx.server.apis.aggregation.api_services()?;
     let resources = api_services.extension(&group_version.group, &group_version.version)?.resources()?;
     let resource = resources.iter().find(|resource| resource.kind() == kind)?;
     Some(resource.plural().into())

@@ -80,7 +80,7 @@ async fn check_admin_access(ctx: &WriteContext, path: String) -> Result<Option<F
     let server = &ctx.server;
     let namespaces = server.served().preferred("", "namespaces").ok_or_else(Status::no_such_path)?;
     let named = loopback::named("", &ctx.namespace);
-    let Some(namespace) = server.loopback.get(server, &namespaces, &named).await? else {
+    let Some(namespace) = server.network.loopback.get(server, &namespaces, &named).await? else {
         let not_found = Status::not_found(&GroupResource::new("", "namespaces"), &ctx.namespace);
         let detail = format!("could not retrieve namespace to verify admin access: {}", not_found.message);
         return Ok(Some(FieldError::new(FieldErrorKind::Internal, path, detail)));
@@ -111,7 +111,7 @@ fn changes_binding(ctx: &WriteContext, claim: &Value, old: &Value) -> bool {
 async fn check_binding(ctx: &WriteContext) -> Result<Option<FieldError>, Status> {
     let request = Attributes::of_request(&ctx.user, &ctx.info);
     let attributes = Attributes { subresource: "binding", namespace: "", name: "", ..request };
-    let Some(denial) = ctx.server.authorization.denial(&attributes).await? else { return Ok(None) };
+    let Some(denial) = ctx.server.access.authorization.denial(&attributes).await? else { return Ok(None) };
 
     let detail = format!(
         "changing status.allocation or status.reservedFor requires resource=\"resourceclaims/binding\", \
@@ -184,7 +184,9 @@ async fn driver_denial(ctx: &WriteContext, driver: &str, verbs: &[String]) -> Re
     for verb in verbs {
         let request = Attributes::of_request(&ctx.user, &ctx.info);
         let attributes = Attributes { verb, subresource: "driver", name: driver, ..request };
-        let Some(denial) = ctx.server.authorization.denial(&attributes).await? else { return Ok(None) };
+        let Some(denial) = ctx.server.access.authorization.denial(&attributes).await? else {
+            return Ok(None);
+        };
         first.get_or_insert(denial);
     }
     Ok(first)

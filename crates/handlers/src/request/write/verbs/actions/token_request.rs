@@ -43,7 +43,7 @@ pub(super) async fn respond(
     let annotations = Arc::clone(&request.received.annotations);
     let (ctx, body) = begin(server, request, endpoint, warnings)?;
     // Without a signing key, kube-apiserver does not have this subresource.
-    let issuer = ctx.server.authentication.token_issuer.as_ref().ok_or_else(Status::no_such_path)?;
+    let issuer = ctx.server.access.authentication.token_issuer.as_ref().ok_or_else(Status::no_such_path)?;
 
     let (document, options) = read(&ctx, body).await?;
     let document = mutating_admission::create(&ctx, document, options.dry_run).await?.document;

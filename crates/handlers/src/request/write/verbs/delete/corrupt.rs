@@ -80,7 +80,7 @@ async fn may_fail_by_an_outage(ctx: &WriteContext, kv: &KeyValue) -> Result<bool
     }
 
     // Boxed, because this future is a part of every delete.
-    let checked = Box::pin(ctx.server.encryption.stays_undecryptable(ctx.view().cluster(), kv)).await;
+    let checked = Box::pin(ctx.server.storage.encryption.stays_undecryptable(ctx.view().cluster(), kv)).await;
     let stays_undecryptable = checked.map_err(|error| storage_status(&error))?;
     Ok(!stays_undecryptable)
 }
@@ -88,7 +88,7 @@ async fn may_fail_by_an_outage(ctx: &WriteContext, kv: &KeyValue) -> Result<bool
 /// Upstream: handlers.authorizeUnsafeDelete
 async fn authorize(ctx: &WriteContext) -> Result<(), Status> {
     let attributes = Attributes { verb: VERB, ..Attributes::of_request(&ctx.user, &ctx.info) };
-    let why = match ctx.server.authorization.evaluate(&attributes).await {
+    let why = match ctx.server.access.authorization.evaluate(&attributes).await {
         Evaluation { decision: Decision::Allow, .. } => return Ok(()),
         Evaluation { error: Some(error), .. } => {
             format!("error while checking permission for {VERB:?}, {error}")

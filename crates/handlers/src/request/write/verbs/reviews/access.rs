@@ -20,7 +20,7 @@ pub(super) async fn subject(ctx: &WriteContext, document: Value) -> Value {
     let evaluation = if controller::is_allowed_on_extension(&ctx.server, &attributes) {
         Evaluation::allow("default rights of a built-in controller")
     } else {
-        ctx.server.authorization.evaluate(&attributes).await
+        ctx.server.access.authorization.evaluate(&attributes).await
     };
     with_status(document, status(evaluation, selector_errors))
 }
@@ -41,7 +41,7 @@ fn user_of(spec: &Value) -> User {
 pub(super) async fn self_subject(ctx: &WriteContext, document: Value) -> Value {
     let spec = document.get("spec").cloned().unwrap_or_default();
     let (attributes, selector_errors) = attributes(&ctx.user, &spec);
-    let evaluation = ctx.server.authorization.evaluate(&attributes).await;
+    let evaluation = ctx.server.access.authorization.evaluate(&attributes).await;
     with_status(document, status(evaluation, selector_errors))
 }
 

@@ -101,7 +101,7 @@ async fn respond(ctx: WriteContext, review: Review, body: Incoming) -> Result<Re
         Review::SelfSubjectAccess => access::self_subject(&ctx, document).await,
         Review::SelfSubjectRules => rules::review(&ctx, &document).await,
         Review::SelfSubject => subject::review(&ctx),
-        Review::Token => review_token(&ctx.server.authentication.tokens, document).await?,
+        Review::Token => review_token(&ctx.server.access.authentication.tokens, document).await?,
     };
     ctx.respond(201, reviewed)
 }

@@ -10,7 +10,7 @@ use pintle_meta::{Map, Str, Value};
 pub(super) async fn review(ctx: &WriteContext, document: &Value) -> Value {
     let namespace = document.text_at(&["spec", "namespace"]);
     let UserRules { rules, is_incomplete, errors } =
-        ctx.server.authorization.rules(&ctx.user, namespace).await;
+        ctx.server.access.authorization.rules(&ctx.user, namespace).await;
 
     // Validation does not allow both in one rule.
     let (resources, paths): (Vec<PolicyRule>, Vec<PolicyRule>) =

@@ -1,0 +1,65 @@
+//! The APIs that a server serves: built-in resources, those of CRDs, and those of extension API servers.
+
+use super::Server;
+use parking_lot::RwLock;
+use pintle_config::Config;
+use pintle_resources::{Aggregation, ClusterServices, Conversions, Crds, ServedResources};
+use pintle_sources::Sources;
+use pintle_watchcache::WatchCache;
+use std::sync::Arc;
+use tokio::sync::watch;
+
+/// The served resources, which [`Server::served`] returns, and what they are made of.
+pub struct Apis {
+    /// CustomResourceDefinitions, and how far the served resources are synced with them.
+    pub crds: Crds,
+    /// Webhooks that convert custom objects.
+    pub conversions: Conversions,
+    /// Extension API servers.
+    pub aggregation: Aggregation,
+    served: RwLock<Arc<ServedResources>>,
+    /// Announces changes of `served`. Its lock lets one writer at a time make the next state, while readers
+    /// go on.
+    served_changes: watch::Sender<()>,
+}
+
+impl Apis {
+    /// Serves the built-in resources; those of CRDs follow when they are synced. `services` finds the conversion
+    /// webhooks that run behind Services.
+    pub fn new(
+        config: &Config,
+        cache: &WatchCache,
+        services: &Arc<ClusterServices>,
+        aggregation: Aggregation,
+    ) -> Apis {
+        let built_in = ServedResources::new(&config.runtime_config, config.feature_gates, Sources.now());
+
+        Apis {
+            crds: Crds::new(cache),
+            conversions: Conversions::new(services, cache.caches()),
+            aggregation,
+            served: RwLock::new(Arc::new(built_in)),
+            served_changes: watch::Sender::new(()),
+        }
+    }
+}
+
+impl Server {
+    /// Resources served now. A request calls this once, so that it sees one state from start to end.
+    pub fn served(&self) -> Arc<ServedResources> {
+        Arc::clone(&self.apis.served.read())
+    }
+
+    /// Replaces the served resources by what `change` makes of them.
+    pub fn change_served(&self, change: impl FnOnce(&ServedResources) -> ServedResources) {
+        self.apis.served_changes.send_modify(|()| {
+            let changed = Arc::new(change(&self.served()));
+            *self.apis.served.write() = changed;
+        });
+    }
+
+    /// Receiver that is woken by each later change of the served resources.
+    pub fn served_changes(&self) -> watch::Receiver<()> {
+        self.apis.served_changes.subscribe()
+    }
+}
