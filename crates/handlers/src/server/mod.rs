@@ -3,28 +3,21 @@
 mod access;
 mod apis;
 mod flows;
-mod key_checks;
-pub mod key_prefixes;
 mod lifecycle;
 mod monitoring;
 mod network;
-mod shared_leases;
-mod start_hooks;
 mod storage;
-mod watch_termination;
 
 pub use access::AccessControl;
 pub use apis::Apis;
 pub use flows::Flows;
-pub use key_checks::KeyCheck;
-pub use lifecycle::{Lifecycle, ShutdownSignals};
+pub(crate) use lifecycle::OpenWatch;
+pub use lifecycle::{Lifecycle, ShutdownSignals, StartHook};
 pub use monitoring::Monitoring;
 pub(crate) use monitoring::{CommitTimes, FailingChecks, InFlightGuard, record_health_check};
 pub(crate) use network::LoopbackClient;
 pub use network::Network;
-pub use start_hooks::StartHook;
-pub use storage::{ServerStorage, StorageHealth};
-pub(crate) use watch_termination::OpenWatch;
+pub use storage::{KeyCheck, ServerStorage, StorageHealth, key_prefixes};
 
 use pintle_config::Config;
 use pintle_meta::{GroupResource, Status};

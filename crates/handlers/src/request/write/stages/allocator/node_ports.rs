@@ -4,7 +4,8 @@
 //! Upstream: portallocator.PortAllocator, allocator/storage.Etcd
 
 use crate::request::read;
-use crate::server::{Server, key_prefixes};
+use crate::server::Server;
+use crate::server::key_prefixes;
 use bytes::Bytes;
 use pintle_catalog::catalog;
 use pintle_catalog::strategy::service_allocation::{NodePortRange, allocated_node_ports};

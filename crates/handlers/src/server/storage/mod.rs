@@ -1,12 +1,18 @@
 //! Storage as one server sees it.
 
-use super::key_checks::KeyChecks;
-use super::shared_leases::SharedLeases;
+mod key_checks;
+pub mod key_prefixes;
+mod shared_leases;
+
+pub use key_checks::KeyCheck;
+
+use key_checks::KeyChecks;
 use parking_lot::RwLock;
 use pintle_config::ExpiryConfig;
 use pintle_encryption::Encryption;
 use pintle_storage::{ClusterIndex, StorageClusters};
 use pintle_watchcache::WatchCache;
+use shared_leases::SharedLeases;
 use std::sync::Arc;
 
 /// The storage clusters, with their watch cache, encryption and health.

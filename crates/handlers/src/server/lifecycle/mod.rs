@@ -1,11 +1,17 @@
 //! Start and graceful shutdown of a server.
 
-use super::start_hooks::StartHooks;
-use super::watch_termination::WatchTermination;
+mod start_hooks;
+mod watch_termination;
+
+pub use start_hooks::StartHook;
+pub(crate) use watch_termination::OpenWatch;
+
+use start_hooks::StartHooks;
 use std::time::Duration;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+use watch_termination::WatchTermination;
 
 /// How far a server has started or stopped.
 pub struct Lifecycle {
