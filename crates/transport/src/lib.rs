@@ -14,7 +14,7 @@ mod webhook_client;
 pub use grpc::GrpcClient;
 pub use http_client::{
     AllowedAddresses, Dialer, FetchOptions, HttpClient, HttpOptions, Redirects, Resolver, UnreadableBody,
-    authority, black_hole_outgoing_connections, clean_path, innermost_error, is_proxyable, lookup_host,
+    authority, clean_path, innermost_error, is_proxyable, lookup_host,
 };
 pub use kubeconfig::{
     ApiEndpoint, EndpointError, EndpointFlags, Kubeconfig, KubeconfigChoice, KubeconfigError, KubeconfigUsers,

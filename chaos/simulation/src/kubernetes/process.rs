@@ -132,7 +132,6 @@ pub(super) fn enter_simulation(seed: u64) -> (Random, SimulationGuard) {
     let mut random = Random::new(seed);
     pintle_simulated_libc::simulate(random.number(), clocks(0, 0));
     let simulated = executor::simulate(random.number());
-    pintle_transport::black_hole_outgoing_connections();
     panics::forget();
 
     (random, simulated)

@@ -2,8 +2,8 @@
 
 use crate::random::Random;
 use pintle_config::{
-    AdmissionConfig, AuthenticationConfig, AuthorizationConfig, AuthorizationMode, Cidr, Config, Connections,
-    ControllersConfig, MembershipConfig, StoredAs, TlsFiles,
+    AdmissionConfig, AuthenticationConfig, AuthorizationConfig, AuthorizationMode, Cidr, Config, Connecting,
+    Connections, ControllersConfig, Egress, EgressSelector, MembershipConfig, StoredAs, TlsFiles,
 };
 use rcgen::{CertificateParams, KeyPair};
 use std::fs;
@@ -73,7 +73,7 @@ pub(super) fn keeps_history(config: &Config) -> bool {
         && config.compaction_interval >= defaults.compaction_interval
 }
 
-/// The defaults of `pintle apiserver`, with RBAC and the controllers.
+/// The defaults of `pintle apiserver`, with RBAC and the controllers, and without a way to the real network.
 pub(super) fn defaults(directory: &Path) -> Config {
     let unspecified = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
     Config {
@@ -112,7 +112,7 @@ pub(super) fn defaults(directory: &Path) -> Config {
         min_request_timeout: Duration::from_secs(1800),
         connections: Connections::default(),
         serving: Default::default(),
-        egress: Default::default(),
+        egress: EgressSelector::all(Egress::InProcess(black_hole)),
         deletion: Default::default(),
         kubelets: Default::default(),
         watch_history_bytes: 64 << 20,
@@ -134,4 +134,9 @@ pub(super) fn defaults(directory: &Path) -> Config {
         set_log_verbosity: None,
         build: Default::default(),
     }
+}
+
+/// A connection to a webhook or kubelet that is never opened.
+fn black_hole(_address: &str) -> Connecting {
+    Box::pin(std::future::pending())
 }

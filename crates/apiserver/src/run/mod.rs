@@ -136,7 +136,7 @@ pub fn run<'a>(
     Box::pin(restart::serve_with_restarts(config, storage, exporter, frontend, ready, stopping))
 }
 
-/// Like [`run`], but no port is opened: `serve` accepts the connections. For simulated networks.
+/// Like [`run`], but no port is opened: `serve` accepts the connections.
 ///
 /// # Errors
 /// [`StartError`].

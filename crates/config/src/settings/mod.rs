@@ -24,7 +24,7 @@ pub use authorization::{AuthorizationConfig, AuthorizationMode, AuthorizationWeb
 pub use concurrency::ConcurrencyConfig;
 pub use deletion::DeletionConfig;
 pub use document::ConfigurationKind;
-pub use egress::{Egress, EgressSelector, Network, TcpProxy};
+pub use egress::{Connecting, Egress, EgressSelector, Network, TcpProxy};
 pub use encryption::EncryptionConfig;
 pub use expiry::ExpiryConfig;
 pub use ignored::{after_json_object, check_single_document, unknown_fields, warn_ignored};

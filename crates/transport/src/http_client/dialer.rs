@@ -3,7 +3,7 @@
 
 use super::egress::{self, Tunnel};
 use super::stream_limit::{SettingsReader, StreamLimit};
-use super::{Proxies, black_hole, lookup_host};
+use super::{Proxies, lookup_host};
 use crate::server::tcp_keepalive;
 use futures_util::future::{BoxFuture, select_ok};
 use futures_util::stream::{FuturesUnordered, StreamExt};
@@ -212,8 +212,6 @@ impl Dialer {
     }
 
     async fn open(&self, url: &Uri, (host, port): (String, u16)) -> io::Result<Stream> {
-        black_hole::pass().await;
-
         let proxy = self.proxies.choose(url);
         let is_direct = proxy.is_none() && matches!(self.egress, Egress::Direct);
         if !is_direct && self.allowed == AllowedAddresses::Proxyable {
@@ -252,6 +250,7 @@ impl Dialer {
                 Either::Right(egress::connect_over_unix(socket, &address).await?)
             }
             Egress::Grpc(socket) => Either::Right(egress::grpc(socket, &address).await?),
+            Egress::InProcess(connect) => Either::Right(Either::Right(connect(&address).await?)),
         };
         Ok(Stream { io: Either::Left(io), is_to_proxy: false, http2: None })
     }

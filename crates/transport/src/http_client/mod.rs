@@ -7,7 +7,6 @@
 //! [`HttpClient::send`] never follows a redirect, so it is the one for proxied requests. The timeout of a
 //! request is left to the caller.
 
-mod black_hole;
 mod dialer;
 mod egress;
 mod fetch;
@@ -17,7 +16,6 @@ mod proxy;
 mod redirect;
 mod stream_limit;
 
-pub use black_hole::black_hole_outgoing_connections;
 pub use dialer::{AllowedAddresses, Dialer, Resolver, authority, is_proxyable};
 pub use fetch::{FetchOptions, Redirects, UnreadableBody};
 pub use lookup::lookup_host;

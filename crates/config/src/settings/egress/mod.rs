@@ -3,7 +3,10 @@
 mod file;
 
 use pintle_tls::ClientTls;
+use std::io;
 use std::path::PathBuf;
+use std::pin::Pin;
+use tokio::io::DuplexStream;
 
 /// How each network is reached. The default connects directly to all.
 #[derive(Clone, Debug, Default)]
@@ -36,7 +39,12 @@ pub enum Egress {
     ConnectOverUnix(PathBuf),
     /// Through gRPC to a Konnectivity server on this Unix socket.
     Grpc(PathBuf),
+    /// Through a function of the program that embeds the server. It gets `host:port`.
+    InProcess(fn(&str) -> Connecting),
 }
+
+/// Connection of [`Egress::InProcess`] that is being opened.
+pub type Connecting = Pin<Box<dyn Future<Output = io::Result<DuplexStream>> + Send>>;
 
 /// Proxy on a TCP port.
 #[derive(Clone, Debug)]
@@ -52,6 +60,15 @@ pub struct TcpProxy {
 }
 
 impl EgressSelector {
+    /// The same way into all networks.
+    pub fn all(egress: Egress) -> EgressSelector {
+        EgressSelector {
+            cluster: Some(egress.clone()),
+            control_plane: Some(egress.clone()),
+            etcd: Some(egress),
+        }
+    }
+
     /// The entry of the file for `network`.
     pub fn configured(&self, network: Network) -> Option<&Egress> {
         match network {
