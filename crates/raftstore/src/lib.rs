@@ -24,7 +24,11 @@ mod draining;
 pub mod embedded;
 pub mod etcd_api;
 mod etcd_snapshot;
+#[cfg(feature = "simulation")]
 pub mod executor;
+#[cfg(not(feature = "simulation"))]
+#[allow(dead_code, unreachable_pub, unused_imports, reason = "only the simulation uses its public items")]
+mod executor;
 pub mod files;
 mod histograms;
 pub mod key_index;
