@@ -87,10 +87,8 @@ fn set_object_metrics(server: &Server) {
     let resources = custom.chain(pintle_catalog::catalog().resources());
     let resources: HashMap<String, _> =
         resources.map(|resource| (resource.group_resource().to_string(), resource)).collect();
-    server
-        .monitoring
-        .exporter
-        .retain(|key| resource_of(key).is_none_or(|name| resources.contains_key(&name)));
+    let exporter = &server.monitoring.exporter;
+    exporter.retain(|key| resource_of(key).is_none_or(|name| resources.contains_key(&name)));
 
     for resource in resources.values() {
         let Some(storage) = &resource.storage else { continue };

@@ -22,12 +22,8 @@ const PAUSE_FACTOR: u32 = 4;
 
 /// Sets the checks to pending at once. The returned task ends when all have passed.
 pub(super) fn start(server: Arc<Server>) -> impl Future<Output = ()> + Send {
-    let clusters: Vec<ClusterIndex> = server
-        .storage
-        .clusters
-        .indexes()
-        .filter(|cluster| server.storage.clusters.is_used(*cluster))
-        .collect();
+    let all = &server.storage.clusters;
+    let clusters: Vec<ClusterIndex> = all.indexes().filter(|cluster| all.is_used(*cluster)).collect();
     for cluster in &clusters {
         server.storage.key_checks.set(*cluster, KeyCheck::Pending);
     }

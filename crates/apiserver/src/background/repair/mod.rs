@@ -43,13 +43,14 @@ pub(super) async fn run(server: Arc<Server>) {
     let mut interval = SHORT_INTERVAL;
     let queue = WorkQueue::new("service_ip_repair");
     let mut outage = Outage::default();
+    let possible_leak = &server.allocations.possible_leak;
 
     loop {
         let wait =
             |interval: Interval| tokio::time::sleep(server.sources.spread(interval.min, interval.jitter));
         tokio::select! {
             () = wait(interval) => {}
-            () = server.allocations.possible_leak.notified(), if interval == INTERVAL => wait(SHORT_INTERVAL).await,
+            () = possible_leak.notified(), if interval == INTERVAL => wait(SHORT_INTERVAL).await,
         }
         if !server.is_bootstrapped() {
             continue;

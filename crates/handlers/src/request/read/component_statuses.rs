@@ -77,13 +77,8 @@ pub(super) async fn list(
 /// Components by name, with the source of their health.
 fn components(server: &Server) -> Vec<(String, HealthSource)> {
     let mut all = vec![("controller-manager".to_owned(), HealthSource::Port(10257))];
-    all.extend(
-        server
-            .storage
-            .clusters
-            .indexes()
-            .map(|cluster| (cluster.to_string(), HealthSource::Storage(cluster))),
-    );
+    let clusters = server.storage.clusters.indexes();
+    all.extend(clusters.map(|cluster| (cluster.to_string(), HealthSource::Storage(cluster))));
     all.push(("scheduler".to_owned(), HealthSource::Port(10259)));
     all
 }
@@ -118,12 +113,8 @@ async fn probe(server: &Server, port: u16) -> Health {
     };
 
     let exchange = async {
-        let response = server
-            .network
-            .kubelets
-            .send(Backend::Component, request)
-            .await
-            .map_err(|error| error.to_string())?;
+        let kubelets = &server.network.kubelets;
+        let response = kubelets.send(Backend::Component, request).await.map_err(|error| error.to_string())?;
         let (head, body) = response.into_parts();
         let body = Limited::new(body, RESPONSE_MAX).collect().await.map_err(|error| error.to_string())?;
         Ok((head.status, String::from_utf8_lossy(&body.to_bytes()).into_owned()))

@@ -184,13 +184,8 @@ async fn put(
 }
 
 async fn cached(server: &Server) -> Result<StoredPorts, Status> {
-    let found = server
-        .storage
-        .cache
-        .resource(PREFIX)
-        .get(&key(server), Freshness::Any)
-        .await
-        .map_err(cache_status)?;
+    let view = server.storage.cache.resource(PREFIX);
+    let found = view.get(&key(server), Freshness::Any).await.map_err(cache_status)?;
     match found.entry {
         Some(entry) => {
             StoredPorts::read(entry.value().map_err(Status::internal)?, entry.mod_revision(), true)
@@ -201,13 +196,8 @@ async fn cached(server: &Server) -> Result<StoredPorts, Status> {
 
 async fn stored(server: &Server) -> Result<StoredPorts, Status> {
     let request = RangeRequest::new(KeyRange::key(key(server)));
-    let response = server
-        .storage
-        .clusters
-        .for_prefix(PREFIX)
-        .range(request)
-        .await
-        .map_err(|error| storage_status(&error))?;
+    let storage = server.storage.clusters.for_prefix(PREFIX);
+    let response = storage.range(request).await.map_err(|error| storage_status(&error))?;
     StoredPorts::of(response.kvs.into_iter().next())
 }
 
