@@ -1,7 +1,13 @@
-//! Steps that did nothing to a request. The text of a trace counts them in the line of their stage.
+//! What the text of a trace leaves out, so that it fits a screen: steps that did nothing are counted in the line of
+//! their stage, and long additions of the server are reduced to the names of their fields.
 
 use pintle_meta::Value;
 use std::collections::BTreeMap;
+
+/// Lines up to which a diff is never folded.
+const SHORT_DIFF_LINES: usize = 5;
+/// Width of a line with names of fields. With its indentation it fits 80 columns.
+const NAMES_WIDTH: usize = 76;
 
 /// The steps of a stage, as they are printed.
 pub(super) struct FoldedSteps<'a> {
@@ -41,17 +47,69 @@ fn idle_outcome<'a>(stage: &str, step: &'a Value) -> Option<&'a str> {
     let verdict = step.text_at(&["verdict"]);
     let has_note = |start: &str| step.texts_at(&["notes"]).any(|note| note.starts_with(start));
     let has_details = !step.items_at(&["notes"]).is_empty() || !step.items_at(&["diff"]).is_empty();
-    // The author of a policy or webhook wants to see that it has run, and for how long.
-    let is_configured = name.starts_with("policy ") || name.starts_with("webhook ");
+    let has_only_note = |start: &str| has_note(start) && step.items_at(&["notes"]).len() == 1;
 
     match (stage, verdict) {
         ("flow control", "allowed") if !has_note("time in queues") => Some(verdict),
+        // It would repeat the first authorization.
+        ("second authorization", "allowed") if has_only_note("the group system:masters ") => Some(verdict),
+        // No field has gone from one manager to another.
+        ("managed fields", "changed") if has_only_note("new fields of ") => Some(verdict),
         ("watches", _) if has_note("0 of ") => Some("none"),
         ("audit", _) if name == "disabled" => Some(name),
         (_, "skipped") if !has_details => Some(verdict),
-        (_, "allowed" | "unchanged") if !has_details && !is_configured => Some(verdict),
+        (_, "allowed" | "unchanged") if !has_details && !is_configured(step) => Some(verdict),
         _ => None,
     }
+}
+
+/// The author of a policy or webhook wants to see that it has run, for how long, and all that it has changed.
+fn is_configured(step: &Value) -> bool {
+    let name = step.text_at(&["name"]);
+    name.starts_with("policy ") || name.starts_with("webhook ")
+}
+
+/// The diff of a built-in step, with only the names of the added fields. `None` if it is short, or does more than
+/// add fields.
+pub(super) fn fold_diff(step: &Value) -> Option<Vec<String>> {
+    if is_configured(step) || step.items_at(&["diff"]).len() <= SHORT_DIFF_LINES {
+        return None;
+    }
+
+    let mut lines: Vec<String> = Vec::new();
+    let mut field_indent: Option<usize> = None;
+    for line in step.texts_at(&["diff"]) {
+        if line.starts_with(' ') {
+            lines.push(line.to_owned());
+            field_indent = None;
+            continue;
+        }
+
+        let added = line.strip_prefix('+')?;
+        let text = added.trim_start();
+        let indent = added.len() - text.len();
+
+        // The items of a list have the same indentation as its field.
+        let is_item = text.starts_with("- ");
+        if field_indent.is_some_and(|field| indent > field || (indent == field && is_item)) {
+            continue;
+        }
+        if is_item {
+            return None;
+        }
+
+        let name = text.split_once(": ").map_or(text.trim_end_matches(':'), |(name, _)| name);
+        if field_indent == Some(indent)
+            && let Some(last) = lines.last_mut()
+            && last.len() + ", ".len() + name.len() <= NAMES_WIDTH
+        {
+            last.extend([", ", name]);
+        } else {
+            lines.push(format!("+{}{name}", &added[..indent]));
+        }
+        field_indent = Some(indent);
+    }
+    Some(lines)
 }
 
 #[cfg(test)]
@@ -98,12 +156,47 @@ mod tests {
             ("authorization", step("get", "allowed", &["binding: a"]), " [get]"),
             ("flow control", step("schema", "allowed", &["priority level: a"]), "allowed []"),
             ("flow control", step("schema", "allowed", &["time in queues: 2.0s"]), " [schema]"),
+            (
+                "second authorization",
+                step("create", "allowed", &["the group system:masters x"]),
+                "allowed []",
+            ),
+            ("second authorization", step("create", "allowed", &["binding: a"]), " [create]"),
+            ("managed fields", step("managers", "changed", &["new fields of a: 4"]), "changed []"),
+            ("managed fields", step("managers", "changed", &[".b: from b to a"]), " [managers]"),
             ("watches", step("watches", "", &["0 of 2 on this server"]), "none []"),
             ("watches", step("watches", "", &["10 of 20 on this server"]), " [watches]"),
             ("audit", step("disabled", "", &[]), "disabled []"),
             ("response", step("200 OK", "", &[]), " [200 OK]"),
         ] {
             assert_eq!(folded(stage, &[step]), expected, "{stage}");
+        }
+    }
+
+    #[test]
+    fn only_long_additions_of_the_server_are_reduced_to_names() {
+        let fold_lines = |name: &str, lines: &[&str]| {
+            let diff: Value = lines.iter().copied().map(Value::from).collect();
+            fold_diff(&Value::from([("name", name.into()), ("diff", diff)]))
+        };
+        let added = [
+            "  spec:",
+            "    containers[0, name=app]:",
+            "+     imagePullPolicy: Always",
+            "+   volumes:",
+            "+   - name: token",
+            "+     projected: {}",
+            "+   priority: 0",
+        ];
+
+        assert_eq!(
+            fold_lines("defaults", &added).unwrap(),
+            ["  spec:", "    containers[0, name=app]:", "+     imagePullPolicy", "+   volumes, priority"]
+        );
+        assert_eq!(fold_lines("defaults", &added[..3]), None);
+        assert_eq!(fold_lines("webhook a of mesh", &added), None);
+        for other in ["-   replicas: 1", "+ - item"] {
+            assert_eq!(fold_lines("defaults", &[&added[..], &[other]].concat()), None, "{other}");
         }
     }
 }

@@ -62,7 +62,7 @@ pub struct TraceArgs {
     /// Group to impersonate; can be repeated
     #[arg(long = "as-group", global = true, value_name = "GROUP")]
     groups: Vec<String>,
-    /// Print the steps that did nothing, too; JSON always has them
+    /// Also print the steps that did nothing, and the values of all added fields; JSON always has them
     #[arg(long, global = true)]
     all_steps: bool,
     /// Output format

@@ -1,6 +1,6 @@
 //! A trace as text. Clients and webhooks have chosen parts of it, so all is escaped. Colors are for terminals only.
 
-use super::fold::{FoldedSteps, fold};
+use super::fold::{FoldedSteps, fold, fold_diff};
 use console::{Style, style};
 use pintle_command::terminal::{printable, printable_json};
 use pintle_meta::Value;
@@ -14,7 +14,7 @@ pub(super) fn json(trace: &Value) -> String {
     printable_json(String::from_utf8_lossy(&json).trim_end()) + "\n"
 }
 
-/// Steps that did nothing are folded, unless `all_steps` is set.
+/// Steps that did nothing and long diffs are folded, unless `all_steps` is set.
 pub(super) fn text(trace: &Value, all_steps: bool) -> String {
     let field = |name| printable(trace.text_at(&[name]));
     let title = format!("{} {}", field("method"), field("path"));
@@ -53,11 +53,11 @@ fn add_stage(lines: &mut Vec<String>, stage: &Value, all_steps: bool) {
     }
 
     for step in shown {
-        add_step(lines, step);
+        add_step(lines, step, all_steps);
     }
 }
 
-fn add_step(lines: &mut Vec<String>, step: &Value) {
+fn add_step(lines: &mut Vec<String>, step: &Value, all_steps: bool) {
     let row = row(&format!("  {}", step.text_at(&["name"])), step);
     lines.push(match step.text_at(&["verdict"]) {
         "" => row.trim_end().to_owned(),
@@ -68,7 +68,9 @@ fn add_step(lines: &mut Vec<String>, step: &Value) {
         lines.push(format!("      {}", printable(line)));
     }
 
-    for line in step.texts_at(&["diff"]) {
+    let folded = if all_steps { None } else { fold_diff(step) };
+    let diff = folded.unwrap_or_else(|| step.texts_at(&["diff"]).map(str::to_owned).collect());
+    for line in &diff {
         let color = match line.chars().next() {
             Some('+') => Style::new().green(),
             Some('-') => Style::new().red(),

@@ -63,6 +63,12 @@ async fn only_text_is_folded(fixture: &Fixture) {
     );
     assert_lacks(&folded.stdout, &["FlowSchema", "NamespaceLifecycle"]);
 
+    let pod =
+        "apiVersion: v1\nkind: Pod\nmetadata: {name: web}\nspec: {containers: [{name: app, image: app}]}";
+    let created = fixture.trace("--create -f -", pod).await;
+    assert_in_order(&created.stdout, &["+ imagePullPolicy, terminationMessagePath", "+ tolerations"]);
+    assert_lacks(&created.stdout, &["imagePullPolicy: Always", "NoExecute"]);
+
     for arguments in ["delete cm menu --all-steps", "delete cm menu -o json"] {
         let complete = fixture.trace(arguments, "").await;
         assert_in_order(&complete.stdout, &["FlowSchema exempt", "NamespaceLifecycle"]);
