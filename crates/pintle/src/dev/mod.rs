@@ -109,8 +109,8 @@ pub(crate) struct DevArgs {
     /// Run a cluster of processes with this number of API servers [default with --nodes: 1]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(1..=5), conflicts_with = "in_memory")]
     apiservers: Option<u8>,
-    /// Run a cluster of processes that keeps Events and Leases in a second storage cluster, also of --nodes
-    /// nodes
+    /// Run a cluster of processes that keeps Events and Leases in a second storage cluster, with as many members as
+    /// the first
     #[arg(long, conflicts_with = "in_memory")]
     second_storage: bool,
     /// Port to listen on; additional API servers use the following ports; 0 for any free port
