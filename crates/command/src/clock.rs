@@ -11,6 +11,5 @@ pub fn now() -> OffsetDateTime {
 
 /// Time since the Unix epoch.
 pub fn since_epoch() -> Duration {
-    let now = now();
-    Duration::from_nanos(u64::try_from(now.unix_timestamp_nanos()).unwrap_or_default())
+    Duration::from_nanos(u64::try_from(now().unix_timestamp_nanos()).unwrap_or_default())
 }

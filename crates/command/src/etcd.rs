@@ -21,6 +21,18 @@ pub struct EtcdServers {
     pub certificate: Option<(PathBuf, PathBuf)>,
 }
 
+impl EtcdServers {
+    /// The CA bundle, certificate and key, as the client takes them.
+    pub fn tls_files(&self) -> TlsFiles {
+        let (certificate, key) = self.certificate.clone().unzip();
+        TlsFiles {
+            ca: self.ca.clone().map(Into::into),
+            certificate: certificate.map(Into::into),
+            key: key.map(Into::into),
+        }
+    }
+}
+
 /// Creates the client, which connects in the background.
 ///
 /// # Errors
@@ -34,20 +46,17 @@ pub fn client(servers: &EtcdServers, prefix: &str) -> Result<Etcd, Failure> {
 pub fn options(servers: &EtcdServers, prefix: &str) -> Options {
     let has_tls = servers.ca.is_some() || servers.certificate.is_some();
     let mut options = Options::new(servers.servers.iter().map(|server| url(server, has_tls)));
+    options.tls = servers.tls_files();
     options.verify_continuity = true;
     options.limits.request_bytes = REQUEST_BYTES;
+
     // The key of kube-apiserver's health check. With etcd's authentication, a user may be confined to the
     // prefix.
     options.probe_key = format!("{prefix}health").into();
+
     // etcd sends progress notifications only if all watches of a stream are synced: a watch that replays history, or a
     // large revision in one key range, must not delay the others.
     options.watches_per_stream = 1;
-    let (certificate, key) = servers.certificate.clone().unzip();
-    options.tls = TlsFiles {
-        ca: servers.ca.clone().map(Into::into),
-        certificate: certificate.map(Into::into),
-        key: key.map(Into::into),
-    };
     options
 }
 
@@ -58,6 +67,7 @@ fn url(server: &str, has_tls: bool) -> String {
     if server.contains("://") {
         return server.to_owned();
     }
+
     match server.split_once(':') {
         Some((scheme @ ("unix" | "unixs"), path)) => format!("{scheme}://{path}"),
         _ if has_tls => format!("https://{server}"),

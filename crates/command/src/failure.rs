@@ -53,10 +53,25 @@ impl Failure {
         Failure::File { path: path.to_owned(), reason: io_reason(error), help: help.into() }
     }
 
+    /// Error of the system when it is asked for a thread or a runtime.
+    pub fn no_threads(source: io::Error) -> Failure {
+        Failure::System { what: "can't start threads", source }
+    }
+
+    /// Error of the system when signal handlers are installed.
+    pub fn no_signals(source: io::Error) -> Failure {
+        Failure::System { what: "can't wait for signals", source }
+    }
+
     /// [`Failure::Other`] with a hint.
     pub fn with_help(problem: impl Display, help: &str) -> Failure {
         Failure::Other(format!("{problem}\nhelp: {help}"))
     }
+}
+
+/// [`Failure::Other`] with the text of an error.
+pub fn failed(error: impl Display) -> Failure {
+    Failure::Other(error.to_string())
 }
 
 /// Text of an I/O error, without the error number.

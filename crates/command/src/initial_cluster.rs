@@ -11,19 +11,21 @@ use std::collections::{BTreeMap, HashMap};
 /// If it is malformed, uses a URL twice, or contradicts this member's own flags.
 pub fn initial_members(
     name: &str,
-    own: &[String],
+    own_urls: &[String],
     initial_cluster: &str,
 ) -> Result<BTreeMap<String, Vec<String>>, Failure> {
-    let members = named_members(name, own, initial_cluster)?;
+    let members = named_members(name, own_urls, initial_cluster)?;
+
     let mut owners = HashMap::new();
     for (member, url) in members.iter().flat_map(|(name, urls)| urls.iter().map(move |url| (name, url))) {
         let address =
             parse_peer_url(url).map_err(|error| Failure::Permanent(format!("--initial-cluster: {error}")))?;
-        let place = match address.target {
+        let listen_address = match address.target {
             EndpointTarget::Tcp { host, port, .. } => format!("{}:{port}", host.to_ascii_lowercase()),
             EndpointTarget::Unix { path, .. } => path.display().to_string(),
         };
-        if let Some(other) = owners.insert(place, member) {
+
+        if let Some(other) = owners.insert(listen_address, member) {
             return Err(Failure::Permanent(format!(
                 "--initial-cluster names {url} twice, for {other} and {member}; each member needs its own URL"
             )));
@@ -35,21 +37,22 @@ pub fn initial_members(
 /// Parses `--initial-cluster`, and compares it with this member's own flags only.
 fn named_members(
     name: &str,
-    own: &[String],
+    own_urls: &[String],
     initial_cluster: &str,
 ) -> Result<BTreeMap<String, Vec<String>>, Failure> {
     if initial_cluster.is_empty() {
-        return Ok(BTreeMap::from([(name.to_owned(), own.to_owned())]));
+        return Ok(BTreeMap::from([(name.to_owned(), own_urls.to_owned())]));
     }
+
     let members = listed_members(initial_cluster)?;
     match members.get(name) {
         None => {
             Err(Failure::Permanent(format!("--initial-cluster does not name this member, --name={name}")))
         }
-        Some(urls) if sorted(urls) != sorted(own) => Err(Failure::Permanent(format!(
+        Some(urls) if sorted(urls) != sorted(own_urls) => Err(Failure::Permanent(format!(
             "--initial-cluster has {name}={}, but --initial-advertise-peer-urls={}",
             urls.join(","),
-            own.join(",")
+            own_urls.join(",")
         ))),
         Some(_) => Ok(members),
     }

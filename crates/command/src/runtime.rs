@@ -39,9 +39,7 @@ pub fn block_on(
     work: impl Future<Output = Result<(), Failure>>,
 ) -> Result<(), Failure> {
     raise_open_file_limit();
-    let built = watchdog::build(threads.enable_all());
-    let (runtime, _watchdog) =
-        built.map_err(|source| Failure::System { what: "can't start threads", source })?;
+    let (runtime, _watchdog) = watchdog::build(threads.enable_all()).map_err(Failure::no_threads)?;
 
     let done = runtime.block_on(work);
     // A thread may block on a hanging disk; it must not prevent the process from ending.
@@ -70,6 +68,7 @@ fn raise_open_file_limit() {
     if current.is_none_or(|current| current >= wanted) {
         return;
     }
+
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), maximum }) {
         tracing::warn!(%error, ?current, ?maximum, "raising the limit of open files (RLIMIT_NOFILE) failed; keeping the current one");
     }

@@ -1,26 +1,23 @@
 //! Signals that ask the process to end.
 
-use std::io;
-use tokio::signal;
+use crate::failure::Failure;
+use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// Shutdown signals of the process: SIGINT and SIGTERM.
-#[cfg(unix)]
 pub struct Signals {
-    interrupt: signal::unix::Signal,
-    terminate: signal::unix::Signal,
+    interrupt: Signal,
+    terminate: Signal,
 }
 
-#[cfg(unix)]
 impl Signals {
     /// Installs the signal handlers.
     ///
     /// # Errors
     /// Error of the system.
-    pub fn new() -> io::Result<Signals> {
-        use signal::unix::{SignalKind, signal};
+    pub fn new() -> Result<Signals, Failure> {
         Ok(Signals {
-            interrupt: signal(SignalKind::interrupt())?,
-            terminate: signal(SignalKind::terminate())?,
+            interrupt: signal(SignalKind::interrupt()).map_err(Failure::no_signals)?,
+            terminate: signal(SignalKind::terminate()).map_err(Failure::no_signals)?,
         })
     }
 
@@ -29,29 +26,6 @@ impl Signals {
         tokio::select! {
             _ = self.interrupt.recv() => {}
             _ = self.terminate.recv() => {}
-        }
-    }
-}
-
-/// Shutdown signals of the process: Ctrl-C.
-#[cfg(not(unix))]
-pub struct Signals;
-
-#[cfg(not(unix))]
-impl Signals {
-    /// Does nothing; `next` installs the handler.
-    ///
-    /// # Errors
-    /// Never fails.
-    pub fn new() -> io::Result<Signals> {
-        Ok(Signals)
-    }
-
-    /// Waits for the next signal.
-    pub async fn next(&mut self) {
-        // If no handler can be installed, the process can only be killed.
-        if signal::ctrl_c().await.is_err() {
-            std::future::pending::<()>().await;
         }
     }
 }

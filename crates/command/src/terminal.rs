@@ -2,6 +2,7 @@
 
 use crate::failure::Failure;
 use console::{Alignment, measure_text_width, pad_str};
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use std::io::{ErrorKind, Write};
 
 /// Space between two columns.
@@ -60,13 +61,27 @@ pub fn columns(rows: &[Vec<String>]) -> Vec<String> {
 
 /// Writes to standard output. It is no error if the reader, such as `head`, has had enough.
 pub fn print(text: &str) -> Result<(), Failure> {
+    output(text.as_bytes()).map(drop)
+}
+
+/// Writes to standard output. Returns whether it is still open.
+///
+/// # Errors
+/// If it can't be written, for example to a file on a full disk.
+pub fn output(bytes: &[u8]) -> Result<bool, Failure> {
     let mut stdout = std::io::stdout().lock();
-    match stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()) {
-        Err(source) if source.kind() != ErrorKind::BrokenPipe => {
-            Err(Failure::System { what: "can't write to standard output", source })
-        }
-        _ => Ok(()),
+    match stdout.write_all(bytes).and_then(|()| stdout.flush()) {
+        Ok(()) => Ok(true),
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(false),
+        Err(source) => Err(Failure::System { what: "can't write to standard output", source }),
     }
+}
+
+/// Progress bar on standard error, if that is a terminal. It is removed when dropped.
+pub fn progress_bar(template: &'static str, message: &'static str, total: u64) -> ProgressBar {
+    let style = ProgressStyle::with_template(template).expect("templates are constants of the program");
+    let bar = ProgressBar::new(total).with_style(style.progress_chars("=> "));
+    bar.with_message(message).with_finish(ProgressFinish::AndClear)
 }
 
 #[cfg(test)]

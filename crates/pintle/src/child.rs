@@ -3,7 +3,7 @@
 //! Standard input of a child is a pipe from its parent. The child shuts down when the pipe is closed, either by the
 //! parent or by the system when the parent is killed. When it is ready, it prints a line to standard output.
 
-use std::io::{self, Read, Write};
+use std::io::{self, Write};
 use std::sync::OnceLock;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -25,9 +25,12 @@ pub(crate) fn watch_parent() {
     if PARENT_GONE.set(parent_gone.clone()).is_err() {
         return;
     }
+
     std::thread::spawn(move || {
-        wait_for_end(&mut io::stdin());
+        // An error of the pipe counts as its end.
+        let _ = io::copy(&mut io::stdin(), &mut io::sink());
         parent_gone.cancel();
+
         std::thread::sleep(END_MAX);
         eprintln!("error: shutdown took longer than {END_MAX:?}");
         std::process::exit(1);
@@ -53,17 +56,4 @@ pub(crate) async fn parent_gone() {
 /// Whether the parent process has closed the pipe or ended, in which case all processes of the cluster end.
 pub(crate) fn is_parent_gone() -> bool {
     PARENT_GONE.get().is_some_and(CancellationToken::is_cancelled)
-}
-
-/// Reads until the end of the input.
-fn wait_for_end(input: &mut impl Read) {
-    let mut nothing = [0; 64];
-    loop {
-        match input.read(&mut nothing) {
-            Ok(0) => return,
-            Ok(_) => {}
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            Err(_) => return,
-        }
-    }
 }

@@ -24,12 +24,13 @@ pub(crate) struct LogFilter {
 impl LogFilter {
     fn allows(&self, metadata: &Metadata<'_>) -> bool {
         let target = metadata.target();
-        let level = if target == trace::REQUEST || target == trace::STAGE {
+        if target == trace::REQUEST || target == trace::STAGE {
             return false;
-        } else if target.starts_with(OURS) {
+        }
+
+        let level = if target.starts_with(OURS) {
             let path = metadata.module_path().unwrap_or(target);
-            let modules = self.modules.iter();
-            let of_module = modules.filter(|(pattern, _)| matches_module(pattern, path));
+            let of_module = self.modules.iter().filter(|(pattern, _)| matches_module(pattern, path));
             of_module.map(|(_, level)| *level).fold(self.level, Level::max)
         } else if target.starts_with(CONSENSUS) {
             // Its warnings are about single attempts; the storage member logs their consequences.

@@ -1,5 +1,5 @@
-//! Split log (`--log-json-split-stream`, `--log-text-split-stream`): errors on standard error, all other lines on standard
-//! output, optionally through a buffer.
+//! Split log (`--log-json-split-stream`, `--log-text-split-stream`): errors on standard error, all other lines on
+//! standard output, optionally through a buffer.
 
 use crate::log_output::{self, LogOutput};
 use crate::options::InfoStream;
@@ -22,6 +22,7 @@ pub(crate) fn split(info: InfoStream) -> BoxMakeWriter {
     if info.buffer_bytes == 0 {
         return BoxMakeWriter::new(errors.or_else(log_output::stdout));
     }
+
     BUFFER.get_or_init(|| Mutex::new(BufWriter::with_capacity(info.buffer_bytes, log_output::stdout())));
     std::thread::spawn(move || {
         loop {

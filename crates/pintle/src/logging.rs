@@ -35,11 +35,13 @@ pub(crate) fn start_at(json: bool, lowest: Level, spans: Option<&SpanExport>) {
 fn initialize(json: bool, filter: LogFilter, writer: BoxMakeWriter, spans: Option<&SpanExport>) {
     let current = filter.clone();
     let (filter, handle) = reload::Layer::new(filter);
+
     let lines = fmt::layer().with_writer(writer);
     let lines = if json { lines.json().flatten_event(true).boxed() } else { lines.boxed() };
     // A list, because an `Option` without a layer would make each disabled line and span ask the filter again.
     let mut layers = vec![lines.with_filter(filter).boxed()];
     layers.extend(spans.map(|spans| spans.layer().boxed()));
+
     // Fails only if a log is initialized already, which stays in use.
     if Registry::default().with(layers).try_init().is_ok() {
         *SET_LEVEL.lock() = Some(Box::new(move |level| {

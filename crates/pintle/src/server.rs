@@ -36,10 +36,12 @@ pub(crate) async fn serve(
     if options.serving.profiling {
         telemetry::start_heap_sampling();
     }
+
     let address = options.bind_address;
     let storage = options.storage.clone();
     let config = config(options)?;
     let backend = Backend::open(&storage).await?;
+
     let served = serve_on(&backend, config, exporter, ready, stopping).await;
     match served {
         Err(StorageFailed(failure)) => {
@@ -112,6 +114,10 @@ async fn serve_on(
 
 /// Settings of the server. Writes a self-signed certificate if none is configured or found.
 pub(crate) fn config(options: Options) -> Result<Config, Failure> {
+    let is_remote = matches!(options.storage.backend, StorageBackend::Etcd(_));
+    let storage_in_process = !is_remote && options.storage.overrides.is_empty();
+    let set_log_verbosity = options.serving.profiling.then_some(logging::set_verbosity as fn(i32));
+
     Ok(Config {
         bind_address: options.bind_address,
         advertise_address: options.advertise_address,
@@ -144,8 +150,7 @@ pub(crate) fn config(options: Options) -> Result<Config, Failure> {
         memory_limit: std::num::NonZero::new(options.memory_limit_bytes),
         storage_prefix: options.storage.prefix,
         stored_as: options.storage.stored_as,
-        storage_in_process: !matches!(options.storage.backend, StorageBackend::Etcd(_))
-            && options.storage.overrides.is_empty(),
+        storage_in_process,
         compaction_interval: options.storage.compaction_interval,
         storage_size_interval: options.storage.size_interval,
         object_count_interval: options.storage.count_interval,
@@ -155,7 +160,7 @@ pub(crate) fn config(options: Options) -> Result<Config, Failure> {
         shutdown_watch_grace_period: options.shutdown_watch_grace_period,
         livez_grace_period: options.livez_grace_period,
         log_is_blocked: log_output::is_blocked,
-        set_log_verbosity: options.profiling.then_some(logging::set_verbosity as fn(i32)),
+        set_log_verbosity,
         build: version::build(),
     })
 }
@@ -183,10 +188,9 @@ mod tests {
 
     #[test]
     fn port_in_use_suggests_another_port() {
-        let error = io::Error::new(
-            io::ErrorKind::AddrInUse,
-            "cannot listen on it: Address already in use (os error 98)",
-        );
+        let text = "cannot listen on it: Address already in use (os error 98)";
+        let error = io::Error::new(io::ErrorKind::AddrInUse, text);
+
         let failure = listen_failure(([127, 0, 0, 1], 6443).into(), &error, "--port");
         assert_eq!(
             failure.to_string(),

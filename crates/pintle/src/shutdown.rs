@@ -24,10 +24,10 @@ impl ShutdownListener {
     /// # Errors
     /// If signal handlers can't be installed.
     pub(crate) fn listen(delay: Duration) -> Result<ShutdownListener, Failure> {
-        let system = |source| Failure::System { what: "can't wait for signals", source };
-        let mut signals = Signals::new().map_err(system)?;
+        let mut signals = Signals::new()?;
         let stopping = ShutdownSignals::default();
         let tokens = stopping.clone();
+
         let mut listening = JoinSet::new();
         listening.spawn(async move {
             tokio::select! {
@@ -36,10 +36,12 @@ impl ShutdownListener {
             }
             systemd::stopping();
             tokens.announced.cancel();
+
             tokio::select! {
                 () = tokio::time::sleep(delay) => tokens.begun.cancel(),
                 () = signals.next() => std::process::exit(SECOND_SIGNAL_STATUS),
             }
+
             signals.next().await;
             std::process::exit(SECOND_SIGNAL_STATUS);
         });

@@ -1,12 +1,12 @@
-//! What systemd must know of a server: when it is ready, that it stops, and whether a restart can help. Without systemd,
-//! nothing is sent.
+//! What systemd must know of a server: when it is ready, that it stops, and whether a restart can help. Without
+//! systemd, nothing is sent.
 
 use pintle_command::failure::Failure;
 use sd_notify::{NotifyState, notify};
 use std::process::ExitCode;
 
-/// Exit status after an error that no restart can fix: `EX_CONFIG` of sysexits.h. The units in `deploy/systemd` name it in
-/// `RestartPreventExitStatus`.
+/// Exit status after an error that no restart can fix: `EX_CONFIG` of sysexits.h. The units in `deploy/systemd` name it
+/// in `RestartPreventExitStatus`.
 const CONFIGURATION_ERROR: u8 = 78;
 /// Set by systemd for services that send notifications.
 const SOCKET: &str = "NOTIFY_SOCKET";

@@ -5,6 +5,7 @@ use pintle_testkit::process::Process;
 use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::{Command, Output};
+use tempfile::TempDir;
 
 fn pintle(words: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_pintle"));
@@ -20,30 +21,9 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8(bytes.to_vec()).unwrap()
 }
 
-/// Temporary directory.
-struct Directory(PathBuf);
-
-impl Directory {
-    fn new(name: &str) -> Directory {
-        let path = std::env::temp_dir().join(format!("pintle-command-{name}-{}", std::process::id()));
-        let _ = std::fs::remove_dir_all(&path);
-        Directory(path)
-    }
-
-    fn path(&self) -> &str {
-        self.0.to_str().unwrap()
-    }
-}
-
-impl Drop for Directory {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
-    }
-}
-
 /// Starts `pintle dev`. Returns it with its first line, which it prints when it serves requests.
-fn start_dev(directory: &Directory) -> (Process, String) {
-    let command = pintle(&["dev", "--port=0", "--data-dir", directory.path()]);
+fn start_dev(data_dir: &str) -> (Process, String) {
+    let command = pintle(&["dev", "--port=0", "--data-dir", data_dir]);
     let dev = Process::spawn(command, PathBuf::from("/dev/null"));
     let first_line = dev.line().unwrap();
     (dev, first_line)
@@ -101,10 +81,12 @@ fn version_has_the_commit_of_the_work_tree() {
 
 #[test]
 fn port_in_use_is_an_error_that_suggests_another_port() {
-    let directory = Directory::new("port");
+    let directory = TempDir::new().unwrap();
+    let data_dir = directory.path().to_str().unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
-    let output = run(&["dev", "--data-dir", directory.path(), "--port", &port.to_string()]);
+
+    let output = run(&["dev", "--data-dir", data_dir, "--port", &port.to_string()]);
     assert_eq!(output.status.code(), Some(1));
     let stderr = text(&output.stderr);
     assert!(
@@ -114,23 +96,28 @@ fn port_in_use_is_an_error_that_suggests_another_port() {
     assert!(stderr.contains("choose another with --port="), "{stderr}");
 }
 
-#[cfg(unix)]
 #[test]
 fn dev_reuses_its_data_directory_and_stops_on_sigterm() {
-    let directory = Directory::new("dev");
-    let (mut dev, first_line) = start_dev(&directory);
-    let kubeconfig = directory.0.join("kubeconfig");
+    let parent = TempDir::new().unwrap();
+    let directory = parent.path().join("data");
+    let data_dir = directory.to_str().unwrap();
+    let kubeconfig = directory.join("kubeconfig");
+
+    let (mut dev, first_line) = start_dev(data_dir);
     assert_eq!(first_line, format!("export KUBECONFIG={}", kubeconfig.canonicalize().unwrap().display()));
-    let second = run(&["dev", "--port=0", "--data-dir", directory.path()]);
+
+    let second = run(&["dev", "--port=0", "--data-dir", data_dir]);
     assert!(text(&second.stderr).contains("is in use by another `pintle dev`"), "{}", text(&second.stderr));
+
     let written = std::fs::read_to_string(&kubeconfig).unwrap();
     dev.terminate();
     let rest: String = std::iter::from_fn(|| dev.line()).collect();
     assert!(dev.wait().success(), "exit status after SIGTERM");
     assert!(rest.contains("kubectl get namespaces"));
     drop(dev);
+
     // A restart uses the same certificates, and another port.
-    let again = start_dev(&directory);
+    let again = start_dev(data_dir);
     let rewritten = std::fs::read_to_string(&kubeconfig).unwrap();
     let without_server =
         |text: &str| text.lines().filter(|line| !line.contains("server:")).collect::<Vec<_>>().join("\n");

@@ -15,8 +15,9 @@
 //! # }
 //! ```
 //!
-//! Each server has its own objects, port and threads, so tests can run in parallel on any runtime. It deletes namespaces,
-//! collects garbage and counts quotas. There are no nodes and no workload controllers: a Deployment gets no Pods.
+//! Each server has its own objects, port and threads, so tests can run in parallel on any runtime. It deletes
+//! namespaces, collects garbage and counts quotas. There are no nodes and no workload controllers: a Deployment gets no
+//! Pods.
 //!
 //! [`Server::builder`] installs your CustomResourceDefinitions first, and takes flags of kube-apiserver.
 
@@ -85,7 +86,8 @@ impl Builder {
         self
     }
 
-    /// Adds a flag of `pintle apiserver`, such as `--disable-admission-plugins=ServiceAccount` or `--controllers=false`.
+    /// Adds a flag of `pintle apiserver`, such as `--disable-admission-plugins=ServiceAccount` or
+    /// `--controllers=false`.
     pub fn flag(mut self, flag: impl Into<String>) -> Builder {
         self.flags.push(flag.into());
         self
@@ -104,6 +106,7 @@ impl Builder {
             flags: self.flags,
             stopping: stopping.clone(),
         };
+
         let (sender, receiver) = sync_channel(1);
         // The receiver exists until it has got this message.
         let serve = move || {
@@ -114,13 +117,16 @@ impl Builder {
         let thread =
             std::thread::Builder::new().name("pintle".to_owned()).stack_size(STACK_SIZE).spawn(serve);
         let thread = thread.map_err(|error| Error(error.to_string()))?;
+
         match receiver.recv() {
             Ok((address, kubeconfig)) => {
                 Ok(Server { address, kubeconfig, stopping, thread: Some(thread), _directory: directory })
             }
-            Err(_ended) => Err(Error(
-                thread.join().ok().and_then(Result::err).unwrap_or_else(|| "it has panicked".to_owned()),
-            )),
+            // The server has dropped the sender without a message.
+            Err(_) => match thread.join() {
+                Ok(Err(reason)) => Err(Error(reason)),
+                _ => Err(Error("it has panicked".to_owned())),
+            },
         }
     }
 }
@@ -129,7 +135,10 @@ impl Drop for Server {
     fn drop(&mut self) {
         self.stopping.announced.cancel();
         self.stopping.begun.cancel();
-        // A panic of the server is printed already, and storage in memory has no errors.
-        drop(self.thread.take().map(JoinHandle::join));
+
+        if let Some(thread) = self.thread.take() {
+            // A panic of the server is printed already, and storage in memory has no errors.
+            drop(thread.join());
+        }
     }
 }

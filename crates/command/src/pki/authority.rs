@@ -71,12 +71,14 @@ impl Authority {
             let issuer = Issuer::from_ca_cert_pem(&pem, KeyPair::from_pem(&key)?)?;
             return Ok(Authority { directory: directory.to_owned(), renewal, certificate: pem, issuer });
         }
-        let made_key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
+
+        let key_pair = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
         let params = authority_params(name, now);
-        let pem = params.self_signed(&made_key)?.pem();
-        let made = CertificateAndKey { certificate: pem.clone(), key: made_key.serialize_pem() };
-        file::write_pair(&certificate, &key, &made)?;
-        let issuer = Issuer::new(params, made_key);
+        let pem = params.self_signed(&key_pair)?.pem();
+        let generated = CertificateAndKey { certificate: pem.clone(), key: key_pair.serialize_pem() };
+        file::write_pair(&certificate, &key, &generated)?;
+
+        let issuer = Issuer::new(params, key_pair);
         Ok(Authority { directory: directory.to_owned(), renewal, certificate: pem, issuer })
     }
 
@@ -97,9 +99,14 @@ impl Authority {
     ) -> Result<CertificateFiles, Failure> {
         let certificate = self.directory.join(format!("{name}.crt"));
         let key = self.directory.join(format!("{name}.key"));
-        let have = (file::read(&certificate)?, file::read(&key)?);
-        let good = matches!(&have, (Some(pem), Some(key)) if verify::is_reusable_certificate(pem, key, spec, &self.certificate, now));
-        if !good || self.renewal == Renewal::All {
+
+        let is_reusable = match (file::read(&certificate)?, file::read(&key)?) {
+            (Some(pem), Some(key)) => {
+                verify::is_reusable_certificate(&pem, &key, spec, &self.certificate, now)
+            }
+            _ => false,
+        };
+        if !is_reusable || self.renewal == Renewal::All {
             file::write_pair(&certificate, &key, &self.issue(spec, now)?)?;
         }
         Ok(CertificateFiles { certificate, key })
@@ -130,15 +137,17 @@ pub(super) fn self_signed_certificate(
 pub fn key_pair(directory: &Path, name: &str) -> Result<(PathBuf, PathBuf), Failure> {
     let public = directory.join(format!("{name}.pub"));
     let key = directory.join(format!("{name}.key"));
-    let have = file::read(&key)?.and_then(|pem| KeyPair::from_pem(&pem).ok());
-    let pair = match have {
+
+    let existing = file::read(&key)?.and_then(|pem| KeyPair::from_pem(&pem).ok());
+    let pair = match existing {
         Some(pair) => pair,
         None => {
-            let made = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
-            file::write_key(&key, &made.serialize_pem())?;
-            made
+            let generated = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
+            file::write_key(&key, &generated.serialize_pem())?;
+            generated
         }
     };
+
     let pem = pair.public_key_pem();
     if file::read(&public)?.as_deref() != Some(pem.as_str()) {
         file::write_public(&public, &pem)?;

@@ -33,12 +33,12 @@ impl CertificateSpec {
     /// Serving certificate of an API server at these addresses.
     pub fn server(addresses: Vec<IpAddr>) -> CertificateSpec {
         let mut unique: Vec<IpAddr> = Vec::new();
-        let reachable = addresses.into_iter().filter(|address| !address.is_unspecified());
-        reachable.for_each(|address| {
-            if !unique.contains(&address) {
-                unique.push(address)
+        for address in addresses {
+            if !address.is_unspecified() && !unique.contains(&address) {
+                unique.push(address);
             }
-        });
+        }
+
         CertificateSpec {
             common_name: "kube-apiserver",
             organization: None,
@@ -86,11 +86,13 @@ impl CertificateSpec {
         let names: Vec<String> = self.names.iter().map(ToString::to_string).collect();
         let mut params = CertificateParams::new(names)?;
         params.subject_alt_names.extend(self.addresses.iter().copied().map(SanType::IpAddress));
+
         params.distinguished_name = DistinguishedName::new();
         if let Some(organization) = self.organization {
             params.distinguished_name.push(DnType::OrganizationName, organization);
         }
         params.distinguished_name.push(DnType::CommonName, self.common_name);
+
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = match (self.serves(), self.peer) {
             (true, true) => vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth],

@@ -4,6 +4,7 @@ use super::authority::CertificateAndKey;
 use crate::failure::Failure;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 /// Mode of files with private keys.
@@ -27,9 +28,9 @@ pub(super) fn read(path: &Path) -> Result<Option<String>, Failure> {
 }
 
 /// Writes a certificate and its private key; the key first, so that a certificate is never without its key.
-pub(super) fn write_pair(certificate: &Path, key: &Path, made: &CertificateAndKey) -> Result<(), Failure> {
-    write_key(key, &made.key)?;
-    write_public(certificate, &made.certificate)
+pub(super) fn write_pair(certificate: &Path, key: &Path, pair: &CertificateAndKey) -> Result<(), Failure> {
+    write_key(key, &pair.key)?;
+    write_public(certificate, &pair.certificate)
 }
 
 /// Writes a private key.
@@ -65,8 +66,7 @@ pub fn create_private(path: &Path) -> io::Result<File> {
 pub fn make_directory(path: &Path, help: &str) -> Result<(), Failure> {
     let mut builder = fs::DirBuilder::new();
     builder.recursive(true);
-    #[cfg(unix)]
-    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+    builder.mode(0o700);
     builder.create(path).map_err(|error| Failure::file(path, &error, help))
 }
 
@@ -76,8 +76,9 @@ fn write(path: &Path, bytes: &[u8], mode: u32) -> Result<(), Failure> {
         file.write_all(bytes)?;
         file.sync_all()
     });
-    let moved = written.and_then(|()| fs::rename(&temporary, path));
-    moved.map_err(|error| {
+
+    let renamed = written.and_then(|()| fs::rename(&temporary, path));
+    renamed.map_err(|error| {
         // Best effort: the write error is the one to report.
         let _ = fs::remove_file(&temporary);
         Failure::file(path, &error, HELP)
@@ -98,11 +99,9 @@ fn create(path: &Path, mode: u32) -> io::Result<File> {
     {
         return Err(error);
     }
-    let mut options = OpenOptions::new();
-    options.read(true).write(true).create_new(true);
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, mode);
-    let file = options.open(path)?;
+
+    let file = OpenOptions::new().read(true).write(true).create_new(true).mode(mode).open(path)?;
     // The umask does not apply to `set_permissions`.
-    file.set_permissions(std::os::unix::fs::PermissionsExt::from_mode(mode))?;
+    file.set_permissions(fs::Permissions::from_mode(mode))?;
     Ok(file)
 }

@@ -31,13 +31,13 @@ pub fn self_signed(directory: &Path, addresses: Vec<IpAddr>) -> Result<(PathBuf,
     if has_self_signed(directory) {
         return Ok(files);
     }
-    make_directory(
-        directory,
-        "choose another directory with --cert-dir, or set --tls-cert-file and --tls-private-key-file",
-    )?;
+
+    let help = "choose another directory with --cert-dir, or set --tls-cert-file and --tls-private-key-file";
+    make_directory(directory, help)?;
+
     let spec = CertificateSpec::server([addresses, vec![IpAddr::V4(Ipv4Addr::LOCALHOST)]].concat());
-    let made = authority::self_signed_certificate(&spec, clock::now())?;
-    file::write_pair(&files.0, &files.1, &made)?;
+    let generated = authority::self_signed_certificate(&spec, clock::now())?;
+    file::write_pair(&files.0, &files.1, &generated)?;
     Ok(files)
 }
 

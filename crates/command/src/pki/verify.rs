@@ -60,6 +60,7 @@ fn has_subject(certificate: &X509Certificate<'_>, spec: &CertificateSpec) -> boo
     let subject = certificate.subject();
     let name = subject.iter_common_name().next().and_then(|name| name.as_str().ok());
     let organization = subject.iter_organization().next().and_then(|name| name.as_str().ok());
+
     let alternatives = certificate.subject_alternative_name().ok().flatten();
     let alternatives = alternatives.map_or(&[][..], |found| found.value.general_names.as_slice());
     let has_name = |name: &&'static str| alternatives.contains(&GeneralName::DNSName(name));
@@ -67,6 +68,7 @@ fn has_subject(certificate: &X509Certificate<'_>, spec: &CertificateSpec) -> boo
         IpAddr::V4(address) => alternatives.contains(&GeneralName::IPAddress(&address.octets())),
         IpAddr::V6(address) => alternatives.contains(&GeneralName::IPAddress(&address.octets())),
     };
+
     name == Some(spec.common_name)
         && organization == spec.organization
         && spec.names.iter().all(has_name)

@@ -1,7 +1,7 @@
-//! Embedded storage: a storage member in the process of an API server. The API server calls it directly. The etcd API is
-//! served on a socket in the data directory and optionally over TCP, for backups and `etcdctl`.
+//! Embedded storage: a storage member in the process of an API server. The API server calls it directly. The etcd API
+//! is served on a socket in the data directory and optionally over TCP, for backups and `etcdctl`.
 //!
-//! The node is the only member of its cluster and has the defaults of etcd's flags, so that `pintle storage` can open
+//! It is the only member of its cluster, and has the defaults of etcd's flags, so that `pintle storage` can open
 //! the data directory later and add members.
 
 use crate::options::{ClientUrlTls, EmbeddedStorage};
@@ -75,9 +75,11 @@ impl EmbeddedNode {
         let tls = config.tls.as_ref().map(tls).transpose()?;
         etcd_data_dir::reject(&config.directory)?;
         make_directory(&config.directory, DIRECTORY_HELP)?;
+
         let started = Node::start(options(config), &InProcessTransport::default()).await;
         let node = started.map_err(|error| unusable(&config.directory, &error))?;
         node.forbid_new_members(SINGLE_MEMBER_REASON);
+
         let opened = EmbeddedNode {
             directory: config.directory.clone(),
             _exported: metrics::export(&node),
@@ -85,7 +87,7 @@ impl EmbeddedNode {
             serving: TaskTracker::new(),
             stop: CancellationToken::new(),
         };
-        match opened.begin(config, tls).await {
+        match opened.start_serving(config, tls).await {
             Ok(()) => Ok(opened),
             Err(failure) => {
                 opened.close().await;
@@ -102,10 +104,8 @@ impl EmbeddedNode {
     /// Waits until the node has failed.
     pub(super) async fn failure(&self) -> Failure {
         let reason = self.node.failure().await;
-        Failure::with_help(
-            format!("the embedded storage in {} has failed: {reason}", self.directory.display()),
-            FAILED_HELP,
-        )
+        let problem = format!("the embedded storage in {} has failed: {reason}", self.directory.display());
+        Failure::with_help(problem, FAILED_HELP)
     }
 
     /// Stops serving the etcd API, and then the node.
@@ -116,19 +116,21 @@ impl EmbeddedNode {
         self.node.stop().await;
     }
 
-    async fn begin(&self, config: &EmbeddedStorage, tls: Option<ServerTls>) -> Result<(), Failure> {
+    async fn start_serving(&self, config: &EmbeddedStorage, tls: Option<ServerTls>) -> Result<(), Failure> {
         // A single member becomes the leader at once. A member of a larger cluster can't reach its peers from here.
-        let leads = self.node.linearize().await;
+        let linearized = self.node.linearize().await;
         let known = self.node.members(false).await;
         if known.is_ok_and(|members| members.len() > 1) {
             let text =
                 format!("{} is the data directory of a member of a larger cluster", self.directory.display());
             return Err(Failure::with_help(text, MULTI_MEMBER_HELP));
         }
-        if let Err(error) = leads {
+
+        if let Err(error) = linearized {
             // The API server is not ready until the storage responds.
             tracing::warn!(%error, "the embedded storage does not respond yet; the API server is not ready");
         }
+
         let mut urls = Vec::new();
         if let Some(socket) = socket(&self.directory) {
             self.serve(&socket, None).await?;
@@ -136,6 +138,7 @@ impl EmbeddedNode {
         for url in &config.client_urls {
             urls.push(self.serve(url, tls.clone()).await?);
         }
+
         let node = self.node.clone();
         let stop = self.stop.clone();
         self.serving.spawn(async move { stop.run_until_cancelled(announce(node, urls)).await });
@@ -148,13 +151,14 @@ impl EmbeddedNode {
         let listener = listener.map_err(|error| Failure::with_help(error, URLS_HELP))?;
         let url = listener.url.clone();
         tracing::debug!(%url, "serving the etcd API of the embedded storage");
+
         let services = routes(self.node.clone(), etcd_api::Options::default());
         let services = crate::storage::health::beside(services, self.node.clone());
         let serving = serve(listener, tls, services, self.stop.clone());
-        let at = url.clone();
+        let served_url = url.clone();
         self.serving.spawn(async move {
             if let Err(error) = serving.await {
-                tracing::error!(%error, url = at, "listener of the embedded storage's etcd API failed; the URL is not served anymore");
+                tracing::error!(%error, url = served_url, "listener of the embedded storage's etcd API failed; the URL is not served anymore");
             }
         });
         Ok(url)

@@ -38,7 +38,7 @@ impl Backend {
     pub(crate) async fn open(options: &StorageOptions) -> Result<Backend, Failure> {
         let mut clients = Vec::new();
 
-        // First, so that no error follows the start of an embedded node.
+        // First, so that no error follows the start of an embedded member.
         let mut overrides = Vec::new();
         for cluster in &options.overrides {
             let client =
@@ -58,8 +58,9 @@ impl Backend {
                 clients.push((Arc::clone(&client), servers.servers.clone()));
                 client.into()
             }
-            StorageBackend::Directory(embedded) => {
-                node.insert(EmbeddedNode::open(embedded).await?).storage().into()
+            StorageBackend::Directory(config) => {
+                let embedded = node.insert(EmbeddedNode::open(config).await?);
+                embedded.storage().into()
             }
         };
 
@@ -97,7 +98,6 @@ impl Backend {
 }
 
 fn invalid_override(error: ConfigError) -> Failure {
-    Failure::Other(format!(
-        "{error}\nhelp: check --etcd-servers-overrides, --etcd-cafile, --etcd-certfile and --etcd-keyfile"
-    ))
+    let help = "check --etcd-servers-overrides, --etcd-cafile, --etcd-certfile and --etcd-keyfile";
+    Failure::with_help(error, help)
 }

@@ -48,8 +48,8 @@ pub(crate) enum CliCommand {
     Child(Box<CliCommand>),
 }
 
-/// Names under which the program behaves like a single command, and these commands: kubeadm's manifests and many scripts
-/// start the programs of Kubernetes and etcd.
+/// Names under which the program behaves like a single command, and these commands: kubeadm's manifests and many
+/// scripts start the programs of Kubernetes and etcd.
 const ALIASES: [(&str, &str); 3] = [("kube-apiserver", "apiserver"), ("etcd", "storage"), ("etcdctl", "ctl")];
 
 /// Parses the arguments of the process, including its name.
@@ -59,10 +59,12 @@ const ALIASES: [(&str, &str); 3] = [("kube-apiserver", "apiserver"), ("etcd", "s
 pub(crate) fn read(words: impl IntoIterator<Item = OsString>) -> Result<CliCommand, Failure> {
     let words: Result<Vec<String>, OsString> = words.into_iter().map(OsString::into_string).collect();
     let mut words = words.map_err(Failure::NotText)?;
+
     let name = words.first().and_then(|path| Path::new(path).file_name());
     if let Some((_, command)) = ALIASES.iter().find(|(alias, _)| name == Some(alias.as_ref())) {
         words.insert(1, (*command).to_owned());
     }
+
     if words.get(1).is_some_and(|word| word == child::FLAG) {
         words.remove(1);
         return Ok(CliCommand::Child(Box::new(parse_command(words)?)));
@@ -86,10 +88,8 @@ fn parse_command(mut words: Vec<String>) -> Result<CliCommand, Failure> {
         Some("storage") => {
             configuration = Configuration::read(&words[2..], std::env::vars_os())?;
             if configuration.words == ["--version"] {
-                return Ok(CliCommand::Print(format!(
-                    "etcd Version: {ETCD_VERSION}\npintle {}\n",
-                    version::own()
-                )));
+                let text = format!("etcd Version: {ETCD_VERSION}\npintle {}\n", version::own());
+                return Ok(CliCommand::Print(text));
             }
             words.truncate(2);
             words.append(&mut configuration.words);
@@ -104,12 +104,12 @@ fn parse_command(mut words: Vec<String>) -> Result<CliCommand, Failure> {
     match program.try_get_matches_from(words) {
         Ok(matches) => of_matches(&matches, &flags, configuration),
         Err(error) if is_no_error(error.kind()) => Ok(CliCommand::Print(error.render().to_string())),
-        Err(error) => Err(match (configuration.variable(&error), usage(&error)) {
-            (Some(variable), Failure::Usage(text)) => {
-                Failure::Usage(format!("{text}\nnote: the value was set by {variable}"))
+        Err(error) => match configuration.variable(&error) {
+            Some(variable) => {
+                Err(Failure::Usage(format!("{}\nnote: the value was set by {variable}", usage(&error))))
             }
-            (_, failure) => failure,
-        }),
+            None => Err(usage(&error)),
+        },
     }
 }
 

@@ -136,7 +136,7 @@ fn apiserver_tables(command: &Command) -> Vec<String> {
     let flags: Vec<_> = flags.iter().collect();
 
     let mut blocks = vec![APISERVER_SUPPORT.to_owned()];
-    for group in flags.chunk_by(|one, next| one.group == next.group) {
+    for group in flags.chunk_by(|flag, next| flag.group == next.group) {
         let rows = group.iter().map(|flag| {
             let argument = command.get_arguments().find(|argument| argument.get_id() == flag.name).unwrap();
             let support = support(flag.name);
@@ -160,7 +160,7 @@ fn apiserver_tables(command: &Command) -> Vec<String> {
 fn etcd_tables() -> [String; 2] {
     let flags = unimplemented_flags();
 
-    let rows = flags.chunk_by(|one, next| one.effect == next.effect).map(|alike| {
+    let rows = flags.chunk_by(|flag, next| flag.effect == next.effect).map(|alike| {
         let names: Vec<String> = alike.iter().map(|flag| format!("`--{}`", flag.name)).collect();
         let (status, reason) = match alike[0].effect {
             Effect::Implemented => unreachable!("these flags are not implemented"),

@@ -21,8 +21,8 @@ pub(super) struct Credentials {
     pub(super) server: CertificateFiles,
     /// Client certificates and keys of all users.
     pub(super) users: Vec<(User, CertificateFiles)>,
-    /// CA certificate of front proxies, which pass on requests of users that they have authenticated. It is separate, so
-    /// that no user's certificate is accepted as that of a proxy.
+    /// CA certificate of front proxies, which pass on requests of users that they have authenticated. It is separate,
+    /// so that no user's certificate is accepted as that of a proxy.
     pub(super) front_proxy_authority: PathBuf,
     /// Client certificate and key of a front proxy. The server shows it to extension API servers.
     pub(super) front_proxy: CertificateFiles,

@@ -49,6 +49,7 @@ impl DataDir {
             Err(TryLockError::WouldBlock) => return Err(in_use_failure(&path)),
             Err(TryLockError::Error(error)) => return Err(Failure::file(&lock, &error, HELP)),
         }
+
         let directory = DataDir { path, _lock: file };
         make_directory(&directory.pki(), HELP)?;
         write_atomically(&directory.path.join(GITIGNORE_FILE), GITIGNORE)?;
@@ -62,16 +63,17 @@ impl DataDir {
     pub(super) fn reset(&self, is_cluster: bool) -> Result<(), Failure> {
         let path = if is_cluster { self.cluster() } else { self.storage() };
         let removed = self.path.join("being-removed");
-        let absent_is_fine = |done: std::io::Result<()>| match done {
+        let ignore_not_found = |result: std::io::Result<()>| match result {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
                 Err(Failure::file(&path, &error, "remove the directory by hand"))
             }
             Ok(()) | Err(_) => Ok(()),
         };
+
         // The rename is atomic, so an interruption never leaves half of a storage for the next start.
-        absent_is_fine(std::fs::remove_dir_all(&removed))?;
-        absent_is_fine(std::fs::rename(&path, &removed))?;
-        absent_is_fine(std::fs::remove_dir_all(&removed))
+        ignore_not_found(std::fs::remove_dir_all(&removed))?;
+        ignore_not_found(std::fs::rename(&path, &removed))?;
+        ignore_not_found(std::fs::remove_dir_all(&removed))
     }
 
     /// Directory of certificates and keys.
@@ -159,7 +161,6 @@ mod tests {
 
     #[test]
     fn directory_with_files_that_would_be_destroyed_is_rejected_and_unchanged() {
-        let path = std::env::temp_dir().join(format!("pintle-foreign-{}", std::process::id()));
         for (name, is_rejected) in [
             (".gitignore", true),
             ("kubeconfig", true),
@@ -169,43 +170,41 @@ mod tests {
             ("storage/member.json", false),
             ("notes.txt", false),
         ] {
+            let directory = tempfile::tempdir().unwrap();
+            let path = directory.path();
             let file = path.join(name);
             std::fs::create_dir_all(file.parent().unwrap()).unwrap();
             std::fs::write(&file, "mine").unwrap();
 
-            let locked = DataDir::lock(&path);
+            let locked = DataDir::lock(path);
 
             assert_eq!(locked.is_err(), is_rejected, "{name}: {locked:?}");
             assert_eq!(path.join(LOCK_FILE).exists(), !is_rejected, "{name}");
             assert_eq!(std::fs::read_to_string(&file).unwrap(), "mine");
-            std::fs::remove_dir_all(&path).unwrap();
         }
     }
 
     #[test]
     fn empty_files_and_directories_are_accepted() {
-        let path = std::env::temp_dir().join(format!("pintle-prepared-{}", std::process::id()));
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path();
         std::fs::create_dir_all(path.join("storage/lost+found")).unwrap();
         std::fs::create_dir_all(path.join("cluster")).unwrap();
         std::fs::write(path.join("kubeconfig"), "").unwrap();
 
-        let locked = DataDir::lock(&path);
+        let locked = DataDir::lock(path);
 
         assert!(locked.is_ok(), "{locked:?}");
-        std::fs::remove_dir_all(&path).unwrap();
     }
 
     #[test]
     fn directory_is_locked_exclusively() {
-        let path = std::env::temp_dir().join(format!("pintle-directory-{}", std::process::id()));
-        let first = DataDir::lock(&path).unwrap();
-        let second = DataDir::lock(&path).unwrap_err().to_string();
-        assert!(
-            second.contains("is in use by another `pintle dev`") && second.contains("--data-dir"),
-            "{second}"
-        );
-        drop(first);
-        std::fs::remove_dir_all(&path).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let _first = DataDir::lock(directory.path()).unwrap();
+
+        let second = DataDir::lock(directory.path()).unwrap_err().to_string();
+        assert!(second.contains("is in use by another `pintle dev`"), "{second}");
+        assert!(second.contains("--data-dir"), "{second}");
     }
 
     #[test]

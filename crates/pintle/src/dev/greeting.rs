@@ -26,6 +26,7 @@ pub(super) fn greeting(
         Some(directory) => format!("Objects are stored in {}.", directory.display()),
         None => "Objects are stored in memory and lost when the server stops.".to_owned(),
     };
+
     format!(
         "\
 export KUBECONFIG={}
@@ -91,11 +92,12 @@ mod tests {
     #[test]
     fn message_contains_the_location_of_objects() {
         let text = |storage| greeting(([127, 0, 0, 1], 6443).into(), Path::new("/k"), "", storage);
+        let on_disk = text(Some(Path::new("/d/storage")));
+        let in_memory = text(None);
+
+        assert!(on_disk.contains("Objects are stored in /d/storage. Press Ctrl-C"));
         assert!(
-            text(Some(Path::new("/d/storage"))).contains("Objects are stored in /d/storage. Press Ctrl-C")
-        );
-        assert!(
-            text(None).contains("Objects are stored in memory and lost when the server stops. Press Ctrl-C")
+            in_memory.contains("Objects are stored in memory and lost when the server stops. Press Ctrl-C")
         );
     }
 }

@@ -1,5 +1,5 @@
-//! A development server inside another program, for `pintle-testing`. It leaves the logging, the signals and the file mode
-//! mask of the process alone.
+//! A development server inside another program, for `pintle-testing`. It leaves the logging, the signals and the file
+//! mode mask of the process alone.
 
 use super::{DevArgs, Prepared, serve};
 use pintle_apiserver::ShutdownSignals;
@@ -20,8 +20,8 @@ pub struct InProcess {
     pub stopping: ShutdownSignals,
 }
 
-/// Serves on threads of its own, and blocks until it has stopped. Calls `ready` with the address and the administrator's
-/// kubeconfig.
+/// Serves on threads of its own, and blocks until it has stopped. Calls `ready` with the address and the
+/// administrator's kubeconfig.
 ///
 /// # Errors
 /// Why the server did not start.
@@ -43,6 +43,7 @@ pub fn serve_in_process(settings: InProcess, ready: impl FnOnce(SocketAddr, &Pat
         v: 0,
         apiserver_flags: Vec::new(),
     };
+
     let served = Prepared::new(&args).and_then(|prepared| {
         let (options, _warnings) = prepared.options(&settings.flags)?;
         runtime::block_on_multi_thread(serve(&prepared, options, settings.stopping, ready))

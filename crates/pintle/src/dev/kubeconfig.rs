@@ -1,5 +1,5 @@
-//! kubeconfig files of a development server, one for each user, with embedded certificates. Only their owner can read them,
-//! because they contain private keys.
+//! kubeconfig files of a development server, one for each user, with embedded certificates. Only their owner can read
+//! them, because they contain private keys.
 
 use super::credentials::Credentials;
 use super::data_dir::DataDir;
@@ -48,11 +48,10 @@ pub(super) fn check_replaceable(path: &Path) -> Result<(), Failure> {
 
     match fs::read(path) {
         Ok(text) if text.is_empty() || text.starts_with(COPY_MARK.as_bytes()) => Ok(()),
-        Ok(_) => Err(Failure::file(
-            path,
-            &io::Error::other("the file exists, and was not written by `pintle dev`"),
-            help,
-        )),
+        Ok(_) => {
+            let reason = io::Error::other("the file exists, and was not written by `pintle dev`");
+            Err(Failure::file(path, &reason, help))
+        }
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(error) => Err(Failure::file(path, &error, help)),
     }
@@ -66,8 +65,12 @@ pub(super) fn copy(own: &Path, path: &Path) -> Result<PathBuf, Failure> {
     let help = "give --kubeconfig a path that you can write";
     let path = std::path::absolute(path).map_err(|error| Failure::file(path, &error, help))?;
     let text = fs::read(own).map_err(|error| Failure::file(own, &error, "start again"))?;
-    path.parent().map(|directory| make_directory(directory, help)).transpose()?;
-    write_atomically(&path, &[COPY_MARK.as_bytes(), &text].concat()).map(|()| path)
+
+    if let Some(directory) = path.parent() {
+        make_directory(directory, help)?;
+    }
+    write_atomically(&path, &[COPY_MARK.as_bytes(), &text].concat())?;
+    Ok(path)
 }
 
 fn text(
@@ -79,6 +82,7 @@ fn text(
 ) -> String {
     let [authority, certificate, key] = [authority, certificate, key].map(base64::encode);
     let current = servers.first().map_or("", |(name, _)| name.as_str());
+
     let mut clusters = String::new();
     let mut contexts = String::new();
     for (name, server) in servers {
@@ -99,6 +103,7 @@ fn text(
 "
         ));
     }
+
     format!(
         "\
 apiVersion: v1
@@ -131,16 +136,18 @@ mod tests {
 
     #[test]
     fn kubectl_reads_the_kubeconfig() {
-        let path = std::env::temp_dir().join(format!("pintle-kubeconfig-{}", std::process::id()));
+        let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
         let servers = [("pintle", "[::1]:7443"), ("other", "127.0.0.1:7444")]
             .map(|(name, address)| (name.to_owned(), address.parse().unwrap()));
         fs::write(&path, text(&servers, b"authority", "kubernetes-admin", b"certificate", b"key")).unwrap();
+
         let kubectl = std::env::var("KUBECTL").unwrap_or_else(|_| "kubectl".to_owned());
         let view = |template: &str| {
             let mut command = Command::new(&kubectl);
             command.args(["config", "view", "--raw", "--minify", "--output", template, "--kubeconfig"]);
             command.arg(&path).output().map(|output| String::from_utf8(output.stdout).unwrap())
         };
+
         let cases = [
             ("jsonpath={.clusters[0].cluster.server}", "https://[::1]:7443"),
             ("jsonpath={.clusters[0].cluster.certificate-authority-data}", "YXV0aG9yaXR5"),
@@ -155,6 +162,5 @@ mod tests {
                 Err(error) => pintle_skip::skip(format_args!("install kubectl, or set KUBECTL ({error})")),
             }
         }
-        fs::remove_file(path).unwrap();
     }
 }

@@ -84,7 +84,8 @@ pub(crate) struct DevArgs {
     /// Write the administrator's kubeconfig to this file, too; a file that `pintle dev` did not write is never replaced
     #[arg(long, value_name = "FILE")]
     kubeconfig: Option<PathBuf>,
-    /// Don't delete namespaces, collect garbage or count quotas; only create default ServiceAccounts and fill ClusterRoles
+    /// Don't delete namespaces, collect garbage or count quotas; only create default ServiceAccounts and fill
+    /// ClusterRoles
     #[arg(long)]
     no_controllers: bool,
     /// Record requests in audit.log in --data-dir, with the bodies of writes, except those that may have
@@ -133,8 +134,9 @@ impl DevArgs {
         if self.nodes.is_none() && self.apiservers.is_none() && !self.second_storage {
             return None;
         }
-        let nodes = self.nodes.as_deref().map_or(Some(3), |nodes| nodes.parse().ok())?;
-        Some((nodes, usize::from(self.apiservers.unwrap_or(1))))
+
+        let members = self.nodes.as_deref().unwrap_or("3").parse().ok()?;
+        Some((members, usize::from(self.apiservers.unwrap_or(1))))
     }
 }
 
@@ -295,22 +297,26 @@ async fn serve(
 ) -> Result<(), Failure> {
     let stopped = stopping.begun.clone();
     let (sender, receiver) = oneshot::channel();
-    let listens = |address: SocketAddr| {
+    let on_listening = |address: SocketAddr| {
         // The receiver is only dropped after the server has stopped.
         let _ = sender.send(SocketAddr::new(reachable(address.ip()), address.port()));
     };
+
     let completing = async {
         // The sender is dropped if the server does not start.
         let Ok(address) = receiver.await else { return Ok(()) };
-        let completed =
-            stopped.run_until_cancelled(prepared.complete(&[(CONTEXT.to_owned(), address)])).await;
+        let servers = [(CONTEXT.to_owned(), address)];
+        let completed = stopped.run_until_cancelled(prepared.complete(&servers)).await;
+        // The server must not go on if its start can't be completed.
         let kubeconfig = completed.transpose().inspect_err(|_| stopped.cancel())?;
         if let Some(kubeconfig) = kubeconfig {
             ready(address, &kubeconfig);
         }
         Ok(())
     };
-    let (served, completed) = tokio::join!(server::serve(options, "--port", listens, stopping), completing);
+
+    let (served, completed) =
+        tokio::join!(server::serve(options, "--port", on_listening, stopping), completing);
     served.and(completed)
 }
 
@@ -322,10 +328,12 @@ async fn serve(
 pub(crate) fn renew_certificates(path: &Path) -> Result<(), Failure> {
     let directory = DataDir::lock(path)?;
     let now = clock::now();
+
     // An invalid certificate has no addresses; the next start adds those that are missing.
-    let served = std::fs::read(directory.pki().join("server.crt")).map_err(|error| error.to_string());
-    let addresses = served.and_then(|pem| pki::certificates(&pem)).unwrap_or_default();
-    let addresses = addresses.into_iter().next().map(|certificate| certificate.addresses).unwrap_or_default();
+    let pem = std::fs::read(directory.pki().join("server.crt")).unwrap_or_default();
+    let chain = pki::certificates(&pem).unwrap_or_default();
+    let addresses = chain.into_iter().next().map(|certificate| certificate.addresses).unwrap_or_default();
+
     Credentials::load_or_create(&directory.pki(), addresses, Renewal::All, now)?;
     cluster::renew_certificates(&directory.pki(), now)
 }

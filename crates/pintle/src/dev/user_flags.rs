@@ -34,9 +34,8 @@ impl UserFlags {
         let flags = normalize(&FlagTable::load(), words)?;
 
         for name in flags.iter().map(|flag| name(flag)) {
-            if let Some(Reserved { help, .. }) =
-                RESERVED.iter().find(|reserved| reserved.names.contains(&name))
-            {
+            if let Some(reserved) = RESERVED.iter().find(|reserved| reserved.names.contains(&name)) {
+                let help = reserved.help;
                 return Err(Failure::Usage(format!(
                     "--{name} can't follow `--` in `pintle dev`\nhelp: {help}"
                 )));

@@ -1,5 +1,5 @@
-//! Access to `/ui` for a browser, which has no client certificate: a token that may read, and a file that opens the page
-//! with it. The token itself is never printed.
+//! Access to `/ui` for a browser, which has no client certificate: a token that may read, and a file that opens the
+//! page with it. The token itself is never printed.
 
 use super::data_dir::DataDir;
 use pintle_command::failure::Failure;

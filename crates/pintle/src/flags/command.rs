@@ -46,6 +46,7 @@ fn argument(flag: &Flag) -> Arg {
         _ => argument.hide(true),
     };
     let argument = if flag.name == "v" { argument.short('v') } else { argument };
+
     match flag.kind.alone() {
         Some(value) => argument.num_args(0..=1).require_equals(true).default_missing_value(value),
         None => argument.num_args(1),
@@ -63,10 +64,11 @@ fn default(flag: &Flag) -> String {
 fn without_effect(flags: &FlagTable) -> String {
     let mut text = "Accepted without effect; the log says why:\n".to_owned();
     let mut group = "";
-    let waits = |flag: &&Flag| {
+    let has_no_effect = |flag: &&Flag| {
         !flag.hidden && matches!(support(flag.name), Support::Pending(_) | Support::NoEffect(_))
     };
-    for flag in flags.iter().filter(waits) {
+
+    for flag in flags.iter().filter(has_no_effect) {
         if flag.group == group {
             text.push_str(", ");
         } else {

@@ -49,8 +49,8 @@ pub(crate) enum FlagType {
 
 impl FlagType {
     /// Type for a type name of the flag table.
-    pub(crate) fn of(name: &str, written: &str) -> FlagType {
-        match written {
+    pub(crate) fn of(name: &str, type_name: &str) -> FlagType {
+        match type_name {
             "bool" => FlagType::Bool,
             "int" | "Level" => FlagType::Int,
             "float" | "float32" => FlagType::Float,

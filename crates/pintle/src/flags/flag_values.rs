@@ -33,9 +33,10 @@ impl FlagValues {
             flag_values.defaults.insert(flag.name, flag.default);
             let Some(values) = matches.get_many::<String>(flag.name) else { continue };
             let values: Vec<String> = values.cloned().collect();
-            if let Some(bad) = values.iter().find(|value| !flag.kind.accepts(value)) {
-                let (flag, expected) = (flag.name, flag.kind.expected());
-                return Err(FlagError::Value { flag, value: bad.clone(), expected });
+
+            if let Some(invalid) = values.iter().find(|value| !flag.kind.accepts(value)) {
+                let expected = flag.kind.expected();
+                return Err(FlagError::Value { flag: flag.name, value: invalid.clone(), expected });
             }
             flag_values.values.insert(flag.name, values);
         }
@@ -48,8 +49,8 @@ impl FlagValues {
     /// [`FlagError`] for the first invalid argument.
     pub(crate) fn from_words(words: &[&str]) -> Result<FlagValues, FlagError> {
         let flags = FlagTable::load();
-        let written: Vec<String> = words.iter().map(ToString::to_string).collect();
-        let words = super::normalize(&flags, &written)?;
+        let arguments: Vec<String> = words.iter().map(ToString::to_string).collect();
+        let words = super::normalize(&flags, &arguments)?;
         let matches = super::command(&flags).no_binary_name(true).try_get_matches_from(words);
         FlagValues::read(&flags, &matches.expect("`normalize` returns only arguments that clap accepts"))
     }
@@ -72,7 +73,8 @@ impl FlagValues {
 
     /// Last value as a path; `None` if it is empty.
     pub(crate) fn path(&self, flag: &str) -> Option<std::path::PathBuf> {
-        Some(self.text(flag)).filter(|text| !text.is_empty()).map(Into::into)
+        let text = self.text(flag);
+        if text.is_empty() { None } else { Some(text.into()) }
     }
 
     /// Boolean value; false without a default.
@@ -117,7 +119,8 @@ impl FlagValues {
 
     /// IP address; `None` for "".
     pub(crate) fn ip(&self, flag: &str) -> Option<IpAddr> {
-        Some(self.text(flag).trim()).filter(|text| !text.is_empty()).map(|text| text.parse().expect(CHECKED))
+        let text = self.text(flag).trim();
+        if text.is_empty() { None } else { Some(text.parse().expect(CHECKED)) }
     }
 
     /// All elements of a list, whose flag may be repeated.
@@ -128,11 +131,8 @@ impl FlagValues {
     /// All numbers of a list, whose flag may be repeated.
     pub(crate) fn ints(&self, flag: &str) -> Vec<i32> {
         let texts = self.texts(flag);
-        texts
-            .iter()
-            .flat_map(|text| text.split(','))
-            .map(|number| number.trim().parse().expect(CHECKED))
-            .collect()
+        let numbers = texts.iter().flat_map(|text| text.split(','));
+        numbers.map(|number| number.trim().parse().expect(CHECKED)).collect()
     }
 
     /// All pairs `key=value`, in order.
@@ -171,9 +171,9 @@ impl FlagValues {
 
     /// All values on the command line, or else the default.
     fn each(&self, flag: &str) -> impl Iterator<Item = &str> {
-        let written = self.values.get(flag).into_iter().flatten().map(String::as_str);
-        let default = (!self.has(flag)).then(|| self.defaults.get(flag).copied()).flatten();
-        written.chain(default)
+        let values = self.values.get(flag).into_iter().flatten().map(String::as_str);
+        let default = if self.has(flag) { None } else { self.defaults.get(flag).copied() };
+        values.chain(default)
     }
 }
 
@@ -193,6 +193,7 @@ mod tests {
             "--feature-gates=A=true,kube:B=false",
         ])
         .unwrap();
+
         assert_eq!(values.int("secure-port"), 16);
         assert_eq!(values.list("authorization-mode"), ["Node", "RBAC", "Webhook"]);
         assert_eq!(values.switches("runtime-config").get("api/all").map(String::as_str), Some("true"));

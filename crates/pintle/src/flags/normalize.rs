@@ -12,9 +12,9 @@ const LEVEL: &str = "v";
 ///
 /// # Errors
 /// [`FlagError`] for the first invalid argument.
-pub(crate) fn normalize(flags: &FlagTable, written: &[String]) -> Result<Vec<String>, FlagError> {
-    let mut words = Vec::with_capacity(written.len());
-    let mut rest = written.iter();
+pub(crate) fn normalize(flags: &FlagTable, arguments: &[String]) -> Result<Vec<String>, FlagError> {
+    let mut words = Vec::with_capacity(arguments.len());
+    let mut rest = arguments.iter();
     while let Some(word) = rest.next() {
         let (flag, value) = match word.as_str() {
             "--help" | "-h" => {
@@ -30,6 +30,7 @@ pub(crate) fn normalize(flags: &FlagTable, written: &[String]) -> Result<Vec<Str
             short if short.starts_with('-') => short_flag(flags, short)?,
             _ => return Err(FlagError::Argument(word.clone())),
         };
+
         let value = match value.or(flag.kind.alone()) {
             Some(value) => value,
             None => rest.next().ok_or_else(|| FlagError::NoValue(word.clone()))?,
@@ -45,6 +46,7 @@ fn long_flag<'a>(flags: &'a FlagTable, word: &'a str) -> Result<(&'a Flag, Optio
     if body.starts_with(['-', '=']) {
         return Err(FlagError::Syntax(word.to_owned()));
     }
+
     let (name, value) = body.split_once('=').map_or((body, None), |(name, value)| (name, Some(value)));
     let name = name.replace('_', "-");
     match flags.find(&name) {
@@ -70,10 +72,9 @@ mod tests {
     use super::*;
 
     fn read(line: &str) -> Result<String, String> {
-        let written: Vec<String> = line.split(' ').map(str::to_owned).collect();
-        normalize(&FlagTable::load(), &written)
-            .map(|words| words.join(" "))
-            .map_err(|error| error.to_string())
+        let arguments: Vec<String> = line.split(' ').map(str::to_owned).collect();
+        let normalized = normalize(&FlagTable::load(), &arguments);
+        normalized.map(|words| words.join(" ")).map_err(|error| error.to_string())
     }
 
     #[test]

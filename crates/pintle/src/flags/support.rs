@@ -99,20 +99,15 @@ const NO_EFFECT: &[(&str, &str)] = &[
 
 /// The support of one flag.
 pub(crate) fn support(name: &str) -> Support {
-    let implemented = || {
-        let found = IMPLEMENTED.iter().find(|(flag, _)| *flag == name);
-        found.map(|(_, help)| Support::Implemented(help))
-    };
-    let no_effect = || {
-        let found = NO_EFFECT.iter().find(|(flag, _)| *flag == name);
-        found.map(|(_, why)| Support::NoEffect(why))
-    };
-    let pending = || {
-        let found = PENDING.iter().find(|feature| feature.flags.iter().any(|pattern| matches(pattern, name)));
-        found.copied().map(Support::Pending)
-    };
-    let found = implemented().or_else(no_effect).or_else(pending);
-    found.expect("a test checks that each flag is in a table")
+    if let Some((_, help)) = IMPLEMENTED.iter().find(|(flag, _)| *flag == name) {
+        return Support::Implemented(help);
+    }
+    if let Some((_, reason)) = NO_EFFECT.iter().find(|(flag, _)| *flag == name) {
+        return Support::NoEffect(reason);
+    }
+
+    let feature = PENDING.iter().find(|feature| feature.flags.iter().any(|pattern| matches(pattern, name)));
+    Support::Pending(*feature.expect("a test checks that each flag is in a table"))
 }
 
 /// A warning for each flag on the command line that has no effect.
@@ -134,9 +129,10 @@ mod tests {
     #[test]
     fn each_flag_is_in_a_table_and_each_entry_names_a_flag() {
         let flags = FlagTable::load();
-        flags.iter().for_each(|flag| {
+        for flag in flags.iter() {
             support(flag.name);
-        });
+        }
+
         let named = IMPLEMENTED.iter().chain(NO_EFFECT).map(|(name, _)| *name);
         let named = named.chain(PENDING.iter().flat_map(|feature| feature.flags.iter().copied()));
         for pattern in named {

@@ -68,15 +68,16 @@ impl FlagTable {
         let mut flags = Vec::new();
         let mut group = "";
         for line in FACTS.lines() {
-            match line.strip_prefix("group ") {
-                Some(name) => group = name,
-                None => flags.push(read(line, group)),
-            }
-            if line.starts_with("group ") {
-                let own = OWN.iter().filter(|(heading, ..)| *heading == group);
-                flags.extend(own.map(|(_, name, kind, default)| flag(name, kind, default, group, false)));
-            }
+            let Some(name) = line.strip_prefix("group ") else {
+                flags.push(read(line, group));
+                continue;
+            };
+
+            group = name;
+            let own = OWN.iter().filter(|(heading, ..)| *heading == group);
+            flags.extend(own.map(|(_, name, kind, default)| flag(name, kind, default, group, false)));
         }
+
         flags.extend(HIDDEN.map(|(name, kind, default)| flag(name, kind, default, "Deprecated", true)));
         FlagTable(flags)
     }

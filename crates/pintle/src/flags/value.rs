@@ -10,6 +10,7 @@ pub(crate) fn int(text: &str) -> Option<i64> {
         b'+' => (false, &text[1..]),
         _ => (false, text),
     };
+
     let lower = digits.to_ascii_lowercase();
     let (radix, digits) = match lower.as_bytes() {
         [b'0', b'x', ..] => (16, &lower[2..]),
@@ -18,6 +19,7 @@ pub(crate) fn int(text: &str) -> Option<i64> {
         [b'0', _, ..] => (8, &lower[1..]),
         _ => (10, lower.as_str()),
     };
+
     let digits = digits.replace('_', "");
     // `from_str_radix` would accept a second sign.
     if !digits.chars().all(|digit| digit.is_digit(radix)) {
@@ -32,6 +34,7 @@ pub(crate) fn list(text: &str) -> Option<Vec<String>> {
     if text.is_empty() {
         return Some(Vec::new());
     }
+
     let mut values = Vec::new();
     let mut rest = text;
     loop {
@@ -46,7 +49,7 @@ pub(crate) fn list(text: &str) -> Option<Vec<String>> {
 
 fn plain(text: &str) -> Option<(String, &str)> {
     let (value, after) = text.split_at(text.find(',').unwrap_or(text.len()));
-    (!value.contains(['"', '\n', '\r'])).then(|| (value.to_owned(), after))
+    if value.contains(['"', '\n', '\r']) { None } else { Some((value.to_owned(), after)) }
 }
 
 fn quoted(text: &str) -> Option<(String, &str)> {
@@ -70,10 +73,9 @@ fn quoted(text: &str) -> Option<(String, &str)> {
 pub(crate) fn pairs(text: &str) -> Option<Vec<(String, String)>> {
     let is_single = text.matches('=').count() == 1;
     let pairs = if is_single { vec![text.trim_matches('"').to_owned()] } else { list(text)? };
-    pairs
-        .iter()
-        .map(|pair| pair.split_once('=').map(|(key, value)| (key.to_owned(), value.to_owned())))
-        .collect()
+
+    let split = |pair: &String| pair.split_once('=').map(|(key, value)| (key.to_owned(), value.to_owned()));
+    pairs.iter().map(split).collect()
 }
 
 /// Feature gate: component ("" is the default one), name, enabled.
@@ -84,8 +86,8 @@ pub(crate) fn gates(text: &str) -> Option<Vec<Gate>> {
     let pairs = text.split(',').filter(|pair| !pair.is_empty());
     let gate = |pair: &str| {
         let (component, rest) = pair.split_once(':').unwrap_or(("", pair));
-        let (name, on) = rest.split_once('=')?;
-        Some((component.trim().to_owned(), name.trim().to_owned(), go_syntax::bool(on.trim())?))
+        let (name, is_enabled) = rest.split_once('=')?;
+        Some((component.trim().to_owned(), name.trim().to_owned(), go_syntax::bool(is_enabled.trim())?))
     };
     pairs.map(gate).collect()
 }
@@ -93,8 +95,8 @@ pub(crate) fn gates(text: &str) -> Option<Vec<Gate>> {
 /// Pairs `key=value,key`; a missing value is "".
 pub(crate) fn switches(text: &str) -> Vec<(String, String)> {
     let pairs = text.split(',').filter(|pair| !pair.is_empty());
-    let parted = pairs.map(|pair| pair.split_once('=').unwrap_or((pair, "")));
-    parted.map(|(key, value)| (key.trim().to_owned(), value.trim().to_owned())).collect()
+    let split = pairs.map(|pair| pair.split_once('=').unwrap_or((pair, "")));
+    split.map(|(key, value)| (key.trim().to_owned(), value.trim().to_owned())).collect()
 }
 
 /// Port range `from-to`, `from+size` or a single port; returns the first and the last port. `0-0` is the empty range.
@@ -117,12 +119,12 @@ pub(crate) fn named_certificate(text: &str) -> Option<NamedCertificate> {
     let (files, names) = text.split_once(':').unwrap_or((text, ""));
     let files: Vec<&str> = files.split(',').map(str::trim).collect();
     let [certificate, key] = files[..] else { return None };
-    let names = names.split(',').map(str::trim).filter(|name| !name.is_empty());
-    (!certificate.is_empty() && !key.is_empty()).then(|| NamedCertificate {
-        certificate: certificate.into(),
-        key: key.into(),
-        names: names.map(str::to_owned).collect(),
-    })
+    if certificate.is_empty() || key.is_empty() {
+        return None;
+    }
+
+    let names = names.split(',').map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned);
+    Some(NamedCertificate { certificate: certificate.into(), key: key.into(), names: names.collect() })
 }
 
 /// Whether the text is a klog `--vmodule` list: `file=N,...`.

@@ -1,14 +1,16 @@
 //! Flags of admission plugins.
 
-use super::{AdmissionConfig, OptionErrors};
+use super::OptionErrors;
 use crate::flags::FlagValues;
 use pintle_admission::PLUGINS;
+use pintle_config::AdmissionConfig;
 
-/// Reads the configuration of admission plugins. Adds errors for unknown plugins, and for plugins that are both enabled and
-/// disabled.
+/// Reads the configuration of admission plugins. Adds errors for unknown plugins, and for plugins that are both enabled
+/// and disabled.
 pub(super) fn read(flags: &FlagValues, errors: &mut OptionErrors) -> AdmissionConfig {
     let enabled = [flags.list("enable-admission-plugins"), flags.list("admission-control")].concat();
     let mut disabled = flags.list("disable-admission-plugins");
+
     for (flag, names) in [("enable", &enabled), ("disable", &disabled)] {
         for name in names.iter().filter(|name| !PLUGINS.iter().any(|plugin| plugin.name == *name)) {
             errors.add(format!("--{flag}-admission-plugins plugin {name:?} is unknown"));
@@ -17,6 +19,7 @@ pub(super) fn read(flags: &FlagValues, errors: &mut OptionErrors) -> AdmissionCo
     for name in enabled.iter().filter(|name| disabled.contains(name)) {
         errors.add(format!("{name} is in --enable-admission-plugins and --disable-admission-plugins"));
     }
+
     // The old flag lists all plugins that run, even if it is empty. Beside the newer flags, where kube-apiserver
     // does not start, an empty one must not turn admission off.
     let has_newer_flag = flags.has("enable-admission-plugins") || flags.has("disable-admission-plugins");
@@ -24,6 +27,7 @@ pub(super) fn read(flags: &FlagValues, errors: &mut OptionErrors) -> AdmissionCo
     if flags.has("admission-control") && !is_ignored {
         disabled = PLUGINS.iter().map(|plugin| plugin.name.to_owned()).collect();
     }
+
     AdmissionConfig {
         enabled,
         disabled,
@@ -65,10 +69,8 @@ mod tests {
             ["--disable-admission-plugins=ServiceAccount", "--default-not-ready-toleration-seconds=5"];
         let (config, errors) = read(&words);
         assert_eq!(errors, [""; 0]);
-        assert_eq!(
-            (config.disabled, config.not_ready_toleration_seconds),
-            (vec!["ServiceAccount".to_owned()], 5)
-        );
+        assert_eq!(config.disabled, ["ServiceAccount"]);
+        assert_eq!(config.not_ready_toleration_seconds, 5);
         assert_eq!(config.unreachable_toleration_seconds, 300);
         assert_eq!(
             read(&["--disable-admission-plugins=Nonsense"]).1,

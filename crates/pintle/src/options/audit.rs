@@ -1,16 +1,17 @@
 //! Flags of audit logging.
 
+use super::OptionErrors;
 use super::read::{count, duration};
-use super::{AuditConfig, OptionErrors};
 use crate::flags::FlagValues;
 use pintle_config::{
-    AuditDelivery, AuditLogConfig, AuditMode, AuditThrottle, AuditTruncate, AuditWebhookConfig,
+    AuditConfig, AuditDelivery, AuditLogConfig, AuditMode, AuditThrottle, AuditTruncate, AuditWebhookConfig,
 };
 
 /// Reads the audit policy and backends.
 pub(super) fn read(flags: &FlagValues, errors: &mut OptionErrors, warnings: &mut Vec<String>) -> AuditConfig {
     let policy_file = flags.path("audit-policy-file");
     let config = AuditConfig { log: log(flags, errors), webhook: webhook(flags, errors), policy_file };
+
     let has_backend = config.log.is_some() || config.webhook.is_some();
     if config.policy_file.is_some() && !has_backend {
         warnings.push(
@@ -33,6 +34,7 @@ fn log(flags: &FlagValues, errors: &mut OptionErrors) -> Option<AuditLogConfig> 
             true
         }
     };
+
     let mut number = |flag| u64::from(errors.take(count(flags, flag)));
     let max_size = number("audit-log-maxsize");
     let max_backups = number("audit-log-maxbackup");
@@ -51,11 +53,8 @@ fn log(flags: &FlagValues, errors: &mut OptionErrors) -> Option<AuditLogConfig> 
 fn webhook(flags: &FlagValues, errors: &mut OptionErrors) -> Option<AuditWebhookConfig> {
     let config_file = flags.path("audit-webhook-config-file")?;
     let initial_backoff = errors.take(duration(flags, "audit-webhook-initial-backoff"));
-    Some(AuditWebhookConfig {
-        config_file,
-        initial_backoff,
-        delivery: delivery(flags, "audit-webhook", errors),
-    })
+    let delivery = delivery(flags, "audit-webhook", errors);
+    Some(AuditWebhookConfig { config_file, initial_backoff, delivery })
 }
 
 /// Reads the flags that both backends have, with the prefix `backend`.
@@ -65,6 +64,7 @@ fn delivery(flags: &FlagValues, backend: &str, errors: &mut OptionErrors) -> Aud
     if version != "audit.k8s.io/v1" {
         errors.add(format!("--{backend}-version must be audit.k8s.io/v1, but is {version:?}"));
     }
+
     let mode = match flags.text(&flag("mode")) {
         "batch" => AuditMode::Batch,
         "blocking" => AuditMode::Blocking,
@@ -76,19 +76,21 @@ fn delivery(flags: &FlagValues, backend: &str, errors: &mut OptionErrors) -> Aud
             AuditMode::Batch
         }
     };
+
     let is_batch = mode == AuditMode::Batch;
-    let mut positive = |name: &str, needed: bool| {
+    let mut batch_limit = |name: &str| {
         let number = errors.take(count(flags, &flag(name)));
-        if number == 0 && needed {
+        if is_batch && number == 0 {
             errors.add(format!("--{} must be a positive number", flag(name)));
         }
         number.try_into().unwrap_or(usize::MAX)
     };
-    let buffer_size = positive("batch-buffer-size", is_batch);
-    let max_batch_size = positive("batch-max-size", is_batch);
+    let buffer_size = batch_limit("batch-buffer-size");
+    let max_batch_size = batch_limit("batch-max-size");
     if is_batch && max_batch_size > buffer_size {
         errors.add(format!("--{backend}-batch-max-size must be at most --{backend}-batch-buffer-size"));
     }
+
     let is_throttled = is_batch && flags.bool(&flag("batch-throttle-enable"));
     let qps = flags.float(&flag("batch-throttle-qps"));
     let burst = errors.take(count(flags, &flag("batch-throttle-burst")));
@@ -97,39 +99,40 @@ fn delivery(flags: &FlagValues, backend: &str, errors: &mut OptionErrors) -> Aud
             "--{backend}-batch-throttle-qps and --{backend}-batch-throttle-burst must be positive numbers"
         ));
     }
-    let size = |name: &str, errors: &mut OptionErrors| {
-        errors.take(count(flags, &flag(name))).try_into().unwrap_or(usize::MAX)
-    };
-    let truncate = flags.bool(&flag("truncate-enabled")).then(|| AuditTruncate {
-        max_batch_size: size("truncate-max-batch-size", errors),
-        max_event_size: size("truncate-max-event-size", errors),
-    });
-    if truncate
-        .is_some_and(|limits| limits.max_event_size == 0 || limits.max_batch_size < limits.max_event_size)
-    {
-        errors.add(format!(
-            "--{backend}-truncate-max-event-size must be positive, and at most --{backend}-truncate-max-batch-size"
-        ));
-    }
+
     AuditDelivery {
         mode,
         buffer_size,
         max_batch_size,
-        max_batch_wait: errors.take(duration(flags, &flag("batch-max-wait"))),
         throttle: is_throttled.then_some(AuditThrottle { qps, burst }),
-        truncate,
+        truncate: truncate(flags, backend, errors),
+        max_batch_wait: errors.take(duration(flags, &flag("batch-max-wait"))),
     }
+}
+
+fn truncate(flags: &FlagValues, backend: &str, errors: &mut OptionErrors) -> Option<AuditTruncate> {
+    let flag = |name: &str| format!("{backend}-truncate-{name}");
+    if !flags.bool(&flag("enabled")) {
+        return None;
+    }
+
+    let mut size = |name: &str| usize::try_from(errors.take(count(flags, &flag(name)))).unwrap_or(usize::MAX);
+    let max_batch_size = size("max-batch-size");
+    let max_event_size = size("max-event-size");
+    if max_event_size == 0 || max_batch_size < max_event_size {
+        let [event, batch] = ["max-event-size", "max-batch-size"].map(flag);
+        errors.add(format!("--{event} must be positive, and at most --{batch}"));
+    }
+    Some(AuditTruncate { max_batch_size, max_event_size })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::options::read_words;
 
     fn audit(words: &[&str]) -> Result<(AuditConfig, Vec<String>), Vec<String>> {
-        let mut errors = OptionErrors::default();
-        let mut warnings = Vec::new();
-        let config = read(&FlagValues::from_words(words).unwrap(), &mut errors, &mut warnings);
-        if errors.0.is_empty() { Ok((config, warnings)) } else { Err(errors.0) }
+        read_words(words, read)
     }
 
     #[test]
@@ -137,13 +140,13 @@ mod tests {
         let words = ["--audit-policy-file=p", "--audit-log-path=-", "--audit-webhook-config-file=w"];
         let (config, warnings) = audit(&words).unwrap();
         assert_eq!(warnings, [""; 0]);
+
         let log = config.log.unwrap();
         assert!(log.json && log.delivery.mode == AuditMode::Blocking && log.delivery.throttle.is_none());
+
         let webhook = config.webhook.unwrap().delivery;
-        assert_eq!(
-            (webhook.mode, webhook.buffer_size, webhook.max_batch_size),
-            (AuditMode::Batch, 10_000, 400)
-        );
+        assert_eq!(webhook.mode, AuditMode::Batch);
+        assert_eq!((webhook.buffer_size, webhook.max_batch_size), (10_000, 400));
         assert!(webhook.throttle.is_some_and(|throttle| throttle.burst == 15));
     }
 
@@ -170,6 +173,7 @@ mod tests {
         ] {
             assert_eq!(audit(&["--audit-log-path=a", word]).unwrap_err(), [error]);
         }
+
         let words = ["--audit-log-path=a", "--audit-log-mode=batch", "--audit-log-batch-buffer-size=0"];
         assert_eq!(audit(&words).unwrap_err()[0], "--audit-log-batch-buffer-size must be a positive number");
     }

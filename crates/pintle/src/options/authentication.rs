@@ -1,14 +1,18 @@
 //! Authentication flags.
 
 use super::read::duration;
-use super::{AuthenticationConfig, AuthorizationMode, OptionErrors, Tls};
+use super::{Certificate, OptionErrors, Tls};
 use crate::flags::FlagValues;
-use pintle_config::{FrontProxyConfig, OidcConfig, ServiceAccountConfig, TokenWebhookConfig};
+use pintle_config::{
+    AuthenticationConfig, AuthorizationMode, FrontProxyConfig, OidcConfig, ServiceAccountConfig,
+    TokenWebhookConfig,
+};
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
 /// Limits of `--service-account-max-token-expiration`: one hour and 2^32 seconds.
-const MAX_EXPIRATION: (Duration, Duration) = (Duration::from_secs(3600), Duration::from_secs(1 << 32));
+const MAX_EXPIRATION: RangeInclusive<Duration> = Duration::from_secs(3600)..=Duration::from_secs(1 << 32);
 
 /// Reads the accepted credentials.
 pub(super) fn read(
@@ -20,7 +24,7 @@ pub(super) fn read(
 ) -> AuthenticationConfig {
     AuthenticationConfig {
         anonymous: anonymous(flags, modes, warnings),
-        anonymous_is_set: flags.names().any(|flag| flag == "anonymous-auth"),
+        anonymous_is_set: flags.has("anonymous-auth"),
         token_file: flags.path("token-auth-file"),
         front_proxy: front_proxy(flags, errors, warnings),
         bootstrap_tokens: flags.bool("enable-bootstrap-token-auth"),
@@ -57,6 +61,7 @@ fn front_proxy(
         group_headers: flags.list("requestheader-group-headers"),
         extra_prefixes: flags.list("requestheader-extra-headers-prefix"),
     };
+
     for (flag, names) in [
         ("requestheader-username-headers", &proxy.username_headers),
         ("requestheader-uid-headers", &proxy.uid_headers),
@@ -68,6 +73,7 @@ fn front_proxy(
             errors.add(format!("--{flag} contains an empty name"));
         }
     }
+
     for (flag, names, standard) in [
         ("requestheader-username-headers", &proxy.username_headers, "X-Remote-User"),
         ("requestheader-group-headers", &proxy.group_headers, "X-Remote-Group"),
@@ -77,6 +83,7 @@ fn front_proxy(
             warnings.push(format!("--{flag} does not contain {standard}: API aggregation will not work"));
         }
     }
+
     if lacks(&proxy.uid_headers, "X-Remote-Uid") {
         errors.add(
             "--requestheader-uid-headers is set without specifying the standard X-Remote-Uid header - API aggregation will not work",
@@ -97,32 +104,38 @@ fn service_accounts(
     warnings: &mut Vec<String>,
 ) -> ServiceAccountConfig {
     let issuers = flags.texts("service-account-issuer");
-    for (at, issuer) in issuers.iter().enumerate() {
+    for (index, issuer) in issuers.iter().enumerate() {
         // An issuer with a colon is a URL (RFC 7519, section 4.1.1).
         if issuer.contains(':') && issuer.parse::<tonic::transport::Uri>().is_err() {
             errors.add(format!("--service-account-issuer {issuer:?} contains a ':' but is not a valid URL"));
         }
-        if issuers[..at].contains(issuer) {
+        if issuers[..index].contains(issuer) {
             errors.add(format!("--service-account-issuer has {issuer:?} more than once"));
         }
     }
+
     let jwks_uri = Some(flags.text("service-account-jwks-uri")).filter(|uri| !uri.is_empty());
     if jwks_uri.is_some_and(|uri| !uri.starts_with("https://")) {
         errors.add("--service-account-jwks-uri requires https scheme");
     }
+
     let max_expiration = errors.take(duration(flags, "service-account-max-token-expiration"));
-    if !max_expiration.is_zero() && (max_expiration < MAX_EXPIRATION.0 || max_expiration > MAX_EXPIRATION.1) {
+    if !max_expiration.is_zero() && !MAX_EXPIRATION.contains(&max_expiration) {
         errors.add("--service-account-max-token-expiration must be between 1 hour and 2^32 seconds");
     }
-    let key_files: Vec<_> = flags.texts("service-account-key-file").into_iter().map(Into::into).collect();
-    let serving_key = match &tls.certificate {
-        super::Certificate::Files { key, .. } => Some(key.clone()),
-        super::Certificate::SelfSigned(_) => None,
-    };
+
+    let mut key_files: Vec<PathBuf> =
+        flags.texts("service-account-key-file").iter().map(Into::into).collect();
+    // As in kube-apiserver, the key of the serving certificate is the default.
+    if key_files.is_empty()
+        && let Certificate::Files { key, .. } = &tls.certificate
+    {
+        key_files.push(key.clone());
+    }
+
     ServiceAccountConfig {
         jwks_uri: jwks_uri.map(str::to_owned),
-        // As in kube-apiserver, the key of the serving certificate is the default.
-        key_files: if key_files.is_empty() { serving_key.into_iter().collect() } else { key_files },
+        key_files,
         signing_key_file: flags.path("service-account-signing-key-file"),
         signing_endpoint: signing_endpoint(flags, warnings),
         lookup: flags.bool("service-account-lookup"),
@@ -163,11 +176,15 @@ fn oidc(flags: &FlagValues, errors: &mut OptionErrors) -> Option<OidcConfig> {
             "--oidc-issuer-url and --oidc-client-id must be specified together when any --oidc-* flag is set",
         );
     }
+    if issuer_url.is_empty() {
+        return None;
+    }
+
     let claim = |pair: String| match pair.split_once('=') {
         Some((name, value)) => (name.trim().to_owned(), value.trim().to_owned()),
         None => (pair, String::new()),
     };
-    (!issuer_url.is_empty()).then(|| OidcConfig {
+    Some(OidcConfig {
         issuer_url: issuer_url.to_owned(),
         client_id: client_id.to_owned(),
         ca_file: flags.path("oidc-ca-file"),
@@ -198,10 +215,10 @@ pub(super) fn review_version(flags: &FlagValues, flag: &str) -> Result<String, S
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::options::{Certificate, TlsVersion};
+    use crate::options::read_words;
+    use pintle_config::TlsVersion;
 
     fn authentication(words: &[&str]) -> Result<AuthenticationConfig, Vec<String>> {
-        let mut errors = OptionErrors::default();
         let certificate = Certificate::Files { certificate: "a.crt".into(), key: "a.key".into() };
         let tls = Tls {
             certificate,
@@ -210,9 +227,8 @@ mod tests {
             min_version: TlsVersion::Tls12,
             cipher_suites: Vec::new(),
         };
-        let flags = FlagValues::from_words(words).unwrap();
-        let config = read(&flags, &tls, &[AuthorizationMode::Rbac], &mut errors, &mut Vec::new());
-        if errors.0.is_empty() { Ok(config) } else { Err(errors.0) }
+        let modes = [AuthorizationMode::Rbac];
+        Ok(read_words(words, |flags, errors, warnings| read(flags, &tls, &modes, errors, warnings))?.0)
     }
 
     #[test]
@@ -222,6 +238,7 @@ mod tests {
         assert_eq!(config.service_accounts.key_files, [PathBuf::from("a.key")]);
         assert_eq!(config.audiences(), ["https://a", "b"]);
         assert!(config.service_accounts.lookup && config.service_accounts.extend_expiration);
+
         let config = authentication(&["--api-audiences=x,y", "--service-account-key-file=b.pub"]).unwrap();
         assert_eq!(config.service_accounts.key_files, [PathBuf::from("b.pub")]);
         assert_eq!(config.audiences(), ["x", "y"]);

@@ -1,10 +1,10 @@
 //! Authorization flags.
 
+use super::OptionErrors;
 use super::authentication::review_version;
 use super::read::duration;
-use super::{AuthorizationConfig, AuthorizationMode, OptionErrors};
 use crate::flags::FlagValues;
-use pintle_config::{AuthorizationWebhookConfig, FailurePolicy};
+use pintle_config::{AuthorizationConfig, AuthorizationMode, AuthorizationWebhookConfig, FailurePolicy};
 use std::time::Duration;
 
 /// Timeout of requests to the webhook of `--authorization-webhook-config-file`.
@@ -13,9 +13,8 @@ const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(30);
 /// Reads the authorizers.
 pub(super) fn read(flags: &FlagValues, errors: &mut OptionErrors) -> AuthorizationConfig {
     if let Some(config_file) = flags.path("authorization-config") {
-        if flags.has("authorization-mode")
-            || flags.names().any(|flag| flag.starts_with("authorization-webhook-"))
-        {
+        let has_webhook_flag = flags.names().any(|flag| flag.starts_with("authorization-webhook-"));
+        if has_webhook_flag || flags.has("authorization-mode") {
             errors.add("--authorization-config can not be combined with --authorization-mode or --authorization-webhook-*");
         }
         return AuthorizationConfig {
@@ -24,16 +23,11 @@ pub(super) fn read(flags: &FlagValues, errors: &mut OptionErrors) -> Authorizati
             ..AuthorizationConfig::default()
         };
     }
+
     let modes = modes(flags, errors);
-    let has = |mode| modes.contains(&mode);
-    file_goes_with(flags, "authorization-policy-file", "ABAC", has(AuthorizationMode::Abac), errors);
-    file_goes_with(
-        flags,
-        "authorization-webhook-config-file",
-        "Webhook",
-        has(AuthorizationMode::Webhook),
-        errors,
-    );
+    check_mode_file(flags, "authorization-policy-file", AuthorizationMode::Abac, &modes, errors);
+    check_mode_file(flags, "authorization-webhook-config-file", AuthorizationMode::Webhook, &modes, errors);
+
     AuthorizationConfig {
         policy_file: flags.path("authorization-policy-file"),
         webhook: webhook(flags, errors),
@@ -46,6 +40,7 @@ fn modes(flags: &FlagValues, errors: &mut OptionErrors) -> Vec<AuthorizationMode
     if !flags.has("authorization-mode") {
         return vec![AuthorizationMode::AlwaysAllow];
     }
+
     let mut modes = Vec::new();
     for name in flags.list("authorization-mode") {
         match AuthorizationMode::ALL.iter().find(|mode| mode.name() == name) {
@@ -59,6 +54,7 @@ fn modes(flags: &FlagValues, errors: &mut OptionErrors) -> Vec<AuthorizationMode
             Some(mode) => modes.push(*mode),
         }
     }
+
     if modes.is_empty() && errors.0.is_empty() {
         errors.add("--authorization-mode must name at least one mode");
     }
@@ -66,10 +62,17 @@ fn modes(flags: &FlagValues, errors: &mut OptionErrors) -> Vec<AuthorizationMode
 }
 
 /// Checks that a mode's configuration file is set if and only if the mode is.
-fn file_goes_with(flags: &FlagValues, flag: &str, mode: &str, listed: bool, errors: &mut OptionErrors) {
-    match (listed, flags.path(flag).is_some()) {
-        (true, false) => errors.add(format!("--authorization-mode={mode} needs --{flag}")),
-        (false, true) => errors.add(format!("--{flag} needs --authorization-mode={mode}")),
+fn check_mode_file(
+    flags: &FlagValues,
+    flag: &str,
+    mode: AuthorizationMode,
+    modes: &[AuthorizationMode],
+    errors: &mut OptionErrors,
+) {
+    let name = mode.name();
+    match (modes.contains(&mode), flags.path(flag).is_some()) {
+        (true, false) => errors.add(format!("--authorization-mode={name} needs --{flag}")),
+        (false, true) => errors.add(format!("--{flag} needs --authorization-mode={name}")),
         _ => {}
     }
 }
@@ -78,6 +81,7 @@ fn webhook(flags: &FlagValues, errors: &mut OptionErrors) -> Option<Authorizatio
     let mut ttl = |flag| errors.take(duration(flags, flag));
     let authorized_ttl = ttl("authorization-webhook-cache-authorized-ttl");
     let unauthorized_ttl = ttl("authorization-webhook-cache-unauthorized-ttl");
+
     let config_file = flags.path("authorization-webhook-config-file")?;
     let version = errors.take(review_version(flags, "authorization-webhook-version"));
     Some(AuthorizationWebhookConfig {
@@ -96,11 +100,10 @@ fn webhook(flags: &FlagValues, errors: &mut OptionErrors) -> Option<Authorizatio
 mod tests {
     use super::AuthorizationMode::*;
     use super::*;
+    use crate::options::read_words;
 
     fn modes(words: &[&str]) -> Result<Vec<AuthorizationMode>, Vec<String>> {
-        let mut errors = OptionErrors::default();
-        let config = read(&FlagValues::from_words(words).unwrap(), &mut errors);
-        if errors.0.is_empty() { Ok(config.modes) } else { Err(errors.0) }
+        Ok(read_words(words, |flags, errors, _| read(flags, errors))?.0.modes)
     }
 
     #[test]

@@ -14,25 +14,29 @@ pub(super) fn read(
     warnings: &mut Vec<String>,
 ) -> EgressSelector {
     let Some(path) = flags.path(FLAG) else { return EgressSelector::default() };
-    let named = |text: String| format!("--{FLAG}: {}: {text}", path.display());
+    let with_path = |text: String| format!("--{FLAG}: {}: {text}", path.display());
 
     let text = match std::fs::read(&path) {
         Ok(text) => text,
-        Err(error) => return errors.take(Err(named(error.to_string()))),
+        Err(error) => {
+            errors.add(with_path(error.to_string()));
+            return EgressSelector::default();
+        }
     };
-    let selector = errors.take(EgressSelector::read(&text).map_err(named));
+    let selector = errors.take(EgressSelector::read(&text).map_err(with_path));
     if let Some(warning) = yaml::first_document(&text).ok().and_then(|first| first.warning) {
-        warnings.push(named(warning));
+        warnings.push(with_path(warning));
     }
 
     // Only the operator chooses these addresses, so a direct connection opens no network to users.
     let has_proxy = |network| !matches!(selector.to(network), Egress::Direct);
     if has_proxy(Network::Etcd) {
-        warnings
-            .push(named("the proxy for etcd has no effect: connections to storage are direct".to_owned()));
+        let warning = "the proxy for etcd has no effect: connections to storage are direct";
+        warnings.push(with_path(warning.to_owned()));
     }
     if has_proxy(Network::ControlPlane) && flags.path("tracing-config-file").is_some() {
-        warnings.push(named("the proxy for controlplane has no effect on the export of spans".to_owned()));
+        let warning = "the proxy for controlplane has no effect on the export of spans";
+        warnings.push(with_path(warning.to_owned()));
     }
     selector
 }

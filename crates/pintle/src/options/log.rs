@@ -18,6 +18,7 @@ pub(super) fn read(flags: &FlagValues, errors: &mut OptionErrors) -> LogOptions 
         errors.add(format!("--logging-format must be text or json, but is {format:?}"));
         return LogOptions::default();
     }
+
     let flush_interval = errors.take(duration(flags, "log-flush-frequency"));
     let buffer_bytes = errors.take(buffer(flags, &format!("log-{format}-info-buffer-size")));
     let is_split = flags.bool(&format!("log-{format}-split-stream"));
@@ -34,11 +35,10 @@ fn buffer(flags: &FlagValues, flag: &str) -> Result<usize, String> {
     if text.is_empty() {
         return Ok(0);
     }
-    let bytes =
-        Quantity::parse(text).map(|size| size.value()).ok().filter(|size| (0..=BUFFER_MAX).contains(size));
-    bytes
-        .and_then(|bytes| usize::try_from(bytes).ok())
-        .ok_or_else(|| format!("--{flag} must be from 0 to {BUFFER_MAX} bytes, but is {text}"))
+
+    let bytes = Quantity::parse(text).ok().map(|size| size.value());
+    let bytes = bytes.filter(|bytes| *bytes <= BUFFER_MAX).and_then(|bytes| usize::try_from(bytes).ok());
+    bytes.ok_or_else(|| format!("--{flag} must be from 0 to {BUFFER_MAX} bytes, but is {text}"))
 }
 
 /// Patterns and levels of `--vmodule`, whose syntax is checked already.
@@ -54,12 +54,11 @@ fn verbosity(level: i64) -> u8 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::options::read_words;
     use std::time::Duration;
 
     fn log(words: &[&str]) -> Result<LogOptions, Vec<String>> {
-        let mut errors = OptionErrors::default();
-        let log = read(&FlagValues::from_words(words).unwrap(), &mut errors);
-        if errors.0.is_empty() { Ok(log) } else { Err(errors.0) }
+        Ok(read_words(words, |flags, errors, _| read(flags, errors))?.0)
     }
 
     #[test]

@@ -1,9 +1,12 @@
-//! Flags of the API server as a member of a cluster: endpoints of the Service `kubernetes`, address for other API servers.
+//! Flags of the API server as a member of a cluster: endpoints of the Service `kubernetes`, address for other API
+//! servers.
 
+use super::OptionErrors;
 use super::read::{count, duration};
-use super::{EndpointReconciler, ExpiryConfig, MembershipConfig, OptionErrors};
 use crate::flags::FlagValues;
+use pintle_config::{EndpointReconciler, ExpiryConfig, MembershipConfig};
 use std::net::{IpAddr, SocketAddr};
+use std::num::NonZeroU16;
 use std::time::Duration;
 
 /// Values of `--endpoint-reconciler-type`. The first one is deprecated.
@@ -15,14 +18,14 @@ pub(super) fn read(
     errors: &mut OptionErrors,
     warnings: &mut Vec<String>,
 ) -> MembershipConfig {
+    // `network::node_ports` validates it.
+    let node_port = u16::try_from(flags.int("kubernetes-service-node-port")).ok();
+
     MembershipConfig {
         hostname: errors.take(hostname()),
         endpoint_reconciler: errors.take(endpoint_reconciler(flags)),
         peer_address: errors.take(peer_address(flags, warnings)),
-        // `network::node_ports` validates it.
-        service_node_port: u16::try_from(flags.int("kubernetes-service-node-port"))
-            .ok()
-            .filter(|port| *port != 0),
+        service_node_port: node_port.filter(|port| *port != 0),
     }
 }
 
@@ -45,6 +48,7 @@ fn endpoint_reconciler(flags: &FlagValues) -> Result<EndpointReconciler, String>
     let servers = usize::try_from(count).ok().filter(|count| *count > 0);
     let servers = servers
         .ok_or_else(|| format!("--{COUNT} should be a positive number, but value '{count}' provided"))?;
+
     match flags.text("endpoint-reconciler-type") {
         "lease" | "" => Ok(EndpointReconciler::Lease),
         "none" => Ok(EndpointReconciler::None),
@@ -61,32 +65,29 @@ fn peer_address(flags: &FlagValues, warnings: &mut Vec<String>) -> Result<Option
     const PORT: &str = "peer-advertise-port";
     let ip = flags.text(IP);
     let port = flags.text(PORT);
-    match (ip, port) {
-        ("", "") => return Ok(None),
-        ("", _) | (_, "") => {
+    if ip.is_empty() || port.is_empty() {
+        if !ip.is_empty() || !port.is_empty() {
             warnings.push(format!("--{IP} and --{PORT} have no effect without each other"));
-            return Ok(None);
         }
-        _ => {}
+        return Ok(None);
     }
-    let ip = ip.parse::<IpAddr>().map_err(|_| format!("--{IP} must be an IP address, but is {ip:?}"))?;
-    let port = port.parse::<u16>().ok().filter(|port| *port != 0);
-    let port =
-        port.ok_or_else(|| format!("--{PORT} must be from 1 to 65535, but is {:?}", flags.text(PORT)))?;
-    Ok(Some(SocketAddr::new(ip, port)))
+
+    let ip: IpAddr = ip.parse().map_err(|_| format!("--{IP} must be an IP address, but is {ip:?}"))?;
+    let port: NonZeroU16 =
+        port.parse().map_err(|_| format!("--{PORT} must be from 1 to 65535, but is {port:?}"))?;
+    Ok(Some(SocketAddr::new(ip, port.get())))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::options::read_words;
 
     fn options(words: &[&str]) -> Result<(MembershipConfig, ExpiryConfig, Vec<String>), Vec<String>> {
-        let mut errors = OptionErrors::default();
-        let mut warnings = Vec::new();
-        let flags = FlagValues::from_words(words).unwrap();
-        let membership = read(&flags, &mut errors, &mut warnings);
-        let expiry = expiry(&flags, &mut errors);
-        if errors.0.is_empty() { Ok((membership, expiry, warnings)) } else { Err(errors.0) }
+        let ((membership, expiry), warnings) = read_words(words, |flags, errors, warnings| {
+            (read(flags, errors, warnings), expiry(flags, errors))
+        })?;
+        Ok((membership, expiry, warnings))
     }
 
     #[test]
@@ -115,6 +116,7 @@ mod tests {
         assert_eq!(membership.service_node_port, Some(30443));
         let expected = ExpiryConfig { ttl: Duration::from_secs(90), lease_reuse: Duration::from_secs(5) };
         assert_eq!((expiry, warnings.len()), (expected, 0));
+
         let (none, _, warnings) =
             options(&["--endpoint-reconciler-type=none", "--peer-advertise-ip=192.0.2.1"]).unwrap();
         assert_eq!((none.endpoint_reconciler, none.peer_address), (EndpointReconciler::None, None));

@@ -108,13 +108,14 @@ mod tests {
 
     #[test]
     fn manifest_counts_unless_the_flag_is_set() {
-        let path = std::env::temp_dir().join(format!("pintle-metric-labels-{}", std::process::id()));
+        let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
         std::fs::write(&path, "a,b: x,z\na,code: 200\n").unwrap();
         let flag = format!("--{MANIFEST}={}", path.display());
 
         assert_eq!(allowed(&[&flag]), (vec!["a b x z".to_owned(), "a code 200".to_owned()], 0));
         assert_eq!(allowed(&[&flag, "--allow-metric-labels=c,d=1"]), (vec!["c d 1".to_owned()], 1));
-        std::fs::remove_file(&path).unwrap();
+
+        path.close().unwrap();
         assert_eq!(allowed(&[&flag]), (Vec::new(), 1));
     }
 }

@@ -1,29 +1,28 @@
 //! Validated options of `pintle apiserver`.
 //!
-//! `FlagValues` (text by flag) is converted to `Options`. All errors of a command line are reported at once, each with its
-//! flag.
+//! `FlagValues` (text by flag) is converted to `Options`. All errors of a command line are reported at once, each with
+//! its flag.
 
 mod admission;
 mod audit;
 mod authentication;
 mod authorization;
+mod concurrency;
+mod deletion;
+mod egress;
 mod encryption;
 mod feature_gates;
 mod log;
 mod membership;
+mod metric_selection;
 mod network;
 mod read;
 mod runtime_config;
+mod serving;
 mod storage;
 mod tls;
 mod tracing_config;
 mod types;
-
-mod concurrency;
-mod deletion;
-mod egress;
-mod metric_selection;
-mod serving;
 
 pub(crate) use read::read;
 pub(crate) use tls::cipher_suites;
@@ -42,8 +41,8 @@ impl OptionErrors {
     }
 
     /// Returns the value, or adds the error and returns the default.
-    pub(crate) fn take<T: Default>(&mut self, found: Result<T, String>) -> T {
-        found.unwrap_or_else(|error| {
+    pub(crate) fn take<T: Default>(&mut self, result: Result<T, String>) -> T {
+        result.unwrap_or_else(|error| {
             self.add(error);
             T::default()
         })
@@ -60,4 +59,16 @@ impl From<OptionErrors> for Failure {
     fn from(errors: OptionErrors) -> Failure {
         Failure::Usage(errors.to_string())
     }
+}
+
+/// Runs the reader of a group of flags on a command line. Returns its result and warnings, or its errors.
+#[cfg(test)]
+fn read_words<T>(
+    words: &[&str],
+    read: impl FnOnce(&crate::flags::FlagValues, &mut OptionErrors, &mut Vec<String>) -> T,
+) -> Result<(T, Vec<String>), Vec<String>> {
+    let mut errors = OptionErrors::default();
+    let mut warnings = Vec::new();
+    let value = read(&crate::flags::FlagValues::from_words(words).unwrap(), &mut errors, &mut warnings);
+    if errors.0.is_empty() { Ok((value, warnings)) } else { Err(errors.0) }
 }

@@ -1,18 +1,18 @@
 //! Flags of addresses, ports and Service CIDR ranges.
 
+use super::OptionErrors;
 use super::read::{count, duration};
-use super::{Cidr, Connections, KubeletClient, OptionErrors};
 use crate::flags::FlagValues;
-use pintle_config::AggregationConfig;
+use pintle_config::{AggregationConfig, Cidr, Connections, KubeletClient};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 
 /// Default of --service-cluster-ip-range.
 const DEFAULT_SERVICE_RANGE: &str = "10.0.0.0/24";
 /// Minimum host bits of a Service CIDR range: 8 addresses, one of them for the `kubernetes` Service and one for cluster
 /// DNS.
-const LEAST_HOST_BITS: u8 = 3;
+const HOST_BITS_MIN: u8 = 3;
 /// Documentation addresses (RFC 5737, RFC 3849), used to look up the default route.
-const FAR_AWAY: [(IpAddr, IpAddr); 2] = [
+const ROUTE_PROBES: [(IpAddr, IpAddr); 2] = [
     (IpAddr::V4(Ipv4Addr::UNSPECIFIED), IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1))),
     (IpAddr::V6(Ipv6Addr::UNSPECIFIED), IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1))),
 ];
@@ -45,26 +45,32 @@ pub(super) fn aggregation(flags: &FlagValues) -> AggregationConfig {
 
 /// Options of kubelet connections.
 pub(super) fn kubelets(flags: &FlagValues, errors: &mut OptionErrors) -> KubeletClient {
-    let files = (flags.path("kubelet-client-certificate"), flags.path("kubelet-client-key"));
-    if files.0.is_some() != files.1.is_some() {
+    let certificate = flags.path("kubelet-client-certificate");
+    let key = flags.path("kubelet-client-key");
+    if certificate.is_some() != key.is_some() {
         errors.add("--kubelet-client-certificate and --kubelet-client-key must be set together");
     }
-    let identity = files.0.zip(files.1);
-    let port = flags.int("kubelet-port");
-    let usable = u16::try_from(port).ok().filter(|port| *port != 0);
+
+    let number = flags.int("kubelet-port");
+    let port = u16::try_from(number).unwrap_or(0);
+    if port == 0 {
+        errors.add(format!("--kubelet-port must be from 1 to 65535, but is {number}"));
+    }
+
     KubeletClient {
-        identity,
+        identity: certificate.zip(key),
         ca: flags.path("kubelet-certificate-authority"),
         address_types: flags.list("kubelet-preferred-address-types"),
-        port: errors
-            .take(usable.ok_or_else(|| format!("--kubelet-port must be from 1 to 65535, but is {port}"))),
+        port,
         timeout: errors.take(duration(flags, "kubelet-timeout")),
     }
 }
 
 fn goaway_chance(chance: f64) -> Result<f64, String> {
-    let good = (0.0..=0.02).contains(&chance);
-    good.then_some(chance).ok_or_else(|| format!("--goaway-chance must be from 0 to 0.02, but is {chance}"))
+    if !(0.0..=0.02).contains(&chance) {
+        return Err(format!("--goaway-chance must be from 0 to 0.02, but is {chance}"));
+    }
+    Ok(chance)
 }
 
 /// `--advertise-address`; by default the bind address or, if that is unspecified or loopback, the address of the
@@ -76,6 +82,7 @@ pub(super) fn advertise(flags: &FlagValues, bind: IpAddr, errors: &mut OptionErr
     if !bind.is_unspecified() && !bind.is_loopback() {
         return bind;
     }
+
     let own = own_address();
     if own.is_none() && bind.is_unspecified() {
         errors.add(
@@ -87,9 +94,9 @@ pub(super) fn advertise(flags: &FlagValues, bind: IpAddr, errors: &mut OptionErr
 
 /// Source address of the default route. Connecting a UDP socket sends no packet; it only selects a route.
 fn own_address() -> Option<IpAddr> {
-    FAR_AWAY.iter().find_map(|(any, there)| {
+    ROUTE_PROBES.iter().find_map(|(any, remote)| {
         let socket = UdpSocket::bind((*any, 0)).ok()?;
-        socket.connect((*there, 9)).ok()?;
+        socket.connect((*remote, 9)).ok()?;
         let own = socket.local_addr().ok()?.ip();
         (!own.is_unspecified() && !own.is_loopback()).then_some(own)
     })
@@ -102,17 +109,19 @@ pub(super) fn service_ranges(text: &str) -> Result<Vec<Cidr>, String> {
     if entries.len() > 2 {
         return Err("--service-cluster-ip-range must not contain more than two entries".to_owned());
     }
+
     let mut ranges = Vec::new();
-    for (at, entry) in entries.into_iter().enumerate() {
+    for (index, entry) in entries.into_iter().enumerate() {
         let range = cidr(entry).ok_or_else(|| {
             format!(
-                "--service-cluster-ip-range[{at}]: {entry:?} is not a CIDR range such as {DEFAULT_SERVICE_RANGE}"
+                "--service-cluster-ip-range[{index}]: {entry:?} is not a CIDR range such as {DEFAULT_SERVICE_RANGE}"
             )
         })?;
         ranges.push(range);
     }
+
     match ranges.as_slice() {
-        [primary, ..] if host_bits(primary) < LEAST_HOST_BITS => {
+        [primary, ..] if host_bits(primary) < HOST_BITS_MIN => {
             Err(format!("--service-cluster-ip-range: {primary} must hold at least 8 IP addresses"))
         }
         [primary, second] if primary.network.is_ipv4() == second.network.is_ipv4() => Err(
@@ -126,8 +135,12 @@ pub(super) fn service_ranges(text: &str) -> Result<Vec<Cidr>, String> {
 /// Parses `address/prefix`, and clears the host bits.
 fn cidr(text: &str) -> Option<Cidr> {
     let (address, bits) = text.trim().split_once('/')?;
-    let plain = !bits.is_empty() && bits.bytes().all(|byte| byte.is_ascii_digit());
-    let prefix_len = bits.parse::<u8>().ok().filter(|_| plain)?;
+    // `parse` would accept a sign.
+    if !bits.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    let prefix_len = bits.parse::<u8>().ok()?;
+
     let network = match address.parse().ok()? {
         IpAddr::V4(address) => {
             let mask = u32::MAX.checked_shl(32_u32.checked_sub(prefix_len.into())?).unwrap_or(0);
@@ -172,6 +185,7 @@ mod tests {
             assert_eq!(ranges[0].to_string(), primary);
             assert_eq!(ranges[0].address(1).to_string(), kubernetes);
         }
+
         let bad = [
             (
                 "10.0.0.0",

@@ -1,10 +1,10 @@
 //! Conversion of all flags to `Options`. Groups of flags that need more than one line are in the files beside this one.
 
-use super::{OptionErrors, Options};
 use super::{
-    admission, audit, authentication, authorization, log, membership, network, storage, tls, tracing_config,
+    OptionErrors, Options, admission, audit, authentication, authorization, deletion, egress, encryption,
+    feature_gates, log, membership, metric_selection, network, runtime_config, serving, storage, tls,
+    tracing_config,
 };
-use super::{deletion, egress, metric_selection, serving};
 use crate::flags::{FlagValues, support};
 use pintle_config::ControllersConfig;
 use std::net::SocketAddr;
@@ -17,12 +17,15 @@ use std::time::Duration;
 pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionErrors> {
     let mut errors = OptionErrors(Vec::new());
     let mut warnings = support::warnings(flags);
+
     let ip = flags.ip("bind-address").unwrap_or([0, 0, 0, 0].into());
     let bind_address = SocketAddr::new(ip, errors.take(network::port(flags)));
     let tls = tls::read(flags, &mut errors, &mut warnings);
     let authorization = authorization::read(flags, &mut errors);
     let authentication = authentication::read(flags, &tls, &authorization.modes, &mut errors, &mut warnings);
     let admission = admission::read(flags, &mut errors);
+    let controllers = ControllersConfig { root_ca: flags.path("root-ca-file") };
+
     let mut options = Options {
         bind_address,
         advertise_address: network::advertise(flags, ip, &mut errors),
@@ -33,18 +36,16 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
         authorization,
         audit: audit::read(flags, &mut errors, &mut warnings),
         admission,
-        runtime_config: super::runtime_config::read(flags, &mut errors, &mut warnings),
+        runtime_config: runtime_config::read(flags, &mut errors, &mut warnings),
         aggregated_cluster_roles: flags.bool("aggregated-cluster-roles"),
         default_service_accounts: flags.bool("default-service-accounts"),
         route_to_endpoints: flags.bool("enable-aggregator-routing"),
         aggregation: network::aggregation(flags),
-        controllers: flags
-            .bool("controllers")
-            .then(|| ControllersConfig { root_ca: flags.path("root-ca-file") }),
+        controllers: flags.bool("controllers").then_some(controllers),
         service_cidrs: errors.take(network::service_ranges(flags.text("service-cluster-ip-range"))),
         service_node_ports: errors.take(network::node_ports(flags)),
         allow_privileged: flags.bool("allow-privileged"),
-        feature_gates: super::feature_gates::read(flags, &mut errors, &mut warnings),
+        feature_gates: feature_gates::read(flags, &mut errors, &mut warnings),
         request_timeout: errors.take(duration(flags, "request-timeout")),
         min_request_timeout: Duration::from_secs(errors.take(count(flags, "min-request-timeout")).into()),
         connections: network::connections(flags, &mut errors),
@@ -53,21 +54,22 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
         deletion: deletion::read(flags),
         metrics: metric_selection::read(flags, &mut warnings),
         kubelets: network::kubelets(flags, &mut errors),
-        watch_history_bytes: errors.take(watch_history(flags)),
-        memory_limit_bytes: errors.take(memory_limit(flags)),
+        watch_history_bytes: errors.take(bytes(flags, "watch-history-bytes")),
+        memory_limit_bytes: errors.take(bytes(flags, "memory-limit-bytes")),
         livez_grace_period: errors.take(duration(flags, "livez-grace-period")),
         shutdown_delay: errors.take(duration(flags, "shutdown-delay-duration")),
         shutdown_send_retry_after: flags.bool("shutdown-send-retry-after"),
         shutdown_watch_grace_period: errors.take(duration(flags, "shutdown-watch-termination-grace-period")),
         storage: storage::read(flags, &mut errors, &mut warnings),
-        encryption: super::encryption::read(flags, &mut warnings),
+        encryption: encryption::read(flags, &mut warnings),
         log: log::read(flags, &mut errors),
         tracing: tracing_config::read(flags, &mut errors, &mut warnings),
-        profiling: flags.bool("profiling"),
     };
+
     if let Some(tracing) = &mut options.tracing {
         tracing.instance_id = options.membership.server_id();
     }
+
     if errors.0.is_empty() { Ok((options, warnings)) } else { Err(errors) }
 }
 
@@ -84,21 +86,16 @@ pub(super) fn count(flags: &FlagValues, flag: &str) -> Result<u32, String> {
         .map_err(|_| format!("--{flag} must be a number from 0 to {}, but is {number}", u32::MAX))
 }
 
-fn memory_limit(flags: &FlagValues) -> Result<usize, String> {
-    let bytes = flags.int("memory-limit-bytes");
-    usize::try_from(bytes).map_err(|_| format!("--memory-limit-bytes can not be negative, but is {bytes}"))
-}
-
-fn watch_history(flags: &FlagValues) -> Result<usize, String> {
-    const FLAG: &str = "watch-history-bytes";
-    usize::try_from(flags.int(FLAG))
-        .map_err(|_| format!("--{FLAG} can not be negative, but is {}", flags.int(FLAG)))
+pub(super) fn bytes<T: TryFrom<i64>>(flags: &FlagValues, flag: &str) -> Result<T, String> {
+    let number = flags.int(flag);
+    T::try_from(number).map_err(|_| format!("--{flag} can not be negative, but is {number}"))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::{AuthorizationMode, Certificate};
     use super::*;
+    use crate::options::Certificate;
+    use pintle_config::AuthorizationMode;
 
     fn options(words: &[&str]) -> Result<(Options, Vec<String>), Vec<String>> {
         let words = [&["--embedded-storage=memory", "--advertise-address=192.0.2.7"], words].concat();

@@ -2,10 +2,11 @@
 
 mod overrides;
 
-use super::read::duration;
-use super::{ClientUrlTls, EmbeddedStorage, OptionErrors, StorageBackend, StorageOptions, StoredAs};
+use super::read::{bytes, duration};
+use super::{ClientUrlTls, EmbeddedStorage, OptionErrors, StorageBackend, StorageOptions};
 use crate::flags::FlagValues;
 use pintle_command::etcd::{EtcdServers, storage_prefix};
+use pintle_config::StoredAs;
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
 use std::time::Duration;
@@ -25,12 +26,11 @@ pub(super) fn read(
     errors: &mut OptionErrors,
     warnings: &mut Vec<String>,
 ) -> StorageOptions {
-    if !matches!(flags.text("storage-backend"), "" | BACKEND) {
-        errors.add(format!(
-            "--storage-backend {:?} must be {BACKEND} (the default)",
-            flags.text("storage-backend")
-        ));
+    let name = flags.text("storage-backend");
+    if !matches!(name, "" | BACKEND) {
+        errors.add(format!("--storage-backend {name:?} must be {BACKEND} (the default)"));
     }
+
     let backend = backend(flags, errors);
     StorageOptions {
         overrides: overrides::read(flags, &backend, errors, warnings),
@@ -50,8 +50,11 @@ fn backend(flags: &FlagValues, errors: &mut OptionErrors) -> StorageBackend {
         flags.list("etcd-servers").into_iter().filter(|server| !server.is_empty()).collect();
     let embedded = flags.text("embedded-storage");
     if embedded.is_empty() || embedded == MEMORY {
-        no_directory(flags, errors);
+        for name in flags.names().filter(|name| name.starts_with("embedded-storage-")) {
+            errors.add(format!("--{name} needs --embedded-storage=DIR"));
+        }
     }
+
     match (embedded, servers.is_empty()) {
         ("", true) => {
             errors.add(
@@ -68,23 +71,15 @@ fn backend(flags: &FlagValues, errors: &mut OptionErrors) -> StorageBackend {
         (MEMORY, true) => StorageBackend::Memory,
         (directory, true) => {
             let (client_urls, tls) = client_urls(flags, errors);
-            let cache_bytes = errors.take(cache_bytes(flags));
             StorageBackend::Directory(EmbeddedStorage {
                 directory: directory.into(),
                 client_urls,
-                cache_bytes,
+                cache_bytes: errors.take(bytes(flags, "embedded-storage-state-cache-bytes")),
                 max_cluster_version: errors.take(max_cluster_version(flags)),
                 tls,
             })
         }
     }
-}
-
-/// `--embedded-storage-state-cache-bytes`.
-fn cache_bytes(flags: &FlagValues) -> Result<u64, String> {
-    const FLAG: &str = "embedded-storage-state-cache-bytes";
-    u64::try_from(flags.int(FLAG))
-        .map_err(|_| format!("--{FLAG} can not be negative, but is {}", flags.int(FLAG)))
 }
 
 /// `--embedded-storage-max-cluster-version`.
@@ -96,23 +91,14 @@ fn max_cluster_version(flags: &FlagValues) -> Result<Option<NonZeroU32>, String>
         .map_err(|_| format!("--{FLAG}: {version} is not a cluster version"))
 }
 
-/// Adds an error for each flag of the embedded storage that needs a directory.
-fn no_directory(flags: &FlagValues, errors: &mut OptionErrors) {
-    let flags = flags.names().filter(|name| name.starts_with("embedded-storage-"));
-    flags.for_each(|name| errors.add(format!("--{name} needs --embedded-storage=DIR")));
-}
-
 /// Options of the etcd client. kube-apiserver accepts a certificate without a key; here it is an error.
 fn etcd(flags: &FlagValues, servers: Vec<String>, errors: &mut OptionErrors) -> EtcdServers {
-    let certificate = match (flags.path("etcd-certfile"), flags.path("etcd-keyfile")) {
-        (Some(certificate), Some(key)) => Some((certificate, key)),
-        (None, None) => None,
-        _ => {
-            errors.add("--etcd-certfile and --etcd-keyfile must be set together");
-            None
-        }
-    };
-    EtcdServers { servers, ca: flags.path("etcd-cafile"), certificate }
+    let certificate = flags.path("etcd-certfile");
+    let key = flags.path("etcd-keyfile");
+    if certificate.is_some() != key.is_some() {
+        errors.add("--etcd-certfile and --etcd-keyfile must be set together");
+    }
+    EtcdServers { servers, ca: flags.path("etcd-cafile"), certificate: certificate.zip(key) }
 }
 
 /// URLs of the embedded storage's etcd API. Its clients can read every Secret without authorization, so URLs that other
@@ -132,18 +118,16 @@ fn client_urls(flags: &FlagValues, errors: &mut OptionErrors) -> (Vec<String>, O
             errors.add(format!("--{FLAG}: {url} must begin with https:// or http://"));
         }
     }
-    let file = |name| flags.path(name);
-    let files = (
-        file("embedded-storage-cert-file"),
-        file("embedded-storage-key-file"),
-        file("embedded-storage-trusted-ca-file"),
-    );
-    let https = urls.iter().any(|url| url.starts_with("https://"));
-    let tls = match files {
+
+    let certificate = flags.path("embedded-storage-cert-file");
+    let key = flags.path("embedded-storage-key-file");
+    let trusted_ca = flags.path("embedded-storage-trusted-ca-file");
+    let has_https = urls.iter().any(|url| url.starts_with("https://"));
+    let tls = match (certificate, key, trusted_ca) {
         (Some(certificate), Some(key), Some(trusted_ca)) => {
             Some(ClientUrlTls { certificate, key, trusted_ca })
         }
-        (None, None, None) if !https => None,
+        (None, None, None) if !has_https => None,
         _ => {
             errors.add(format!(
                 "--{FLAG} with https:// needs --embedded-storage-cert-file, --embedded-storage-key-file and \
@@ -188,11 +172,10 @@ fn timeout(flags: &FlagValues, flag: &str) -> Result<Duration, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::options::read_words;
 
     fn read(words: &[&str]) -> Result<StorageOptions, Vec<String>> {
-        let mut errors = OptionErrors::default();
-        let storage = super::read(&FlagValues::from_words(words).unwrap(), &mut errors, &mut Vec::new());
-        if errors.0.is_empty() { Ok(storage) } else { Err(errors.0) }
+        Ok(read_words(words, super::read)?.0)
     }
 
     fn error(words: &[&str]) -> String {
@@ -202,6 +185,7 @@ mod tests {
     #[test]
     fn exactly_one_storage_backend_is_selected() {
         assert_eq!(read(&["--embedded-storage=memory"]).unwrap().backend, StorageBackend::Memory);
+
         let directory = EmbeddedStorage {
             directory: "/data".into(),
             max_cluster_version: None,
@@ -213,6 +197,7 @@ mod tests {
             read(&["--embedded-storage=/data"]).unwrap().backend,
             StorageBackend::Directory(directory.clone())
         );
+
         let words = ["--embedded-storage=/data", "--embedded-storage-state-cache-bytes=1048576"];
         let small = EmbeddedStorage { cache_bytes: 1 << 20, ..directory };
         assert_eq!(read(&words).unwrap().backend, StorageBackend::Directory(small));
@@ -220,6 +205,7 @@ mod tests {
             error(&["--embedded-storage=/data", "--embedded-storage-state-cache-bytes=-1"]),
             "--embedded-storage-state-cache-bytes can not be negative, but is -1"
         );
+
         let servers = EtcdServers {
             servers: vec!["https://a:2379".to_owned(), "https://b:2379".to_owned()],
             ca: Some("ca".into()),
@@ -232,6 +218,7 @@ mod tests {
             "--etcd-keyfile=key",
         ];
         assert_eq!(read(&words).unwrap().backend, StorageBackend::Etcd(servers));
+
         assert!(error(&[]).starts_with("no storage is configured: set --etcd-servers=URL,..."));
         assert_eq!(error(&["--etcd-servers="]), error(&[]));
         assert_eq!(
@@ -249,10 +236,8 @@ mod tests {
         let storage = read(&["--embedded-storage=memory"]).unwrap();
         assert_eq!(storage.compaction_interval, Duration::from_secs(300));
         assert_eq!((storage.size_interval.as_secs(), storage.count_interval.as_secs()), (30, 60));
-        assert_eq!(
-            (storage.health_timeout, storage.ready_timeout),
-            (Duration::from_secs(2), Duration::from_secs(2))
-        );
+        assert_eq!([storage.health_timeout, storage.ready_timeout], [Duration::from_secs(2); 2]);
+
         let words = ["--embedded-storage=memory", "--etcd-compaction-interval=0"];
         assert_eq!(read(&words).unwrap().compaction_interval, Duration::ZERO);
         assert_eq!(
@@ -273,6 +258,7 @@ mod tests {
             let urls = format!("{FLAG}={urls}");
             read(&[&["--embedded-storage=/data", urls.as_str()], more].concat())
         };
+
         for good in ["http://127.0.0.1:2379", "http://localhost:2379/,http://[::1]:0"] {
             assert!(with(good, &[]).is_ok(), "{good}");
         }
@@ -281,6 +267,7 @@ mod tests {
             assert!(errors[0].contains("would give anybody access to all objects"), "{errors:?}");
         }
         assert!(with("unix:///run/x", &[]).unwrap_err()[0].contains("must begin with https:// or http://"));
+
         let files = [
             "--embedded-storage-cert-file=crt",
             "--embedded-storage-key-file=key",

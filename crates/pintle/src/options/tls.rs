@@ -2,11 +2,12 @@
 //! suites are offered: weaker suites in a list are ignored with a warning, and a list without a supported suite is an
 //! error.
 
-use super::{Certificate, OptionErrors, Tls, TlsVersion};
+use super::{Certificate, OptionErrors, Tls};
 use crate::flags::FlagValues;
+use pintle_config::TlsVersion;
 
 /// Supported cipher suites of TLS 1.2.
-const SPOKEN: [&str; 6] = [
+const SUPPORTED: [&str; 6] = [
     "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
     "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384",
     "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256",
@@ -23,7 +24,7 @@ const OLDER_NAMES: [(&str, &str); 2] = [
 
 /// Cipher suites that kube-apiserver accepts and that are never offered for TLS 1.2: no forward secrecy, CBC or RC4.
 /// Those of TLS 1.3 are always enabled.
-const NOT_SPOKEN: [&str; 19] = [
+const NOT_CONFIGURABLE: [&str; 19] = [
     "TLS_AES_128_GCM_SHA256",
     "TLS_AES_256_GCM_SHA384",
     "TLS_CHACHA20_POLY1305_SHA256",
@@ -55,6 +56,7 @@ pub(super) fn read(flags: &FlagValues, errors: &mut OptionErrors, warnings: &mut
     let names = flags.list("tls-cipher-suites");
     let cipher_suites = errors.take(cipher_suites("--tls-cipher-suites", &names, warnings));
     let min_version = errors.take(min_version(flags.text("tls-min-version"), warnings));
+
     // Only cipher suites of TLS 1.3 are listed, so TLS 1.2 is disabled.
     let only_13 = !names.is_empty() && cipher_suites.is_empty();
     Tls {
@@ -99,26 +101,25 @@ pub(crate) fn cipher_suites(
 ) -> Result<Vec<String>, String> {
     let mut suites = Vec::new();
     for name in names {
-        let older = OLDER_NAMES.iter().find(|(older, _)| older == name).map(|(_, today)| *today);
-        match older.or_else(|| SPOKEN.iter().copied().find(|spoken| spoken == name)) {
+        let older = OLDER_NAMES.iter().find(|(older, _)| older == name).map(|(_, current)| *current);
+        match older.or_else(|| SUPPORTED.iter().copied().find(|suite| suite == name)) {
             Some(suite) => suites.push(suite.to_owned()),
-            None if NOT_SPOKEN.contains(&name.as_str()) => {
+            None if NOT_CONFIGURABLE.contains(&name.as_str()) => {
                 // The cipher suites of TLS 1.3 are not configurable in kube-apiserver either.
                 if name.contains("_WITH_") {
                     warnings.push(format!("{flag}: {name} is insecure and ignored"));
                 }
             }
             None => {
-                return Err(format!(
-                    "{flag}: {name:?} is not a cipher suite; supported: {}",
-                    SPOKEN.join(", ")
-                ));
+                let supported = SUPPORTED.join(", ");
+                return Err(format!("{flag}: {name:?} is not a cipher suite; supported: {supported}"));
             }
         }
     }
-    let asked_for_old = names.iter().any(|name| name.contains("_WITH_"));
-    if suites.is_empty() && asked_for_old {
-        return Err(format!("{flag} has no supported cipher suite; supported: {}", SPOKEN.join(", ")));
+
+    let has_tls12_names = names.iter().any(|name| name.contains("_WITH_"));
+    if suites.is_empty() && has_tls12_names {
+        return Err(format!("{flag} has no supported cipher suite; supported: {}", SUPPORTED.join(", ")));
     }
     Ok(suites)
 }
@@ -183,14 +184,11 @@ mod tests {
             suites(&["TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305", "TLS_RSA_WITH_AES_128_CBC_SHA"]),
             Ok(vec!["TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256".to_owned()])
         );
-        assert!(
-            suites(&["TLS_RSA_WITH_AES_128_CBC_SHA"]).unwrap_err().contains("has no supported cipher suite")
-        );
-        assert!(
-            suites(&["TLS_NONSENSE"])
-                .unwrap_err()
-                .starts_with("--tls-cipher-suites: \"TLS_NONSENSE\" is not a")
-        );
+
+        let insecure = suites(&["TLS_RSA_WITH_AES_128_CBC_SHA"]).unwrap_err();
+        assert!(insecure.contains("has no supported cipher suite"));
+        let unknown = suites(&["TLS_NONSENSE"]).unwrap_err();
+        assert!(unknown.starts_with("--tls-cipher-suites: \"TLS_NONSENSE\" is not a"));
     }
 
     #[test]
@@ -207,12 +205,13 @@ mod tests {
             "--tls-sni-cert-key=b.crt,b.key:*.b.io, b.io",
         ]);
         let tls = read(&flags.unwrap(), &mut OptionErrors::default(), &mut Vec::new());
-        let named = |name: &str, names: &[&str]| super::super::NamedCertificate {
+        let named = |name: &str, names: &[&str]| pintle_config::NamedCertificate {
             certificate: format!("{name}.crt").into(),
             key: format!("{name}.key").into(),
             names: names.iter().map(ToString::to_string).collect(),
         };
         assert_eq!(tls.named, [named("a", &[]), named("b", &["*.b.io", "b.io"])]);
+
         for malformed in ["a.crt", "a.crt,", "a,b,c:d"] {
             assert!(FlagValues::from_words(&[&format!("--tls-sni-cert-key={malformed}")]).is_err());
         }
@@ -224,6 +223,7 @@ mod tests {
         assert_eq!(min_version("VersionTLS13", &mut warnings), Ok(TlsVersion::Tls13));
         assert_eq!(min_version("VersionTLS10", &mut warnings), Ok(TlsVersion::Tls12));
         assert_eq!(warnings, ["--tls-min-version=VersionTLS10 is not supported: the minimum is TLS 1.2"]);
+
         let mut errors = OptionErrors::default();
         certificate(&FlagValues::from_words(&["--tls-cert-file=a"]).unwrap(), &mut errors);
         assert_eq!(errors.0, ["--tls-cert-file needs --tls-private-key-file"]);

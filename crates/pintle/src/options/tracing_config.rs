@@ -45,6 +45,7 @@ pub(super) fn read(
 fn parse(text: &[u8]) -> Result<SpanExportOptions, String> {
     let configuration = CONFIGURATION.decode(text)?;
     let mut errors = Vec::new();
+
     let rate = configuration.get("samplingRatePerMillion").unwrap_or(&Value::Null);
     let per_million = rate.as_int().unwrap_or_default();
     let mut invalid =
@@ -56,6 +57,7 @@ fn parse(text: &[u8]) -> Result<SpanExportOptions, String> {
         let detail = "sampling rate per million must be less than or equal to one million";
         invalid("samplingRatePerMillion", rate, detail);
     }
+
     let endpoint = configuration.get("endpoint").unwrap_or(&Value::Null);
     let collector = CollectorAddress::parse(endpoint.as_str().unwrap_or_default());
     match (collector, u32::try_from(per_million)) {
@@ -88,6 +90,7 @@ mod tests {
             assert_eq!(options.collector, CollectorAddress::parse("collector:4317").unwrap());
             assert_eq!((options.sampling_rate, options.service_name.as_str()), (100, "apiserver"));
         }
+
         let options = parsed("v1", "").unwrap();
         assert_eq!(options.sampling_rate, 0);
         assert_eq!(options.collector, CollectorAddress::parse("localhost:4317").unwrap());

@@ -2,22 +2,11 @@
 
 use crate::span_export::SpanExportOptions;
 use pintle_command::etcd::EtcdServers;
-pub(crate) use pintle_config::AdmissionConfig;
-pub(crate) use pintle_config::AggregationConfig;
-pub(crate) use pintle_config::AuditConfig;
-pub(crate) use pintle_config::AuthenticationConfig;
-pub(crate) use pintle_config::AuthorizationConfig;
-pub(crate) use pintle_config::AuthorizationMode;
-pub(crate) use pintle_config::Cidr;
-pub(crate) use pintle_config::Connections;
-pub(crate) use pintle_config::ControllersConfig;
-pub(crate) use pintle_config::EndpointReconciler;
-pub(crate) use pintle_config::ExpiryConfig;
-pub(crate) use pintle_config::KubeletClient;
-pub(crate) use pintle_config::MembershipConfig;
-pub(crate) use pintle_config::NamedCertificate;
-pub(crate) use pintle_config::StoredAs;
-pub(crate) use pintle_config::TlsVersion;
+use pintle_config::{
+    AdmissionConfig, AggregationConfig, AuditConfig, AuthenticationConfig, AuthorizationConfig, Cidr,
+    Connections, ControllersConfig, ExpiryConfig, KubeletClient, MembershipConfig, NamedCertificate,
+    StoredAs, TlsVersion,
+};
 use std::net::{IpAddr, SocketAddr};
 use std::num::NonZeroU32;
 use std::path::PathBuf;
@@ -100,8 +89,6 @@ pub(crate) struct Options {
     pub(crate) log: LogOptions,
     /// Export of spans; `None` if tracing is off.
     pub(crate) tracing: Option<SpanExportOptions>,
-    /// Whether clients may change the verbosity of the log while the server runs.
-    pub(crate) profiling: bool,
 }
 
 /// TLS options of the server.

@@ -2,9 +2,9 @@
 //! and ends when it would serve: before any background loop has run, so no webhook is called and no audit event
 //! is sent.
 
+use super::logged;
 use super::report::{Area, Report};
 use super::source::etcd_clusters;
-use super::{logged, no_threads};
 use crate::options::{Certificate, Options, StorageOptions};
 use crate::{server, telemetry};
 use futures_util::FutureExt;
@@ -33,14 +33,12 @@ pub(super) fn check(options: Options, report: &mut Report) -> Result<Option<Conf
     if let Certificate::SelfSigned(directory) = &options.tls.certificate
         && !pki::has_self_signed(directory)
     {
-        report.error(
-            Area::Files,
-            format!(
-                "there is no serving certificate in {}, and this command creates none",
-                directory.display()
-            ),
-            "run it where the API server runs, or set --tls-cert-file and --tls-private-key-file",
+        let message = format!(
+            "there is no serving certificate in {}, and this command creates none",
+            directory.display()
         );
+        let help = "run it where the API server runs, or set --tls-cert-file and --tls-private-key-file";
+        report.error(Area::Files, message, help);
         return Ok(None);
     }
 
@@ -67,7 +65,7 @@ pub(super) fn check(options: Options, report: &mut Report) -> Result<Option<Conf
 
 /// Creates the clients of etcd, which read their TLS files. They never connect, because their runtime does not run.
 fn check_etcd_files(storage: &StorageOptions, report: &mut Report) -> Result<(), Failure> {
-    let runtime = Builder::new_current_thread().enable_all().build().map_err(no_threads)?;
+    let runtime = Builder::new_current_thread().enable_all().build().map_err(Failure::no_threads)?;
     let _entered = runtime.enter();
 
     for servers in etcd_clusters(storage) {
@@ -82,7 +80,7 @@ fn check_etcd_files(storage: &StorageOptions, report: &mut Report) -> Result<(),
 fn start(config: Config) -> Result<Result<(), StartError>, Failure> {
     // With one thread, the tasks of the server only run while its start waits. It does not wait between
     // spawning its loops and serving.
-    let runtime = Builder::new_current_thread().enable_all().build().map_err(no_threads)?;
+    let runtime = Builder::new_current_thread().enable_all().build().map_err(Failure::no_threads)?;
 
     let serving = CancellationToken::new();
     let serve: &ServeConnections<'_> = &|_, _| {

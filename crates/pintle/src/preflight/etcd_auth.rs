@@ -5,7 +5,7 @@ use http::uri::PathAndQuery;
 use pintle_command::etcd::EtcdServers;
 use pintle_raftstore::backup::EtcdAuth;
 use pintle_storage::Storage;
-use pintle_storage::dial::{Endpoint, MemberTls, TlsFiles, Transport, dial, error_chain};
+use pintle_storage::dial::{Endpoint, MemberTls, Transport, dial, error_chain};
 use pintle_storage::etcd::Etcd;
 use pintle_wire::codec::SizedCodec;
 use pintle_wire::etcdserverpb::{
@@ -54,11 +54,8 @@ impl AuthState {
                     Some(true) => report.warning(Area::Storage, message("has authentication enabled"), HELP),
                     None => report.warning(Area::Storage, message("may have authentication enabled"), HELP),
                     Some(false) => {
-                        report.note(
-                            Area::Storage,
-                            message("has unused users or roles"),
-                            "they are not moved",
-                        );
+                        let message = message("has unused users or roles");
+                        report.note(Area::Storage, message, "they are not moved");
                     }
                 }
             }
@@ -81,13 +78,7 @@ pub(super) async fn ask(client: &Etcd, servers: &EtcdServers) -> Result<AuthStat
 async fn ask_member(endpoint: &Endpoint, servers: &EtcdServers) -> Result<AuthState, String> {
     let mut tls = None;
     if endpoint.uses_tls() {
-        let (certificate, key) = servers.certificate.clone().unzip();
-        let files = TlsFiles {
-            ca: servers.ca.clone().map(Into::into),
-            certificate: certificate.map(Into::into),
-            key: key.map(Into::into),
-        };
-        tls = Some(Arc::new(MemberTls::load(files).map_err(|error| error.to_string())?));
+        tls = Some(Arc::new(MemberTls::load(servers.tls_files()).map_err(|error| error.to_string())?));
     }
     let (transport, driver) = dial(endpoint, tls.as_ref()).await.map_err(|error| error_chain(&error))?;
 

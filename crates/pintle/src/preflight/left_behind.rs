@@ -22,9 +22,9 @@ pub(super) fn check(
     let keys_of = |named: &NamedSource| {
         named.source.keys(&storage.prefix).map_err(|error| format!("{}: {error}", named.name))
     };
-    for (at, named) in sources.iter().enumerate() {
+    for (index, named) in sources.iter().enumerate() {
         let mut left = keys_of(named)?;
-        left.retain(|key| serving_cluster(key, storage) != at);
+        left.retain(|key| serving_cluster(key, storage) != index);
 
         // Two lists of servers may lead to one cluster, or to one that was restored from a snapshot of the other.
         let serving: BTreeSet<usize> = left.iter().map(|key| serving_cluster(key, storage)).collect();

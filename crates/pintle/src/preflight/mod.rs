@@ -25,7 +25,6 @@ use pintle_command::failure::Failure;
 use pintle_command::terminal::print;
 use pintle_meta::value::STACK_SIZE;
 use report::{Area, Report};
-use std::io;
 use std::path::PathBuf;
 
 /// After the help text.
@@ -47,7 +46,8 @@ pub(crate) struct PreflightArgs {
     /// Static Pod manifests of kube-apiserver and, to check its flags too, of etcd
     #[arg(value_name = "MANIFEST", required_unless_present = "command")]
     manifests: Vec<PathBuf>,
-    /// Snapshot to read instead of the running etcd; repeat it for each cluster of --etcd-servers-overrides, in their order
+    /// Snapshot to read instead of the running etcd; repeat it for each cluster of --etcd-servers-overrides, in their
+    /// order
     #[arg(long = "snapshot", value_name = "FILE")]
     snapshots: Vec<PathBuf>,
     /// Version of kube-apiserver, such as 1.36, if the tag of its image does not tell it
@@ -84,7 +84,7 @@ pub(crate) fn run(args: &PreflightArgs) -> Result<(), Failure> {
         Format::Text => report.text(args.allow_warnings),
         Format::Json => report.json(args.allow_warnings) + "\n",
     })?;
-    report.verdict(args.allow_warnings).map_err(Failure::Permanent)
+    report.verdict(args.allow_warnings)
 }
 
 /// Commands in the arguments, of which exactly one is that of an API server.
@@ -149,11 +149,7 @@ fn check_apiserver(
 fn on_large_stack<T: Send>(work: impl FnOnce() -> Result<T, Failure> + Send) -> Result<T, Failure> {
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().stack_size(STACK_SIZE).spawn_scoped(scope, work);
-        let thread = thread.map_err(no_threads)?;
+        let thread = thread.map_err(Failure::no_threads)?;
         thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     })
-}
-
-fn no_threads(source: io::Error) -> Failure {
-    Failure::System { what: "can't start threads", source }
 }

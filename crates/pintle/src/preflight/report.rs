@@ -1,6 +1,7 @@
 //! Findings of the checks, and their output. A finding names flags, files and keys, never the content of a
 //! file or a stored value.
 
+use pintle_command::failure::Failure;
 use pintle_command::terminal::printable;
 use serde::Serialize;
 use std::fmt::Write;
@@ -95,13 +96,14 @@ impl Report {
     ///
     /// # Errors
     /// The reason why it is not, with a hint.
-    pub(super) fn verdict(&self, allow_warnings: bool) -> Result<(), String> {
+    pub(super) fn verdict(&self, allow_warnings: bool) -> Result<(), Failure> {
         if self.count(Severity::Error) > 0 {
-            return Err("the move is not safe\nhelp: fix the errors, and run this command again".to_owned());
+            let help = "fix the errors, and run this command again";
+            return Err(Failure::Permanent(format!("the move is not safe\nhelp: {help}")));
         }
         if self.count(Severity::Warning) > 0 && !allow_warnings {
             let help = "remove the causes of the warnings, or accept them with --allow-warnings";
-            return Err(format!("Pintle would behave differently\nhelp: {help}"));
+            return Err(Failure::Permanent(format!("Pintle would behave differently\nhelp: {help}")));
         }
         Ok(())
     }

@@ -25,7 +25,8 @@ pub(super) fn check_apiserver(minor: Option<u32>, report: &mut Report) {
 
     let Some(minor) = minor else {
         let help = "pass the server version that `kubectl version` prints with --kubernetes-version";
-        return report.error(Area::Manifest, "the version of kube-apiserver is not known", help);
+        report.error(Area::Manifest, "the version of kube-apiserver is not known", help);
+        return;
     };
 
     let message = format!("kube-apiserver is 1.{minor}, and Pintle is {KUBERNETES_VERSION}");
@@ -50,8 +51,10 @@ pub(super) fn kubelet_problem(version: &str) -> Option<String> {
     let own = own_minor_version();
     let oldest = own - KUBELET_SKEW;
 
-    let is_supported = (oldest..=own).contains(&minor);
-    (!is_supported).then(|| format!("the kubelet is 1.{minor}, but only 1.{oldest} to 1.{own} are supported"))
+    if (oldest..=own).contains(&minor) {
+        return None;
+    }
+    Some(format!("the kubelet is 1.{minor}, but only 1.{oldest} to 1.{own} are supported"))
 }
 
 fn own_minor_version() -> u32 {

@@ -2,7 +2,7 @@
 
 use super::report::{Area, Finding, Report, Severity};
 use super::source::{NamedSource, Source, etcd_clusters};
-use super::{left_behind, no_threads, progress, skew};
+use super::{left_behind, progress, skew};
 use crate::options::StorageOptions;
 use pintle_apiserver::{ValueInspector, ValueRemark};
 use pintle_command::failure::Failure;
@@ -26,7 +26,8 @@ pub(super) fn check(
     report: &mut Report,
 ) -> Result<(), Failure> {
     // Its thread keeps the connections alive while this one decodes.
-    let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().map_err(no_threads)?;
+    let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build();
+    let runtime = runtime.map_err(Failure::no_threads)?;
 
     // The dry run has reported this error.
     let Ok(inspector) = runtime.block_on(ValueInspector::new(config)) else {
@@ -45,13 +46,11 @@ pub(super) fn check(
             for source in &sources {
                 check_other_content(source, &storage.prefix, report);
                 for error in source.source.endpoint_errors(&storage.prefix) {
-                    report.warning(
-                        Area::Storage,
-                        error,
-                        "Pintle would only use the other endpoints; repair or remove it",
-                    );
+                    let help = "Pintle would only use the other endpoints; repair or remove it";
+                    report.warning(Area::Storage, error, help);
                 }
             }
+
             if scan.values == 0 {
                 let message = format!("no key begins with {}", storage.prefix);
                 let help = "check --etcd-prefix, and that this is the cluster's storage";

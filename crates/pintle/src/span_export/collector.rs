@@ -34,10 +34,8 @@ impl CollectorAddress {
             }
             // The part between the slashes is the DNS server, for which the system's one is used.
             Some(("dns", name)) => {
-                let name = name
-                    .strip_prefix("//")
-                    .and_then(|name| name.split_once('/'))
-                    .map_or(name, |(_, name)| name);
+                let after_server = name.strip_prefix("//").and_then(|name| name.split_once('/'));
+                let name = after_server.map_or(name, |(_, name)| name);
                 format!("http://{}", with_port(name.trim_start_matches('/')))
             }
             Some((scheme, rest)) if rest.starts_with("//") => {
@@ -45,6 +43,7 @@ impl CollectorAddress {
             }
             _ => format!("http://{}", with_port(text)),
         };
+
         let endpoint = Endpoint::from_shared(uri.clone()).map_err(|_| "invalid address".to_owned())?;
         Ok(CollectorAddress { uri, endpoint: endpoint.connect_timeout(CONNECT_TIMEOUT) })
     }
@@ -89,6 +88,7 @@ mod tests {
         ] {
             assert_eq!(CollectorAddress::parse(text).unwrap().uri, uri, "{text:?}");
         }
+
         for (text, error) in [
             ("http://collector:4317", "unsupported scheme: http.  Options are none, dns, or unix"),
             ("collector host:4317", "invalid address"),

@@ -3,8 +3,8 @@
 //! ```text
 //! tracing spans --> layer (only sampled requests) --> queue, bounded --> thread --> collector
 //! ```
-//! A request never waits for the collector: if the queue is full, spans are dropped. The exporter has a runtime of its own,
-//! so that the last spans can be sent after the server has stopped.
+//! A request never waits for the collector: if the queue is full, spans are dropped. The exporter has a runtime of its
+//! own, so that the last spans can be sent after the server has stopped.
 //!
 //! Storage members always follow the header `traceparent`, because only API servers and administrators can
 //! connect to them.
@@ -68,7 +68,8 @@ impl SpanExport {
     pub(crate) fn start(options: &SpanExportOptions) -> Result<SpanExport, Failure> {
         let runtime =
             Builder::new_multi_thread().worker_threads(1).thread_name("span-export").enable_all().build();
-        let runtime = runtime.map_err(|source| Failure::System { what: "can't start threads", source })?;
+        let runtime = runtime.map_err(Failure::no_threads)?;
+
         let exporter = {
             let _entered = runtime.enter();
             let channel = options.collector.connect_lazily();
@@ -76,6 +77,7 @@ impl SpanExport {
         };
         let exporter =
             exporter.map_err(|error| Failure::Usage(format!("spans can't be exported: {error}")))?;
+
         let instance = Some(options.instance_id.clone()).filter(|id| !id.is_empty());
         let resource = Resource::builder_empty()
             .with_service_name(options.service_name.clone())
@@ -87,6 +89,7 @@ impl SpanExport {
             .with_batch_exporter(OutageLog::new(exporter))
             .with_resource(resource)
             .build();
+
         global::set_text_map_propagator(TraceContextPropagator::new());
         trace::set_sampling_rate(options.sampling_rate);
         Ok(SpanExport { provider, runtime })

@@ -34,6 +34,7 @@ fn exported(work: impl FnOnce()) -> Vec<SpanData> {
         .with_sampler(Sampler::ParentBased(Box::new(Sampler::AlwaysOn)))
         .with_simple_exporter(exported.clone())
         .build();
+
     let subscriber = Registry::default().with(layer(provider.tracer("test")));
     tracing::subscriber::with_default(subscriber, work);
     exported.0.lock().clone()
@@ -60,17 +61,21 @@ fn handle(headers: &HeaderMap, caller: Caller) -> HeaderMap {
 fn trusted_clients_decide_about_sampling() {
     let mut sent = HeaderMap::new();
     let spans = exported(|| sent = handle(&headers(PARENT), Caller::Trusted));
+
     let names: Vec<&str> = spans.iter().map(|span| &*span.name).collect();
     assert_eq!(names, ["authentication", "stage", "request"]);
+
     let request = &spans[2];
     assert_eq!(request.span_context.trace_id(), TraceId::from_hex(&PARENT[3..35]).unwrap());
     assert_eq!(request.parent_span_id, SpanId::from_hex(&PARENT[36..52]).unwrap());
     for stage in &spans[..2] {
         assert_eq!(stage.parent_span_id, request.span_context.span_id());
     }
+
     let trace = request.span_context.trace_id();
     let stage = spans[1].span_context.span_id();
     assert_eq!(sent["traceparent"], format!("00-{trace}-{stage}-01"));
+
     assert!(exported(|| drop(handle(&headers(UNSAMPLED), Caller::Trusted))).is_empty());
 }
 

@@ -203,10 +203,8 @@ impl StorageArgs {
     /// Options of the storage member.
     pub(super) fn options(&self) -> Result<Options, Failure> {
         if self.max_request_bytes > REQUEST_MAX {
-            return Err(permanent(format!(
-                "--max-request-bytes={} is above {REQUEST_MAX}",
-                self.max_request_bytes
-            )));
+            let bytes = self.max_request_bytes;
+            return Err(permanent(format!("--max-request-bytes={bytes} is above {REQUEST_MAX}")));
         }
         if self.election_timeout < 5 * self.heartbeat_interval {
             return Err(permanent(format!(
@@ -214,6 +212,7 @@ impl StorageArgs {
                 self.election_timeout, self.heartbeat_interval
             )));
         }
+
         Ok(Options {
             directory: self.data_dir.clone(),
             name: self.name.clone(),
@@ -279,12 +278,12 @@ impl StorageArgs {
 }
 
 /// Boolean in Go's syntax.
-pub(super) fn switch(text: &str) -> Result<bool, String> {
-    go_syntax::bool(text).ok_or_else(|| "expected true or false".to_owned())
+pub(super) fn switch(text: &str) -> Result<bool, &'static str> {
+    go_syntax::bool(text).ok_or("expected true or false")
 }
 
 /// Quota in bytes. As in etcd, a negative one disables it.
-fn quota(text: &str) -> Result<u64, String> {
-    let bytes = value::int(text).ok_or_else(|| "expected a number of bytes".to_owned())?;
+fn quota(text: &str) -> Result<u64, &'static str> {
+    let bytes = value::int(text).ok_or("expected a number of bytes")?;
     Ok(u64::try_from(bytes).unwrap_or(0))
 }

@@ -14,7 +14,7 @@ const HOUR: Duration = Duration::from_secs(3600);
 /// Samples of the revision per compaction interval.
 const SAMPLES: u32 = 10;
 /// Interval of compactions in mode `revision`.
-const EVERY: Duration = Duration::from_secs(300);
+const REVISION_INTERVAL: Duration = Duration::from_secs(300);
 
 /// History that is kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,14 +34,15 @@ impl Retention {
     /// A description of the error.
     pub(super) fn parse(mode: &str, value: &str) -> Result<Retention, String> {
         let is_by_revision = mode == "revision";
-        let kept = match value.parse::<u64>() {
+        let period = match value.parse::<u64>() {
             Ok(0) => return Ok(Retention::All),
             Ok(count) if is_by_revision => return Ok(Retention::Revisions(count)),
             Ok(hours) => HOUR.checked_mul(u32::try_from(hours).unwrap_or(u32::MAX)),
             Err(_) if is_by_revision => return Err("expected a number of revisions".to_owned()),
             Err(_) => Some(go_syntax::duration(value)?),
         };
-        match kept {
+
+        match period {
             Some(Duration::ZERO) => Ok(Retention::All),
             Some(period) if period >= Duration::from_secs(1) => Ok(Retention::Period(period)),
             _ => Err("expected at least a second".to_owned()),
@@ -54,8 +55,8 @@ pub(super) async fn run(node: &Node, retention: Retention) {
     match retention {
         Retention::All => std::future::pending().await,
         Retention::Period(period) => {
-            let every = period.min(HOUR) / SAMPLES;
-            let mut history = History::new(period, every);
+            let interval = period.min(HOUR) / SAMPLES;
+            let mut history = History::new(period, interval);
             loop {
                 let due = history.sample(node.revision());
                 if let Some(revision) = due
@@ -63,11 +64,11 @@ pub(super) async fn run(node: &Node, retention: Retention) {
                 {
                     history.compacted(revision);
                 }
-                tokio::time::sleep(every).await;
+                tokio::time::sleep(interval).await;
             }
         }
         Retention::Revisions(count) => loop {
-            tokio::time::sleep(EVERY).await;
+            tokio::time::sleep(REVISION_INTERVAL).await;
             let revision = node.revision().saturating_sub(count);
             if revision > node.compacted() {
                 compact(node, revision).await;
@@ -81,6 +82,7 @@ async fn compact(node: &Node, revision: u64) -> bool {
     if !node.leadership().is_leader {
         return false;
     }
+
     let request =
         CompactionRequest { revision: i64::try_from(revision).unwrap_or(i64::MAX), physical: false };
     match node.compact(request).await {
@@ -107,12 +109,13 @@ struct History {
     since: usize,
     /// Samples between two compactions; before the first one, those of the whole period.
     wait: usize,
+    /// Revision of the last compaction.
     last: u64,
 }
 
 impl History {
-    fn new(period: Duration, every: Duration) -> History {
-        let count = usize::try_from(period.as_nanos() / every.as_nanos().max(1)).unwrap_or(usize::MAX - 1);
+    fn new(period: Duration, interval: Duration) -> History {
+        let count = usize::try_from(period.as_nanos() / interval.as_nanos().max(1)).unwrap_or(usize::MAX - 1);
         History { samples: VecDeque::new(), length: count + 1, since: 0, wait: count, last: 0 }
     }
 
@@ -122,13 +125,18 @@ impl History {
         if self.samples.len() > self.length {
             self.samples.pop_front();
         }
+
         self.since = self.since.saturating_add(1);
-        let oldest = self.samples.front().copied().filter(|oldest| *oldest > self.last);
-        oldest.filter(|_| self.since > self.wait)
+        if self.since <= self.wait {
+            return None;
+        }
+        self.samples.front().copied().filter(|oldest| *oldest > self.last)
     }
 
     fn compacted(&mut self, revision: u64) {
-        (self.last, self.since, self.wait) = (revision, 0, SAMPLES as usize - 1);
+        self.last = revision;
+        self.since = 0;
+        self.wait = SAMPLES as usize - 1;
     }
 }
 
@@ -148,6 +156,7 @@ mod tests {
         for (mode, value, expected) in cases {
             assert_eq!(Retention::parse(mode, value), Ok(expected), "{mode} {value}");
         }
+
         for (mode, value) in
             [("periodic", "soon"), ("periodic", "1ms"), ("periodic", "-1h"), ("revision", "5m")]
         {

@@ -17,6 +17,7 @@ pub(crate) fn reject(directory: &Path) -> Result<(), Failure> {
     if directory.join(MEMBER_FILE).exists() {
         return Ok(());
     }
+
     Err(Failure::Permanent(format!(
         "{directory} is the data directory of an etcd (it contains {found}); it was not changed\n\
          help: to migrate, save a snapshot of the running etcd (`etcdctl snapshot save etcd.db`) and restore it into another \

@@ -1,5 +1,5 @@
-//! Health checks of a member over HTTP, with the paths, checks and texts of etcd 3.6: `/health`, `/livez`, `/readyz` and
-//! `/version`.
+//! Health checks of a member over HTTP, with the paths, checks and texts of etcd 3.6: `/health`, `/livez`, `/readyz`
+//! and `/version`.
 //!
 //! A restart repairs neither a full disk nor a lost majority, so `/livez` checks only whether this member can read.
 
@@ -12,6 +12,7 @@ use axum::routing::any;
 use metrics::{Counter, Gauge, counter, describe_counter, describe_gauge, gauge};
 use pintle_raftstore::node::{AlarmKind, ETCD_VERSION, Node, NodeError};
 use pintle_wire::etcdserverpb::RangeRequest;
+use serde::Serialize;
 use std::fmt::Write;
 use std::sync::Arc;
 use std::time::Duration;
@@ -152,7 +153,8 @@ impl RecordedCheck {
     async fn run(&self, node: &Node) -> Result<(), String> {
         let outcome = self.check.run(node).await;
         self.last.set(f64::from(u8::from(outcome.is_ok())));
-        if outcome.is_ok() { &self.succeeded } else { &self.failed }.increment(1);
+        let counter = if outcome.is_ok() { &self.succeeded } else { &self.failed };
+        counter.increment(1);
         outcome
     }
 }
@@ -172,12 +174,13 @@ impl CheckPage {
         if method != Method::GET {
             return method_not_allowed();
         }
+
         let query = query.unwrap_or_default();
         let mut text = String::new();
         let mut is_healthy = true;
-        for check in
-            page.checks.iter().filter(|check| page.checks.len() == 1 || !excludes(&query, check.check))
-        {
+        // The page of a single check ignores `exclude`.
+        let is_included = |check: &&RecordedCheck| page.checks.len() == 1 || !excludes(&query, check.check);
+        for check in page.checks.iter().filter(is_included) {
             let name = check.check.name();
             let written = match check.run(&page.node).await {
                 Ok(()) => writeln!(text, "[+]{name} ok"),
@@ -188,10 +191,12 @@ impl CheckPage {
             };
             written.expect("a string can be written");
         }
+
         if !is_healthy {
             tracing::debug!(checks = text, "health check failed");
             return plain(StatusCode::SERVICE_UNAVAILABLE, text + "\n");
         }
+
         let is_verbose = parameters(&query).any(|(name, _)| name == "verbose");
         plain(StatusCode::OK, if is_verbose { text + "ok\n" } else { "ok\n".to_owned() })
     }
@@ -215,6 +220,14 @@ struct Health {
     failed: Counter,
 }
 
+/// Upstream: etcdhttp.Health
+#[derive(Serialize)]
+struct HealthBody {
+    /// `true` or `false`, as a string.
+    health: String,
+    reason: String,
+}
+
 impl Health {
     async fn respond(
         State(health): State<Arc<Health>>,
@@ -224,14 +237,16 @@ impl Health {
         if method != Method::GET {
             return method_not_allowed();
         }
+
         let reason = health.failure(&query.unwrap_or_default()).await;
-        if reason.is_none() { &health.succeeded } else { &health.failed }.increment(1);
-        let (code, is_healthy) = match reason {
-            None => (StatusCode::OK, true),
-            Some(_) => (StatusCode::SERVICE_UNAVAILABLE, false),
+        let (code, counter) = match reason {
+            None => (StatusCode::OK, &health.succeeded),
+            Some(_) => (StatusCode::SERVICE_UNAVAILABLE, &health.failed),
         };
-        let reason = serde_json::to_string(&reason.unwrap_or_default()).expect("a string can be encoded");
-        let text = format!(r#"{{"health":"{is_healthy}","reason":{reason}}}"#);
+        counter.increment(1);
+
+        let body = HealthBody { health: reason.is_none().to_string(), reason: reason.unwrap_or_default() };
+        let text = serde_json::to_string(&body).expect("strings can be encoded");
         (code, [(CONTENT_TYPE, "application/json")], text).into_response()
     }
 
@@ -239,13 +254,14 @@ impl Health {
     /// leader.
     async fn failure(&self, query: &str) -> Option<String> {
         let is_excluded = |name| parameters(query).any(|parameter| parameter == ("exclude", name));
-        let alarms = self.node.alarms().into_iter().map(|alarm| match alarm.kind {
+        let mut alarms = self.node.alarms().into_iter().map(|alarm| match alarm.kind {
             AlarmKind::NoSpace => "NOSPACE",
             AlarmKind::Corrupt => "CORRUPT",
         });
-        if let Some(alarm) = alarms.into_iter().find(|alarm| !is_excluded(alarm)) {
+        if let Some(alarm) = alarms.find(|alarm| !is_excluded(alarm)) {
             return Some(format!("ALARM {alarm}"));
         }
+
         let is_serializable = parameters(query).any(|parameter| parameter == ("serializable", "true"));
         if !is_serializable && let Some(stall) = self.node.disk_stall() {
             return Some(stall.to_string());
@@ -253,6 +269,7 @@ impl Health {
         if !is_serializable && !self.node.has_leader() {
             return Some("RAFT NO LEADER".to_owned());
         }
+
         match tokio::time::timeout(HEALTH_TIMEOUT, read(&self.node, is_serializable)).await {
             Ok(Ok(())) => None,
             Ok(Err(error)) => Some(format!("RANGE ERROR:{error}")),
@@ -265,7 +282,10 @@ async fn version(method: Method) -> Response {
     if method != Method::GET {
         return method_not_allowed();
     }
-    let text = format!(r#"{{"etcdserver":"{ETCD_VERSION}","etcdcluster":"3.6.0","storage":"3.6.0"}}"#);
+
+    // The keys are in etcd's order, which `json!` would not keep.
+    let text = r#"{"etcdserver":"VERSION","etcdcluster":"3.6.0","storage":"3.6.0"}"#
+        .replace("VERSION", ETCD_VERSION);
     ([(CONTENT_TYPE, "application/json")], text).into_response()
 }
 

@@ -1,6 +1,6 @@
 //! Prometheus metrics of a member, served on the client URLs and on `--listen-metrics-urls`.
 
-use super::{failed, health};
+use super::health;
 use crate::telemetry;
 use axum::Router;
 use axum::http::{StatusCode, header};
@@ -8,7 +8,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use futures_util::FutureExt;
 use metrics::Label;
-use pintle_command::failure::Failure;
+use pintle_command::failure::{Failure, failed};
 use pintle_raftstore::node::{self, Node};
 use pintle_telemetry::ScrapeHook;
 use tokio::net::TcpListener;

@@ -21,11 +21,14 @@ use crate::span_export::SpanExport;
 use crate::systemd;
 use crate::telemetry;
 use crate::umask;
-use pintle_command::failure::Failure;
+use pintle_command::failure::{Failure, failed};
+use pintle_flowcontrol::memory::{MemoryBudget, MemoryMonitor};
 use pintle_raftstore::etcd_api;
 use pintle_raftstore::node::{Node, StartError};
 use pintle_raftstore::serve::{HostWhitelist, Listener, ServerTls, serve};
 use pintle_telemetry::ScrapeHook;
+use std::num::NonZero;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -53,14 +56,17 @@ pub(crate) fn run(args: &StorageArgs) -> Result<(), Failure> {
     let spans = args.tracing.options()?.as_ref().map(SpanExport::start).transpose()?;
     logging::start_at(args.log_format == "json", args.level(), spans.as_ref());
     args.log_lines.iter().for_each(config::LogLine::log);
+
     if args.enable_pprof {
         telemetry::start_heap_sampling();
     }
     crash_at::arm()?;
+
     let served = threads::block_on(async {
         let shutdown = ShutdownListener::listen(Duration::ZERO)?;
         Member::start(args).await?.until(shutdown.signals().begun).await
     });
+
     if let Some(spans) = spans {
         spans.stop();
     }
@@ -110,10 +116,11 @@ impl Member {
         etcd_data_dir::reject(&args.data_dir)?;
         let options = args.options()?;
         let retention = args.retention()?;
-        let others = args.peers()?;
+        let peer_transport = args.peers()?;
         let protocol = args.tls_protocol()?;
         let client_tls = args.client_tls(&protocol)?;
         let peer_tls = args.peer_tls(&protocol)?;
+
         let clients = bind_for_clients(args, &args.listen_client_urls, client_tls.as_ref()).await?;
         let http_clients = bind_for_clients(args, &args.listen_client_http_urls, client_tls.as_ref()).await?;
         let mut peers = Vec::new();
@@ -121,13 +128,15 @@ impl Member {
             peers.push(bind(url, peer_tls.as_ref(), "--peer-cert-file and --peer-key-file").await?);
         }
         args.warn_of_open_urls();
+
         // Before the node, so that its handles of metrics record.
         telemetry::exporter();
-        let mut observers = Vec::new();
+        let mut metrics_listeners = Vec::new();
         for url in &args.listen_metrics_urls {
-            observers.push(metrics::bind(url).await?);
+            metrics_listeners.push(metrics::bind(url).await?);
         }
-        let node = Node::start(options, &others).await.map_err(start_failure)?;
+
+        let node = Node::start(options, &peer_transport).await.map_err(start_failure)?;
         node.set_strict_reconfig_check(args.strict_reconfig_check).await;
         let mut member = Member {
             _exported: metrics::export(&node),
@@ -138,15 +147,17 @@ impl Member {
             stopped: CancellationToken::new(),
             serving: JoinSet::new(),
         };
+
         let api = member.with_pages(etcd_api::routes(member.node.clone(), args.service_options()), args);
         let pages = member.with_pages(Routes::default(), args);
-        let budget = std::sync::Arc::<pintle_flowcontrol::memory::MemoryBudget>::default();
-        let limit = std::num::NonZero::new(args.memory_limit_bytes);
-        let monitor = pintle_flowcontrol::memory::MemoryMonitor::new(budget.clone(), limit);
+
+        let budget = Arc::<MemoryBudget>::default();
+        let monitor = MemoryMonitor::new(budget.clone(), NonZero::new(args.memory_limit_bytes));
         member.serving.spawn(async move {
             monitor.run().await;
             Ok(())
         });
+
         for (listeners, routes) in [(clients, api), (http_clients, pages)] {
             for listener in listeners {
                 tracing::info!(url = listener.url, "serving clients");
@@ -155,29 +166,33 @@ impl Member {
                 member.clients.spawn(serve_url(listener, client_tls.clone(), routes.clone(), stop));
             }
         }
+
         let routes = pintle_raftstore::peers::routes(member.node.clone());
         for listener in peers {
             tracing::info!(url = listener.url, "serving members");
             let stop = member.stopped.clone();
             member.peers.spawn(serve_url(listener, peer_tls.clone(), routes.clone(), stop));
         }
-        for listener in observers {
+        for listener in metrics_listeners {
             member.serving.spawn(metrics::serve(listener, member.node.clone()));
         }
+
         let node = member.node.clone();
         member.serving.spawn(async move {
             auto_compaction::run(&node, retention).await;
             Ok(())
         });
+
         let node = member.node.clone();
         let name = args.name.clone();
         let urls = args.advertise_client_urls.clone();
         member.serving.spawn(async move {
             announce(&node, &name, urls).await;
-            in_touch(&node).await;
+            wait_for_quorum(&node).await;
             child::report_ready();
             std::future::pending().await
         });
+
         // Not after the first election: the first member of a new cluster would wait for the others, and a script that
         // starts one machine after the other would never reach them.
         systemd::ready();
@@ -195,10 +210,9 @@ impl Member {
     async fn until(mut self, stop: CancellationToken) -> Result<(), Failure> {
         let outcome = tokio::select! {
             () = stop.cancelled() => Ok(()),
-            why = self.node.failure() => Err(match self.node.is_excluded() {
-                true => Failure::Permanent(why),
-                false => Failure::Other(why),
-            }),
+            reason = self.node.failure() => {
+                if self.node.is_excluded() { Err(permanent(reason)) } else { Err(failed(reason)) }
+            }
             Some(ended) = self.clients.join_next() => ended.map_err(failed).and_then(|ended| ended),
             Some(ended) = self.peers.join_next() => ended.map_err(failed).and_then(|ended| ended),
             Some(ended) = self.serving.join_next() => ended.map_err(failed).and_then(|ended| ended),
@@ -251,7 +265,7 @@ async fn announce(node: &Node, name: &str, urls: Vec<String>) {
 }
 
 /// Waits for the first linearizable read, which needs a quorum.
-async fn in_touch(node: &Node) {
+async fn wait_for_quorum(node: &Node) {
     while let Err(error) = node.linearize().await {
         tracing::debug!(%error, "no quorum yet");
         tokio::time::sleep(Duration::from_millis(50)).await;
@@ -286,8 +300,4 @@ fn start_failure(error: StartError) -> Failure {
 
 fn permanent(error: impl std::fmt::Display) -> Failure {
     Failure::Permanent(error.to_string())
-}
-
-fn failed(error: impl std::fmt::Display) -> Failure {
-    Failure::Other(error.to_string())
 }

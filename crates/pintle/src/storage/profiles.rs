@@ -11,7 +11,8 @@ use pintle_profiling::PPROF_PATH;
 use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 
-/// Adds the profiles to the gRPC services of a client URL. `leaving` ends a running one, which would delay the shutdown.
+/// Adds the profiles to the gRPC services of a client URL. `leaving` ends a running one, which would delay the
+/// shutdown.
 pub(super) fn beside(services: Routes, leaving: CancellationToken) -> Routes {
     let pages = Router::new()
         .route(PPROF_PATH, any(respond))

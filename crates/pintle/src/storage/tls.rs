@@ -1,8 +1,8 @@
 //! TLS options of `pintle storage`.
 
-use super::{StorageArgs, failed};
+use super::StorageArgs;
 use crate::options::cipher_suites;
-use pintle_command::failure::Failure;
+use pintle_command::failure::{Failure, failed};
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_raftstore::serve::{AllowedClients, ServerTls, TlsFiles, TlsProtocol, TlsVersions};
 use std::path::PathBuf;
@@ -11,51 +11,42 @@ impl StorageArgs {
     /// TLS of the client URLs.
     pub(super) fn client_tls(&self, protocol: &TlsProtocol) -> Result<Option<ServerTls>, Failure> {
         let allowed = allowed_clients(&self.client_cert_allowed_cn, &self.client_cert_allowed_hostname);
-        server(
-            &self.cert_file,
-            &self.key_file,
-            &self.trusted_ca_file,
-            self.client_cert_auth,
-            allowed,
-            protocol,
-        )
+        let ca = &self.trusted_ca_file;
+        server(&self.cert_file, &self.key_file, ca, self.client_cert_auth, allowed, protocol)
     }
 
     /// TLS of the peer URLs.
     pub(super) fn peer_tls(&self, protocol: &TlsProtocol) -> Result<Option<ServerTls>, Failure> {
         let allowed = allowed_clients(&self.peer_cert_allowed_cn, &self.peer_cert_allowed_hostname);
-        server(
-            &self.peer_cert_file,
-            &self.peer_key_file,
-            &self.peer_trusted_ca_file,
-            self.peer_client_cert_auth,
-            allowed,
-            protocol,
-        )
+        let ca = &self.peer_trusted_ca_file;
+        server(&self.peer_cert_file, &self.peer_key_file, ca, self.peer_client_cert_auth, allowed, protocol)
     }
 
     /// Logs a warning for each `http://` URL, for which TLS flags are ignored.
     ///
     /// Upstream: embed.configureClientListeners, embed.configurePeerListeners
     pub(super) fn warn_of_open_urls(&self) {
-        let client = self.client_cert_auth || self.cert_file.is_some() || self.trusted_ca_file.is_some();
-        let peer = self.peer_client_cert_auth
-            || self.peer_cert_file.is_some()
-            || self.peer_trusted_ca_file.is_some();
         let is_open = |url: &&String| url.starts_with("http://");
-        for url in self.listen_client_urls.iter().filter(is_open).filter(|_| client) {
-            tracing::warn!(
-                url,
-                "the scheme is http: --cert-file, --trusted-ca-file and --client-cert-auth are ignored for this URL, and \
-                 anybody who can connect has full access"
-            );
+
+        if self.client_cert_auth || self.cert_file.is_some() || self.trusted_ca_file.is_some() {
+            for url in self.listen_client_urls.iter().filter(is_open) {
+                tracing::warn!(
+                    url,
+                    "the scheme is http: --cert-file, --trusted-ca-file and --client-cert-auth are ignored for this \
+                     URL, and anybody who can connect has full access"
+                );
+            }
         }
-        for url in self.listen_peer_urls.iter().filter(is_open).filter(|_| peer) {
-            tracing::warn!(
-                url,
-                "the scheme is http: --peer-cert-file, --peer-trusted-ca-file and --peer-client-cert-auth are ignored for this URL, \
-                 and anybody who can connect can act as a member"
-            );
+
+        if self.peer_client_cert_auth || self.peer_cert_file.is_some() || self.peer_trusted_ca_file.is_some()
+        {
+            for url in self.listen_peer_urls.iter().filter(is_open) {
+                tracing::warn!(
+                    url,
+                    "the scheme is http: --peer-cert-file, --peer-trusted-ca-file and --peer-client-cert-auth are \
+                     ignored for this URL, and anybody who can connect can act as a member"
+                );
+            }
         }
     }
 
@@ -65,12 +56,10 @@ impl StorageArgs {
         let cipher_suites =
             cipher_suites("--cipher-suites", &self.cipher_suites, &mut warnings).map_err(failed)?;
         warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
-        // Only cipher suites of TLS 1.3 are listed, so TLS 1.2 is disabled.
-        let min = if cipher_suites.is_empty() && !self.cipher_suites.is_empty() {
-            "TLS1.3"
-        } else {
-            self.tls_min_version.as_str()
-        };
+
+        // If only cipher suites of TLS 1.3 are listed, TLS 1.2 is disabled.
+        let only_13 = cipher_suites.is_empty() && !self.cipher_suites.is_empty();
+        let min = if only_13 { "TLS1.3" } else { self.tls_min_version.as_str() };
         let versions = match (min, self.tls_max_version.as_str()) {
             ("TLS1.3", "TLS1.2") => {
                 return Err(failed(

@@ -36,6 +36,7 @@ impl TracingArgs {
         if !self.enable_distributed_tracing {
             return Ok(None);
         }
+
         let collector = CollectorAddress::parse(&self.distributed_tracing_address).map_err(|error| {
             permanent(format!("--distributed-tracing-address={}: {error}", self.distributed_tracing_address))
         })?;

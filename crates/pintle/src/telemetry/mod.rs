@@ -23,6 +23,7 @@ static TELEMETRY: LazyLock<Telemetry> = LazyLock::new(|| {
             "the process has a recorder of metrics; it gets those of the server, and /metrics has none"
         );
     }
+
     process::describe();
     Telemetry { _process: exporter.before_scrape(process::observe), exporter }
 });

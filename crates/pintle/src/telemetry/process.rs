@@ -36,15 +36,15 @@ pub(super) fn observe() {
     if let Some(files) = open_files() {
         gauge!("process_open_fds").set(files as f64);
     }
-    let Some(stat) = fs::read_to_string("/proc/self/stat").ok().and_then(|text| ProcessStat::parse(&text))
-    else {
-        return;
-    };
+
+    let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
+    let Some(stat) = ProcessStat::parse(&stat) else { return };
     let ticks = clock_ticks_per_second() as f64;
     gauge!("process_cpu_seconds_total").set(stat.cpu_ticks as f64 / ticks);
     gauge!("process_resident_memory_bytes").set((stat.resident_pages * page_size() as u64) as f64);
     gauge!("process_virtual_memory_bytes").set(stat.virtual_bytes as f64);
     gauge!("go_threads").set(stat.threads as f64);
+
     if let Some(boot) = fs::read_to_string("/proc/stat").ok().and_then(|text| boot_time(&text)) {
         gauge!("process_start_time_seconds").set(boot as f64 + stat.start_ticks as f64 / ticks);
     }

@@ -1,6 +1,6 @@
 //! `alarm`: lists and disarms alarms, which make members reject writes.
 
-use super::cluster::{Cluster, within};
+use super::cluster::Cluster;
 use super::print::{Fields, Format, Header, Table, json, outln};
 use pintle_command::failure::Failure;
 use pintle_wire::etcdserverpb::alarm_request::AlarmAction;
@@ -25,27 +25,28 @@ struct AlarmBody {
 /// Prints the active alarms.
 pub(super) async fn list(cluster: &Cluster, format: Format) -> Result<(), Failure> {
     let mut connection = cluster.connect_any().await?;
-    let raised = within(connection.timeout(), connection.maintenance.alarm(AlarmRequest::default())).await;
-    let raised = raised.map_err(|error| connection.failure(&error))?;
+    let raised =
+        connection.call(async |member| member.maintenance.alarm(AlarmRequest::default()).await).await?;
     print(Header::of(raised.header.as_ref()), raised.alarms, format);
     Ok(())
 }
 
 /// Disarms all alarms, and prints the disarmed ones.
 pub(super) async fn disarm(cluster: &Cluster, format: Format) -> Result<(), Failure> {
-    // Same as etcdctl: one request per active alarm.
     let mut connection = cluster.connect_any().await?;
-    let raised = within(connection.timeout(), connection.maintenance.alarm(AlarmRequest::default())).await;
-    let raised = raised.map_err(|error| connection.failure(&error))?;
+    let raised =
+        connection.call(async |member| member.maintenance.alarm(AlarmRequest::default()).await).await?;
+
+    // Same as etcdctl: one request per active alarm.
     let mut header = Header::of(raised.header.as_ref());
     let mut disarmed = Vec::new();
     for AlarmMember { member_id, alarm } in raised.alarms {
         let request = AlarmRequest { action: AlarmAction::Deactivate.into(), member_id, alarm };
-        let response = within(connection.timeout(), connection.maintenance.alarm(request)).await;
-        let response = response.map_err(|error| connection.failure(&error))?;
+        let response = connection.call(async |member| member.maintenance.alarm(request).await).await?;
         header = Header::of(response.header.as_ref());
         disarmed.extend(response.alarms);
     }
+
     print(header, disarmed, format);
     Ok(())
 }

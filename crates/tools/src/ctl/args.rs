@@ -16,7 +16,7 @@ const BUMP: u64 = 1_000_000_000;
 #[derive(Clone, Debug, Args)]
 pub struct CtlArgs {
     #[command(flatten)]
-    pub(super) reach: ConnectionArgs,
+    pub(super) connection: ConnectionArgs,
     /// Output format
     #[arg(short, long, visible_short_alias = 'o', visible_alias = "output", global = true, value_enum, value_name = "FORMAT", default_value = "simple", help_heading = GLOBAL)]
     pub(super) write_out: Format,
@@ -357,7 +357,7 @@ pub(super) struct CertsArgs {
 }
 
 /// Parses a hexadecimal member ID.
-fn id(text: &str) -> Result<u64, String> {
+fn id(text: &str) -> Result<u64, &'static str> {
     u64::from_str_radix(text.trim_start_matches("0x"), 16)
-        .map_err(|_| "a member ID is a hexadecimal number; `pintle ctl member list` shows them".to_owned())
+        .map_err(|_| "a member ID is a hexadecimal number; `pintle ctl member list` shows them")
 }

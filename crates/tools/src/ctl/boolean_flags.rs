@@ -7,18 +7,22 @@ use pintle_command::go_syntax;
 pub fn without_values(ctl: &Command, words: &[String]) -> Vec<String> {
     let names = names(ctl);
     // After `--` there are only arguments.
-    let flags = words.iter().position(|word| word == "--").unwrap_or(words.len());
-    let plain = words[..flags].iter().filter_map(|word| {
-        let flag = word.strip_prefix("--").and_then(|flag| flag.split_once('='));
-        match flag.filter(|(name, _)| names.contains(name)).map(|(name, text)| (name, go_syntax::bool(text)))
-        {
-            Some((name, Some(true))) => Some(format!("--{name}")),
-            Some((_, Some(false))) => None,
-            // Another flag, or an invalid value, which the parser reports.
-            Some((_, None)) | None => Some(word.clone()),
-        }
+    let end = words.iter().position(|word| word == "--").unwrap_or(words.len());
+    let (flags, arguments) = words.split_at(end);
+
+    let plain = flags.iter().filter_map(|word| match boolean_flag(word) {
+        Some((name, true)) if names.contains(&name) => Some(format!("--{name}")),
+        Some((name, false)) if names.contains(&name) => None,
+        // Another flag, or an invalid value, which the parser reports.
+        _ => Some(word.clone()),
     });
-    plain.chain(words[flags..].iter().cloned()).collect()
+    plain.chain(arguments.iter().cloned()).collect()
+}
+
+/// Name and value of `--name=true` or `--name=false`.
+fn boolean_flag(word: &str) -> Option<(&str, bool)> {
+    let (name, value) = word.strip_prefix("--")?.split_once('=')?;
+    Some((name, go_syntax::bool(value)?))
 }
 
 /// Names of the boolean flags of a command and its subcommands.

@@ -1,10 +1,9 @@
 //! `certs`: shows when certificates expire, and renews those of a development server.
 
 use super::args::CertsArgs;
-use super::failed;
 use super::print::{Fields, Format, Table, json};
 use pintle_command::clock;
-use pintle_command::failure::Failure;
+use pintle_command::failure::{Failure, failed};
 use pintle_command::pki::{CertificateInfo, certificates};
 use pintle_meta::time::Time;
 use serde::Serialize;
@@ -34,6 +33,7 @@ pub(super) fn run(args: &CertsArgs, format: Format, renew: RenewCertificates) ->
     if args.renew {
         renew(&args.data_dir)?;
     }
+
     let now = clock::now().unix_timestamp();
     let mut found = Vec::new();
     for file in &files {
@@ -41,6 +41,7 @@ pub(super) fn run(args: &CertsArgs, format: Format, renew: RenewCertificates) ->
         let all = certificates(&pem).map_err(|error| failed(format!("{}: {error}", file.display())))?;
         found.extend(all.into_iter().map(|certificate| entry(file, certificate, now)));
     }
+
     print(&found, format);
     Ok(())
 }
@@ -51,6 +52,7 @@ fn of_data_dir(directory: &Path) -> Result<Vec<PathBuf>, Failure> {
     let missing = |error| {
         Failure::file(&pki, &error, "name a data directory of `pintle dev` with --data-dir, or PEM files")
     };
+
     let mut files = Vec::new();
     let mut directories = vec![pki.clone()];
     while let Some(directory) = directories.pop() {
@@ -63,6 +65,7 @@ fn of_data_dir(directory: &Path) -> Result<Vec<PathBuf>, Failure> {
             }
         }
     }
+
     files.sort_unstable();
     Ok(files)
 }
@@ -81,17 +84,6 @@ fn entry(file: &Path, certificate: CertificateInfo, now: i64) -> Certificate {
 }
 
 fn print(found: &[Certificate], format: Format) {
-    if format == Format::Json {
-        return json(&found);
-    }
-    if format == Format::Fields {
-        let add = |fields: Fields, certificate: &Certificate| {
-            let fields = fields.text("File", &certificate.file).text("Subject", &certificate.subject);
-            let fields = fields.text("Issuer", &certificate.issuer).value("IsCA", certificate.is_ca);
-            fields.text("NotBefore", &certificate.not_before).text("NotAfter", &certificate.not_after).end()
-        };
-        return found.iter().fold(Fields::default(), add).print();
-    }
     let mut table = Table::new(&["file", "subject", "signed by", "expires", "time left"]);
     for certificate in found {
         table.row(vec![
@@ -102,7 +94,19 @@ fn print(found: &[Certificate], format: Format) {
             remaining(certificate.seconds_left),
         ]);
     }
-    if format == Format::Table { table.print(format) } else { table.print_columns() }
+
+    match format {
+        Format::Json => json(&found),
+        Format::Fields => found.iter().fold(Fields::default(), add_fields).print(),
+        Format::Table => table.print(format),
+        Format::Simple => table.print_columns(),
+    }
+}
+
+fn add_fields(fields: Fields, certificate: &Certificate) -> Fields {
+    let fields = fields.text("File", &certificate.file).text("Subject", &certificate.subject);
+    let fields = fields.text("Issuer", &certificate.issuer).value("IsCA", certificate.is_ca);
+    fields.text("NotBefore", &certificate.not_before).text("NotAfter", &certificate.not_after).end()
 }
 
 /// Remaining time in its largest unit.

@@ -1,11 +1,11 @@
 //! `check`: verifies the files of a stopped member.
 
 use super::args::CheckArgs;
+use super::interrupt;
 use super::print::{Fields, Format, Table, json, outln};
-use super::progress::Progress;
+use super::progress;
 use super::scratch_dir::ScratchDir;
-use super::{failed, interrupt};
-use pintle_command::failure::Failure;
+use pintle_command::failure::{Failure, failed};
 use pintle_raftstore::backup::{self, BackupError, CheckReport, CheckedFile, ExpectedStart, FileCondition};
 use pintle_raftstore::node::DataDirError;
 use serde::Serialize;
@@ -29,24 +29,16 @@ pub(super) fn run(args: &CheckArgs, format: Format) -> Result<(), Failure> {
     let scratch = ScratchDir::make(&args.scratch.clone().unwrap_or_else(std::env::temp_dir))?;
     let directory = args.directory.clone();
     let copies = scratch.path().to_owned();
-    let report = interrupt::run(
-        || scratch.remove(),
-        move || {
-            let mut progress = Progress::new();
-            backup::check(&directory, &copies, &mut |stage, done, total| {
-                progress.show_stage(stage, done, total)
-            })
-        },
-    )?;
-    let report = report.map_err(|error| match error {
-        BackupError::DataDir(DataDirError::InUse(_)) => {
-            failed(format!("{error}\nhelp: stop that process first"))
-        }
+
+    let check = move || backup::check(&directory, &copies, &mut progress::of_stages());
+    let report = interrupt::run(|| scratch.remove(), check)?.map_err(|error| match error {
+        BackupError::DataDir(DataDirError::InUse(_)) => Failure::with_help(error, "stop that process first"),
         BackupError::Io { ref path, .. } if path.starts_with(scratch.path()) => {
-            failed(format!("{error}\nhelp: choose a directory with more free space with --scratch"))
+            Failure::with_help(error, "choose a directory with more free space with --scratch")
         }
         error => failed(error),
     })?;
+
     print(&report, format);
     match (&report.expected_start, report.is_good()) {
         (_, true) => Ok(()),
@@ -64,6 +56,7 @@ fn print(report: &CheckReport, format: Format) {
         ExpectedStart::Fails(why) => format!("does not start: {why}"),
     };
     let files: Vec<Finding<'_>> = report.files.iter().map(finding).collect();
+
     match format {
         Format::Json => json(&Findings { files, start: &start, good: report.is_good() }),
         Format::Table => {
@@ -78,12 +71,8 @@ fn print(report: &CheckReport, format: Format) {
             let add = |fields: Fields, Finding { file, condition, what }: &Finding<'_>| {
                 fields.text("File", file).text("Condition", condition).text("What", what).end()
             };
-            files
-                .iter()
-                .fold(Fields::default(), add)
-                .text("Start", &start)
-                .value("Good", report.is_good())
-                .print();
+            let fields = files.iter().fold(Fields::default(), add);
+            fields.text("Start", &start).value("Good", report.is_good()).print();
         }
         Format::Simple => {
             for Finding { file, condition, what } in &files {

@@ -1,10 +1,9 @@
 //! Connections to the members of a storage cluster.
 
 use super::args::ConnectionArgs;
-use super::failed;
 use super::request_error::RequestError;
 use futures_util::future::join_all;
-use pintle_command::failure::Failure;
+use pintle_command::failure::{Failure, failed};
 use pintle_storage::dial::{Endpoint, MemberTls, TlsFiles, Transport, dial, error_chain};
 use pintle_wire::etcdserverpb::cluster_client::ClusterClient;
 use pintle_wire::etcdserverpb::kv_client::KvClient;
@@ -87,23 +86,23 @@ impl Targets {
 
 impl Cluster {
     /// Reads the connection flags.
-    pub(super) fn of(reach: &ConnectionArgs) -> Result<Cluster, Failure> {
-        let ConnectionArgs { cacert, cert, key, .. } = reach;
+    pub(super) fn of(args: &ConnectionArgs) -> Result<Cluster, Failure> {
+        let ConnectionArgs { cacert, cert, key, .. } = args;
         let secure = cacert.is_some() || cert.is_some();
-        let addresses: Result<Vec<Endpoint>, Failure> =
-            reach.endpoints.iter().map(|endpoint| address(endpoint.trim(), secure)).collect();
-        let addresses = addresses?;
+        let addresses = args.endpoints.iter().map(|endpoint| address(endpoint.trim(), secure));
+        let addresses: Vec<Endpoint> = addresses.collect::<Result<_, _>>()?;
+
         let tls = if secure || addresses.iter().any(Endpoint::uses_tls) {
             let [ca, certificate, key] = [cacert, cert, key].map(|path| path.clone().map(Into::into));
             let files = TlsFiles { ca, certificate, key };
-            let source = MemberTls::load(files).map_err(|error| {
-                failed(format!("{error}\nhelp: --cacert, --cert and --key must be PEM files"))
-            })?;
+            let source = MemberTls::load(files)
+                .map_err(|error| Failure::with_help(error, "--cacert, --cert and --key must be PEM files"))?;
             Some(Arc::new(source))
         } else {
             None
         };
-        let ConnectionArgs { dial_timeout, command_timeout, .. } = *reach;
+
+        let ConnectionArgs { dial_timeout, command_timeout, .. } = *args;
         Ok(Cluster { addresses, tls, dial_timeout, command_timeout })
     }
 
@@ -120,6 +119,7 @@ impl Cluster {
         let urls = members.iter().flat_map(|member| &member.client_ur_ls);
         let secure = self.tls.is_some();
         let addresses: Vec<Endpoint> = urls.map(|url| address(url, secure)).collect::<Result<_, _>>()?;
+
         // Embedded storage does not publish its Unix socket.
         if addresses.is_empty() && members.len() == 1 {
             return Ok(of_flags);
@@ -136,17 +136,16 @@ impl Cluster {
 
     /// Connects to the first endpoint that accepts a connection.
     pub(super) async fn connect_any(&self) -> Result<Connection, Failure> {
-        let mut why = Vec::new();
+        let mut errors = Vec::new();
         for address in &self.addresses {
             match self.connect(address).await {
                 Ok(connection) => return Ok(connection),
-                Err(error) => why.push(format!("can't reach {address}: {error}")),
+                Err(error) => errors.push(format!("can't reach {address}: {error}")),
             }
         }
-        let why = why.join("\n");
-        Err(failed(format!(
-            "{why}\nhelp: check --endpoints (client URLs of members) and --cacert (CA bundle)"
-        )))
+
+        let errors = errors.join("\n");
+        Err(Failure::with_help(errors, "check --endpoints (client URLs of members) and --cacert (CA bundle)"))
     }
 
     /// Connects to a current member, or to any if none has a quorum.
@@ -175,6 +174,7 @@ impl Cluster {
                 Err(error) => errors.push(format!("{address}: {error}")),
             }
         }
+
         current.into_iter().min_by_key(|(_, revision)| Reverse(*revision)).ok_or_else(|| errors.join("\n"))
     }
 
@@ -190,7 +190,7 @@ impl Cluster {
 
     /// Connects to one endpoint.
     pub(super) async fn connect(&self, address: &Endpoint) -> Result<Connection, RequestError> {
-        let tls = self.tls.as_ref().filter(|_| address.uses_tls());
+        let tls = if address.uses_tls() { self.tls.as_ref() } else { None };
         if address.uses_tls() && tls.is_none() {
             return Err(RequestError::Connection("the endpoint uses TLS: set --cacert".to_owned()));
         }
@@ -200,11 +200,12 @@ impl Cluster {
         };
         let (transport, driver) = dialed.map_err(|error| RequestError::Connection(error_chain(&error)))?;
 
-        let mut driving = JoinSet::new();
-        driving.spawn(async move {
+        let mut driver_task = JoinSet::new();
+        driver_task.spawn(async move {
             // Calls on the connection report its errors.
             drop(driver.await);
         });
+
         let origin = address.origin.clone();
         Ok(Connection {
             endpoint: address.to_string(),
@@ -215,7 +216,7 @@ impl Cluster {
             lease: LeaseClient::with_origin(transport.clone(), origin.clone()),
             watch: WatchClient::with_origin(transport, origin).max_decoding_message_size(RESPONSE_MAX),
             limit: self.command_timeout,
-            _driver: driving,
+            _driver: driver_task,
         })
     }
 }
@@ -224,6 +225,16 @@ impl Connection {
     /// Timeout of requests.
     pub(super) fn timeout(&self) -> Duration {
         self.limit
+    }
+
+    /// Sends a request, and waits for its response. An error names the endpoint.
+    pub(super) async fn call<T>(
+        &mut self,
+        request: impl AsyncFnOnce(&mut Connection) -> Result<Response<T>, Status>,
+    ) -> Result<T, Failure> {
+        let limit = self.limit;
+        let response = within(limit, request(self)).await;
+        response.map_err(|error| self.failure(&error))
     }
 
     /// Revision of a linearizable read, which a member only serves if it has all acknowledged writes.
@@ -294,5 +305,5 @@ fn address(endpoint: &str, secure: bool) -> Result<Endpoint, Failure> {
     } else {
         Endpoint::parse(&format!("{}://{endpoint}", if secure { "https" } else { "http" }))
     };
-    parsed.map_err(|error| failed(format!("{error}\nhelp: a valid endpoint is http://127.0.0.1:2379")))
+    parsed.map_err(|error| Failure::with_help(error, "a valid endpoint is http://127.0.0.1:2379"))
 }

@@ -17,9 +17,11 @@ pub(super) async fn compact(cluster: &Cluster, args: &CompactionArgs, format: Fo
     let request = CompactionRequest { revision: args.revision, physical: args.physical };
     let compacted =
         within(limit, connection.kv.compact(request)).await.map_err(|error| connection.failure(&error))?;
+
+    let header = Header::of(compacted.header.as_ref());
     match format {
-        Format::Json => json(&HeaderOnly { header: Header::of(compacted.header.as_ref()) }),
-        Format::Fields => Fields::of(Header::of(compacted.header.as_ref())).print(),
+        Format::Json => json(&HeaderOnly { header }),
+        Format::Fields => Fields::of(header).print(),
         _ => outln!("compacted revision {}", args.revision),
     }
     Ok(())

@@ -3,10 +3,9 @@
 use super::args::DefragArgs;
 use super::cluster::{Cluster, WithoutQuorum, within};
 use super::endpoint::took;
-use super::failed;
 use super::print::outln;
 use super::request_error::RequestError;
-use pintle_command::failure::Failure;
+use pintle_command::failure::{Failure, failed};
 use pintle_raftstore::etcd_api::PURGE_LOG;
 use pintle_storage::dial::Endpoint;
 use pintle_wire::etcdserverpb::DefragmentRequest;
@@ -20,12 +19,13 @@ const DEFRAG_MAX: Duration = Duration::from_secs(600);
 
 /// Defragments the members one after the other.
 pub(super) async fn defrag(cluster: &Cluster, args: DefragArgs) -> Result<(), Failure> {
-    let mut failures = 0;
     let targets = cluster.targets(args.all.cluster, WithoutQuorum::Fail).await?;
+
+    let mut failures = 0;
     for address in &targets.addresses {
-        let begun = Instant::now();
+        let started = Instant::now();
         let outcome = defragment(cluster, address, args.purge_log).await;
-        let took = took(begun.elapsed());
+        let took = took(started.elapsed());
         match outcome {
             Ok(()) => outln!("Finished defragmenting etcd member[{address}]. took {took}"),
             Err(error) => {
@@ -34,6 +34,7 @@ pub(super) async fn defrag(cluster: &Cluster, args: DefragArgs) -> Result<(), Fa
             }
         }
     }
+
     match failures {
         0 => targets.require_all_voters(),
         count => Err(failed(format!("defragmentation failed on {count} members"))),
@@ -47,12 +48,14 @@ async fn defragment(cluster: &Cluster, address: &Endpoint, purges_log: bool) -> 
     }
 
     let mut connection = cluster.connect(address).await?;
-    let has_purged = async {
+    let call = async {
         let response = connection.maintenance.defragment(request).await?;
         let has_purged = response.metadata().contains_key(PURGE_LOG);
         Ok(response.map(|_| has_purged))
     };
-    if !within(DEFRAG_MAX, has_purged).await? && purges_log {
+    let has_purged = within(DEFRAG_MAX, call).await?;
+
+    if purges_log && !has_purged {
         let text = "it has kept its log: --purge-log needs a current release of Pintle";
         return Err(RequestError::Response(text.to_owned()));
     }

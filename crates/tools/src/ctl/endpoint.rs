@@ -3,10 +3,9 @@
 use super::alarm;
 use super::args::MembersArgs;
 use super::cluster::{Cluster, Connection, WithoutQuorum, within};
-use super::failed;
 use super::print::{Fields, Format, Header, Table, bytes, json, outln};
 use super::request_error::RequestError;
-use pintle_command::failure::Failure;
+use pintle_command::failure::{Failure, failed};
 use pintle_raftstore::etcd_api::{CLUSTER_VERSION, MAX_CLUSTER_VERSION};
 use pintle_storage::dial::Endpoint;
 use pintle_wire::etcdserverpb::{AlarmRequest, StatusRequest, StatusResponse};
@@ -64,9 +63,10 @@ struct MemberStatus {
 
 /// Prints the status of each member.
 pub(super) async fn status(cluster: &Cluster, all: MembersArgs, format: Format) -> Result<(), Failure> {
+    let targets = cluster.targets(all.cluster, WithoutQuorum::UseLocalList).await?;
+
     let mut statuses = Vec::new();
     let mut missing = 0;
-    let targets = cluster.targets(all.cluster, WithoutQuorum::UseLocalList).await?;
     for address in &targets.addresses {
         match member_status(cluster, address).await {
             Ok(status) => statuses.push(status),
@@ -76,11 +76,13 @@ pub(super) async fn status(cluster: &Cluster, all: MembersArgs, format: Format) 
             }
         }
     }
+
     match format {
         Format::Json => json(&statuses.into_iter().map(EndpointStatus::from).collect::<Vec<_>>()),
         Format::Fields => statuses.iter().fold(Fields::default(), status_fields).print(),
         _ => table(&statuses, format).print(format),
     }
+
     match missing {
         0 => targets.require_all_voters(),
         missing => Err(failed(format!("{missing} members returned no status"))),
@@ -150,6 +152,7 @@ fn table(statuses: &[MemberStatus], format: Format) -> Table {
         "raft applied index",
         "errors",
     ];
+
     // Scripts split the lines of the simple format, which stay as they are in etcdctl.
     let shows_versions =
         matches!(format, Format::Table) && statuses.iter().any(|member| member.versions.is_some());
@@ -163,6 +166,7 @@ fn table(statuses: &[MemberStatus], format: Format) -> Table {
         let size = status.db_size.max(0);
         let in_use = status.db_size_in_use.max(0);
         let unused = (size - in_use).max(0).saturating_mul(100).checked_div(size).unwrap_or(0);
+
         let mut row = vec![
             endpoint.clone(),
             format!("{member:x}"),
@@ -221,10 +225,11 @@ struct Health {
 
 /// Prints the health of each member.
 pub(super) async fn health(cluster: &Cluster, all: MembersArgs, format: Format) -> Result<(), Failure> {
-    let mut found = Vec::new();
     let targets = cluster.targets(all.cluster, WithoutQuorum::UseLocalList).await?;
+
+    let mut found = Vec::new();
     for address in &targets.addresses {
-        let begun = Instant::now();
+        let started = Instant::now();
         let error = match cluster.connect(address).await {
             Ok(connection) => check_health(connection).await.err(),
             Err(error) => Some(error),
@@ -232,10 +237,11 @@ pub(super) async fn health(cluster: &Cluster, all: MembersArgs, format: Format) 
         found.push(Health {
             endpoint: address.to_string(),
             health: error.is_none(),
-            took: took(begun.elapsed()),
+            took: took(started.elapsed()),
             error: error.as_ref().map(RequestError::to_string).unwrap_or_default(),
         });
     }
+
     match format {
         Format::Json => json(&found),
         Format::Table => {
@@ -248,16 +254,13 @@ pub(super) async fn health(cluster: &Cluster, all: MembersArgs, format: Format) 
         Format::Simple => found.iter().for_each(print_health),
         Format::Fields => {
             let add = |fields: Fields, Health { endpoint, health, took, error }: &Health| {
-                fields
-                    .text("Endpoint", endpoint)
-                    .value("Health", health)
-                    .value("Took", took)
-                    .value("Error", error)
-                    .end()
+                let fields = fields.text("Endpoint", endpoint).value("Health", health);
+                fields.value("Took", took).value("Error", error).end()
             };
             found.iter().fold(Fields::default(), add).print();
         }
     }
+
     match found.iter().filter(|health| !health.health).count() {
         0 => targets.require_all_voters(),
         _ => Err(failed(
@@ -279,13 +282,15 @@ fn print_health(health: &Health) {
 async fn check_health(mut connection: Connection) -> Result<(), RequestError> {
     let limit = connection.timeout();
     connection.current_revision().await?;
+
     let request = connection.maintenance.alarm(AlarmRequest::default());
     let alarms = within(limit, request).await?.alarms;
     if alarms.is_empty() {
         return Ok(());
     }
-    let named = alarms.iter().map(|alarm| alarm::name(alarm.alarm));
-    Err(RequestError::Response(format!("Active Alarm(s): {}", named.collect::<Vec<_>>().join(", "))))
+
+    let names = alarms.iter().map(|alarm| alarm::name(alarm.alarm));
+    Err(RequestError::Response(format!("Active Alarm(s): {}", names.collect::<Vec<_>>().join(", "))))
 }
 
 /// Formats a duration with microsecond precision.

@@ -1,15 +1,15 @@
 //! `snapshot export`: converts a backup to an etcd snapshot.
 
 use super::args::SnapshotExportArgs;
+use super::interrupt;
 use super::print::{Fields, Format, json, outln};
-use super::progress::Progress;
-use super::{failed, interrupt};
-use pintle_command::failure::Failure;
+use super::progress;
+use super::snapshot::{part_path, unwritable};
+use pintle_command::failure::{Failure, failed};
 use pintle_command::pki::create_private;
 use pintle_raftstore::backup::{self, Exported};
 use serde::Serialize;
 use std::fs;
-use std::path::PathBuf;
 
 /// Summary in JSON.
 #[derive(Debug, Serialize)]
@@ -22,27 +22,20 @@ struct Written {
 
 /// Converts a backup to an etcd snapshot. The file gets its name only when it is complete and synced.
 pub(super) fn run(args: &SnapshotExportArgs, format: Format) -> Result<(), Failure> {
-    let mut part = args.etcd_file.as_os_str().to_owned();
-    part.push(".part");
-    let part = PathBuf::from(part);
+    let part = part_path(&args.etcd_file);
+    let file = create_private(&part).map_err(|error| unwritable(&args.etcd_file, &error))?;
     let remove = || drop(fs::remove_file(&part));
-    let unwritable = |error: &std::io::Error| {
-        Failure::file(&args.etcd_file, error, "choose a file in a writable directory with enough free space")
-    };
-    let file = create_private(&part).map_err(|error| unwritable(&error))?;
+
     let backup = args.file.clone();
     let path = part.clone();
-    let exported = interrupt::run(remove, move || {
-        let mut progress = Progress::new();
-        backup::export(&backup, &path, file, &mut |stage, done, total| {
-            progress.show_stage(stage, done, total)
-        })
-    });
-    let exported = exported.and_then(|exported| exported.map_err(failed));
-    let exported = exported.and_then(|exported| {
-        fs::rename(&part, &args.etcd_file).map_err(|error| unwritable(&error)).map(|()| exported)
+    let export = move || backup::export(&backup, &path, file, &mut progress::of_stages());
+    let exported = interrupt::run(remove, export).and_then(|exported| {
+        let exported = exported.map_err(failed)?;
+        fs::rename(&part, &args.etcd_file).map_err(|error| unwritable(&args.etcd_file, &error))?;
+        Ok(exported)
     });
     let Exported { revision, keys, leases } = exported.inspect_err(|_| remove())?;
+
     match format {
         Format::Json => json(&Written { revision, total_key: keys, leases }),
         Format::Fields => {

@@ -3,10 +3,9 @@
 use super::args::HashkvArgs;
 use super::cluster::{Cluster, WithoutQuorum, within};
 use super::endpoint::status_of;
-use super::failed;
 use super::print::{Fields, Format, Header, Table, json};
 use super::request_error::RequestError;
-use pintle_command::failure::Failure;
+use pintle_command::failure::{Failure, failed};
 use pintle_storage::dial::Endpoint;
 use pintle_wire::etcdserverpb::{HashKvRequest, HashKvResponse};
 use serde::Serialize;
@@ -32,6 +31,7 @@ struct HashBody {
 pub(super) async fn hashkv(cluster: &Cluster, args: &HashkvArgs, format: Format) -> Result<(), Failure> {
     let targets = cluster.targets(args.all.cluster, WithoutQuorum::Fail).await?;
     let addresses = &targets.addresses;
+
     let needs_shared = args.rev == 0 && addresses.len() > 1;
     let revisions = if needs_shared { revisions(cluster, addresses).await } else { Vec::new() };
     let revision = revisions.iter().map(|(_, revision)| *revision).min().unwrap_or(args.rev);
@@ -47,8 +47,10 @@ pub(super) async fn hashkv(cluster: &Cluster, args: &HashkvArgs, format: Format)
             }
         }
     }
-    let differ = differ(&hashes);
+
+    let differing = differing_members(&hashes);
     let is_compared = hashes.windows(2).all(|pair| are_comparable(&pair[0].1, &pair[1].1));
+
     match format {
         Format::Json => json(&hashes.into_iter().map(EndpointHash::from).collect::<Vec<_>>()),
         Format::Fields => {
@@ -66,9 +68,10 @@ pub(super) async fn hashkv(cluster: &Cluster, args: &HashkvArgs, format: Format)
             table.print(format);
         }
     }
-    if let Some((one, other)) = differ {
+
+    if let Some((first, other)) = differing {
         return Err(failed(format!(
-            "{one} and {other} have different contents at the same revision\nhelp: save backups of both, find out which is \
+            "{first} and {other} have different contents at the same revision\nhelp: save backups of both, find out which is \
              correct, remove the other with `pintle ctl member remove` and add it again with an empty data directory"
         )));
     }
@@ -81,6 +84,7 @@ pub(super) async fn hashkv(cluster: &Cluster, args: &HashkvArgs, format: Format)
              help: run this command again; if that stays so, check that the members belong to one cluster",
         ));
     }
+
     require_one_history(cluster, &revisions).await?;
     targets.require_all_voters()
 }
@@ -129,12 +133,12 @@ async fn hash_of(
 }
 
 /// Whether two hashes are of the same part of the history.
-fn are_comparable(one: &HashKvResponse, other: &HashKvResponse) -> bool {
-    one.hash_revision == other.hash_revision && one.compact_revision == other.compact_revision
+fn are_comparable(first: &HashKvResponse, other: &HashKvResponse) -> bool {
+    first.hash_revision == other.hash_revision && first.compact_revision == other.compact_revision
 }
 
 /// Finds two members with different hashes at the same revision and compact revision.
-fn differ(hashes: &[(String, HashKvResponse)]) -> Option<(String, String)> {
+fn differing_members(hashes: &[(String, HashKvResponse)]) -> Option<(String, String)> {
     hashes.iter().enumerate().find_map(|(at, (endpoint, hash))| {
         let other =
             hashes[..at].iter().find(|(_, other)| are_comparable(hash, other) && hash.hash != other.hash);

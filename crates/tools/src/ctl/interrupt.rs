@@ -1,7 +1,6 @@
 //! Blocking work on files that cleans up when a signal ends the process.
 
-use super::failed;
-use pintle_command::failure::Failure;
+use pintle_command::failure::{Failure, failed};
 use pintle_command::runtime;
 use std::io;
 use std::task::Poll;
@@ -17,8 +16,7 @@ pub(super) fn run<T: Send + 'static>(
 ) -> Result<T, Failure> {
     let mut outcome = None;
     runtime::block_on_multi_thread(async {
-        let system = |source| Failure::System { what: "can't wait for signals", source };
-        let mut signals = Signals::new().map_err(system)?;
+        let mut signals = Signals::new().map_err(Failure::no_signals)?;
         let working = tokio::task::spawn_blocking(work);
         tokio::select! {
             done = working => {
@@ -48,11 +46,12 @@ impl Signals {
     /// Waits for the next signal, and returns its number.
     async fn next(&mut self) -> i32 {
         std::future::poll_fn(|context| {
-            let arrived = self
-                .0
-                .iter_mut()
-                .find_map(|(number, signal)| signal.poll_recv(context).is_ready().then_some(*number));
-            arrived.map_or(Poll::Pending, Poll::Ready)
+            for (number, signal) in &mut self.0 {
+                if signal.poll_recv(context).is_ready() {
+                    return Poll::Ready(*number);
+                }
+            }
+            Poll::Pending
         })
         .await
     }

@@ -179,7 +179,7 @@ impl RangeArgs {
 }
 
 /// Parses a hexadecimal lease ID.
-fn lease_id(text: &str) -> Result<i64, String> {
+fn lease_id(text: &str) -> Result<i64, &'static str> {
     i64::from_str_radix(text, 16)
-        .map_err(|_| "a lease ID is a hexadecimal number; `pintle ctl lease list` shows them".to_owned())
+        .map_err(|_| "a lease ID is a hexadecimal number; `pintle ctl lease list` shows them")
 }

@@ -1,10 +1,10 @@
 //! `get`, `put` and `del`: reads and changes keys.
 
-use super::cluster::{Cluster, within};
-use super::failed;
+use super::cluster::Cluster;
 use super::key_args::{Consistency, DelArgs, GetArgs, PutArgs, SortDirection, SortField};
-use super::print::{Fields, Format, Header, KeyValueBody, SimpleFormat, json, output};
-use pintle_command::failure::Failure;
+use super::print::{Fields, Format, Header, KeyValueBody, SimpleFormat, is_zero, json};
+use pintle_command::failure::{Failure, failed};
+use pintle_command::terminal::output;
 use pintle_wire::etcdserverpb::range_request::{SortOrder, SortTarget};
 use pintle_wire::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, RangeResponse};
 use pintle_wire::mvccpb::KeyValue;
@@ -22,8 +22,8 @@ struct RangeBody {
     kvs: Vec<KeyValueBody>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     more: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    count: Option<i64>,
+    #[serde(skip_serializing_if = "is_zero")]
+    count: i64,
 }
 
 #[derive(Debug, Serialize)]
@@ -36,8 +36,8 @@ struct Put {
 #[derive(Debug, Serialize)]
 struct Deleted {
     header: Header,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    deleted: Option<i64>,
+    #[serde(skip_serializing_if = "is_zero")]
+    deleted: i64,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     prev_kvs: Vec<KeyValueBody>,
 }
@@ -51,9 +51,9 @@ pub(super) async fn get(cluster: &Cluster, args: &GetArgs, format: Format, hex: 
         return Err(Failure::Usage("--count-only needs --write-out=fields or --write-out=json".to_owned()));
     }
     format.check_not_table()?;
+
     let mut connection = cluster.connect_any().await?;
-    let found = within(connection.timeout(), connection.kv.range(request(args))).await;
-    let found = found.map_err(|error| connection.failure(&error))?;
+    let found = connection.call(async |member| member.kv.range(request(args)).await).await?;
     print(&found, format, SimpleFormat { hex, values_only: args.print_value_only })
 }
 
@@ -71,6 +71,7 @@ fn request(args: &GetArgs) -> RangeRequest {
         SortField::Value => SortTarget::Value,
         SortField::Version => SortTarget::Version,
     };
+
     RangeRequest {
         key,
         range_end,
@@ -89,8 +90,7 @@ fn print(found: &RangeResponse, format: Format, simple: SimpleFormat) -> Result<
     let header = Header::of(found.header.as_ref());
     match format {
         Format::Json => {
-            let count = Some(found.count).filter(|count| *count > 0);
-            json(&RangeBody { header, kvs: bodies(&found.kvs), more: found.more, count });
+            json(&RangeBody { header, kvs: bodies(&found.kvs), more: found.more, count: found.count })
         }
         Format::Fields => {
             let fields = found.kvs.iter().fold(Fields::of(header), |fields, kv| fields.key_value("", kv));
@@ -108,6 +108,7 @@ fn print(found: &RangeResponse, format: Format, simple: SimpleFormat) -> Result<
 /// Writes a key.
 pub(super) async fn put(cluster: &Cluster, args: &PutArgs, format: Format, hex: bool) -> Result<(), Failure> {
     format.check_not_table()?;
+
     let value = match &args.value {
         Some(value) => value.clone().into_bytes(),
         None if args.ignore_value => Vec::new(),
@@ -121,9 +122,10 @@ pub(super) async fn put(cluster: &Cluster, args: &PutArgs, format: Format, hex: 
         ignore_value: args.ignore_value,
         ignore_lease: args.ignore_lease,
     };
+
     let mut connection = cluster.connect_any().await?;
-    let put = within(connection.timeout(), connection.kv.put(request)).await;
-    let put = put.map_err(|error| connection.failure(&error))?;
+    let put = connection.call(async |member| member.kv.put(request).await).await?;
+
     let header = Header::of(put.header.as_ref());
     match format {
         Format::Json => json(&Put { header, prev_kv: put.prev_kv.as_ref().map(KeyValueBody::of) }),
@@ -146,6 +148,7 @@ fn input() -> Result<Vec<u8>, Failure> {
     let mut value = Vec::new();
     let read = std::io::stdin().lock().take(INPUT_MAX).read_to_end(&mut value);
     read.map_err(|source| Failure::System { what: "can't read the value from standard input", source })?;
+
     if value.is_empty() {
         return Err(failed("no value\nhelp: name it after the key, or write it to standard input"));
     }
@@ -155,18 +158,17 @@ fn input() -> Result<Vec<u8>, Failure> {
 /// Deletes keys.
 pub(super) async fn del(cluster: &Cluster, args: &DelArgs, format: Format, hex: bool) -> Result<(), Failure> {
     format.check_not_table()?;
+
     let (key, range_end) = args.keys.range().to_etcd();
     let request = DeleteRangeRequest { key, range_end, prev_kv: args.prev_kv };
     let mut connection = cluster.connect_any().await?;
-    let deleted = within(connection.timeout(), connection.kv.delete_range(request)).await;
-    let deleted = deleted.map_err(|error| connection.failure(&error))?;
+    let deleted = connection.call(async |member| member.kv.delete_range(request).await).await?;
+
     let header = Header::of(deleted.header.as_ref());
     match format {
-        Format::Json => json(&Deleted {
-            header,
-            deleted: Some(deleted.deleted).filter(|count| *count > 0),
-            prev_kvs: bodies(&deleted.prev_kvs),
-        }),
+        Format::Json => {
+            json(&Deleted { header, deleted: deleted.deleted, prev_kvs: bodies(&deleted.prev_kvs) })
+        }
         Format::Fields => {
             let fields = Fields::of(header).value("Deleted", deleted.deleted);
             deleted.prev_kvs.iter().fold(fields, |fields, kv| fields.key_value("Prev", kv)).print();

@@ -1,11 +1,11 @@
 //! `lease`: creates, renews, lists and revokes leases.
 
-use super::cluster::{Cluster, Connection, within};
-use super::failed;
+use super::cluster::{Cluster, Connection};
 use super::key_args::LeaseCommand;
-use super::print::{Fields, Format, Header, HeaderOnly, json, outln, output};
+use super::print::{Fields, Format, Header, HeaderOnly, json, outln};
 use super::request_error::RequestError;
-use pintle_command::failure::Failure;
+use pintle_command::failure::{Failure, failed};
+use pintle_command::terminal::output;
 use pintle_meta::base64;
 use pintle_wire::etcdserverpb::{
     LeaseGrantRequest, LeaseKeepAliveRequest, LeaseLeasesRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest,
@@ -14,7 +14,7 @@ use serde::Serialize;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// New lease, as in etcdctl's JSON output.
+/// Granted or renewed lease, as in etcdctl's JSON output.
 #[derive(Debug, Serialize)]
 struct Granted {
     #[serde(flatten)]
@@ -23,18 +23,9 @@ struct Granted {
     id: i64,
     #[serde(rename = "TTL")]
     ttl: i64,
-    #[serde(rename = "Error")]
-    error: String,
-}
-
-#[derive(Debug, Serialize)]
-struct KeptAlive {
-    #[serde(flatten)]
-    header: Header,
-    #[serde(rename = "ID")]
-    id: i64,
-    #[serde(rename = "TTL")]
-    ttl: i64,
+    /// A renewal has no such field.
+    #[serde(rename = "Error", skip_serializing_if = "Option::is_none")]
+    error: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -75,13 +66,13 @@ pub(super) async fn run(cluster: &Cluster, command: LeaseCommand, format: Format
 
 async fn grant(mut connection: Connection, ttl: i64, format: Format) -> Result<(), Failure> {
     let request = LeaseGrantRequest { ttl, id: 0 };
-    let granted = within(connection.timeout(), connection.lease.lease_grant(request)).await;
-    let granted = granted.map_err(|error| connection.failure(&error))?;
+    let granted = connection.call(async |member| member.lease.lease_grant(request).await).await?;
+
     let header = Header::of(granted.header.as_ref());
     let id = granted.id;
     let ttl = granted.ttl;
     match format {
-        Format::Json => json(&Granted { header, id, ttl, error: granted.error }),
+        Format::Json => json(&Granted { header, id, ttl, error: Some(granted.error) }),
         Format::Fields => Fields::of(header).value("ID", id).value("TTL", ttl).print(),
         Format::Simple | Format::Table => outln!("lease {id:016x} granted with TTL({ttl}s)"),
     }
@@ -89,9 +80,9 @@ async fn grant(mut connection: Connection, ttl: i64, format: Format) -> Result<(
 }
 
 async fn revoke(mut connection: Connection, id: i64, format: Format) -> Result<(), Failure> {
-    let revoked =
-        within(connection.timeout(), connection.lease.lease_revoke(LeaseRevokeRequest { id })).await;
-    let revoked = revoked.map_err(|error| connection.failure(&error))?;
+    let request = LeaseRevokeRequest { id };
+    let revoked = connection.call(async |member| member.lease.lease_revoke(request).await).await?;
+
     let header = Header::of(revoked.header.as_ref());
     match format {
         Format::Json => json(&HeaderOnly { header }),
@@ -108,15 +99,15 @@ async fn time_to_live(
     format: Format,
 ) -> Result<(), Failure> {
     let request = LeaseTimeToLiveRequest { id, keys };
-    let found = within(connection.timeout(), connection.lease.lease_time_to_live(request)).await;
-    let found = found.map_err(|error| connection.failure(&error))?;
+    let found = connection.call(async |member| member.lease.lease_time_to_live(request).await).await?;
+
     let header = Header::of(found.header.as_ref());
     let ttl = found.ttl;
     let granted_ttl = found.granted_ttl;
     match format {
         Format::Json => {
-            let keys = Some(found.keys).filter(|keys| !keys.is_empty());
-            let keys = keys.map(|keys| keys.iter().map(|key| base64::encode(key)).collect());
+            let encoded: Vec<String> = found.keys.iter().map(|key| base64::encode(key)).collect();
+            let keys = if encoded.is_empty() { None } else { Some(encoded) };
             json(&TimeToLive { header, id, ttl, granted_ttl, keys });
         }
         Format::Fields => {
@@ -136,8 +127,9 @@ async fn time_to_live(
 }
 
 async fn list(mut connection: Connection, format: Format) -> Result<(), Failure> {
-    let listed = within(connection.timeout(), connection.lease.lease_leases(LeaseLeasesRequest {})).await;
-    let listed = listed.map_err(|error| connection.failure(&error))?;
+    let listed =
+        connection.call(async |member| member.lease.lease_leases(LeaseLeasesRequest {}).await).await?;
+
     let header = Header::of(listed.header.as_ref());
     let ids = listed.leases.iter().map(|lease| lease.id);
     match format {
@@ -155,19 +147,21 @@ async fn list(mut connection: Connection, format: Format) -> Result<(), Failure>
 async fn keep_alive(mut connection: Connection, id: i64, once: bool, format: Format) -> Result<(), Failure> {
     loop {
         let requests = futures_util::stream::iter([LeaseKeepAliveRequest { id }]);
-        let renewed = within(connection.timeout(), connection.lease.lease_keep_alive(requests)).await;
-        let mut renewed = renewed.map_err(|error| connection.failure(&error))?;
+        let mut renewed =
+            connection.call(async |member| member.lease.lease_keep_alive(requests).await).await?;
         let response = renewed.message().await.map_err(|status| connection.failure(&status.into()))?;
         let Some(response) = response else {
             return Err(connection.failure(&RequestError::Response("no response".to_owned())));
         };
+
         let header = Header::of(response.header.as_ref());
         let ttl = response.ttl;
         if ttl <= 0 {
             return Err(failed(format!("lease {id:016x} expired or revoked")));
         }
+
         match format {
-            Format::Json => json(&KeptAlive { header, id, ttl }),
+            Format::Json => json(&Granted { header, id, ttl, error: None }),
             Format::Fields => Fields::of(header).value("ID", id).value("TTL", ttl).print(),
             Format::Simple | Format::Table => {
                 let is_open = output(format!("lease {id:016x} keepalived with TTL({ttl})\n").as_bytes())?;
@@ -176,6 +170,7 @@ async fn keep_alive(mut connection: Connection, id: i64, once: bool, format: For
                 }
             }
         }
+
         if once {
             return Ok(());
         }

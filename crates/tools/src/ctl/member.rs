@@ -1,7 +1,7 @@
 //! `member`: lists and changes the members of the cluster.
 
 use super::args::{MemberAddArgs, MemberUpdateArgs};
-use super::cluster::{Cluster, WithoutQuorum, within};
+use super::cluster::{Cluster, WithoutQuorum};
 use super::print::{Fields, Format, Header, Table, json, outln};
 use pintle_command::failure::Failure;
 use pintle_wire::etcdserverpb::{
@@ -36,6 +36,7 @@ struct MemberBody {
 pub(super) async fn list(cluster: &Cluster, format: Format) -> Result<(), Failure> {
     let mut connection = cluster.connect_any().await?;
     let listed = connection.member_list(WithoutQuorum::Fail).await?;
+
     if format == Format::Json {
         json(&members(listed.header.as_ref(), None, listed.members));
         return Ok(());
@@ -44,6 +45,7 @@ pub(super) async fn list(cluster: &Cluster, format: Format) -> Result<(), Failur
         fields(listed.header.as_ref(), &listed.members).print();
         return Ok(());
     }
+
     let mut table = Table::new(&["ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"]);
     for member in listed.members {
         // A member publishes its name when it starts.
@@ -65,8 +67,8 @@ pub(super) async fn list(cluster: &Cluster, format: Format) -> Result<(), Failur
 pub(super) async fn add(cluster: &Cluster, args: &MemberAddArgs, format: Format) -> Result<(), Failure> {
     let mut connection = cluster.connect_any().await?;
     let request = MemberAddRequest { peer_ur_ls: args.peer_urls.clone(), is_learner: args.learner };
-    let added = within(connection.timeout(), connection.cluster.member_add(request)).await;
-    let added = added.map_err(|error| connection.failure(&error))?;
+    let added = connection.call(async |member| member.cluster.member_add(request).await).await?;
+
     if format == Format::Json {
         json(&members(added.header.as_ref(), added.member, added.members));
         return Ok(());
@@ -75,8 +77,10 @@ pub(super) async fn add(cluster: &Cluster, args: &MemberAddArgs, format: Format)
         fields(added.header.as_ref(), added.member.as_slice()).print();
         return Ok(());
     }
+
     let id = added.member.as_ref().map_or(0, |member| member.id);
     outln!("Member {id:16x} added to cluster {:16x}\n", cluster_of(added.header.as_ref()));
+
     let urls = args.peer_urls.join(",");
     let initial = initial_cluster(&added.members, id, &args.name);
     let name = &args.name;
@@ -84,6 +88,7 @@ pub(super) async fn add(cluster: &Cluster, args: &MemberAddArgs, format: Format)
     outln!("ETCD_INITIAL_CLUSTER={initial:?}");
     outln!("ETCD_INITIAL_ADVERTISE_PEER_URLS={urls:?}");
     outln!("ETCD_INITIAL_CLUSTER_STATE=\"existing\"\n");
+
     outln!("Start it with an empty data directory and its client URLs:");
     outln!("  pintle storage --name {name} --data-dir DIRECTORY --initial-cluster-state existing \\");
     outln!("      --initial-cluster {initial} \\");
@@ -98,10 +103,9 @@ pub(super) async fn add(cluster: &Cluster, args: &MemberAddArgs, format: Format)
 /// Removes a member.
 pub(super) async fn remove(cluster: &Cluster, id: u64, format: Format) -> Result<(), Failure> {
     let mut connection = cluster.connect_any().await?;
-    let removed =
-        within(connection.timeout(), connection.cluster.member_remove(MemberRemoveRequest { id })).await;
-    let removed = removed.map_err(|error| connection.failure(&error))?;
-    changed("removed from", id, removed.header.as_ref(), removed.members, format);
+    let request = MemberRemoveRequest { id };
+    let removed = connection.call(async |member| member.cluster.member_remove(request).await).await?;
+    print_change("removed from", id, removed.header.as_ref(), removed.members, format);
     Ok(())
 }
 
@@ -113,27 +117,31 @@ pub(super) async fn update(
 ) -> Result<(), Failure> {
     let mut connection = cluster.connect_any().await?;
     let request = MemberUpdateRequest { id: args.id, peer_ur_ls: args.peer_urls.clone() };
-    let updated = within(connection.timeout(), connection.cluster.member_update(request)).await;
-    let updated = updated.map_err(|error| connection.failure(&error))?;
-    changed("updated in", args.id, updated.header.as_ref(), updated.members, format);
+    let updated = connection.call(async |member| member.cluster.member_update(request).await).await?;
+    print_change("updated in", args.id, updated.header.as_ref(), updated.members, format);
     Ok(())
 }
 
 /// Promotes a learner to a voting member.
 pub(super) async fn promote(cluster: &Cluster, id: u64, format: Format) -> Result<(), Failure> {
     let mut connection = cluster.connect_any().await?;
-    let promoted =
-        within(connection.timeout(), connection.cluster.member_promote(MemberPromoteRequest { id })).await;
-    let promoted = promoted.map_err(|error| connection.failure(&error))?;
-    changed("promoted in", id, promoted.header.as_ref(), promoted.members, format);
+    let request = MemberPromoteRequest { id };
+    let promoted = connection.call(async |member| member.cluster.member_promote(request).await).await?;
+    print_change("promoted in", id, promoted.header.as_ref(), promoted.members, format);
     Ok(())
 }
 
-fn changed(how: &str, id: u64, header: Option<&ResponseHeader>, now: Vec<Member>, format: Format) {
+fn print_change(
+    change: &str,
+    id: u64,
+    header: Option<&ResponseHeader>,
+    current: Vec<Member>,
+    format: Format,
+) {
     match format {
-        Format::Json => json(&members(header, None, now)),
-        Format::Fields => fields(header, &now).print(),
-        _ => outln!("Member {id:16x} {how} cluster {:16x}", cluster_of(header)),
+        Format::Json => json(&members(header, None, current)),
+        Format::Fields => fields(header, &current).print(),
+        _ => outln!("Member {id:16x} {change} cluster {:16x}", cluster_of(header)),
     }
 }
 
@@ -149,11 +157,14 @@ fn fields(header: Option<&ResponseHeader>, members: &[Member]) -> Fields {
 
 /// Value of `--initial-cluster` for a new member. Unstarted members have no name and are omitted.
 fn initial_cluster(members: &[Member], new: u64, name: &str) -> String {
-    let named = members.iter().flat_map(|member| {
+    let mut entries = Vec::new();
+    for member in members {
         let name = if member.id == new { name } else { &member.name };
-        member.peer_ur_ls.iter().filter(move |_| !name.is_empty()).map(move |url| format!("{name}={url}"))
-    });
-    named.collect::<Vec<_>>().join(",")
+        if !name.is_empty() {
+            entries.extend(member.peer_ur_ls.iter().map(|url| format!("{name}={url}")));
+        }
+    }
+    entries.join(",")
 }
 
 fn cluster_of(header: Option<&ResponseHeader>) -> u64 {

@@ -67,22 +67,22 @@ pub fn run(args: &CtlArgs, renew: RenewCertificates) -> Result<(), Failure> {
 fn dispatch(args: &CtlArgs, renew: RenewCertificates) -> Result<(), Failure> {
     let format = args.write_out;
     match &args.command {
-        // Commands on local files need no connection.
         CtlCommand::Version => {
             let api = ETCD_VERSION.rsplit_once('.').map_or(ETCD_VERSION, |(api, _)| api);
             print::outln!("etcdctl version: {ETCD_VERSION}\nAPI version: {api}");
             Ok(())
         }
         CtlCommand::MoveResources(moved) => {
-            runtime::block_on_multi_thread(move_resources::run(&args.reach, moved))
+            runtime::block_on_multi_thread(move_resources::run(&args.connection, moved))
         }
+        // Commands on local files need no connection.
         CtlCommand::Check(args) => check::run(args, format),
         CtlCommand::Certs(args) => certs::run(args, format, renew),
         CtlCommand::Snapshot(SnapshotCommand::Status(args)) => snapshot::status(args, format),
         CtlCommand::Snapshot(SnapshotCommand::Restore(args)) => snapshot::restore(args, format),
         CtlCommand::Snapshot(SnapshotCommand::Export(args)) => export::run(args, format),
         command => {
-            let cluster = Cluster::of(&args.reach)?;
+            let cluster = Cluster::of(&args.connection)?;
             runtime::block_on_multi_thread(run_command(&cluster, command, format, args.hex))
         }
     }
@@ -105,8 +105,6 @@ async fn run_command(
         CtlCommand::Member(MemberCommand::Remove { id }) => member::remove(cluster, *id, format).await,
         CtlCommand::Member(MemberCommand::Update(args)) => member::update(cluster, args, format).await,
         CtlCommand::Member(MemberCommand::Promote { id }) => member::promote(cluster, *id, format).await,
-        // It has clients of its own.
-        CtlCommand::MoveResources(_) => Ok(()),
         CtlCommand::MoveLeader { id } => move_leader::move_leader(cluster, *id, format).await,
         CtlCommand::Get(args) => keys::get(cluster, args, format, hex).await,
         CtlCommand::Put(args) => keys::put(cluster, args, format, hex).await,
@@ -119,10 +117,11 @@ async fn run_command(
         CtlCommand::Alarm(AlarmCommand::List) => alarm::list(cluster, format).await,
         CtlCommand::Alarm(AlarmCommand::Disarm) => alarm::disarm(cluster, format).await,
         CtlCommand::Defrag(args) => defrag::defrag(cluster, *args).await,
-        CtlCommand::Snapshot(_) | CtlCommand::Check(_) | CtlCommand::Certs(_) | CtlCommand::Version => Ok(()),
+        // `dispatch` runs these.
+        CtlCommand::MoveResources(_)
+        | CtlCommand::Snapshot(_)
+        | CtlCommand::Check(_)
+        | CtlCommand::Certs(_)
+        | CtlCommand::Version => Ok(()),
     }
-}
-
-fn failed(error: impl std::fmt::Display) -> Failure {
-    Failure::Other(error.to_string())
 }

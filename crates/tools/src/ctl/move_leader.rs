@@ -1,7 +1,6 @@
 //! `move-leader`: transfers leadership to another member.
 
 use super::cluster::{Cluster, Connection, WithoutQuorum, within};
-use super::failed;
 use super::print::{Fields, Format, Header, HeaderOnly, json, outln};
 use pintle_command::failure::Failure;
 use pintle_wire::etcdserverpb::{MoveLeaderRequest, StatusRequest};
@@ -9,18 +8,17 @@ use pintle_wire::etcdserverpb::{MoveLeaderRequest, StatusRequest};
 /// Transfers leadership to a member. Only the leader accepts the request, so it is looked up first.
 pub(super) async fn move_leader(cluster: &Cluster, to: u64, format: Format) -> Result<(), Failure> {
     let (mut connection, leader) = leader(cluster).await?;
-    let moved =
-        within(connection.timeout(), connection.maintenance.move_leader(MoveLeaderRequest { target_id: to }))
-            .await;
+    let request = MoveLeaderRequest { target_id: to };
+    let moved = within(connection.timeout(), connection.maintenance.move_leader(request)).await;
     let moved = moved.map_err(|error| {
-        failed(format!(
-            "{}: {error}\nhelp: `pintle ctl member list` shows the voting members",
-            connection.endpoint
-        ))
+        let problem = format!("{}: {error}", connection.endpoint);
+        Failure::with_help(problem, "`pintle ctl member list` shows the voting members")
     })?;
+
+    let header = Header::of(moved.header.as_ref());
     match format {
-        Format::Json => json(&HeaderOnly { header: Header::of(moved.header.as_ref()) }),
-        Format::Fields => Fields::of(Header::of(moved.header.as_ref())).print(),
+        Format::Json => json(&HeaderOnly { header }),
+        Format::Fields => Fields::of(header).print(),
         _ => outln!("Leadership transferred from {leader:x} to {to:x}"),
     }
     Ok(())
@@ -38,7 +36,7 @@ async fn leader(cluster: &Cluster) -> Result<(Connection, u64), Failure> {
             }
         }
     }
-    Err(failed(
-        "no leader found\nhelp: `pintle ctl endpoint health --cluster` shows the state of the members",
-    ))
+
+    let help = "`pintle ctl endpoint health --cluster` shows the state of the members";
+    Err(Failure::with_help("no leader found", help))
 }

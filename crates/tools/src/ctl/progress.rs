@@ -1,6 +1,7 @@
 //! Progress bar on standard error, if that is a terminal.
 
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::ProgressBar;
+use pintle_command::terminal::progress_bar;
 use pintle_raftstore::backup::Stage;
 
 /// Progress bar that is removed when dropped.
@@ -12,13 +13,8 @@ pub(super) struct Progress {
 impl Progress {
     /// Creates a hidden bar, which appears with the first progress.
     pub(super) fn new() -> Progress {
-        let bar = ProgressBar::new(0);
-        if let Ok(style) =
-            ProgressStyle::with_template("{msg:10} [{bar:40}] {bytes}/{total_bytes} {bytes_per_sec} {eta}")
-        {
-            bar.set_style(style.progress_chars("=> "));
-        }
-        Progress { bar, stage: "" }
+        let template = "{msg:10} [{bar:40}] {bytes}/{total_bytes} {bytes_per_sec} {eta}";
+        Progress { bar: progress_bar(template, "", 0), stage: "" }
     }
 
     /// Shows the number of processed bytes out of `total`.
@@ -28,11 +24,12 @@ impl Progress {
             self.bar.reset();
             self.bar.set_message(stage);
         }
+
         self.bar.set_length(total);
         self.bar.set_position(done);
     }
 
-    /// Same as [`Bar::show`], for operations on backups.
+    /// Same as [`Progress::show`], for operations on backups.
     pub(super) fn show_stage(&mut self, stage: Stage, done: u64, total: u64) {
         let name = match stage {
             Stage::Hashing => "hashing",
@@ -44,8 +41,8 @@ impl Progress {
     }
 }
 
-impl Drop for Progress {
-    fn drop(&mut self) {
-        self.bar.finish_and_clear();
-    }
+/// Callback for an operation on a backup, with a bar of its own.
+pub(super) fn of_stages() -> impl FnMut(Stage, u64, u64) {
+    let mut progress = Progress::new();
+    move |stage, done, total| progress.show_stage(stage, done, total)
 }

@@ -5,9 +5,9 @@
 
 use super::cluster::Cluster;
 use super::print::outln;
-use super::{failed, snapshot};
+use super::snapshot;
 use pintle_command::clock;
-use pintle_command::failure::Failure;
+use pintle_command::failure::{Failure, failed};
 use pintle_command::pki::make_directory;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::path::{Path, PathBuf};
@@ -54,7 +54,7 @@ pub(super) async fn run(cluster: &Cluster, args: &SnapshotRotateArgs) -> Result<
 
     // The new backup stays also if the clock has gone back.
     let earlier = names.iter().filter(|name| revision_of(name).is_some() && **name != new);
-    // The revision of a cluster never decreases. If it was lost and began again without data, these are all that is left.
+    // The revision of a cluster never decreases. If it was lost and began again without data, only these are left.
     let (ahead, mut rotated): (Vec<_>, Vec<_>) = earlier.partition(|name| revision_of(name) > Some(revision));
     for name in ahead {
         take_out_of_rotation(directory, name, revision)?;

@@ -68,13 +68,14 @@ mod tests {
     #[test]
     fn directory_is_private_and_removed_on_drop() {
         let parent = std::env::temp_dir();
-        let one = ScratchDir::make(&parent).unwrap();
-        let other = ScratchDir::make(&parent).unwrap();
-        assert_ne!(one.path(), other.path());
-        assert_eq!(fs::metadata(one.path()).unwrap().permissions().mode() & 0o777, 0o700);
-        fs::write(one.path().join("copy"), "secret").unwrap();
-        let path = one.path().to_owned();
-        drop(one);
-        assert!(!path.exists() && other.path().exists());
+        let first = ScratchDir::make(&parent).unwrap();
+        let second = ScratchDir::make(&parent).unwrap();
+        assert_ne!(first.path(), second.path());
+        assert_eq!(fs::metadata(first.path()).unwrap().permissions().mode() & 0o777, 0o700);
+
+        fs::write(first.path().join("copy"), "secret").unwrap();
+        let path = first.path().to_owned();
+        drop(first);
+        assert!(!path.exists() && second.path().exists());
     }
 }

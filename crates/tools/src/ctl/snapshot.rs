@@ -2,11 +2,10 @@
 
 use super::args::{SnapshotRestoreArgs, SnapshotStatusArgs};
 use super::cluster::{Cluster, Connection};
-use super::failed;
 use super::print::{Fields, Format, Table, bytes, json, outln};
-use super::progress::Progress;
+use super::progress::{self, Progress};
 use futures_util::StreamExt;
-use pintle_command::failure::Failure;
+use pintle_command::failure::{Failure, failed};
 use pintle_command::initial_cluster::initial_members;
 use pintle_command::pki::create_private;
 use pintle_command::signals::Signals;
@@ -41,11 +40,9 @@ pub(super) async fn save(cluster: &Cluster, file: &Path) -> Result<(), Failure> 
 
 /// Saves a backup of this member. The file gets its name only when it is complete, verified and synced.
 pub(super) async fn save_from(connection: Connection, file: &Path) -> Result<(), Failure> {
-    let mut part = file.as_os_str().to_owned();
-    part.push(".part");
-    let part = PathBuf::from(part);
-    let mut signals =
-        Signals::new().map_err(|source| Failure::System { what: "can't wait for signals", source })?;
+    let part = part_path(file);
+    let mut signals = Signals::new()?;
+
     let saved = tokio::select! {
         saved = save_as(connection, &part, file) => saved,
         () = signals.next() => Err(failed("interrupted; nothing was saved")),
@@ -57,10 +54,18 @@ pub(super) async fn save_from(connection: Connection, file: &Path) -> Result<(),
     saved
 }
 
+/// Name of a file until it is complete.
+pub(super) fn part_path(file: &Path) -> PathBuf {
+    let mut part = file.as_os_str().to_owned();
+    part.push(".part");
+    part.into()
+}
+
 async fn save_as(connection: Connection, part: &Path, file: &Path) -> Result<(), Failure> {
     let mut progress = Progress::new();
     let endpoint = connection.endpoint.clone();
     let version = receive(connection, part, &mut progress).await?;
+
     let path = part.to_owned();
     let verified = tokio::task::spawn_blocking(move || {
         backup::status(&path, &mut |stage, done, total| progress.show_stage(stage, done, total))
@@ -81,11 +86,13 @@ async fn save_as(connection: Connection, part: &Path, file: &Path) -> Result<(),
     }
 
     fs::rename(part, file).map_err(|error| unwritable(file, &error))?;
+    // The new name is only durable once its directory is synced.
     let directory =
         file.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."));
     fs::File::open(directory)
         .and_then(|directory| directory.sync_all())
         .map_err(|error| unwritable(directory, &error))?;
+
     outln!("Snapshot saved at {}", file.display());
     outln!("Server version {version}");
     Ok(())
@@ -102,9 +109,11 @@ async fn receive(
     let response = timeout(SILENCE_MAX, connection.maintenance.snapshot(SnapshotRequest {})).await;
     let mut stream =
         response.map_err(|_| silent())?.map_err(|status| connection.failure(&status.into()))?.into_inner();
+
     // Private, because it contains all Secrets.
     let file = create_private(part).map_err(|error| unwritable(part, &error))?;
     let mut file = tokio::fs::File::from_std(file);
+
     let mut received = 0;
     let mut version = String::new();
     while let Some(response) = timeout(SILENCE_MAX, stream.next()).await.map_err(|_| silent())? {
@@ -114,11 +123,12 @@ async fn receive(
         version = response.version;
         progress.show("saving", received, received.saturating_add(response.remaining_bytes));
     }
+
     file.sync_all().await.map_err(|error| unwritable(part, &error))?;
     Ok(version)
 }
 
-fn unwritable(path: &Path, error: &std::io::Error) -> Failure {
+pub(super) fn unwritable(path: &Path, error: &std::io::Error) -> Failure {
     Failure::file(path, error, "choose a file in a writable directory with enough free space")
 }
 
@@ -144,13 +154,10 @@ struct Contents {
 
 /// Verifies a backup, and prints its status.
 pub(super) fn status(args: &SnapshotStatusArgs, format: Format) -> Result<(), Failure> {
-    let mut progress = Progress::new();
-    let status =
-        backup::status(&args.file, &mut |stage, done, total| progress.show_stage(stage, done, total));
-    drop(progress);
-    let Status { hash, revision, compacted, keys, records, leases, size, hashed, position, .. } =
-        *status.as_ref().map_err(|error| failed(error.to_string()))?;
-    let status = status.map_err(failed)?;
+    let status = backup::status(&args.file, &mut progress::of_stages()).map_err(failed)?;
+    let Status { hash, revision, compacted, keys, records, leases, size, hashed, position, .. } = status;
+    let (raft_term, raft_index) = position;
+
     if !hashed {
         warn_of_missing_hash(&args.file);
     }
@@ -167,8 +174,8 @@ pub(super) fn status(args: &SnapshotStatusArgs, format: Format) -> Result<(), Fa
             compact_revision: compacted,
             records,
             leases,
-            raft_term: position.0,
-            raft_index: position.1,
+            raft_term,
+            raft_index,
             cluster_version: status.cluster_version,
             members,
             hashed,
@@ -180,6 +187,7 @@ pub(super) fn status(args: &SnapshotStatusArgs, format: Format) -> Result<(), Fa
         fields.value("Keys", keys).value("Size", size).text("Version", STORAGE_VERSION).print();
         return Ok(());
     }
+
     let mut table = Table::new(&[
         "hash",
         "revision",
@@ -200,8 +208,8 @@ pub(super) fn status(args: &SnapshotStatusArgs, format: Format) -> Result<(), Fa
         STORAGE_VERSION.to_owned(),
         compacted.to_string(),
         leases.to_string(),
-        position.0.to_string(),
-        position.1.to_string(),
+        raft_term.to_string(),
+        raft_index.to_string(),
         members.into_keys().collect::<Vec<_>>().join(" "),
     ]);
     table.print(format);
@@ -238,7 +246,7 @@ pub(super) fn restore(args: &SnapshotRestoreArgs, format: Format) -> Result<(), 
         &args.initial_advertise_peer_urls,
         args.initial_cluster.as_deref().unwrap_or_default(),
     )?;
-    let what = RestoreOptions {
+    let options = RestoreOptions {
         backup: args.file.clone(),
         directory: args.data_dir.clone(),
         name: args.name.clone(),
@@ -248,10 +256,9 @@ pub(super) fn restore(args: &SnapshotRestoreArgs, format: Format) -> Result<(), 
         mark_compacted: args.mark_compacted,
         discard_auth: args.discard_auth,
     };
-    let mut progress = Progress::new();
-    let restored = backup::restore(&what, &mut |stage, done, total| progress.show_stage(stage, done, total));
-    drop(progress);
-    let restored = restored.map_err(failed)?;
+
+    let restored = backup::restore(&options, &mut progress::of_stages()).map_err(failed)?;
+
     if !restored.hashed {
         warn_of_missing_hash(&args.file);
     }
@@ -277,12 +284,12 @@ pub(super) fn restore(args: &SnapshotRestoreArgs, format: Format) -> Result<(), 
             leases: restored.leases,
         });
     } else {
-        say(args, &restored);
+        print_instructions(args, &restored);
     }
     Ok(())
 }
 
-fn say(args: &SnapshotRestoreArgs, restored: &Restored) {
+fn print_instructions(args: &SnapshotRestoreArgs, restored: &Restored) {
     let Restored { identity, revision, compacted, backed_up, records, leases, .. } = restored;
     let directory = args.data_dir.display();
     outln!(
@@ -297,6 +304,7 @@ fn say(args: &SnapshotRestoreArgs, restored: &Restored) {
         outln!("Revision {revision}, not increased: restart clients that have seen later revisions");
     }
     outln!("{records} keys and revisions of keys, {leases} leases\n");
+
     let urls = args.initial_advertise_peer_urls.join(",");
     outln!("Start it as follows, and all other members accordingly:");
     outln!("  pintle storage --name {} --data-dir {directory} \\", args.name);

@@ -1,15 +1,16 @@
 //! `watch`: prints changes of keys until it is interrupted.
 
 use super::cluster::Cluster;
-use super::failed;
 use super::key_args::WatchArgs;
-use super::print::{Fields, Format, Header, KeyValueBody, SimpleFormat, json, output};
+use super::print::{Fields, Format, Header, KeyValueBody, SimpleFormat, json};
 use super::request_error::RequestError;
-use pintle_command::failure::Failure;
+use futures_util::{StreamExt, stream};
+use pintle_command::failure::{Failure, failed};
+use pintle_command::terminal::output;
 use pintle_wire::etcdserverpb::watch_request::RequestUnion;
 use pintle_wire::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
+use pintle_wire::mvccpb::Event;
 use pintle_wire::mvccpb::event::EventType;
-use pintle_wire::mvccpb::{Event, KeyValue};
 use serde::Serialize;
 
 /// Reason for the end of a watch, which members do not send with the compacted revision.
@@ -44,6 +45,7 @@ pub(super) async fn watch(
     hex: bool,
 ) -> Result<(), Failure> {
     format.check_not_table()?;
+
     let (key, range_end) = args.keys.range().to_etcd();
     let create = WatchCreateRequest {
         key,
@@ -53,17 +55,18 @@ pub(super) async fn watch(
         ..WatchCreateRequest::default()
     };
     let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+
     let mut connection = cluster.connect_any().await?;
     // The member ends the watch when the requests end.
-    let requests =
-        futures_util::StreamExt::chain(futures_util::stream::iter([create]), futures_util::stream::pending());
+    let requests = stream::iter([create]).chain(stream::pending());
+    let opened = connection.watch.watch(requests).await;
+    let mut responses = opened.map_err(|status| connection.failure(&status.into()))?.into_inner();
+
     let mut next = args.rev;
     let ended = |next: i64, why: &str| {
         let help = if next > 0 { format!("\nhelp: continue with --rev={next}") } else { String::new() };
         failed(format!("the watch ended: {why}{help}"))
     };
-    let opened = connection.watch.watch(requests).await;
-    let mut responses = opened.map_err(|status| connection.failure(&status.into()))?.into_inner();
     loop {
         let response = match responses.message().await {
             Ok(Some(response)) => response,
@@ -78,6 +81,7 @@ pub(super) async fn watch(
                 }
             });
         }
+
         if response.events.is_empty() {
             continue;
         }
@@ -114,8 +118,9 @@ fn print(response: &WatchResponse, format: Format, hex: bool) -> Result<bool, Fa
             let mut out = Vec::new();
             for event in &response.events {
                 out.extend(format!("{}\n", event.r#type().as_str_name()).bytes());
-                let both: [&Option<KeyValue>; 2] = [&event.prev_kv, &event.kv];
-                both.into_iter().flatten().for_each(|kv| simple.append(kv, &mut out));
+                for kv in event.prev_kv.iter().chain(&event.kv) {
+                    simple.append(kv, &mut out);
+                }
             }
             return output(&out);
         }

@@ -3,8 +3,8 @@
 use super::{EncryptionArgs, EncryptionFailure};
 use crate::api_client::{ApiClient, ApiError};
 use http::{Method, Request, StatusCode};
-use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use pintle_command::terminal::progress_bar;
 use pintle_encryption::{Inventory, InventoryPage, ScanAction};
 use std::time::Duration;
 use tokio::time::sleep;
@@ -33,12 +33,15 @@ impl Client {
 
     /// The sum of all pages.
     pub(super) async fn scan(&mut self, action: ScanAction) -> Result<Inventory, EncryptionFailure> {
-        let bar = progress_bar(action);
+        let stage = if action == ScanAction::Rewrite { "rewriting" } else { "counting" };
+        let bar = progress_bar("{msg:10} [{bar:40}] {pos}/{len} keys {eta}", stage, 0);
+
         let mut inventory = Inventory::default();
         let mut token = None;
         loop {
             let page = self.page_with_retries(action, token.as_deref()).await?;
-            if *self.config_hash.get_or_insert_with(|| page.config_hash.clone()) != page.config_hash {
+            let first_hash = self.config_hash.get_or_insert_with(|| page.config_hash.clone());
+            if *first_hash != page.config_hash {
                 return Err(EncryptionFailure::ConfigChanged);
             }
 
@@ -98,13 +101,4 @@ fn request(action: ScanAction, token: Option<&str>) -> http::request::Builder {
         None => PATH.to_owned(),
     };
     Request::builder().method(method).uri(path)
-}
-
-fn progress_bar(action: ScanAction) -> ProgressBar {
-    let stage = if action == ScanAction::Rewrite { "rewriting" } else { "counting" };
-    let style = ProgressStyle::with_template("{msg:10} [{bar:40}] {pos}/{len} keys {eta}")
-        .unwrap_or_else(|_| ProgressStyle::default_bar());
-
-    let bar = ProgressBar::new(0).with_style(style.progress_chars("=> "));
-    bar.with_message(stage).with_finish(ProgressFinish::AndClear)
 }

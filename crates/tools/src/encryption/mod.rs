@@ -106,10 +106,12 @@ async fn run_command(args: &EncryptionArgs) -> Result<(), Failure> {
     if unreadable > 0 {
         return Err(EncryptionFailure::Unreadable(unreadable).into());
     }
+
     let unknown = inventory.total(ValueState::Unknown);
     if unknown > 0 {
         return Err(EncryptionFailure::Unknown(unknown).into());
     }
+
     let stale = inventory.total(ValueState::Stale);
     if is_rewrite && stale > 0 {
         return Err(EncryptionFailure::Stale(stale).into());

@@ -8,11 +8,13 @@ pub(super) fn rewrite(inventory: &Inventory) -> String {
 }
 
 pub(super) fn status(config_hash: &str, inventory: &Inventory) -> String {
-    let mut parts = vec![if config_hash.is_empty() {
+    let configuration = if config_hash.is_empty() {
         "The API server has no --encryption-provider-config, and encrypts nothing.\n".to_owned()
     } else {
         format!("Configuration: {config_hash}\n")
-    }];
+    };
+
+    let mut parts = vec![configuration];
     if !inventory.counts.is_empty() {
         parts.push(table(inventory));
     }
@@ -31,13 +33,8 @@ fn table(inventory: &Inventory) -> String {
     for count in &inventory.counts {
         let key = if count.key.name.is_empty() { "<none>" } else { &count.key.name };
         let values = count.values.to_string();
-        let cells = [
-            count.resource.as_str(),
-            count.key.provider.as_str(),
-            key,
-            count.state.as_str(),
-            values.as_str(),
-        ];
+        let cells: [&str; 5] =
+            [&count.resource, count.key.provider.as_str(), key, count.state.as_str(), &values];
         rows.push(cells.map(str::to_owned).to_vec());
     }
 

@@ -5,8 +5,9 @@ use super::*;
 use std::fs;
 use std::path::Path;
 
+/// Not `json!`, because `name` may have escapes that must stay.
 fn json(name: &str) -> String {
-    format!(r#"{{"apiVersion":"v1","kind":"A","metadata":{{"name":"{name}"}}}}"#)
+    r#"{"apiVersion":"v1","kind":"A","metadata":{"name":"NAME"}}"#.replace("NAME", name)
 }
 
 fn yaml(name: &str) -> String {
@@ -92,7 +93,7 @@ fn errors_have_the_line_in_the_file() {
     assert!(error("[{}]").starts_with("f:1: expected an object"));
     assert!(error("\n\n\n---\na: b\n c: d\n").contains("line 6"));
 
-    let error = error(&format!("{}\n{{\"a\": 1\n\"b\": 2}}", json("a")));
+    let error = error(&(json("a") + "\n{\"a\": 1\n\"b\": 2}"));
     assert!(error.contains("json: expected `,` or `}` at line 3"), "{error}");
 }
 
@@ -110,25 +111,25 @@ fn urls_are_named_without_secrets() {
 
 #[test]
 fn kustomization_of_another_api_group_is_a_manifest() {
-    let top = std::env::temp_dir().join(format!("pintle-flux-{}", std::process::id()));
+    let directory = tempfile::tempdir().unwrap();
+    let top = directory.path();
     let file = top.join("kustomization.yaml");
     let text = "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\nmetadata: {name: apps}";
-    fs::create_dir_all(&top).unwrap();
     fs::write(&file, text).unwrap();
     fs::write(top.join("kustomization.old.yaml"), "resources: []").unwrap();
 
-    for source in [file, top.clone()] {
+    for source in [file, top.to_owned()] {
         let manifests = read(&[source]).unwrap();
 
         let names: Vec<&str> = manifests.iter().map(|manifest| manifest.object.name()).collect();
         assert_eq!(names, ["apps"]);
     }
-    fs::remove_dir_all(&top).unwrap();
 }
 
 #[test]
 fn arguments_are_directories_patterns_and_lists() {
-    let top = std::env::temp_dir().join(format!("pintle-manifests-{}", std::process::id()));
+    let directory = tempfile::tempdir().unwrap();
+    let top = directory.path();
     fs::create_dir_all(top.join("below")).unwrap();
     for (file, name) in
         [("a.yaml", "a"), ("b,[1].yml", "b"), ("below/c.JSON", "c"), ("d.txt", "d"), (".e.yaml", "e")]
@@ -152,6 +153,4 @@ fn arguments_are_directories_patterns_and_lists() {
     assert_eq!(read(&["~/empty.yaml", "~/a.yaml"]), "a");
     assert!(read(&["~/empty.yaml"]).contains("empty.yaml: no objects found"));
     assert!(read(&["~/*.missing"]).contains("*.missing: No such file"));
-
-    fs::remove_dir_all(&top).unwrap();
 }

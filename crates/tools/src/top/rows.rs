@@ -192,7 +192,7 @@ mod tests {
     use pintle_meta::value::parse;
 
     /// One field of each row that these arguments show.
-    fn shown(data: &Data, arguments: &str, field: &str) -> Vec<String> {
+    fn column(data: &Data, arguments: &str, field: &str) -> Vec<String> {
         let json = serde_json::to_vec(&Rows::new(data, &Choice::parse(arguments))).unwrap();
         let rows = parse(&json).unwrap();
         rows.items_at(&[]).iter().map(|row| row.text_at(&[field]).to_owned()).collect()
@@ -213,9 +213,9 @@ mod tests {
         ];
         let data = Data::Storage(StorageReport { resources, ..StorageReport::default() });
 
-        assert_eq!(shown(&data, "resources", "resource"), ["secrets", "leases", "events"]);
-        assert_eq!(shown(&data, "resources --sort objects", "resource"), ["leases", "secrets", "events"]);
-        assert_eq!(shown(&data, "resources --sort writes --limit 2", "resource"), ["events", "leases"]);
+        assert_eq!(column(&data, "resources", "resource"), ["secrets", "leases", "events"]);
+        assert_eq!(column(&data, "resources --sort objects", "resource"), ["leases", "secrets", "events"]);
+        assert_eq!(column(&data, "resources --sort writes --limit 2", "resource"), ["events", "leases"]);
     }
 
     #[test]
@@ -239,10 +239,10 @@ mod tests {
             StorageReport { resources: Vec::new(), namespaces, largest: objects.clone(), written: objects };
         let data = Data::Storage(storage);
 
-        assert_eq!(shown(&data, "namespaces --sort objects", "namespace"), ["full", "large"]);
-        assert_eq!(shown(&data, "largest --sort writes", "name"), ["busy", "large"]);
-        assert_eq!(shown(&data, "written", "name"), ["busy", "large"]);
-        assert_eq!(shown(&data, "written --sort size", "name"), ["large", "busy"]);
+        assert_eq!(column(&data, "namespaces --sort objects", "namespace"), ["full", "large"]);
+        assert_eq!(column(&data, "largest --sort writes", "name"), ["busy", "large"]);
+        assert_eq!(column(&data, "written", "name"), ["busy", "large"]);
+        assert_eq!(column(&data, "written --sort size", "name"), ["large", "busy"]);
     }
 
     #[test]
@@ -260,8 +260,8 @@ mod tests {
         ];
         let data = Data::Clients(vec![ClientsReport { seconds: 1.0, accounts, ..ClientsReport::default() }]);
 
-        assert_eq!(shown(&data, "--sort watches", "user"), ["alice", "bob"]);
-        assert_eq!(shown(&data, "--sort denied", "user"), ["bob"]);
-        assert!(shown(&data, "--sort rejected", "user").is_empty());
+        assert_eq!(column(&data, "--sort watches", "user"), ["alice", "bob"]);
+        assert_eq!(column(&data, "--sort denied", "user"), ["bob"]);
+        assert!(column(&data, "--sort rejected", "user").is_empty());
     }
 }

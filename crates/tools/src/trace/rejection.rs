@@ -132,14 +132,14 @@ fn mentions(step: &Value, text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pintle_meta::value::parse;
 
     /// The error for a trace with one step.
-    fn error(code: u16, stage: &str, step: &str, verdict: &str) -> Option<String> {
-        let step = format!(r#"{{"name": "{step}", "verdict": "{verdict}"}}"#);
-        let trace = format!(r#"{{"code": {code}, "stages": [{{"name": "{stage}", "steps": [{step}]}}]}}"#);
+    fn error(code: i64, stage: &str, step: &str, verdict: &str) -> Option<String> {
+        let step = Value::from([("name", step.into()), ("verdict", verdict.into())]);
+        let stage = Value::from([("name", stage.into()), ("steps", Value::from_iter([step]))]);
+        let trace = Value::from([("code", code.into()), ("stages", Value::from_iter([stage]))]);
 
-        let rejection = Rejection::of("Pod web", &parse(trace.as_bytes()).unwrap());
+        let rejection = Rejection::of("Pod web", &trace);
         rejection.map(|rejection| rejection.to_string())
     }
 
@@ -182,7 +182,7 @@ mod tests {
 
     #[test]
     fn names_of_the_server_are_escaped() {
-        let text = error(422, "validating admission", r"policy \u001b[2J", "rejected").unwrap();
+        let text = error(422, "validating admission", "policy \u{1b}[2J", "rejected").unwrap();
         assert!(text.contains(r"\u{1b}[2J"), "{text}");
     }
 }

@@ -157,7 +157,8 @@ fn build(request: Builder, args: &TraceArgs, body: Bytes) -> Result<Request<Byte
 }
 
 fn collection(resource: &ApiResource, namespace: Option<&str>) -> Result<String, TraceFailure> {
-    let mut path = if resource.api_version.contains('/') { "/apis" } else { "/api" }.to_owned();
+    let root = if resource.api_version.contains('/') { "/apis" } else { "/api" };
+    let mut path = root.to_owned();
     for part in resource.api_version.split('/') {
         path = format!("{path}/{}", segment(part)?);
     }

@@ -46,19 +46,17 @@ impl StorageCredentials {
         let directory = pki.join(DIRECTORY);
         make_directory(&directory, "choose a writable directory with --data-dir")?;
         let authority = Authority::load_or_create(&directory, "pintle-dev-storage-ca", renewal, now)?;
+        let client = CertificateSpec::client("pintle-apiserver", "pintle-apiservers");
+
         Ok(StorageCredentials {
             authority: directory.join("ca.crt"),
             member: authority.issued("member", &CertificateSpec::member(), now)?,
-            client: authority.issued(
-                "client",
-                &CertificateSpec::client("pintle-apiserver", "pintle-apiservers"),
-                now,
-            )?,
+            client: authority.issued("client", &client, now)?,
         })
     }
 }
 
-/// Commands of the storage members, in the order of [`Plan::all_nodes`].
+/// Commands of the storage members, in the order of [`Plan::all_members`].
 ///
 /// # Errors
 /// If a path is not valid UTF-8, or a directory can't be created.
@@ -66,30 +64,32 @@ pub(super) fn storage(
     directory: &Path,
     plan: &Plan,
     credentials: &StorageCredentials,
-    level: u8,
+    verbosity: u8,
 ) -> Result<Vec<ProcessSpec>, Failure> {
-    let mut specs = members(directory, &plan.nodes, node_name, credentials, level)?;
-    specs.extend(members(directory, &plan.second_nodes, second_storage::node_name, credentials, level)?);
-    Ok(specs)
+    let main = cluster_specs(directory, &plan.members, member_name, credentials, verbosity)?;
+    let second =
+        cluster_specs(directory, &plan.second_members, second_storage::member_name, credentials, verbosity)?;
+    Ok([main, second].concat())
 }
 
-/// Commands of the nodes of one storage cluster.
-fn members(
+/// Commands of the members of one storage cluster.
+fn cluster_specs(
     directory: &Path,
-    nodes: &[MemberPorts],
-    node_name: fn(usize) -> String,
+    members: &[MemberPorts],
+    member_name: fn(usize) -> String,
     credentials: &StorageCredentials,
-    level: u8,
+    verbosity: u8,
 ) -> Result<Vec<ProcessSpec>, Failure> {
-    let peers: Vec<String> = nodes
+    let peers: Vec<String> = members
         .iter()
         .enumerate()
-        .map(|(at, node)| format!("{}=https://127.0.0.1:{}", node_name(at), node.peer))
+        .map(|(index, member)| format!("{}=https://127.0.0.1:{}", member_name(index), member.peer))
         .collect();
-    let spec = |(at, node): (usize, &MemberPorts)| {
-        let client = format!("https://127.0.0.1:{}", node.client);
-        let peer = format!("https://127.0.0.1:{}", node.peer);
-        let name = node_name(at);
+
+    let spec = |(index, member): (usize, &MemberPorts)| {
+        let client = format!("https://127.0.0.1:{}", member.client);
+        let peer = format!("https://127.0.0.1:{}", member.peer);
+        let name = member_name(index);
         let words = vec![
             "storage".to_owned(),
             format!("--name={name}"),
@@ -108,11 +108,11 @@ fn members(
             file_flag("peer-key-file", &credentials.member.key)?,
             file_flag("peer-trusted-ca-file", &credentials.authority)?,
             "--peer-client-cert-auth".to_owned(),
-            format!("-v={level}"),
+            format!("-v={verbosity}"),
         ];
         Ok(ProcessSpec { words, log: log(directory, &name)?, name })
     };
-    nodes.iter().enumerate().map(spec).collect()
+    members.iter().enumerate().map(spec).collect()
 }
 
 /// Commands of the API servers.
@@ -125,33 +125,33 @@ pub(super) fn apiservers(
     plan: &Plan,
     storage: &StorageCredentials,
 ) -> Result<Vec<ProcessSpec>, Failure> {
-    let spec = |(at, port): (usize, &u16)| {
-        let name = apiserver_name(at);
-        let mut words =
-            vec!["apiserver".to_owned(), format!("--etcd-servers={}", endpoints(&plan.nodes).join(","))];
-        words.extend(second_storage::flag(plan));
-        words.push(file_flag("etcd-cafile", &storage.authority)?);
-        words.push(file_flag("etcd-certfile", &storage.client.certificate)?);
-        words.push(file_flag("etcd-keyfile", &storage.client.key)?);
-        words.extend(prepared.apiserver_flags(*port, &audit_log(directory, &name))?);
-        Ok(ProcessSpec { words, log: log(directory, &name)?, name })
+    let spec = |(index, port): (usize, &u16)| {
+        let name = apiserver_name(index);
+        let mut arguments =
+            vec!["apiserver".to_owned(), format!("--etcd-servers={}", endpoints(&plan.members).join(","))];
+        arguments.extend(second_storage::flag(plan));
+        arguments.push(file_flag("etcd-cafile", &storage.authority)?);
+        arguments.push(file_flag("etcd-certfile", &storage.client.certificate)?);
+        arguments.push(file_flag("etcd-keyfile", &storage.client.key)?);
+        arguments.extend(prepared.apiserver_flags(*port, &audit_log(directory, &name))?);
+        Ok(ProcessSpec { words: arguments, log: log(directory, &name)?, name })
     };
     plan.apiservers.iter().enumerate().map(spec).collect()
 }
 
 /// Client URLs of storage members.
-pub(super) fn endpoints(nodes: &[MemberPorts]) -> Vec<String> {
-    nodes.iter().map(|node| format!("https://127.0.0.1:{}", node.client)).collect()
+pub(super) fn endpoints(members: &[MemberPorts]) -> Vec<String> {
+    members.iter().map(|member| format!("https://127.0.0.1:{}", member.client)).collect()
 }
 
 /// Name of a storage member, and of its directory.
-pub(super) fn node_name(at: usize) -> String {
-    format!("storage-{}", at + 1)
+pub(super) fn member_name(index: usize) -> String {
+    format!("storage-{}", index + 1)
 }
 
 /// Name of an API server, and of its context in the kubeconfig.
-pub(super) fn apiserver_name(at: usize) -> String {
-    format!("apiserver-{}", at + 1)
+pub(super) fn apiserver_name(index: usize) -> String {
+    format!("apiserver-{}", index + 1)
 }
 
 /// Each API server has its own audit log, because it rotates the file.

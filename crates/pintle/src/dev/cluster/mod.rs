@@ -15,7 +15,8 @@ mod table;
 pub(super) use plan::PLAN_FILE;
 
 use super::data_dir::in_use_failure;
-use super::{DevArgs, Prepared, greeting, reachable};
+use super::greeting::{self, quoted};
+use super::{DevArgs, Prepared, reachable};
 use crate::server;
 use commands::StorageCredentials;
 use pintle_command::clock;
@@ -29,7 +30,7 @@ use std::fs::File;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use table::{Row, Table, quoted};
+use table::{Row, Table};
 use time::OffsetDateTime;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -47,22 +48,22 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 ///
 /// # Errors
 /// The error that prevented the start.
-pub(super) fn run(prepared: &Prepared<'_>, (nodes, apiservers): (usize, usize)) -> Result<(), Failure> {
+pub(super) fn run(prepared: &Prepared<'_>, (members, apiservers): (usize, usize)) -> Result<(), Failure> {
     let Prepared { args, directory, .. } = prepared;
     let home = directory.cluster();
-    let size = ClusterSize { nodes, has_second_storage: args.second_storage, apiservers, port: args.port };
+    let size = ClusterSize { members, has_second_storage: args.second_storage, apiservers, port: args.port };
     let plan = Plan::load_or_create(&home, size)?;
     let storage = StorageCredentials::load_or_create(&directory.pki(), Renewal::IfNeeded, clock::now())?;
     let setup = Setup { args, home, plan, storage };
+
     runtime::block_on_multi_thread(async {
-        let mut signals =
-            Signals::new().map_err(|source| Failure::System { what: "can't wait for signals", source })?;
-        let mut tiers = Processes::default();
+        let mut signals = Signals::new()?;
+        let mut processes = Processes::default();
         let outcome = tokio::select! {
-            outcome = setup.run(prepared, &mut tiers) => outcome,
+            outcome = setup.run(prepared, &mut processes) => outcome,
             () = signals.next() => Ok(()),
         };
-        tiers.stop(&mut signals).await;
+        processes.stop(&mut signals).await;
         outcome
     })
 }
@@ -91,25 +92,29 @@ impl Setup<'_> {
     ///
     /// # Errors
     /// The error that prevented the start.
-    async fn run(&self, prepared: &Prepared<'_>, tiers: &mut Processes) -> Result<(), Failure> {
-        let nodes = commands::storage(&self.home, &self.plan, &self.storage, self.args.v)?;
+    async fn run(&self, prepared: &Prepared<'_>, processes: &mut Processes) -> Result<(), Failure> {
+        let members = commands::storage(&self.home, &self.plan, &self.storage, self.args.v)?;
         let apiservers = commands::apiservers(prepared, &self.home, &self.plan, &self.storage)?;
-        let first = nodes.len();
-        let all = nodes.len() + apiservers.len();
+        let first_apiserver = members.len();
+        let count = members.len() + apiservers.len();
+
         let (sender, events) = mpsc::channel(EVENTS);
         let mut terminal = Terminal {
-            logs: nodes.iter().chain(&apiservers).map(|spec| spec.log.clone()).collect(),
-            table: Table { rows: self.rows(&nodes, &apiservers) },
+            logs: members.iter().chain(&apiservers).map(|spec| spec.log.clone()).collect(),
+            table: Table { rows: self.rows(&members, &apiservers) },
             events,
         };
+
         wait_for_previous_processes(&self.home, &self.plan, self.args.port).await?;
         eprintln!("starting the storage members");
-        tiers.storage.start(nodes, 0, &sender);
-        terminal.until_all_serve(0..first).await?;
+        processes.storage.start(members, 0, &sender);
+        terminal.until_all_serve(0..first_apiserver).await?;
         second_storage::move_objects(&self.plan, &self.storage).await?;
+
         eprintln!("starting the API servers");
-        tiers.apiservers.start(apiservers, first, &sender);
-        terminal.until_all_serve(first..all).await?;
+        processes.apiservers.start(apiservers, first_apiserver, &sender);
+        terminal.until_all_serve(first_apiserver..count).await?;
+
         let kubeconfig = prepared.complete(&self.contexts()).await?;
         let details = prepared.greeting_details(&commands::audit_log(&self.home, "apiserver-*"));
         greeting::print(&terminal.table.greeting(&kubeconfig, &details, &self.home, &self.control()));
@@ -117,11 +122,11 @@ impl Setup<'_> {
         Ok(())
     }
 
-    fn rows(&self, nodes: &[ProcessSpec], apiservers: &[ProcessSpec]) -> Vec<Row> {
-        let node = |(spec, node): (&ProcessSpec, &plan::MemberPorts)| Row {
+    fn rows(&self, members: &[ProcessSpec], apiservers: &[ProcessSpec]) -> Vec<Row> {
+        let member = |(spec, member): (&ProcessSpec, &plan::MemberPorts)| Row {
             name: spec.name.clone(),
             pid: 0,
-            address: format!("https://127.0.0.1:{}", node.client),
+            address: format!("https://127.0.0.1:{}", member.client),
             directory: Some(self.home.join(&spec.name)),
         };
         let apiserver = |(spec, port): (&ProcessSpec, &u16)| Row {
@@ -130,8 +135,8 @@ impl Setup<'_> {
             address: format!("https://{}", self.address(*port)),
             directory: None,
         };
-        let nodes = nodes.iter().zip(self.plan.all_nodes()).map(node);
-        nodes.chain(apiservers.iter().zip(&self.plan.apiservers).map(apiserver)).collect()
+        let members = members.iter().zip(self.plan.all_members()).map(member);
+        members.chain(apiservers.iter().zip(&self.plan.apiservers).map(apiserver)).collect()
     }
 
     /// Address of an API server, as seen from this machine.
@@ -150,7 +155,7 @@ impl Setup<'_> {
         let path = |path: &Path| quoted(&path.display().to_string());
         format!(
             "--endpoints={} --cacert={} --cert={} --key={}",
-            commands::endpoints(&self.plan.nodes).join(","),
+            commands::endpoints(&self.plan.members).join(","),
             path(&self.storage.authority),
             path(&self.storage.client.certificate),
             path(&self.storage.client.key),
@@ -174,12 +179,14 @@ impl Processes {
             self.apiservers.stop().await;
             self.storage.stop().await;
         };
+
         tokio::select! {
             () = in_order => return,
             () = signals.next() => {}
         }
-        self.apiservers.keeping.shutdown().await;
-        self.storage.keeping.shutdown().await;
+
+        self.apiservers.supervisors.shutdown().await;
+        self.storage.supervisors.shutdown().await;
     }
 }
 
@@ -187,21 +194,21 @@ impl Processes {
 #[derive(Default)]
 struct ProcessGroup {
     stop: CancellationToken,
-    keeping: JoinSet<()>,
+    supervisors: JoinSet<()>,
 }
 
 impl ProcessGroup {
     /// Starts the processes, with indexes from `from` on.
     fn start(&mut self, specs: Vec<ProcessSpec>, from: usize, events: &mpsc::Sender<(usize, Event)>) {
         for (at, spec) in specs.into_iter().enumerate() {
-            self.keeping.spawn(supervise(spec, from + at, events.clone(), self.stop.clone()));
+            self.supervisors.spawn(supervise(spec, from + at, events.clone(), self.stop.clone()));
         }
     }
 
     /// Stops all processes at the same time, and waits for their end.
     async fn stop(&mut self) {
         self.stop.cancel();
-        while self.keeping.join_next().await.is_some() {}
+        while self.supervisors.join_next().await.is_some() {}
     }
 }
 
@@ -217,8 +224,8 @@ impl Terminal {
     ///
     /// # Errors
     /// If one of them ends before: a restart would fail with the same error.
-    async fn until_all_serve(&mut self, these: std::ops::Range<usize>) -> Result<(), Failure> {
-        let mut waiting: Vec<usize> = these.collect();
+    async fn until_all_serve(&mut self, indexes: std::ops::Range<usize>) -> Result<(), Failure> {
+        let mut waiting: Vec<usize> = indexes.collect();
         while !waiting.is_empty() {
             let Some((index, event)) = self.events.recv().await else { return Ok(()) };
             match event {
@@ -273,28 +280,29 @@ impl Terminal {
 /// # Errors
 /// If one of them stays in use.
 async fn wait_for_previous_processes(home: &Path, plan: &Plan, port: u16) -> Result<(), Failure> {
-    let begun = Instant::now();
+    let started = Instant::now();
     let mut is_reported = false;
     loop {
-        let second = (0..plan.second_nodes.len()).map(second_storage::node_name);
-        let directories =
-            (0..plan.nodes.len()).map(commands::node_name).chain(second).map(|name| home.join(name));
+        let main = (0..plan.members.len()).map(commands::member_name);
+        let second = (0..plan.second_members.len()).map(second_storage::member_name);
         let taken = plan.ports().find(|port| !plan::is_free(*port));
-        let held = directories.into_iter().find(|directory| is_locked(directory));
-        let (taken, held) = match (taken, held) {
-            (None, None) => return Ok(()),
-            found => found,
-        };
+        let locked = main.chain(second).map(|name| home.join(name)).find(|directory| is_locked(directory));
+        if taken.is_none() && locked.is_none() {
+            return Ok(());
+        }
+
         // Without an earlier start, the port is most likely used by another program.
-        let timeout = if held.is_none() && !was_started(home) { Duration::ZERO } else { PREVIOUS_END_MAX };
-        if begun.elapsed() >= timeout {
-            return Err(match (taken, held) {
-                (Some(taken), _) => in_use(plan, taken, port),
-                (None, directory) => in_use_failure(directory.as_deref().unwrap_or(home)),
+        let timeout = if locked.is_none() && !was_started(home) { Duration::ZERO } else { PREVIOUS_END_MAX };
+        if started.elapsed() >= timeout {
+            return Err(match taken {
+                Some(taken) => in_use(plan, taken, port),
+                None => in_use_failure(locked.as_deref().unwrap_or(home)),
             });
         }
-        if !std::mem::replace(&mut is_reported, true) {
+
+        if !is_reported {
             eprintln!("waiting for the processes of the previous start to end");
+            is_reported = true;
         }
         sleep(POLL_INTERVAL).await;
     }
@@ -314,7 +322,7 @@ fn in_use(plan: &Plan, taken: u16, port: u16) -> Failure {
 
 /// Whether the cluster was started before.
 fn was_started(home: &Path) -> bool {
-    home.join(commands::node_name(0)).exists()
+    home.join(commands::member_name(0)).exists()
 }
 
 /// Whether a process has locked the data directory of a member.

@@ -9,7 +9,7 @@ use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io;
 use std::net::{Ipv4Addr, TcpListener};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// Name of the plan in the directory of the cluster.
 pub(in crate::dev) const PLAN_FILE: &str = "cluster.json";
@@ -20,11 +20,12 @@ const HELP: &str = "remove the directory `cluster` to create a new cluster";
 /// Ports of all processes, stored as JSON.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Plan {
-    /// Storage members.
-    pub(super) nodes: Vec<MemberPorts>,
-    /// Nodes of the second storage cluster; none if there is only one.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) second_nodes: Vec<MemberPorts>,
+    /// Members of the main storage cluster. The files of earlier releases call them nodes.
+    #[serde(rename = "nodes")]
+    pub(super) members: Vec<MemberPorts>,
+    /// Members of the second storage cluster; none if there is only one.
+    #[serde(rename = "second_nodes", default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) second_members: Vec<MemberPorts>,
     /// Ports of the API servers.
     pub(super) apiservers: Vec<u16>,
 }
@@ -42,8 +43,8 @@ pub(super) struct MemberPorts {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ClusterSize {
     /// Number of storage members.
-    pub(super) nodes: usize,
-    /// Whether there is a second storage cluster, with as many nodes.
+    pub(super) members: usize,
+    /// Whether there is a second storage cluster, with as many members.
     pub(super) has_second_storage: bool,
     /// Number of API servers.
     pub(super) apiservers: usize,
@@ -60,30 +61,33 @@ impl Plan {
         make_directory(directory, HELP)?;
         let path = directory.join(PLAN_FILE);
         let mut plan = read(&path)?.unwrap_or_default();
-        if !plan.nodes.is_empty() && plan.nodes.len() != requested.nodes {
+
+        if !plan.members.is_empty() && plan.members.len() != requested.members {
             let directory = directory.display();
-            let has = plan.nodes.len();
+            let has = plan.members.len();
             return Err(Failure::Other(format!(
                 "{directory} holds a cluster of {has} storage members, not {}\nhelp: start it with --nodes \
                  {has}, choose another directory with --data-dir, or remove {directory} to create a new \
                  cluster",
-                requested.nodes
+                requested.members
             )));
         }
-        if !plan.second_nodes.is_empty() && !requested.has_second_storage {
+        if !plan.second_members.is_empty() && !requested.has_second_storage {
             return Err(Failure::Usage(format!(
                 "{} keeps Events and Leases in a second storage cluster\nhelp: start it with --second-storage, or \
                  delete all objects with --reset",
                 directory.display()
             )));
         }
+
         let mut ports = Ports::new(directory, &plan);
-        while plan.nodes.len() < requested.nodes {
-            plan.nodes.push(MemberPorts { client: ports.choose()?, peer: ports.choose()? });
+        while plan.members.len() < requested.members {
+            plan.members.push(MemberPorts { client: ports.choose()?, peer: ports.choose()? });
         }
-        while requested.has_second_storage && plan.second_nodes.len() < requested.nodes {
-            plan.second_nodes.push(MemberPorts { client: ports.choose()?, peer: ports.choose()? });
+        while requested.has_second_storage && plan.second_members.len() < requested.members {
+            plan.second_members.push(MemberPorts { client: ports.choose()?, peer: ports.choose()? });
         }
+
         if requested.port == 0 {
             plan.apiservers.truncate(requested.apiservers);
             while plan.apiservers.len() < requested.apiservers {
@@ -99,19 +103,22 @@ impl Plan {
                 return Err(Failure::Usage(text));
             }
         }
+
         let text = serde_json::to_vec(&plan).expect("integers can be serialized");
         write_atomically(&path, &text)?;
         Ok(plan)
     }
 
-    /// The nodes of both storage clusters.
-    pub(super) fn all_nodes(&self) -> impl Iterator<Item = &MemberPorts> {
-        self.nodes.iter().chain(&self.second_nodes)
+    /// The members of both storage clusters.
+    pub(super) fn all_members(&self) -> impl Iterator<Item = &MemberPorts> {
+        self.members.iter().chain(&self.second_members)
     }
 
     /// All ports of the plan.
     pub(super) fn ports(&self) -> impl Iterator<Item = u16> {
-        self.all_nodes().flat_map(|node| [node.client, node.peer]).chain(self.apiservers.iter().copied())
+        self.all_members()
+            .flat_map(|member| [member.client, member.peer])
+            .chain(self.apiservers.iter().copied())
     }
 }
 
@@ -121,12 +128,9 @@ fn read(path: &Path) -> Result<Option<Plan>, Failure> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(Failure::file(path, &error, HELP)),
     };
-    let plan = serde_json::from_slice(&bytes);
-    plan.map(Some).map_err(|error| Failure::File {
-        path: PathBuf::from(path),
-        reason: error.to_string(),
-        help: HELP.to_owned(),
-    })
+
+    let invalid = |error: serde_json::Error| Failure::file(path, &io::Error::other(error), HELP);
+    serde_json::from_slice(&bytes).map(Some).map_err(invalid)
 }
 
 /// Whether the port can be bound on the loopback address.
@@ -169,30 +173,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn plan_is_stored_and_keeps_its_storage_nodes() {
-        let directory = std::env::temp_dir().join(format!("pintle-plan-{}", std::process::id()));
-        let requested = ClusterSize { nodes: 3, has_second_storage: false, apiservers: 2, port: 0 };
-        let first = Plan::load_or_create(&directory, requested).unwrap();
-        let distinct: BTreeSet<u16> = first.ports().collect();
-        assert_eq!(distinct.len(), 8);
-        assert_eq!(Plan::load_or_create(&directory, requested).unwrap(), first);
-        let more = Plan::load_or_create(&directory, ClusterSize { apiservers: 3, ..requested }).unwrap();
-        assert_eq!((&more.nodes, &more.apiservers[..2]), (&first.nodes, &first.apiservers[..]));
-        let chosen = Plan::load_or_create(&directory, ClusterSize { port: 6443, ..requested }).unwrap();
-        assert_eq!((&chosen.nodes, &chosen.apiservers[..]), (&first.nodes, &[6443, 6444][..]));
-        let high = Plan::load_or_create(&directory, ClusterSize { port: 65535, ..requested })
-            .unwrap_err()
-            .to_string();
+    fn plan_is_stored_and_keeps_its_storage_members() {
+        let directory = tempfile::tempdir().unwrap();
+        let plan = |size| Plan::load_or_create(directory.path(), size);
+        let error = |size| plan(size).unwrap_err().to_string();
+        let requested = ClusterSize { members: 3, has_second_storage: false, apiservers: 2, port: 0 };
+
+        let first = plan(requested).unwrap();
+        assert_eq!(first.ports().collect::<BTreeSet<u16>>().len(), 8);
+        assert_eq!(plan(requested).unwrap(), first);
+
+        let more = plan(ClusterSize { apiservers: 3, ..requested }).unwrap();
+        assert_eq!((&more.members, &more.apiservers[..2]), (&first.members, &first.apiservers[..]));
+        let chosen = plan(ClusterSize { port: 6443, ..requested }).unwrap();
+        assert_eq!((&chosen.members, &chosen.apiservers[..]), (&first.members, &[6443, 6444][..]));
+
+        let high = error(ClusterSize { port: 65535, ..requested });
         assert_eq!(high, "--port=65535 leaves no ports for 2 API servers");
-        let other =
-            Plan::load_or_create(&directory, ClusterSize { nodes: 1, ..requested }).unwrap_err().to_string();
+        let other = error(ClusterSize { members: 1, ..requested });
         assert!(other.contains("holds a cluster of 3 storage members, not 1"), "{other}");
 
-        let two =
-            Plan::load_or_create(&directory, ClusterSize { has_second_storage: true, ..requested }).unwrap();
-        assert_eq!((&two.nodes, two.ports().collect::<BTreeSet<u16>>().len()), (&first.nodes, 14));
-        let one = Plan::load_or_create(&directory, requested).unwrap_err().to_string();
-        assert!(one.contains("start it with --second-storage"), "{one}");
-        fs::remove_dir_all(&directory).unwrap();
+        let two = plan(ClusterSize { has_second_storage: true, ..requested }).unwrap();
+        assert_eq!((&two.members, two.ports().collect::<BTreeSet<u16>>().len()), (&first.members, 14));
+        let without_second = error(requested);
+        assert!(without_second.contains("start it with --second-storage"), "{without_second}");
     }
 }

@@ -61,16 +61,17 @@ pub(super) async fn supervise(
     let report = async |event| drop(events.send((index, event)).await);
     let mut backoff = RESTART_BACKOFF;
     let mut since = Instant::now();
+
     loop {
-        let mut served = false;
+        let mut was_ready = false;
         let how = match ChildProcess::start(&spec) {
             Err(error) => error.to_string(),
             Ok(mut running) => {
                 report(Event::Started(running.id)).await;
                 let ChildProcess { child, stdout, .. } = &mut running;
                 let serving = async {
-                    serves(stdout).await;
-                    served = true;
+                    until_ready(stdout).await;
+                    was_ready = true;
                     report(Event::Ready(since.elapsed())).await;
                     std::future::pending().await
                 };
@@ -79,16 +80,19 @@ pub(super) async fn supervise(
                     ended = child.wait() => Some(ended),
                     () = serving => None,
                 };
-                match ended {
-                    None => return running.end(&spec.name).await,
-                    Some(ended) => how(ended),
-                }
+                let Some(ended) = ended else {
+                    running.end(&spec.name).await;
+                    return;
+                };
+                exit_reason(ended)
             }
         };
+
         since = Instant::now();
-        if served {
+        if was_ready {
             backoff.reset();
         }
+
         let again = backoff.next_delay();
         report(Event::Ended { how, again }).await;
         if timeout(again, stop.cancelled()).await.is_ok() {
@@ -122,15 +126,17 @@ impl ChildProcess {
         for (name, _) in std::env::vars_os().filter(|(name, _)| is_variable(name)) {
             command.env_remove(name);
         }
+
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(log(&spec.log)?).kill_on_drop(true);
         // Without its own process group, Ctrl-C would end the children in any order.
-        #[cfg(unix)]
         command.process_group(0);
+
         let mut child = command.spawn()?;
-        let gone = || io::Error::from(io::ErrorKind::BrokenPipe);
-        let stdin = child.stdin.take().ok_or_else(gone)?;
-        let stdout = child.stdout.take().ok_or_else(gone)?;
-        Ok(ChildProcess { id: child.id().ok_or_else(gone)?, child, stdin, stdout: BufReader::new(stdout) })
+        let broken_pipe = || io::Error::from(io::ErrorKind::BrokenPipe);
+        let stdin = child.stdin.take().ok_or_else(broken_pipe)?;
+        let stdout = child.stdout.take().ok_or_else(broken_pipe)?;
+        let id = child.id().ok_or_else(broken_pipe)?;
+        Ok(ChildProcess { id, child, stdin, stdout: BufReader::new(stdout) })
     }
 
     /// Shuts the process down, or kills it after a timeout.
@@ -138,7 +144,9 @@ impl ChildProcess {
         drop(self.stdin);
         match timeout(END_MAX, self.child.wait()).await {
             Ok(Ok(status)) if status.success() => {}
-            Ok(ended) => tracing::warn!(name, how = how(ended), "child process failed during shutdown"),
+            Ok(ended) => {
+                tracing::warn!(name, how = exit_reason(ended), "child process failed during shutdown")
+            }
             Err(_) => {
                 tracing::warn!(name, "child process did not shut down in time; killing it");
                 if let Err(error) = self.child.kill().await {
@@ -150,7 +158,7 @@ impl ChildProcess {
 }
 
 /// Waits until the process reports that it is ready; for ever if it closes its output.
-async fn serves(stdout: &mut BufReader<ChildStdout>) {
+async fn until_ready(stdout: &mut BufReader<ChildStdout>) {
     let mut line = String::new();
     while stdout.read_line(&mut line).await.is_ok_and(|bytes| bytes > 0) {
         if line.trim_end() == child::READY_LINE {
@@ -161,7 +169,7 @@ async fn serves(stdout: &mut BufReader<ChildStdout>) {
     std::future::pending().await
 }
 
-fn how(ended: io::Result<ExitStatus>) -> String {
+fn exit_reason(ended: io::Result<ExitStatus>) -> String {
     ended.map_or_else(|error| error.to_string(), |status| status.to_string())
 }
 

@@ -11,17 +11,17 @@ const RESOURCES: [&str; 2] = ["/events", "coordination.k8s.io/leases"];
 /// Default of `--etcd-prefix`.
 const STORAGE_PREFIX: &str = "/registry/";
 
-/// Name of a node, and of its directory.
-pub(super) fn node_name(at: usize) -> String {
-    format!("second-storage-{}", at + 1)
+/// Name of a member, and of its directory.
+pub(super) fn member_name(index: usize) -> String {
+    format!("second-storage-{}", index + 1)
 }
 
 /// Flag of the API servers; `None` without a second storage cluster.
 pub(super) fn flag(plan: &Plan) -> Option<String> {
-    if plan.second_nodes.is_empty() {
+    if plan.second_members.is_empty() {
         return None;
     }
-    let servers = endpoints(&plan.second_nodes).join(";");
+    let servers = endpoints(&plan.second_members).join(";");
     let entries = RESOURCES.map(|resource| format!("{resource}#{servers}"));
     Some(format!("--etcd-servers-overrides={}", entries.join(",")))
 }
@@ -31,20 +31,20 @@ pub(super) fn flag(plan: &Plan) -> Option<String> {
 /// # Errors
 /// If the move fails. The objects stay where they are.
 pub(super) async fn move_objects(plan: &Plan, credentials: &StorageCredentials) -> Result<(), Failure> {
-    if plan.second_nodes.is_empty() {
+    if plan.second_members.is_empty() {
         return Ok(());
     }
 
-    let client = |nodes: &[MemberPorts]| {
+    let client = |members: &[MemberPorts]| {
         let servers = EtcdServers {
-            servers: endpoints(nodes),
+            servers: endpoints(members),
             ca: Some(credentials.authority.clone()),
             certificate: Some((credentials.client.certificate.clone(), credentials.client.key.clone())),
         };
         etcd::client(&servers, STORAGE_PREFIX)
     };
-    let main = client(&plan.nodes)?;
-    let second = client(&plan.second_nodes)?;
+    let main = client(&plan.members)?;
+    let second = client(&plan.second_members)?;
     let resources = RESOURCES.map(|text| OverriddenResource::parse(text).expect("it has one slash"));
     let mut transfer = Transfer::new(&main, &second, STORAGE_PREFIX, &resources);
     // The main cluster may be far ahead. The API servers end watches from its revisions.

@@ -1,6 +1,6 @@
 //! Table of all processes, with example commands.
 
-pub(super) use crate::dev::greeting::quoted;
+use crate::dev::greeting::{BUILD_NOTICE, quoted};
 use crate::version;
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
@@ -30,12 +30,13 @@ impl Table {
     /// lines about users, the web page and the audit log; `control` are the connection flags for
     /// `pintle ctl`.
     pub(super) fn greeting(&self, kubeconfig: &Path, details: &str, home: &Path, control: &str) -> String {
-        let is_node = |row: &&Row| row.directory.is_some();
-        let nodes = self.rows.iter().filter(is_node).count();
+        let is_member = |row: &&Row| row.directory.is_some();
+        let members = self.rows.iter().filter(is_member).count();
         let last = self.rows.last().map_or("", |row| row.name.as_str());
         // The last one, because the first one is usually killed next.
-        let node = self.rows.iter().rfind(is_node).map_or(0, |row| row.pid);
+        let member = self.rows.iter().rfind(is_member).map_or(0, |row| row.pid);
         let apiserver = self.rows.iter().find(|row| row.directory.is_none()).map_or(0, |row| row.pid);
+
         format!(
             "\
 export KUBECONFIG={kubeconfig}
@@ -48,9 +49,9 @@ Paste the line above into another terminal, then try:
   kubectl create configmap hello --from-literal=greeting=hi
   kubectl --context={last} get configmap hello --output=yaml
   kubectl get configmaps --watch      # leave it running
-  kill -9 {node:<19}         # a storage member: with three of them the others continue
+  kill -9 {member:<19}         # a storage member: with three of them the others continue
   kill -9 {apiserver:<19}         # an API server: use another context in the meantime
-  kill -STOP {node:<16}         # pauses a storage member; kill -CONT resumes it
+  kill -STOP {member:<16}         # pauses a storage member; kill -CONT resumes it
   pintle ctl {control} \\
     endpoint status --write-out=table
 
@@ -58,11 +59,11 @@ Paste the line above into another terminal, then try:
 Killed processes are restarted after 3 seconds. Logs are in {logs}.
 Objects are stored in {home}. Press Ctrl-C to stop all processes.
 {notice}",
-            notice = crate::dev::greeting::BUILD_NOTICE,
+            notice = BUILD_NOTICE,
             kubeconfig = quoted(&kubeconfig.display().to_string()),
             version = version::KUBERNETES_VERSION,
-            servers = count(self.rows.len() - nodes, "API server"),
-            tier = count(nodes, "storage member"),
+            servers = count(self.rows.len() - members, "API server"),
+            tier = count(members, "storage member"),
             table = self.lines(),
             logs = home.join("logs").display(),
             home = home.display(),
@@ -70,9 +71,10 @@ Objects are stored in {home}. Press Ctrl-C to stop all processes.
     }
 
     fn lines(&self) -> String {
-        let wide = |cell: &dyn Fn(&Row) -> usize| self.rows.iter().map(cell).max().unwrap_or_default();
-        let name = wide(&|row| row.name.len());
-        let address = wide(&|row| row.address.len());
+        let widest = |cell: &dyn Fn(&Row) -> usize| self.rows.iter().map(cell).max().unwrap_or_default();
+        let name = widest(&|row| row.name.len());
+        let address = widest(&|row| row.address.len());
+
         let mut text = format!("  {:name$}  {:7}  {:address$}  DATA\n", "NAME", "PID", "ADDRESS");
         for row in &self.rows {
             let directory =

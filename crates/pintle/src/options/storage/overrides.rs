@@ -50,19 +50,19 @@ pub(super) fn read(
 
         let is_main = are_same(&main.servers, &servers);
         let known = clusters.iter().position(|cluster| are_same(&cluster.servers.servers, &servers));
-        let at = known.unwrap_or(clusters.len());
+        let index = known.unwrap_or(clusters.len());
         if known.is_none() {
             clusters.push(OverrideCluster {
                 servers: EtcdServers { servers, ..main.clone() },
                 prefixes: Vec::new(),
             });
         }
-        placements.push((resource, if is_main { None } else { Some(at) }));
+        placements.push((resource, if is_main { None } else { Some(index) }));
     }
 
     let assigned = assign_prefixes(&placements).map_err(|error| format!("--{FLAG}: {error}"));
-    for (prefix, at) in errors.take(assigned) {
-        clusters[at].prefixes.push(prefix);
+    for (prefix, index) in errors.take(assigned) {
+        clusters[index].prefixes.push(prefix);
     }
     clusters
 }
@@ -78,13 +78,13 @@ fn parse(text: &str) -> Option<Entry> {
 }
 
 /// Whether two lists have the same servers, in any order.
-fn are_same(one: &[String], other: &[String]) -> bool {
+fn are_same(first: &[String], other: &[String]) -> bool {
     let sorted = |servers: &[String]| {
         let mut servers = servers.to_vec();
         servers.sort();
         servers
     };
-    sorted(one) == sorted(other)
+    sorted(first) == sorted(other)
 }
 
 #[cfg(test)]

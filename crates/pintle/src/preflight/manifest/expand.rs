@@ -108,6 +108,6 @@ impl Mount {
     fn translate(&self, path: &str) -> Option<String> {
         let rest = path.strip_prefix(&self.in_container)?;
         let is_below = path.starts_with('/') && (rest.is_empty() || rest.starts_with(['/', ',', ':']));
-        is_below.then(|| format!("{}{rest}", self.on_node))
+        if is_below { Some(format!("{}{rest}", self.on_node)) } else { None }
     }
 }

@@ -51,10 +51,9 @@ pub(super) fn read(path: &Path) -> Result<Vec<ContainerCommand>, Failure> {
 /// `outside` has the values of variables that the kubelet would look up.
 fn parse(text: &[u8], outside: &dyn Fn(&str) -> Option<String>) -> Result<Vec<ContainerCommand>, String> {
     // The parser's error may quote the file, which could be one with secrets.
-    let pod = yaml::first_document(text)
-        .map_err(|error| format!("it is neither YAML nor JSON: {}", error.without_content()))?
-        .parsed
-        .value;
+    let document = yaml::first_document(text)
+        .map_err(|error| format!("it is neither YAML nor JSON: {}", error.without_content()))?;
+    let pod = document.parsed.value;
     if pod.kind() != "Pod" {
         return Err("it is not a Pod".to_owned());
     }
@@ -150,8 +149,10 @@ fn unknown_environment(
     arguments: &[String],
 ) -> Option<Finding> {
     let is_etcd = component == Component::Etcd;
-    let mut unknown: Vec<&str> =
-        variables.unknown().filter(|name| is_etcd && name.starts_with("ETCD_")).collect();
+    let mut unknown = Vec::new();
+    if is_etcd {
+        unknown.extend(variables.unknown().filter(|name| name.starts_with("ETCD_")));
+    }
 
     let has_references = arguments.iter().any(|argument| argument.contains("$("));
     if !container.items_at(&["envFrom"]).is_empty() && (is_etcd || has_references) {

@@ -1,3 +1,5 @@
+//! Commands, variables and paths that are read from static Pod manifests.
+
 use super::*;
 
 const POD: &str = "

@@ -24,13 +24,14 @@ pub(super) fn add(
     environment: impl IntoIterator<Item = (OsString, OsString)>,
     log_lines: &mut Vec<LogLine>,
 ) -> Result<Vec<Setting>, Failure> {
-    let mut used = Vec::new();
-    let mut shadowed = Vec::new();
-    let mut unknown = Vec::new();
     let variables = environment.into_iter().filter(|(name, _)| is_variable(name));
     let mut variables: Vec<(String, OsString)> =
         variables.map(|(name, value)| (name.to_string_lossy().into_owned(), value)).collect();
     variables.sort();
+
+    let mut used = Vec::new();
+    let mut shadowed = Vec::new();
+    let mut unknown = Vec::new();
     for (variable, value) in variables {
         let name = variable[PREFIX.len()..].to_ascii_lowercase().replace('_', "-");
         if flags.find(&name).is_none() || variable != variable.to_ascii_uppercase() {
@@ -47,22 +48,20 @@ pub(super) fn add(
             used.push(Setting { name, value, origin: variable });
         }
     }
+
     if !used.is_empty() {
         let names: Vec<&str> = used.iter().map(|setting| setting.origin.as_str()).collect();
         log_lines.push(LogLine::Info(format!("environment variables used: {}", names.join(", "))));
     }
-    if !shadowed.is_empty() {
-        let names = shadowed.join(", ");
-        log_lines.push(LogLine::Warning(format!(
-            "environment variables ignored, because the command line sets the same flags: {names}"
-        )));
+    for (ignored, reason) in
+        [(shadowed, "the command line sets the same flags"), (unknown, "no flag has their name")]
+    {
+        if !ignored.is_empty() {
+            let warning = format!("environment variables ignored, because {reason}: {}", ignored.join(", "));
+            log_lines.push(LogLine::Warning(warning));
+        }
     }
-    if !unknown.is_empty() {
-        let names = unknown.join(", ");
-        log_lines.push(LogLine::Warning(format!(
-            "environment variables ignored, because no flag has their name: {names}"
-        )));
-    }
+
     settings.extend(used);
     Ok(settings)
 }

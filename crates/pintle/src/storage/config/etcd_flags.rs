@@ -218,32 +218,24 @@ impl EtcdFlags {
         let options = command.get_arguments().filter_map(|option| {
             let takes_none = option.get_num_args().is_some_and(|count| count.min_values() == 0);
             let is_duration = option.get_value_names().is_some_and(|names| names == ["DURATION"]);
-            let kind = match (takes_none, is_duration) {
-                (true, _) => FlagType::Bool,
-                (false, true) => FlagType::Duration,
-                (false, false) => FlagType::Text,
-            };
+            let with_value = if is_duration { FlagType::Duration } else { FlagType::Text };
+            let kind = if takes_none { FlagType::Bool } else { with_value };
             let is_list = option.get_value_delimiter().is_some();
             Some(Flag { name: option.get_long()?.to_owned(), effect: Effect::Implemented, is_list, kind })
         });
         let mut flags: Vec<Flag> = options.collect();
-        for (why, kind, names) in NO_EFFECT {
-            let flag = |name: &&str| Flag {
-                name: (*name).to_owned(),
-                effect: Effect::Ignored(why),
-                is_list: false,
-                kind: *kind,
-            };
-            flags.extend(names.iter().map(flag));
+
+        let mut add = |name: &str, effect, kind| {
+            flags.push(Flag { name: name.to_owned(), effect, is_list: false, kind })
+        };
+        for &(why, kind, names) in NO_EFFECT {
+            for &name in names {
+                add(name, Effect::Ignored(why), kind);
+            }
         }
-        let rejected =
-            |&(name, kind, except, why): &(&str, FlagType, &'static [&'static str], &'static str)| Flag {
-                name: name.to_owned(),
-                effect: Effect::Rejected { except, why },
-                is_list: false,
-                kind,
-            };
-        flags.extend(REJECTED.iter().map(rejected));
+        for &(name, kind, except, why) in REJECTED {
+            add(name, Effect::Rejected { except, why }, kind);
+        }
         EtcdFlags(flags)
     }
 
@@ -260,9 +252,9 @@ impl EtcdFlags {
     }
 
     /// Whether both names mean the same flag.
-    pub(super) fn is_same(&self, one: &str, other: &str) -> bool {
-        match (self.find(one), self.find(other)) {
-            (Some(one), Some(other)) => one.name == other.name,
+    pub(super) fn is_same(&self, first: &str, other: &str) -> bool {
+        match (self.find(first), self.find(other)) {
+            (Some(first), Some(other)) => first.name == other.name,
             _ => false,
         }
     }

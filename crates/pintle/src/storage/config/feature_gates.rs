@@ -30,6 +30,7 @@ pub(super) fn expand(settings: Vec<Setting>) -> Result<Vec<Setting>, Failure> {
             expanded.push(setting);
             continue;
         }
+
         let Setting { value, origin, .. } = setting;
         let gates = value::gates(&value)
             .ok_or_else(|| usage(format!("invalid value for {origin}: expected Gate=true,Gate=false")))?;

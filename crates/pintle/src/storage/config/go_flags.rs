@@ -22,11 +22,11 @@ pub(super) enum CommandLine {
 /// [`Failure::Usage`] for the first unknown flag, or a flag without its value.
 pub(super) fn read(
     flags: &EtcdFlags,
-    written: &[String],
+    arguments: &[String],
     log_lines: &mut Vec<LogLine>,
 ) -> Result<CommandLine, Failure> {
     let mut settings: Vec<Setting> = Vec::new();
-    let mut rest = written.iter();
+    let mut rest = arguments.iter();
     while let Some(word) = rest.next() {
         let body = match word.strip_prefix("--").or_else(|| word.strip_prefix('-')) {
             Some("") | None => return Err(usage(format!("{word:?} is not a flag"))),
@@ -34,15 +34,17 @@ pub(super) fn read(
             Some("version") => return Ok(CommandLine::Word("--version")),
             Some(body) => body,
         };
-        let (name, value) = parted(body);
+
+        let (name, value) = split_flag(body);
         let Some(flag) = flags.find(name) else { return Err(usage(format!("unknown flag: --{name}"))) };
         let value = match value {
             Some(value) => value.to_owned(),
             None if flag.is_switch() => "true".to_owned(),
             None => rest.next().cloned().ok_or_else(|| usage(format!("--{name} requires a value")))?,
         };
+
         let earlier = settings.iter().position(|other| flags.is_same(&other.name, name));
-        let earlier = earlier.map(|at| settings.remove(at).value).filter(|earlier| !earlier.is_empty());
+        let earlier = earlier.map(|index| settings.remove(index).value).filter(|earlier| !earlier.is_empty());
         let value = match earlier {
             Some(earlier) if flag.is_list && !value.is_empty() => {
                 warn_of_appending(name, log_lines);
@@ -55,7 +57,8 @@ pub(super) fn read(
     Ok(CommandLine::Settings(settings))
 }
 
-/// An override that was written for etcd is meant to replace the earlier value, such as a listener that should be closed.
+/// An override that was written for etcd is meant to replace the earlier value, such as a listener that should be
+/// closed.
 fn warn_of_appending(name: &str, log_lines: &mut Vec<LogLine>) {
     let warning = LogLine::Warning(format!(
         "--{name} is given more than once, and all its values are used; etcd would use only the last"
@@ -66,14 +69,14 @@ fn warn_of_appending(name: &str, log_lines: &mut Vec<LogLine>) {
 }
 
 /// Splits `name=value`, `name` or `v4` into name and value.
-fn parted(body: &str) -> (&str, Option<&str>) {
-    match body.split_once('=') {
-        Some((name, value)) => (name, Some(value)),
-        None => match body.strip_prefix(LEVEL) {
-            Some(level) if !level.is_empty() && level.bytes().all(|byte| byte.is_ascii_digit()) => {
-                (LEVEL, Some(level))
-            }
-            _ => (body, None),
-        },
+fn split_flag(body: &str) -> (&str, Option<&str>) {
+    if let Some((name, value)) = body.split_once('=') {
+        return (name, Some(value));
+    }
+
+    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    match body.strip_prefix(LEVEL) {
+        Some(level) if is_number(level) => (LEVEL, Some(level)),
+        _ => (body, None),
     }
 }

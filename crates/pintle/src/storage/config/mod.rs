@@ -76,18 +76,20 @@ impl Configuration {
     /// # Errors
     /// [`Failure::Usage`] for the first flag that is unknown, malformed or rejected.
     pub(crate) fn read(
-        written: &[String],
+        arguments: &[String],
         environment: impl IntoIterator<Item = (OsString, OsString)>,
     ) -> Result<Configuration, Failure> {
         let flags = EtcdFlags::load();
         let mut configuration = Configuration::default();
-        let settings = match go_flags::read(&flags, written, &mut configuration.log_lines)? {
+
+        let settings = match go_flags::read(&flags, arguments, &mut configuration.log_lines)? {
             go_flags::CommandLine::Settings(settings) => settings,
             go_flags::CommandLine::Word(word) => {
                 configuration.words.push(word.to_owned());
                 return Ok(configuration);
             }
         };
+
         let settings = environment::add(&flags, settings, environment, &mut configuration.log_lines)?;
         let settings = match settings.iter().find(|setting| setting.name == CONFIG_FILE) {
             Some(Setting { value, .. }) if !value.is_empty() => {
@@ -98,6 +100,7 @@ impl Configuration {
             }
             _ => settings,
         };
+
         for setting in feature_gates::expand(settings)? {
             configuration.add(&flags, setting)?;
         }
@@ -118,13 +121,13 @@ impl Configuration {
             let expected = flag.expected();
             return Err(usage(format!("invalid value for {origin}: expected {expected}")));
         }
+
         match flag.effect {
-            Effect::Implemented if value.is_empty() => {}
+            Effect::Implemented | Effect::Ignored(_) if value.is_empty() => {}
             Effect::Implemented => {
                 self.words.push(format!("--{}={value}", flag.name));
                 self.origins.insert(flag.name.clone(), origin);
             }
-            Effect::Ignored(_) if value.is_empty() => {}
             Effect::Ignored(why) => {
                 self.log_lines.push(LogLine::Info(format!("{origin} is accepted but has no effect: {why}")))
             }

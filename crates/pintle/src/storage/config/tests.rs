@@ -3,9 +3,9 @@
 use super::*;
 
 fn read(line: &str, environment: &[(&str, &str)]) -> Result<Configuration, String> {
-    let written: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
+    let arguments: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
     let environment = environment.iter().map(|(name, value)| (OsString::from(name), OsString::from(value)));
-    Configuration::read(&written, environment).map_err(|failure| failure.to_string())
+    Configuration::read(&arguments, environment).map_err(|failure| failure.to_string())
 }
 
 fn words(line: &str) -> String {
@@ -54,19 +54,13 @@ fn flags_of_kubeadm_are_accepted() {
                 --experimental-watch-progress-notify-interval=5s --feature-gates=InitialCorruptCheck=true";
     let configuration = read(line, &[]).unwrap();
     assert_eq!(configuration.words, ["--client-cert-auth=true", "--watch-progress-notify-interval=5s"]);
+
     let about = |flag: &str| {
         let found = |note: &&LogLine| matches!(note, LogLine::Info(text) if text.starts_with(flag) && text.contains("no effect"));
         configuration.log_lines.iter().filter(found).count()
     };
-    assert_eq!(
-        [
-            about("--snapshot-count"),
-            about("--experimental-initial-corrupt-check"),
-            about("feature gate Initial")
-        ],
-        [1, 1, 1],
-        "{configuration:?}"
-    );
+    let flags = ["--snapshot-count", "--experimental-initial-corrupt-check", "feature gate Initial"];
+    assert_eq!(flags.map(about), [1, 1, 1], "{configuration:?}");
 }
 
 #[test]
@@ -115,11 +109,13 @@ fn command_line_has_precedence_over_the_environment() {
         ("ETCD_NONSENSE", "secret"),
         ("PATH", "/bin"),
     ];
+
     let configuration = read("--name a", &environment).unwrap();
     assert_eq!(
         configuration.words,
         ["--name=a", "--client-cert-auth=true", "--initial-cluster-state=existing"]
     );
+
     let log_lines = format!("{:?}", configuration.log_lines);
     assert!(
         log_lines
@@ -133,9 +129,10 @@ fn command_line_has_precedence_over_the_environment() {
 
 #[test]
 fn configuration_file_replaces_all_other_sources() {
-    let file = std::env::temp_dir().join(format!("pintle-etcd-{}.yaml", std::process::id()));
+    let file = tempfile::NamedTempFile::new().unwrap().into_temp_path();
     std::fs::write(&file, "name: three\nclient-transport-security:\n  client-cert-auth: true\n").unwrap();
     let path = file.display().to_string();
+
     for (line, variable) in
         [(format!("--name one --config-file={path}"), ""), ("--name one".to_owned(), &*path)]
     {
@@ -143,7 +140,8 @@ fn configuration_file_replaces_all_other_sources() {
         assert_eq!(configuration.words, ["--client-cert-auth=true", "--name=three"]);
         assert_eq!(configuration.log_lines.len(), 1, "{configuration:?}");
     }
-    std::fs::remove_file(file).unwrap();
+
+    file.close().unwrap();
     assert!(read(&format!("--config-file={path}"), &[]).unwrap_err().contains("No such file"));
 }
 

@@ -14,12 +14,11 @@ mod transfer;
 pub use transfer::Transfer;
 
 use super::args::ConnectionArgs;
-use super::failed;
 use super::print::outln;
 use checks::Revisions;
 use pintle_apiserver::OverriddenResource;
 use pintle_command::etcd::{self, EtcdServers, storage_prefix};
-use pintle_command::failure::Failure;
+use pintle_command::failure::{Failure, failed};
 use pintle_storage::etcd::Etcd;
 
 /// Flags of `move-resources`.
@@ -47,19 +46,17 @@ pub(super) struct MoveResourcesArgs {
     dry_run: bool,
 }
 
-fn resource(text: &str) -> Result<OverriddenResource, String> {
-    let resource = OverriddenResource::parse(text).filter(|resource| !resource.prefixes().is_empty());
-    resource.ok_or_else(|| {
-        "expected a built-in resource that --etcd-servers-overrides can move, such as /events or apps/deployments"
-            .to_owned()
-    })
+fn resource(text: &str) -> Result<OverriddenResource, &'static str> {
+    OverriddenResource::parse(text).filter(|resource| !resource.prefixes().is_empty()).ok_or(
+        "expected a built-in resource that --etcd-servers-overrides can move, such as /events or apps/deployments",
+    )
 }
 
 /// Moves the objects, and prints their number.
-pub(super) async fn run(reach: &ConnectionArgs, args: &MoveResourcesArgs) -> Result<(), Failure> {
+pub(super) async fn run(connection: &ConnectionArgs, args: &MoveResourcesArgs) -> Result<(), Failure> {
     let prefix = storage_prefix(&args.etcd_prefix);
-    let source = client(reach, &reach.endpoints, &prefix)?;
-    let target = client(reach, &args.to, &prefix)?;
+    let source = client(connection, &connection.endpoints, &prefix)?;
+    let target = client(connection, &args.to, &prefix)?;
     let transfer = Transfer {
         merges: args.merge,
         keeps_revision: args.keep_revision,
@@ -87,24 +84,24 @@ pub(super) async fn run(reach: &ConnectionArgs, args: &MoveResourcesArgs) -> Res
     Ok(())
 }
 
-fn client(reach: &ConnectionArgs, endpoints: &[String], prefix: &str) -> Result<Etcd, Failure> {
-    if reach.cert.is_some() != reach.key.is_some() {
+fn client(connection: &ConnectionArgs, endpoints: &[String], prefix: &str) -> Result<Etcd, Failure> {
+    if connection.cert.is_some() != connection.key.is_some() {
         return Err(failed("--cert and --key must be set together"));
     }
+
     let servers = EtcdServers {
         servers: endpoints.iter().map(|endpoint| endpoint.trim().to_owned()).collect(),
-        ca: reach.cacert.clone(),
-        certificate: reach.cert.clone().zip(reach.key.clone()),
+        ca: connection.cacert.clone(),
+        certificate: connection.cert.clone().zip(connection.key.clone()),
     };
 
     let mut options = etcd::options(&servers, prefix);
-    options.connect_timeout = reach.dial_timeout;
-    options.call_timeout = reach.dial_timeout.saturating_add(reach.command_timeout);
+    options.connect_timeout = connection.dial_timeout;
+    options.call_timeout = connection.dial_timeout.saturating_add(connection.command_timeout);
     options.range_timeout = options.range_timeout.max(options.call_timeout);
 
-    Etcd::new(options).map_err(|error| {
-        failed(format!("{error}\nhelp: check --endpoints, --to, --cacert, --cert and --key"))
-    })
+    Etcd::new(options)
+        .map_err(|error| Failure::with_help(error, "check --endpoints, --to, --cacert, --cert and --key"))
 }
 
 #[cfg(test)]

@@ -4,8 +4,8 @@ use super::checks::Revisions;
 use super::copy::{Copier, Moved, Pages, count};
 use super::error::MoveError::{self, Source, Target};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use pintle_apiserver::{OverriddenResource, SERVER_KEY_PREFIXES};
+use pintle_command::terminal::progress_bar;
 use pintle_storage::{Compare, Error as StorageError, KeyRange, Op, Revision, Storage, Txn};
 use std::collections::BTreeSet;
 
@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 const SCRATCH_KEY: &str = "pintle-move-resources";
 /// Concurrent writes that raise the revision.
 const PARALLEL_WRITES: usize = 128;
+const PROGRESS: &str = "{msg} [{bar:40}] {human_pos}/{human_len} {eta}";
 
 /// Move of some resources from one storage cluster to another.
 pub struct Transfer<'a> {
@@ -56,7 +57,7 @@ impl<'a> Transfer<'a> {
     /// Clients keep resource versions of the source. So the copies get higher ones, and the history of the
     /// target is compacted: a watch from an old version then expires, instead of missing changes.
     pub async fn run(&self) -> Result<Moved, MoveError> {
-        let begun = self.revisions().await?;
+        let started = self.revisions().await?;
         let behind = self.check().await?;
 
         self.raise_target(behind).await?;
@@ -66,13 +67,13 @@ impl<'a> Transfer<'a> {
         }
 
         // A kubelet or systemd may have started one again.
-        self.check_no_api_servers(begun).await?;
-        self.delete_from_source(begun.source).await?;
+        self.check_no_api_servers(started).await?;
+        self.delete_from_source(started.source).await?;
         Ok(moved)
     }
 
     async fn raise_target(&self, revisions: u64) -> Result<(), MoveError> {
-        let bar = progress_bar("raising the revision", revisions);
+        let bar = progress_bar(PROGRESS, "raising the revision", revisions);
         let mut writes = stream::iter(0..revisions)
             .map(|_| self.write_target(Op::put(self.scratch_key(), "")))
             .buffer_unordered(PARALLEL_WRITES);
@@ -84,7 +85,7 @@ impl<'a> Transfer<'a> {
     }
 
     async fn copy(&self) -> Result<Moved, MoveError> {
-        let bar = progress_bar("copying objects", self.count().await?);
+        let bar = progress_bar(PROGRESS, "copying objects", self.count().await?);
         let mut copier = Copier::new(self.source, self.target);
         for range in self.ranges() {
             let mut pages = Pages::new(self.source, &range);
@@ -104,11 +105,11 @@ impl<'a> Transfer<'a> {
         }
     }
 
-    /// Deletes all objects, unless one was written after `begun`.
-    async fn delete_from_source(&self, begun: Revision) -> Result<(), MoveError> {
+    /// Deletes all objects, unless one was written after `started`.
+    async fn delete_from_source(&self, started: Revision) -> Result<(), MoveError> {
         let mut txn = Txn::new();
         for range in self.ranges() {
-            txn = txn.when(Compare::not_written_after(range.clone(), begun)).then(Op::delete_range(range));
+            txn = txn.when(Compare::not_written_after(range.clone(), started)).then(Op::delete_range(range));
         }
 
         if !self.source.txn(txn).await.map_err(Source)?.succeeded {
@@ -139,13 +140,4 @@ impl<'a> Transfer<'a> {
     pub(super) fn scratch_key(&self) -> String {
         format!("{}{SCRATCH_KEY}", self.storage_prefix)
     }
-}
-
-/// Progress bar on standard error, if that is a terminal. It is removed when dropped.
-fn progress_bar(step: &'static str, total: u64) -> ProgressBar {
-    let bar = ProgressBar::new(total).with_message(step).with_finish(ProgressFinish::AndClear);
-    if let Ok(style) = ProgressStyle::with_template("{msg} [{bar:40}] {human_pos}/{human_len} {eta}") {
-        bar.set_style(style.progress_chars("=> "));
-    }
-    bar
 }

@@ -50,8 +50,8 @@ pub(in crate::ctl) struct SimpleFormat {
 impl SimpleFormat {
     /// Appends the key and the value, a line each.
     pub(in crate::ctl) fn append(self, kv: &KeyValue, out: &mut Vec<u8>) {
-        let texts = [&kv.key, &kv.value];
-        for text in &texts[usize::from(self.values_only)..] {
+        let texts = if self.values_only { vec![&kv.value] } else { vec![&kv.key, &kv.value] };
+        for text in texts {
             if self.hex {
                 text.iter().for_each(|byte| out.extend(format!("\\x{byte:02x}").bytes()));
             } else {
@@ -111,6 +111,7 @@ mod tests {
             format.append(&kv, &mut out);
             String::from_utf8(out).unwrap()
         };
+
         assert_eq!(text(SimpleFormat::default()), "a\nb\0\n");
         assert_eq!(text(SimpleFormat { hex: true, values_only: true }), "\\x62\\x00\n");
     }

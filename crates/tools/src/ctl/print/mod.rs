@@ -9,9 +9,9 @@ pub(super) use key_value::{KeyValueBody, SimpleFormat};
 pub(super) use table::Table;
 
 use pintle_command::failure::Failure;
+use pintle_command::terminal::output;
 use pintle_wire::etcdserverpb::ResponseHeader;
 use serde::Serialize;
-use std::io::{ErrorKind, Write};
 use std::sync::OnceLock;
 
 /// First error of standard output. A command still finishes its work, and fails afterwards.
@@ -44,12 +44,10 @@ impl Format {
     /// # Errors
     /// The usage error.
     pub(super) fn check_not_table(self) -> Result<(), Failure> {
-        match self {
-            Format::Table => {
-                Err(Failure::Usage("--write-out=table is not supported by this command".to_owned()))
-            }
-            Format::Simple | Format::Fields | Format::Json => Ok(()),
+        if self == Format::Table {
+            return Err(Failure::Usage("--write-out=table is not supported by this command".to_owned()));
         }
+        Ok(())
     }
 }
 
@@ -83,7 +81,7 @@ pub(super) struct HeaderOnly {
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde hands over a reference")]
-fn is_zero(number: &i64) -> bool {
+pub(super) fn is_zero(number: &i64) -> bool {
     *number == 0
 }
 
@@ -110,32 +108,20 @@ pub(super) fn check_written() -> Result<(), Failure> {
     }
 }
 
-/// Writes to standard output. Returns whether it is still open: programs such as `head` close it when they
-/// have enough.
-///
-/// # Errors
-/// If it can't be written, for example to a file on a full disk.
-pub(super) fn output(bytes: &[u8]) -> Result<bool, Failure> {
-    let mut stdout = std::io::stdout().lock();
-    match stdout.write_all(bytes).and_then(|()| stdout.flush()) {
-        Ok(()) => Ok(true),
-        Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(false),
-        Err(source) => Err(Failure::System { what: "can't write to standard output", source }),
-    }
-}
-
 /// Formats a size as etcdctl does: 512 B, 25 kB, 1.5 MB.
 pub(super) fn bytes(count: u64) -> String {
     const UNITS: [&str; 6] = ["kB", "MB", "GB", "TB", "PB", "EB"];
     if count < 1000 {
         return format!("{count} B");
     }
+
     let mut unit = 0;
     let mut size = 1000;
     while count / size >= 1000 && unit + 1 < UNITS.len() {
         size *= 1000;
         unit += 1;
     }
+
     let tenths = (u128::from(count) * 10 + u128::from(size) / 2) / u128::from(size);
     let unit = UNITS[unit];
     if tenths < 100 {

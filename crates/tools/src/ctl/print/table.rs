@@ -24,7 +24,7 @@ impl Table {
     /// Prints the table with borders, or one comma-separated line per row.
     pub(crate) fn print(&self, format: Format) {
         if format == Format::Table {
-            super::print(&self.drawn());
+            super::print(&self.with_borders());
         } else {
             self.rows.iter().for_each(|row| outln!("{}", row.join(", ")));
         }
@@ -37,7 +37,8 @@ impl Table {
 
     fn columns(&self) -> String {
         let headers = self.headers.iter().map(|header| header.to_uppercase()).collect();
-        let widths: Vec<usize> = (0..self.headers.len()).map(|column| self.width(column)).collect();
+        let widths = self.widths();
+
         let mut text = String::new();
         for row in std::iter::once(&headers).chain(&self.rows) {
             let line: String =
@@ -48,21 +49,27 @@ impl Table {
         text
     }
 
-    fn drawn(&self) -> String {
-        let widths: Vec<usize> = (0..self.headers.len()).map(|column| self.width(column)).collect();
+    fn with_borders(&self) -> String {
+        let widths = self.widths();
         let rule: String = widths.iter().map(|width| format!("+{}", "-".repeat(width + 2))).collect();
         let rule = format!("{rule}+\n");
+
         let mut text = rule.clone();
         let headers = self.headers.iter().zip(&widths);
         text.extend(headers.map(|(header, width)| format!("| {:^width$} ", header.to_uppercase())));
         text.push_str("|\n");
         text.push_str(&rule);
+
         for row in &self.rows {
             text.extend(row.iter().zip(&widths).map(|(cell, width)| format!("| {cell:>width$} ")));
             text.push_str("|\n");
         }
         text.push_str(&rule);
         text
+    }
+
+    fn widths(&self) -> Vec<usize> {
+        (0..self.headers.len()).map(|column| self.width(column)).collect()
     }
 
     fn width(&self, column: usize) -> usize {
@@ -86,7 +93,7 @@ mod tests {
 | 127.0.0.1:2379 |         2 |
 +----------------+-----------+
 ";
-        assert_eq!(table.drawn(), drawn);
+        assert_eq!(table.with_borders(), drawn);
         assert_eq!(table.columns(), "ENDPOINT         RAFT TERM\n127.0.0.1:2379   2\n");
     }
 }
