@@ -1,37 +1,20 @@
 //! Backups saved during writes, and clusters restored from them.
 
-use super::member::{Plan, ctl, fails, good, one};
+use crate::support::{all_keys, json_output, put, restore_members, start_members};
 use futures_util::StreamExt;
-use pintle_storage::{
-    Error, KeyRange, KeyValue, Op, RangeRequest, Revision, Storage, Txn, WatchRequest, WatchUpdate,
-};
+use pintle_storage::{Error, KeyRange, RangeRequest, Revision, Storage, WatchRequest, WatchUpdate};
 use pintle_testkit::eventually;
-use pintle_testkit::process::Process;
 use pintle_tests::Directory;
-use serde_json::Value;
+use pintle_tests::member::{Plan, ctl, fails, good, one};
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Default increase of the revision by a restore.
 const BUMP: u64 = 1_000_000_000;
 
-pub(crate) fn put(key: String, value: Vec<u8>) -> Txn {
-    let op = Op::Put { key: key.into(), value: value.into(), lease: None };
-    Txn { compares: Vec::new(), success: vec![op], failure: Vec::new() }
-}
-
-pub(crate) async fn everything(storage: &dyn Storage) -> Vec<KeyValue> {
-    storage.range(RangeRequest::new(KeyRange::all())).await.unwrap().kvs
-}
-
-pub(crate) fn parsed(text: &str) -> Value {
-    serde_json::from_str(text).unwrap()
-}
-
 /// Writes until `stop` is set; returns the acknowledged keys, values and revisions, in order.
-async fn load(storage: Arc<dyn Storage>, stop: Arc<AtomicBool>) -> Vec<(String, Vec<u8>, u64)> {
+async fn load(storage: &dyn Storage, stop: &AtomicBool) -> Vec<(String, Vec<u8>, u64)> {
     let mut acknowledged = Vec::new();
     let mut number = 0_u32;
     while !stop.load(Ordering::Relaxed) {
@@ -44,64 +27,35 @@ async fn load(storage: Arc<dyn Storage>, stop: Arc<AtomicBool>) -> Vec<(String, 
     acknowledged
 }
 
-/// Restores a backup for each member of `plan`, and starts all members.
-pub(crate) async fn restored(backup: &Path, plan: &Plan, directory: &Directory) -> Vec<Process> {
-    let mut members = Vec::new();
-    for index in 0..plan.peers.len() {
-        let target = directory.path().join(format!("restored-{index}"));
-        let output = ctl(&[
-            "snapshot",
-            "restore",
-            backup.to_str().unwrap(),
-            "--data-dir",
-            target.to_str().unwrap(),
-            "--name",
-            &Plan::name(index),
-            "--initial-cluster",
-            &plan.initial_cluster(),
-            "--initial-advertise-peer-urls",
-            &plan.peers[index],
-            "--initial-cluster-token",
-            plan.token(),
-        ])
-        .await;
-        assert!(
-            good(output).contains("pintle storage --name"),
-            "the output names the command that starts the member"
-        );
-        members.push(plan.start(index, &target));
-    }
-    plan.healthy().await;
-    members
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn backup_during_writes_is_complete_and_restores_to_three_members() {
     let directory = Directory::new();
     let (plan, _member) = one(&directory).await;
-    let stop = Arc::new(AtomicBool::new(false));
-    let loading = load(Arc::new(plan.storage()), Arc::clone(&stop));
     let file = directory.path().join("backup.db");
+    let stop = AtomicBool::new(false);
+    let storage = plan.storage();
+
     let saving = async {
-        let storage = plan.storage();
         eventually!(storage.revision().await.unwrap().get() > 200).await;
         let before = storage.revision().await.unwrap().get();
+
         let output = good(plan.ctl(&format!("snapshot save {}", file.display())).await);
         assert!(output.contains(&format!("Snapshot saved at {}", file.display())), "{output}");
         stop.store(true, Ordering::Relaxed);
         before
     };
-    let (acknowledged, before) = tokio::join!(loading, saving);
+    let (acknowledged, before) = tokio::join!(load(&storage, &stop), saving);
+
     assert!(!directory.path().join("backup.db.part").exists());
-    let status = parsed(&good(ctl(&["snapshot", "status", file.to_str().unwrap(), "-w", "json"]).await));
+    let status = json_output(ctl(&["snapshot", "status", file.to_str().unwrap(), "-w", "json"]).await);
     let revision = status["revision"].as_u64().unwrap();
     assert!(before <= revision && revision <= acknowledged.last().unwrap().2);
     assert_eq!((status["hashed"].as_bool(), status["members"]["member-0"].is_array()), (Some(true), true));
 
     let plan = Plan::new(3, "second");
-    let members = restored(&file, &plan, &directory).await;
+    let _members = restore_members(&file, &plan, &directory).await;
     let storage = plan.storage();
-    let found = everything(&storage).await;
+    let found = all_keys(&storage).await;
     // Exactly the writes that were acknowledged up to the backup's revision, with their values and revisions.
     let expected: Vec<_> = acknowledged.iter().filter(|(.., at)| *at <= revision).collect();
     assert_eq!(found.len(), expected.len());
@@ -111,9 +65,10 @@ async fn backup_during_writes_is_complete_and_restores_to_three_members() {
             (key.as_bytes(), &value[..], *at)
         );
     }
-    let raised = revision + BUMP;
-    assert_eq!(storage.revision().await.unwrap().get(), raised);
-    for old in [1, revision, revision + 1, raised - 1] {
+
+    let bumped = revision + BUMP;
+    assert_eq!(storage.revision().await.unwrap().get(), bumped);
+    for old in [1, revision, revision + 1, bumped - 1] {
         let mut request = RangeRequest::new(KeyRange::all());
         request.revision = Some(Revision::new(old));
         let read = storage.range(request).await;
@@ -121,23 +76,23 @@ async fn backup_during_writes_is_complete_and_restores_to_three_members() {
         let watch = WatchRequest::new(KeyRange::all()).from(Revision::new(old));
         let first = storage.watch(watch).await.unwrap().next().await;
         assert!(
-            matches!(first, Some(Err(Error::Compacted { revision })) if revision.get() == raised),
+            matches!(first, Some(Err(Error::Compacted { revision })) if revision.get() == bumped),
             "{first:?}"
         );
     }
-    let watch = WatchRequest::new(KeyRange::all()).from(Revision::new(raised + 1));
+
+    let watch = WatchRequest::new(KeyRange::all()).from(Revision::new(bumped + 1));
     let mut watch = storage.watch(watch).await.unwrap();
-    let written = storage.txn(put("new".to_owned(), b"one".to_vec())).await.unwrap();
-    assert_eq!(written.revision.get(), raised + 1);
+    let written = storage.txn(put("new", "one")).await.unwrap();
+    assert_eq!(written.revision.get(), bumped + 1);
     let update = watch.next().await;
     assert!(matches!(&update, Some(Ok(WatchUpdate::Events(events))) if events.len() == 1), "{update:?}");
 
-    let hashes = parsed(&good(plan.ctl("hashkv --cluster -w json").await));
+    let hashes = json_output(plan.ctl("hashkv --cluster -w json").await);
     let hash = |index: usize| &hashes[index]["HashKV"];
     assert_eq!(hashes.as_array().unwrap().len(), 3);
     assert!((1..3).all(|index| hash(index)["hash"] == hash(0)["hash"]), "{hashes}");
-    assert_eq!(hash(0)["compact_revision"].as_u64(), Some(raised));
-    drop(members);
+    assert_eq!(hash(0)["compact_revision"].as_u64(), Some(bumped));
 }
 
 /// Recovery from a permanent loss of quorum: the data of the last member starts a new cluster.
@@ -145,26 +100,28 @@ async fn backup_during_writes_is_complete_and_restores_to_three_members() {
 async fn new_cluster_is_restored_from_the_last_of_three_members() {
     let directory = Directory::new();
     let plan = Plan::new(3, "lost");
-    let start = |index: usize| plan.start(index, &directory.path().join(index.to_string()));
-    let mut members: Vec<_> = (0..3).map(start).collect();
-    plan.healthy().await;
+    let mut members = start_members(&plan, &directory).await;
+
     let storage = plan.storage();
-    for number in 0..20 {
+    for number in 0..20_u8 {
         storage.txn(put(format!("key-{number:02}"), vec![number; 1000])).await.unwrap();
     }
+
     // A linearizable read through the last member: it has applied all writes.
     let mut last = plan.clone();
     last.clients.truncate(1);
-    let before = everything(&last.storage()).await;
+    let before = all_keys(&last.storage()).await;
     assert_eq!(before.len(), 20);
+
     members.truncate(1);
     assert!(good(last.ctl("endpoint status -w table").await).contains("RAFT APPLIED INDEX"));
     let file = directory.path().join("last.db");
     good(last.ctl(&format!("snapshot save {}", file.display())).await);
     drop(members);
+
     let plan = Plan::new(3, "restored-again");
-    let _members = restored(&file, &plan, &directory).await;
-    assert_eq!(everything(&plan.storage()).await, before);
+    let _members = restore_members(&file, &plan, &directory).await;
+    assert_eq!(all_keys(&plan.storage()).await, before);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -172,29 +129,36 @@ async fn restore_of_damaged_backup_fails() {
     let directory = Directory::new();
     let (plan, _member) = one(&directory).await;
     let storage = plan.storage();
-    for number in 0..20 {
+    for number in 0..20_u8 {
         storage.txn(put(format!("key-{number}"), vec![number; 5000])).await.unwrap();
     }
+
     let file = directory.path().join("backup.db");
     good(plan.ctl(&format!("snapshot save {}", file.display())).await);
     let bytes = fs::read(&file).unwrap();
+
     let target = directory.path().join("target");
     let restore = async |file: PathBuf| {
         let file = file.display().to_string();
         let target = target.display().to_string();
         ctl(&["snapshot", "restore", &file, "--data-dir", &target]).await
     };
-    let bad = directory.path().join("bad.db");
+
+    let damaged = directory.path().join("bad.db");
     let mut flipped = bytes.clone();
     flipped[bytes.len() / 2] ^= 1;
-    fs::write(&bad, flipped).unwrap();
-    fails(&restore(bad.clone()).await, "damaged");
-    fs::write(&bad, &bytes[..bytes.len() - 700]).unwrap();
-    fails(&restore(bad.clone()).await, "damaged");
-    fs::write(&bad, "something else").unwrap();
-    fails(&restore(bad.clone()).await, "not a backup of Pintle");
+    fs::write(&damaged, flipped).unwrap();
+    fails(&restore(damaged.clone()).await, "damaged");
+
+    fs::write(&damaged, &bytes[..bytes.len() - 700]).unwrap();
+    fails(&restore(damaged.clone()).await, "damaged");
+
+    fs::write(&damaged, "something else").unwrap();
+    fails(&restore(damaged.clone()).await, "not a backup of Pintle");
+
     fails(&restore(directory.path().join("none.db")).await, "No such file");
     assert!(!target.exists());
+
     good(restore(file.clone()).await);
     fails(&restore(file).await, "not empty");
 }
@@ -204,6 +168,7 @@ async fn restore_with_conflicting_flags_fails() {
     let restore = async |flags: &[&str]| {
         ctl(&[&["snapshot", "restore", "backup.db", "--data-dir", "none"], flags].concat()).await
     };
+
     fails(&restore(&["--mark-compacted=false"]).await, "must be used together");
     fails(&restore(&["--bump-revision=0"]).await, "must be used together");
     fails(&restore(&["--initial-cluster", "a"]).await, "name=url");

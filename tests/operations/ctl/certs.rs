@@ -1,7 +1,7 @@
 //! `pintle ctl certs`: certificates of a development server and of other files.
 
-use super::backups::parsed;
-use super::member::{ctl, fails, good};
+use crate::support::json_output;
+use pintle_tests::member::{ctl, fails, good};
 use pintle_tests::{Directory, Protocol, Server, Who, issue};
 use std::sync::Arc;
 
@@ -10,30 +10,33 @@ async fn certificates_of_a_development_server_are_listed_and_renewed() {
     let directory = Arc::new(Directory::new());
     let path = directory.path().to_str().unwrap();
     fails(&ctl(&["certs", "--data-dir", path]).await, "name a data directory of `pintle dev`");
+
     let server = Server::start_in(Arc::clone(&directory));
-    let list = async || parsed(&good(ctl(&["certs", "--data-dir", path, "-o", "json"]).await));
-    let listed = list().await;
-    let of = |listed: &serde_json::Value, name: &str| {
-        let all = listed.as_array().unwrap().iter();
-        all.clone().find(|found| found["file"].as_str().unwrap().ends_with(name)).unwrap().clone()
+    let listed = json_output(ctl(&["certs", "--data-dir", path, "-o", "json"]).await);
+    let entry = |name: &str| {
+        let mut entries = listed.as_array().unwrap().iter();
+        entries.find(|entry| entry["file"].as_str().unwrap().ends_with(name)).unwrap()
     };
-    let admin = of(&listed, "pki/admin.crt");
+    let admin = entry("pki/admin.crt");
     assert_eq!(admin["subject"], "O=system:masters, CN=kubernetes-admin");
     assert_eq!((&admin["issuer"], &admin["isCa"]), (&"CN=pintle-dev-ca".into(), &false.into()));
     assert!(admin["secondsLeft"].as_i64().unwrap() > 360 * 86_400, "{admin}");
-    assert_eq!(of(&listed, "pki/front-proxy/ca.crt")["isCa"], true);
+    assert_eq!(entry("pki/front-proxy/ca.crt")["isCa"], true);
+
     let table = good(ctl(&["certs", "--data-dir", path]).await);
     assert!(table.starts_with("FILE  ") && table.contains("CN=kube-apiserver"), "{table}");
 
     fails(&ctl(&["certs", "--data-dir", path, "--renew"]).await, "is in use by another `pintle dev`");
-    let old = server.pki("admin.crt");
+    let certificate = server.pki("admin.crt");
     let authority = server.pki("ca.crt");
-    let read = || (std::fs::read(&old).unwrap(), std::fs::read(&authority).unwrap());
+    let read = || (std::fs::read(&certificate).unwrap(), std::fs::read(&authority).unwrap());
     let before = read();
+
     server.stop().await;
     good(ctl(&["certs", "--data-dir", path, "--renew"]).await);
     let after = read();
     assert!(before.0 != after.0 && before.1 == after.1, "certificates are new, their CA is not");
+
     let server = Server::start_in(Arc::clone(&directory));
     assert_eq!(server.connect(Who::Admin, Protocol::H1).await.get("/api/v1/nodes", &[]).await.status, 200);
     server.stop().await;
@@ -44,10 +47,10 @@ async fn certificates_of_any_file_are_listed() {
     let directory = Directory::new();
     issue(directory.path(), &["web"]);
     let path = |name: &str| directory.path().join(name).to_str().unwrap().to_owned();
-    let ca = path("ca.crt");
-    let web = path("web.crt");
-    let listed = parsed(&good(ctl(&["certs", &ca, &web, "--write-out=json"]).await));
+
+    let listed = json_output(ctl(&["certs", &path("ca.crt"), &path("web.crt"), "--write-out=json"]).await);
     assert_eq!((listed[0]["isCa"].as_bool(), listed[1]["isCa"].as_bool()), (Some(true), Some(false)));
+
     fails(&ctl(&["certs", &path("web.key")]).await, "web.key: the file contains no certificate");
     fails(&ctl(&["certs", &path("missing.crt")]).await, "missing.crt: No such file or directory");
 }

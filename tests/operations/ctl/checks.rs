@@ -1,8 +1,8 @@
 //! `pintle ctl check` on the data directories of stopped members.
 
-use super::backups::{parsed, put, restored};
-use super::member::{Plan, ctl, fails, good, one};
+use crate::support::{put, restore_members};
 use pintle_storage::Storage;
+use pintle_tests::member::{Plan, ctl, fails, good, one};
 use pintle_tests::{Directory, pintle};
 use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt;
@@ -14,12 +14,13 @@ use std::time::Duration;
 async fn check_reports_damaged_files_and_the_effect_of_a_start() {
     let directory = Directory::new();
     let (plan, member) = one(&directory).await;
-    plan.storage().txn(put("key".to_owned(), vec![7; 5000])).await.unwrap();
+    plan.storage().txn(put("key", vec![7_u8; 5000])).await.unwrap();
     let path = directory.path().join("first");
     let check = async || {
         ctl(&["check", path.to_str().unwrap(), "--scratch", directory.path().to_str().unwrap()]).await
     };
     fails(&check().await, "in use");
+
     let backup = directory.path().join("backup.db");
     good(plan.ctl(&format!("snapshot save {}", backup.display())).await);
     member.stop().await;
@@ -27,7 +28,7 @@ async fn check_reports_damaged_files_and_the_effect_of_a_start() {
     assert!(output.contains("starts: the state database is used"), "{output}");
 
     // A restored member has a snapshot.
-    for member in restored(&backup, &Plan::new(1, "restored"), &directory).await {
+    for member in restore_members(&backup, &Plan::new(1, "restored"), &directory).await {
         member.stop().await;
     }
     let path = directory.path().join("restored-0");
@@ -36,18 +37,16 @@ async fn check_reports_damaged_files_and_the_effect_of_a_start() {
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;
     fs::write(&snapshot, bytes).unwrap();
+
     let ended = ctl(&["check", path.to_str().unwrap(), "-w", "json"]).await;
     fails(&ended, "some files are damaged");
-    let found = parsed(&ended.stdout);
-    let damaged: Vec<_> = found["files"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .filter(|file| file["condition"] == "DAMAGED")
-        .map(|file| file["file"].as_str().unwrap())
-        .collect();
+    let report: serde_json::Value = serde_json::from_str(&ended.stdout).unwrap();
+    let files = report["files"].as_array().unwrap();
+    let damaged = files.iter().filter(|file| file["condition"] == "DAMAGED");
+    let damaged: Vec<_> = damaged.map(|file| file["file"].as_str().unwrap()).collect();
     let name = snapshot.file_name().unwrap().to_str().unwrap();
     assert_eq!(damaged, [format!("snapshots/{name}")]);
+
     fails(&ctl(&["check", directory.path().to_str().unwrap()]).await, "not a data directory");
 }
 
@@ -55,10 +54,10 @@ async fn check_reports_damaged_files_and_the_effect_of_a_start() {
 const LARGE: u64 = 64 << 30;
 
 /// All files and directories below `directory`.
-fn all_in(directory: &Path) -> Vec<PathBuf> {
+fn paths_below(directory: &Path) -> Vec<PathBuf> {
     // Entries may be removed at the same time.
     let entries = fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
-    entries.flat_map(|path| [vec![path.clone()], all_in(&path)].concat()).collect()
+    entries.flat_map(|path| [vec![path.clone()], paths_below(&path)].concat()).collect()
 }
 
 /// The copy contains every Secret: other users can't read it, and it does not outlive the command.
@@ -67,26 +66,31 @@ async fn check_removes_its_private_copy_of_the_state_on_a_signal() {
     let directory = Directory::on_disk();
     let (_, member) = one(&directory).await;
     member.stop().await;
+
     let path = directory.path().join("first");
     let scratch = directory.path().join("scratch");
     fs::create_dir(&scratch).unwrap();
     // Sparse file.
     File::create(path.join("state/large")).unwrap().set_len(LARGE).unwrap();
+
     for signal in ["INT", "TERM", "HUP"] {
         let mut command = Command::new(pintle());
         command.args(["ctl", "check"]).arg(&path).arg("--scratch").arg(&scratch);
         let mut child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+
         let is_copied = |path: &PathBuf| fs::metadata(path).is_ok_and(|found| found.is_file());
-        while !all_in(&scratch).iter().any(is_copied) {
+        while !paths_below(&scratch).iter().any(is_copied) {
             assert_eq!(child.try_wait().unwrap(), None, "nothing was copied");
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
+
         let top: Vec<_> = fs::read_dir(&scratch).unwrap().map(|entry| entry.unwrap()).collect();
         let modes = top.iter().map(|entry| entry.metadata().unwrap().permissions().mode() & 0o777);
         assert_eq!(modes.collect::<Vec<_>>(), [0o700]);
+
         pintle_testkit::process::signal(child.id(), signal);
         let ended = tokio::task::spawn_blocking(move || child.wait().unwrap()).await.unwrap();
         assert!(ended.code().is_some_and(|code| code > 128), "{signal}: {ended:?}");
-        assert!(all_in(&scratch).is_empty(), "{signal}");
+        assert!(paths_below(&scratch).is_empty(), "{signal}");
     }
 }

@@ -1,9 +1,9 @@
 //! Commands whose check could not run, or not on all members, must say so.
 
-use super::backups::parsed;
-use super::member::{Plan, ctl, fails, good, one};
+use crate::support::{get, json_output};
 use pintle_testkit::grpc::{self, Call, Message};
-use pintle_tests::{Connection, Directory, Protocol, pintle};
+use pintle_tests::member::{Plan, ctl, fails, good, one};
+use pintle_tests::{Directory, pintle};
 use std::process::{Command, Stdio};
 
 /// Size of the hash at the end of a snapshot.
@@ -16,10 +16,8 @@ async fn voter_that_has_never_started_fails_commands_for_the_cluster() {
     good(plan.ctl(&format!("member add b --peer-urls {}", Plan::new(1, "voter").peers[0])).await);
 
     for command in ["endpoint health", "endpoint status", "hashkv", "defrag"] {
-        fails(
-            &plan.ctl(&format!("{command} --cluster")).await,
-            "voting members have published no client URLs",
-        );
+        let ended = plan.ctl(&format!("{command} --cluster")).await;
+        fails(&ended, "voting members have published no client URLs");
     }
 }
 
@@ -28,12 +26,12 @@ async fn new_learner_is_a_warning_and_has_a_series_until_it_is_removed() {
     let directory = Directory::new();
     let (plan, _member) = one(&directory).await;
     let count_series = async || {
-        let mut connection = Connection::plain(&plan.clients[0], Protocol::H1).await.unwrap();
-        connection.get("/metrics", &[]).await.text().matches("pintle_storage_corrupt{").count()
+        let metrics = get(&plan.clients[0], "/metrics").await;
+        metrics.text().matches("pintle_storage_corrupt{").count()
     };
 
     let peer = Plan::new(1, "learner").peers.remove(0);
-    let added = parsed(&good(plan.ctl(&format!("member add b --learner --peer-urls {peer} -w json")).await));
+    let added = json_output(plan.ctl(&format!("member add b --learner --peer-urls {peer} -w json")).await);
     let health = plan.ctl("endpoint health --cluster").await;
     assert_eq!(count_series().await, 2);
 
@@ -103,7 +101,7 @@ async fn empty_first_endpoint_is_neither_saved_nor_equal() {
 
     let file = format!("{backups}/saved.db");
     good(ctl(&[&endpoints, "snapshot", "save", &file]).await);
-    assert_eq!(parsed(&good(ctl(&["snapshot", "status", &file, "-w", "json"]).await))["totalKey"], 1);
+    assert_eq!(json_output(ctl(&["snapshot", "status", &file, "-w", "json"]).await)["totalKey"], 1);
 }
 
 #[tokio::test]
@@ -148,6 +146,6 @@ async fn save_without_leader(snapshot: Vec<u8>) -> pintle_tests::program::Ended 
     });
 
     let file = directory.path().join("saved.db");
-    ctl(&[&format!("--endpoints=unix://{}", socket.display()), "snapshot", "save", file.to_str().unwrap()])
-        .await
+    let endpoints = format!("--endpoints=unix://{}", socket.display());
+    ctl(&[&endpoints, "snapshot", "save", file.to_str().unwrap()]).await
 }

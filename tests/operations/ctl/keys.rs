@@ -1,9 +1,9 @@
 //! Keys and leases: the output equals that of the real etcdctl.
 
-use super::backups::put;
 use super::etcdctl;
-use super::member::{ctl, fails, good, one};
+use crate::support::{has_etcdctl, put};
 use pintle_storage::Storage;
+use pintle_tests::member::{ctl, fails, good, one};
 use pintle_tests::program::{Ended, Following};
 use pintle_tests::{Directory, pintle};
 
@@ -55,33 +55,36 @@ fn words(line: &str) -> Vec<&str> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn key_and_lease_commands_print_the_same_as_etcdctl() {
-    if !etcdctl::is_here().await {
+    if !has_etcdctl().await {
         return;
     }
+
     let directory = Directory::new();
     let (plan, _member) = one(&directory).await;
-    let storage = plan.storage();
-    storage.txn(put("bytes".to_owned(), b"k8s\0\n\xff\"\xc3\xa9".to_vec())).await.unwrap();
+    plan.storage().txn(put("bytes", b"k8s\0\n\xff\"\xc3\xa9".to_vec())).await.unwrap();
     for line in ["put a 1", "put a/b 3", "put a/c 2"] {
         assert_eq!(good(plan.ctl(line).await), "OK\n");
     }
     let granted = good(plan.ctl("lease grant 600").await);
     let lease = granted.split(' ').nth(1).unwrap();
     good(plan.ctl(&format!("put leased 1 --lease={lease}")).await);
+
     for line in REPEATABLE {
         let theirs = etcdctl::run(&plan, &words(line)).await;
         let ours = plan.ctl(line).await;
         assert_eq!(good(ours), good(theirs), "{line}");
     }
+
     let line = format!("lease timetolive {lease} --keys");
     let until_remaining = |ended: Ended| good(ended).split("remaining").next().unwrap().to_owned();
     let theirs = until_remaining(etcdctl::run(&plan, &words(&line)).await);
     assert_eq!(until_remaining(plan.ctl(&line).await), theirs);
-    for line in
-        [format!("lease keep-alive --once {lease}"), format!("lease keep-alive --once {lease} -w json")]
-    {
+
+    for flags in ["", " -w json"] {
+        let line = format!("lease keep-alive --once {lease}{flags}");
         assert_eq!(good(plan.ctl(&line).await), good(etcdctl::run(&plan, &words(&line)).await));
     }
+
     assert_eq!(good(plan.ctl(&format!("lease revoke {lease}")).await), format!("lease {lease} revoked\n"));
     assert_eq!(good(plan.ctl("get leased").await), "");
     fails(&plan.ctl(&format!("lease revoke {lease}")).await, "requested lease not found");
@@ -91,21 +94,23 @@ async fn key_and_lease_commands_print_the_same_as_etcdctl() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn watch_prints_the_same_as_etcdctl() {
-    if !etcdctl::is_here().await {
+    if !has_etcdctl().await {
         return;
     }
+
     let directory = Directory::new();
     let (plan, _member) = one(&directory).await;
     for line in ["put a 1", "put b 1", "put a 2", "del a", "put a/last 1"] {
         good(plan.ctl(line).await);
     }
+
     for flags in ["", " --prev-kv", " --hex", " -w json", " --prev-kv -w json", " -w fields"] {
         let line = format!("watch a --prefix --rev=2{flags}");
         let mut ours = tokio::process::Command::new(pintle());
         ours.args(["ctl", "--endpoints", &plan.clients[0]]).args(words(&line));
-        let theirs = etcdctl::command(&plan, &words(&line));
         let mut ours = Following::start(ours);
-        let mut theirs = Following::start(theirs);
+        let mut theirs = Following::start(etcdctl::command(&plan, &words(&line)));
+
         // The last key as text, in hexadecimal, and in base64.
         let is_last =
             |text: &str| ["a/last", "\\x6c\\x61\\x73\\x74", "YS9sYXN0"].iter().any(|key| text.contains(key));
@@ -117,6 +122,7 @@ async fn watch_prints_the_same_as_etcdctl() {
             }
         }
     }
+
     good(plan.ctl("compaction 4").await);
     fails(
         &plan.ctl("watch a --rev=2").await,
@@ -135,5 +141,6 @@ async fn conflicting_flags_are_rejected() {
     ] {
         fails(&ctl(&words(line)).await, reason);
     }
+
     assert!(good(ctl(&["version"]).await).starts_with("etcdctl version: 3.6."));
 }

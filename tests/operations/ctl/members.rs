@@ -1,21 +1,19 @@
 //! Members: list, status, leadership and changes.
 
-use super::backups::parsed;
-use super::member::{Plan, ctl, fails, good};
+use crate::support::{json_output, start_members};
 use pintle_tests::Directory;
-use serde_json::Value;
-use std::path::PathBuf;
+use pintle_tests::member::{Plan, ctl, fails, good};
 
 /// ID of the member at this index, in hexadecimal.
 async fn id(plan: &Plan, index: usize) -> String {
-    let listed = parsed(&good(plan.ctl("member list -w json").await));
+    let listed = json_output(plan.ctl("member list -w json").await);
     let members = listed["members"].as_array().unwrap();
     let member = members.iter().find(|member| member["name"] == Plan::name(index)).unwrap();
     format!("{:x}", member["ID"].as_u64().unwrap())
 }
 
 async fn leader(plan: &Plan) -> u64 {
-    let statuses = parsed(&good(plan.ctl("endpoint status -w json").await));
+    let statuses = json_output(plan.ctl("endpoint status -w json").await);
     statuses[0]["Status"]["leader"].as_u64().unwrap()
 }
 
@@ -26,22 +24,18 @@ async fn members_can_be_listed_added_promoted_and_removed() {
     let mut plan = all.clone();
     plan.peers.truncate(3);
     plan.clients.truncate(3);
-    let path = |index: usize| -> PathBuf { directory.path().join(index.to_string()) };
-    let _members: Vec<_> = (0..3).map(|index| plan.start(index, &path(index))).collect();
-    plan.healthy().await;
+    let _members = start_members(&plan, &directory).await;
 
     let output = good(plan.ctl("endpoint status -w table").await);
     assert!(output.contains("| IS LEADER |") && output.matches(" true ").count() == 1, "{output}");
     let simple = good(plan.ctl("endpoint status").await);
     assert_eq!(simple.lines().count(), 3, "{simple}");
-    let one = format!("--endpoints {}", plan.clients[0]);
-    let words: Vec<&str> = one.split(' ').chain("endpoint health --cluster".split(' ')).collect();
-    assert_eq!(good(ctl(&words).await).matches("is healthy").count(), 3);
+    let first = plan.clients[0].as_str();
+    let health = good(ctl(&["--endpoints", first, "endpoint", "health", "--cluster"]).await);
+    assert_eq!(health.matches("is healthy").count(), 3);
 
-    let next = match leader(&plan).await {
-        leader if format!("{leader:x}") == id(&plan, 0).await => id(&plan, 1).await,
-        _ => id(&plan, 0).await,
-    };
+    let is_first_leader = format!("{:x}", leader(&plan).await) == id(&plan, 0).await;
+    let next = id(&plan, if is_first_leader { 1 } else { 0 }).await;
     let output = good(plan.ctl(&format!("move-leader {next}")).await);
     assert!(output.ends_with(&format!("to {next}\n")), "{output}");
     assert_eq!(format!("{:x}", leader(&plan).await), next);
@@ -50,8 +44,8 @@ async fn members_can_be_listed_added_promoted_and_removed() {
         fails(&plan.ctl(line).await, "required revision is a future revision");
     }
     fails(&plan.ctl("member remove 77").await, "member not found");
-    let words: Vec<&str> = one.split(' ').chain("defrag --cluster".split(' ')).collect();
-    let output = good(ctl(&words).await);
+
+    let output = good(ctl(&["--endpoints", first, "defrag", "--cluster"]).await);
     assert_eq!(output.matches("Finished defragmenting").count(), 3, "{output}");
 
     // A member is added as a learner, starts with the printed configuration, and is promoted.
@@ -63,16 +57,18 @@ async fn members_can_be_listed_added_promoted_and_removed() {
         output.contains("ETCD_INITIAL_CLUSTER_STATE=\"existing\"") && output.contains("member promote"),
         "{output}"
     );
+
     let flags = ["--initial-cluster", initial, "--initial-cluster-state", "existing"];
-    let joined = all.start_with(3, &path(3), &flags);
+    let joined = all.start_with(3, &directory.path().join(Plan::name(3)), &flags);
     let added = loop {
-        let listed = parsed(&good(plan.ctl("member list -w json").await));
-        let find = |member: &&Value| member["name"] == "member-3";
-        if let Some(member) = listed["members"].as_array().unwrap().iter().find(find) {
+        let listed = json_output(plan.ctl("member list -w json").await);
+        let members = listed["members"].as_array().unwrap();
+        if let Some(member) = members.iter().find(|member| member["name"] == "member-3") {
             assert_eq!(member["isLearner"], true);
             break format!("{:x}", member["ID"].as_u64().unwrap());
         }
     };
+
     loop {
         let ended = plan.ctl(&format!("member promote {added}")).await;
         if ended.code == Some(0) {
@@ -82,6 +78,7 @@ async fn members_can_be_listed_added_promoted_and_removed() {
     }
     all.healthy().await;
     good(all.ctl("hashkv").await);
+
     let output = good(plan.reconfigure(&format!("member remove {added}")).await);
     assert!(output.contains("removed from cluster"), "{output}");
     drop(joined);
@@ -92,9 +89,7 @@ async fn members_can_be_listed_added_promoted_and_removed() {
 async fn status_of_the_cluster_needs_no_quorum() {
     let directory = Directory::new();
     let plan = Plan::new(3, "minority");
-    let start = |index: usize| plan.start(index, &directory.path().join(index.to_string()));
-    let mut members: Vec<_> = (0..3).map(start).collect();
-    plan.healthy().await;
+    let mut members = start_members(&plan, &directory).await;
     members.truncate(1);
 
     let survivor = plan.clients[0].as_str();

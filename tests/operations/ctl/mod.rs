@@ -1,8 +1,7 @@
 //! `pintle ctl` with `pintle storage`: members, keys, backups during writes, restores and checks; and the
 //! real etcdctl with the same server.
-#![allow(clippy::disallowed_types, reason = "tests read responses of any shape")]
 
-pub(crate) mod backups;
+mod backups;
 mod certs;
 mod checks;
 mod etcdctl;
@@ -11,5 +10,3 @@ mod keys;
 mod members;
 mod purge;
 mod rotation;
-
-use pintle_tests::member;

@@ -1,8 +1,8 @@
 //! `defrag --purge-log`: no file keeps a compacted value.
 
+use crate::support::start_members;
 use pintle_storage::Storage;
 use pintle_testkit::eventually;
-use pintle_testkit::process::Process;
 use pintle_tests::member::{Plan, good};
 use pintle_tests::{Directory, files_contain};
 
@@ -10,9 +10,7 @@ use pintle_tests::{Directory, files_contain};
 async fn compacted_value_is_removed_from_leader_and_followers() {
     let directory = Directory::new();
     let plan = Plan::new(3, "purged");
-    let start = |index| plan.start(index, &directory.path().join(Plan::name(index)));
-    let members: Vec<Process> = (0..3).map(start).collect();
-    plan.healthy().await;
+    let members = start_members(&plan, &directory).await;
 
     // Long enough to be compressed, once all members have begun with that.
     let has_new_format = |index| {
@@ -33,8 +31,7 @@ async fn compacted_value_is_removed_from_leader_and_followers() {
     assert!(!files_contain(directory.path(), "earlier-value"));
 
     drop(members);
-    let _members: Vec<Process> = (0..3).map(start).collect();
-    plan.healthy().await;
+    let _members = start_members(&plan, &directory).await;
     assert_eq!(good(plan.ctl("get key").await), "key\ncurrent-value\n");
     assert_eq!(plan.storage().revision().await.unwrap(), revision);
 }

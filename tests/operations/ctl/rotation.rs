@@ -1,8 +1,8 @@
 //! `snapshot rotate`: which backups it deletes, and when it deletes none.
 
-use super::member::{Plan, ctl, fails, good};
 use pintle_testkit::eventually;
 use pintle_tests::Directory;
+use pintle_tests::member::{Plan, ctl, fails, good};
 use pintle_tests::program::Ended;
 use std::fs::{self, File};
 

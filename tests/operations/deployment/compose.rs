@@ -20,12 +20,14 @@ async fn services_form_a_cluster() {
     if !has_openssl() {
         return;
     }
+
     let mut machine = Machine::new(&HOSTS.map(|(_, address)| address)).await;
     let file = yaml::parse(read("compose/compose.yaml").as_bytes()).unwrap().value;
+
     for (name, address) in HOSTS {
         let service = file.at(&["services", name]).unwrap();
         let volumes: Vec<(String, &str)> = volumes(service, &machine, name);
-        let adapted = |text: &str| {
+        let adapt = |text: &str| {
             let mut text = machine.with_ports(text).replace("0.0.0.0", address);
             for (host, address) in HOSTS {
                 text = text.replace(&format!("//{host}:"), &format!("//{address}:"));
@@ -35,23 +37,25 @@ async fn services_form_a_cluster() {
             }
             text
         };
+
         let mut command = machine.program("pintle");
         let words = service.get("command").and_then(Value::as_list).unwrap();
-        command.args(words.iter().map(|word| adapted(word.as_str().unwrap())));
+        command.args(words.iter().map(|word| adapt(word.as_str().unwrap())));
         if name.starts_with("apiserver") {
             command.arg(format!("--bind-address={address}"));
         }
         if let Some(variables) = service.get("environment").and_then(Value::as_map) {
-            command.envs(
-                variables.iter().map(|(name, value)| (name.as_str(), adapted(value.as_str().unwrap()))),
-            );
+            command
+                .envs(variables.iter().map(|(name, value)| (name.as_str(), adapt(value.as_str().unwrap()))));
         }
         machine.start(name, command);
     }
+
     machine.ready("127.0.1.4").await;
     machine.ready("127.0.1.5").await;
     machine.publishes_front_proxy("127.0.1.1").await;
     machine.publishes_authority("127.0.1.1", "default/kube-root-ca.crt", "pki/ca.crt").await;
+
     let member = format!("https://127.0.1.1:{}", machine.ports().client);
     let members = machine.etcdctl(&member, "member list").await;
     assert_eq!(members.matches(", started, storage-").count(), 3, "{members}");

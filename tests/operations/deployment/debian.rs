@@ -1,8 +1,10 @@
 //! Debian package: contents, lint, installation and removal in a directory of its own.
 
-use super::{can_package, is_root, run, small_tools, succeeds};
+use super::{build_packages, can_package, is_root};
+use crate::support::run;
+use pintle_tests::Directory;
+use pintle_tests::member::good;
 use pintle_tests::program::exists;
-use pintle_tests::{Directory, xtask};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -13,18 +15,18 @@ async fn package(directory: &Directory) -> Option<PathBuf> {
     if !can_package().await {
         return None;
     }
-    let output = directory.path().to_str().unwrap();
-    let tools = small_tools(directory);
-    succeeds(run(xtask(), &["package", "--binary", "/bin/echo", &tools, "--output", output]).await);
-    let files = fs::read_dir(directory.path()).unwrap().map(|entry| entry.unwrap().path());
-    Some(files.into_iter().find(|path| path.extension().is_some_and(|end| end == "deb")).unwrap())
+
+    build_packages("package", "/bin/echo", directory).await;
+    let mut files = fs::read_dir(directory.path()).unwrap().map(|entry| entry.unwrap().path());
+    Some(files.find(|path| path.extension().is_some_and(|extension| extension == "deb")).unwrap())
 }
 
 #[tokio::test]
 async fn package_has_no_lint() {
     let directory = Directory::new();
     let Some(package) = package(&directory).await else { return };
-    let contents = succeeds(run("dpkg-deb", &["--contents", package.to_str().unwrap()]).await);
+
+    let contents = good(run("dpkg-deb", &["--contents", package.to_str().unwrap()]).await);
     for file in [
         "./usr/bin/pintle",
         "./usr/bin/pintle-chaos",
@@ -38,16 +40,16 @@ async fn package_has_no_lint() {
         "./usr/share/pintle/monitoring/prometheus.yml",
         "./usr/share/pintle/monitoring/rules.yaml",
     ] {
-        let line = contents
-            .lines()
-            .find(|line| line.ends_with(file))
-            .unwrap_or_else(|| panic!("no {file}: {contents}"));
+        let line = contents.lines().find(|line| line.ends_with(file));
+        let line = line.unwrap_or_else(|| panic!("no {file}: {contents}"));
         assert!(line.contains("root/root") || line.contains("0/0"), "{line}");
     }
+
     if !exists("lintian") {
         pintle_tests::skip("install lintian");
         return;
     }
+
     let words = ["--allow-root", "--fail-on=error,warning", package.to_str().unwrap()];
     let ended = run("lintian", &words).await;
     assert_eq!((ended.code, ended.stdout.as_str()), (Some(0), ""), "{ended:#?}");
@@ -58,7 +60,7 @@ async fn package_has_the_completions_that_its_server_prints() {
     let directory = Directory::new();
     let Some(package) = package(&directory).await else { return };
     let root = directory.path().join("root");
-    succeeds(run("dpkg-deb", &["--extract", package.to_str().unwrap(), root.to_str().unwrap()]).await);
+    good(run("dpkg-deb", &["--extract", package.to_str().unwrap(), root.to_str().unwrap()]).await);
 
     for (file, printed) in [
         ("usr/share/bash-completion/completions/pintle", "completion bash\n"),
@@ -86,11 +88,13 @@ async fn package_is_installed_disabled_and_removal_keeps_data() {
     if !is_root().await {
         return;
     }
+
     let root = directory.path().join("root");
     for needed in ["var/lib/dpkg/info", "var/lib/dpkg/updates", "etc"] {
         fs::create_dir_all(root.join(needed)).unwrap();
     }
     fs::write(root.join("var/lib/dpkg/status"), "").unwrap();
+
     dpkg(&root, &["--install", package.to_str().unwrap()]).await;
     assert!(fs::read_to_string(root.join("etc/passwd")).unwrap().contains("pintle:"));
     assert_eq!(root.join("etc/pintle/pki").metadata().unwrap().permissions().mode() & 0o7777, 0o750);

@@ -1,11 +1,13 @@
 //! Container image: the OCI layout, and its program with nothing but the files of the image.
 
-use super::{TOOLS, can_package, is_root, run, small_tools, succeeds};
+use super::{TOOLS, build_packages, can_package, is_root};
+use crate::support::run;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
-use pintle_tests::{Directory, pintle, xtask};
+use pintle_tests::member::good;
+use pintle_tests::{Directory, pintle};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -13,7 +15,8 @@ use std::process::Command;
 async fn blob(layout: &Path, descriptor: &Value) -> PathBuf {
     let digest = descriptor.text_at(&["digest"]).strip_prefix("sha256:").unwrap();
     let path = layout.join("blobs/sha256").join(digest);
-    let sum = succeeds(run("sha256sum", &[path.to_str().unwrap()]).await);
+
+    let sum = good(run("sha256sum", &[path.to_str().unwrap()]).await);
     assert!(sum.starts_with(digest), "{sum}");
     let size = i64::try_from(path.metadata().unwrap().len()).unwrap();
     assert_eq!(descriptor.get("size").and_then(Value::as_int), Some(size));
@@ -29,16 +32,14 @@ async fn program_runs_with_the_files_of_the_image_only() {
     if !can_package().await {
         return;
     }
+
     let directory = Directory::new();
-    let output = directory.path().to_str().unwrap();
-    let tools = small_tools(&directory);
-    succeeds(
-        run(xtask(), &["image", "--binary", pintle().to_str().unwrap(), &tools, "--output", output]).await,
-    );
+    build_packages("image", pintle().to_str().unwrap(), &directory).await;
+
     let layout = directory.path().join("image");
     assert_eq!(json(&layout.join("oci-layout")).text_at(&["imageLayoutVersion"]), "1.0.0");
     let index = json(&layout.join("index.json"));
-    let manifests = index.get("manifests").and_then(Value::as_list).unwrap();
+    let manifests = index.items_at(&["manifests"]);
     let [apiserver, etcd] = super::kubeadm_tags().await;
     let names = manifests.iter().map(|entry| entry.text_at(&["annotations", "io.containerd.image.name"]));
     let tags = [env!("CARGO_PKG_VERSION"), &apiserver, &etcd];
@@ -48,32 +49,29 @@ async fn program_runs_with_the_files_of_the_image_only() {
     let manifest = json(&blob(&layout, &manifests[0]).await);
     let config = json(&blob(&layout, manifest.get("config").unwrap()).await);
     assert_eq!(config.text_at(&["config", "User"]), "65532:65532");
-    let layers = manifest.get("layers").and_then(Value::as_list).unwrap();
-    let layer = blob(&layout, &layers[0]).await;
+    let layer = blob(&layout, &manifest.items_at(&["layers"])[0]).await;
+
     if !is_root().await {
         return;
     }
+
     let root = directory.path().join("root");
     std::fs::create_dir(&root).unwrap();
     let root = root.to_str().unwrap();
     let layer = layer.to_str().unwrap();
-    succeeds(
-        run(
-            "tar",
-            &["--extract", "--same-owner", "--same-permissions", "--directory", root, "--file", layer],
-        )
-        .await,
-    );
+    let extract = ["--extract", "--same-owner", "--same-permissions", "--directory", root, "--file", layer];
+    good(run("tar", &extract).await);
     assert!(!Path::new(root).join("bin/sh").exists());
+
     let user = ["--userspec=65532:65532", root];
-    let version =
-        |name: &'static str| async move { run("chroot", &[&user[..], &[name, "--version"]].concat()).await };
-    assert_eq!(succeeds(version("/usr/bin/kube-apiserver").await), "Kubernetes v1.36.2\n");
-    assert!(succeeds(version("/usr/bin/etcd").await).starts_with("etcd Version: 3.6."));
-    assert!(succeeds(version("/usr/bin/pintle").await).starts_with("pintle "));
+    let version = async |program: &str| good(run("chroot", &[user[0], root, program, "--version"]).await);
+    assert_eq!(version("/usr/bin/kube-apiserver").await, "Kubernetes v1.36.2\n");
+    assert!(version("/usr/bin/etcd").await.starts_with("etcd Version: 3.6."));
+    assert!(version("/usr/bin/pintle").await.starts_with("pintle "));
     for name in TOOLS {
-        succeeds(version(name).await);
+        version(name).await;
     }
+
     let mut server = Command::new("chroot");
     server.args(user).args(["/usr/bin/pintle", "apiserver", "--embedded-storage=/var/lib/pintle/storage"]);
     server.args(["--cert-dir=/var/lib/pintle/pki", "--bind-address=127.0.0.1", "--secure-port=0"]);
@@ -89,20 +87,19 @@ async fn packages_are_reproducible() {
     if !can_package().await {
         return;
     }
-    let one = Directory::new();
-    let other = Directory::new();
-    for directory in [&one, &other] {
-        let output = directory.path().to_str().unwrap();
-        let tools = small_tools(directory);
-        succeeds(run(xtask(), &["package", "--binary", "/bin/true", &tools, "--output", output]).await);
-    }
+
+    let first = Directory::new();
+    let second = Directory::new();
+    build_packages("package", "/bin/true", &first).await;
+    build_packages("package", "/bin/true", &second).await;
+
     let sums = |directory: &Directory| std::fs::read_to_string(directory.path().join("SHA256SUMS")).unwrap();
-    assert_eq!(sums(&one).lines().count(), 4);
-    assert_eq!(sums(&one), sums(&other));
+    assert_eq!(sums(&first).lines().count(), 4);
+    assert_eq!(sums(&first), sums(&second));
     let check = "cd \"$0\" && sha256sum --check --quiet SHA256SUMS";
-    succeeds(run("sh", &["-c", check, one.path().to_str().unwrap()]).await);
+    good(run("sh", &["-c", check, first.path().to_str().unwrap()]).await);
 
     let list = "tar --list --file \"$0\"/pintle-*-linux-*.tar.gz";
-    let files = succeeds(run("sh", &["-c", list, one.path().to_str().unwrap()]).await);
+    let files = good(run("sh", &["-c", list, first.path().to_str().unwrap()]).await);
     assert!(TOOLS.iter().all(|name| files.contains(&format!("/bin/{name}\n"))), "{files}");
 }

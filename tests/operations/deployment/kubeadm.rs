@@ -1,10 +1,12 @@
 //! Static Pods in kubeadm's layout.
 
 use super::machine::Machine;
-use super::{deploy, has_openssl, read, run, succeeds};
+use super::{has_openssl, read};
+use crate::support::{deploy, run};
 use pintle_meta::Value;
 use pintle_meta::value::{parse, to_json};
 use pintle_schema::yaml;
+use pintle_tests::member::good;
 use pintle_tests::{Directory, Kubectl};
 
 /// Address of the node, in place of that in the manifests. All of 127.0.0.0/8 is on this machine.
@@ -25,6 +27,7 @@ fn container(pod: &mut Value) -> &mut Value {
 fn start(machine: &mut Machine, name: &str, node: &str, overrides: &[String]) {
     let mut pod = manifest(name);
     let command = container(&mut pod).get("command").unwrap().as_list().unwrap();
+
     let data = machine.text(&format!("data-{node}"));
     let words = command.iter().map(|word| {
         let word = machine.with_ports(word.as_str().unwrap()).replace("10.0.0.1", node);
@@ -33,6 +36,7 @@ fn start(machine: &mut Machine, name: &str, node: &str, overrides: &[String]) {
     let flag = |word: &str| word.split('=').next().unwrap().to_owned();
     let words: Vec<String> =
         words.filter(|word| overrides.iter().all(|other| flag(other) != flag(word))).collect();
+
     let mut command = machine.program(&words[0]);
     command.args(&words[1..]).args(overrides);
     machine.start(&format!("{name}-{node}"), command);
@@ -43,10 +47,12 @@ async fn static_pods_form_a_control_plane() {
     if !has_openssl() {
         return;
     }
+
     let mut machine = Machine::new(&[NODE]).await;
     for name in ["etcd", "kube-apiserver"] {
         start(&mut machine, name, NODE, &[]);
     }
+
     for name in ["etcd", "kube-apiserver"] {
         let mut pod = manifest(name);
         for probe in ["startupProbe", "readinessProbe", "livenessProbe"] {
@@ -63,13 +69,16 @@ async fn storage_member_of_another_node_joins_as_learner() {
     if !has_openssl() {
         return;
     }
+
     let mut machine = Machine::new(&[NODE, OTHER_NODE]).await;
     start(&mut machine, "etcd", NODE, &[]);
+
     let first = format!("https://{NODE}:{}", machine.ports().client);
     let peer = |node: &str| format!("https://{node}:{}", machine.ports().peer);
     let peers = [peer(NODE), peer(OTHER_NODE)];
     let joining = format!("--peer-urls={}", peer(OTHER_NODE));
     machine.etcdctl(&first, &format!("member add control-plane-2 --learner {joining}")).await;
+
     let overrides = [
         "--name=control-plane-2".to_owned(),
         "--initial-cluster-state=existing".to_owned(),
@@ -79,6 +88,7 @@ async fn storage_member_of_another_node_joins_as_learner() {
         format!("--listen-metrics-urls=http://{OTHER_NODE}:{}", machine.ports().metrics),
     ];
     start(&mut machine, "etcd", OTHER_NODE, &overrides);
+
     let members = machine.etcdctl(&first, "member list").await;
     let learner = members.lines().find(|line| line.contains(&peers[1])).unwrap();
     machine.etcdctl(&first, &format!("member promote {}", learner.split(',').next().unwrap())).await;
@@ -92,6 +102,7 @@ async fn patches_turn_the_manifests_of_kubeadm_into_ours() {
     if !Kubectl::is_here().await {
         return;
     }
+
     let directory = Directory::new();
     let kubectl = Kubectl::with_config(&directory.path().join("none"));
     for (name, image) in [
@@ -105,14 +116,15 @@ async fn patches_turn_the_manifests_of_kubeadm_into_ours() {
         changed.take_at(&["securityContext"]).unwrap();
         *changed.entry_at(&["image"]).unwrap() = image.into();
         *changed.entry_at(&["livenessProbe", "httpGet", "path"]).unwrap() = "/livez".into();
-        let started = if name == "etcd" { "/readyz" } else { "/livez" };
-        *changed.entry_at(&["startupProbe", "httpGet", "path"]).unwrap() = started.into();
+        let startup_path = if name == "etcd" { "/readyz" } else { "/livez" };
+        *changed.entry_at(&["startupProbe", "httpGet", "path"]).unwrap() = startup_path.into();
+
         let file = directory.path().join(format!("{name}.json"));
         std::fs::write(&file, to_json(&original)).unwrap();
         let patch = deploy(&format!("kubeadm/patches/{name}0+strategic.yaml"));
-        let words = ["patch", "--local", "--type=strategic", "--output=json"].map(str::to_owned);
-        let files = [format!("--filename={}", file.display()), format!("--patch-file={}", patch.display())];
-        let words: Vec<&str> = words.iter().chain(&files).map(String::as_str).collect();
+        let filename = format!("--filename={}", file.display());
+        let patch_file = format!("--patch-file={}", patch.display());
+        let words = ["patch", "--local", "--type=strategic", "--output=json", &filename, &patch_file];
         let patched = parse(kubectl.words(&words, "").await.good().as_bytes()).unwrap();
         assert_eq!(sorted(&patched), sorted(&expected), "{name}");
     }
@@ -123,7 +135,7 @@ fn sorted(value: &Value) -> Value {
     match value {
         Value::Map(map) => {
             let mut entries: Vec<_> = map.iter().map(|(key, value)| (key.clone(), sorted(value))).collect();
-            entries.sort_by(|one, other| one.0.cmp(&other.0));
+            entries.sort_by(|left, right| left.0.cmp(&right.0));
             Value::Map(entries.into_iter().collect())
         }
         Value::List(list) => list.iter().map(sorted).collect(),
@@ -138,7 +150,9 @@ async fn data_of_etcd_is_rejected() {
     std::fs::create_dir_all(directory.path().join("member/wal")).unwrap();
     std::os::unix::fs::symlink(pintle_tests::pintle(), directory.path().join("etcd")).unwrap();
     let data = format!("--data-dir={}", directory.path().display());
+
     let ended = run(directory.path().join("etcd"), &[&data]).await;
+
     assert_eq!(ended.code, Some(1));
     assert!(ended.stderr.contains("is the data directory of an etcd"), "{ended:#?}");
     assert!(ended.stderr.contains("pintle ctl snapshot restore"), "{ended:#?}");
@@ -149,15 +163,16 @@ async fn renewal_loses_no_key_that_is_in_use() {
     if !has_openssl() {
         return;
     }
+
     let directory = Directory::new();
     let path = |name: &str| directory.path().join("pki").join(name).display().to_string();
     let create =
         async || run(deploy("certificates.sh"), &[directory.path().to_str().unwrap(), "10.0.0.1"]).await;
-    succeeds(create().await);
+    good(create().await);
 
     std::fs::remove_file(path("ca.crt")).unwrap();
-    succeeds(create().await);
-    succeeds(run("openssl", &["verify", "-CAfile", &path("ca.crt"), &path("admin.crt")]).await);
+    good(create().await);
+    good(run("openssl", &["verify", "-CAfile", &path("ca.crt"), &path("admin.crt")]).await);
 
     // Without the key of the CA, each attempt fails.
     let key = std::fs::read(path("apiserver.key")).unwrap();
@@ -174,16 +189,19 @@ async fn certificates_are_kept_when_the_script_runs_again() {
     if !has_openssl() {
         return;
     }
+
     let directory = Directory::new();
     let target = directory.path().to_str().unwrap();
     let read = |name: &str| std::fs::read(directory.path().join("pki").join(name)).unwrap();
-    succeeds(run(deploy("certificates.sh"), &[target, "10.0.0.1"]).await);
+    good(run(deploy("certificates.sh"), &[target, "10.0.0.1"]).await);
     let authority = read("ca.crt");
     let server = read("apiserver.crt");
+
     std::fs::remove_file(directory.path().join("pki/apiserver.crt")).unwrap();
-    succeeds(run(deploy("certificates.sh"), &[target, "10.0.0.1"]).await);
+    good(run(deploy("certificates.sh"), &[target, "10.0.0.1"]).await);
     assert_eq!(read("ca.crt"), authority);
     assert_ne!(read("apiserver.crt"), server);
+
     let usage = run(deploy("certificates.sh"), &[target]).await;
     assert!(usage.code == Some(2) && usage.stderr.contains("DIRECTORY HOST..."), "{usage:#?}");
 }

@@ -1,7 +1,9 @@
 //! Licences in the packages, and their bill of materials.
 
-use super::{can_package, run, small_tools, succeeds};
+use super::{build_packages, can_package, small_tools};
+use crate::support::run;
 use pintle_meta::value::parse;
+use pintle_tests::member::good;
 use pintle_tests::{Directory, xtask};
 use std::collections::BTreeSet;
 use std::fs;
@@ -19,11 +21,10 @@ async fn packages_have_the_licences_of_all_that_their_bill_lists() {
     if !can_package().await {
         return;
     }
+
     let directory = Directory::new();
-    let output = directory.path().to_str().unwrap();
-    let tools = small_tools(&directory);
-    succeeds(run(xtask(), &["package", "--binary", "/bin/true", &tools, "--output", output]).await);
-    succeeds(run("sh", &["-ec", UNPACK, output]).await);
+    build_packages("package", "/bin/true", &directory).await;
+    good(run("sh", &["-ec", UNPACK, directory.path().to_str().unwrap()]).await);
 
     let top = directory.path();
     for name in ["LICENSE", "NOTICE", "THIRD-PARTY-CRATES.txt", "THIRD-PARTY-RUST.html"] {
@@ -55,10 +56,8 @@ async fn packages_have_the_licences_of_all_that_their_bill_lists() {
             let start = format!("\n{name} {}: ", component.text_at(&["version"]));
             assert!(crates.matches(&start).count() >= 2, "no licence of {url}");
         } else if url.starts_with("pkg:deb/") {
-            assert!(
-                top.join(format!("image/usr/share/doc/{name}/copyright")).is_file(),
-                "no licence of {url}"
-            );
+            let copyright = top.join(format!("image/usr/share/doc/{name}/copyright"));
+            assert!(copyright.is_file(), "no licence of {url}");
         }
     }
 
@@ -73,6 +72,7 @@ async fn without_dpkg_packages_are_built_with_a_warning() {
     if !can_package().await {
         return;
     }
+
     let directory = Directory::new();
     let output = directory.path().to_str().unwrap();
     let tools = small_tools(&directory);
@@ -80,7 +80,7 @@ async fn without_dpkg_packages_are_built_with_a_warning() {
     let script = r#"ln -s /bin/false "$1/dpkg-query"
         PATH="$1:$PATH" "$0" package --binary /bin/true "$2" --output "$1" 2>&1
         cat "$1"/pintle-*.cdx.json"#;
-    let printed = succeeds(run("sh", &["-ec", script, xtask().to_str().unwrap(), output, &tools]).await);
+    let printed = good(run("sh", &["-ec", script, xtask().to_str().unwrap(), output, &tools]).await);
 
     assert!(printed.contains("warning: the packages will lack licences"), "{printed}");
     assert!(printed.contains(r#""aggregate": "incomplete""#), "{printed}");

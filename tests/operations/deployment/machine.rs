@@ -1,18 +1,16 @@
 //! Stand-in for the machines that files in `deploy/` are written for: other directories, addresses and ports
 //! replace theirs.
 
-use super::{deploy, run, succeeds};
+use crate::support::{deploy, probe_http, probe_https, run};
 use pintle_storage::suite::free_ports;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
-use pintle_tests::{Connection, Directory, Protocol, pintle, request, wait_for_turn};
+use pintle_tests::member::good;
+use pintle_tests::{Directory, pintle, wait_for_turn};
 use regex::{Captures, Regex};
-use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
 /// Time limit for one command.
 const COMMAND_MAX: Duration = Duration::from_secs(180);
@@ -46,8 +44,9 @@ impl Machine {
         wait_for_turn();
 
         let directory = Directory::new();
-        let target = directory.path().to_str().unwrap().to_owned();
-        succeeds(run(deploy("certificates.sh"), &[&[target.as_str()], hosts].concat()).await);
+        let target = directory.path().to_str().unwrap();
+        good(run(deploy("certificates.sh"), &[&[target], hosts].concat()).await);
+
         let [client, peer, metrics, api] = free_ports(4).unwrap()[..] else { panic!("four ports") };
         Machine { running: Vec::new(), directory, ports: Ports { client, peer, metrics, api } }
     }
@@ -107,16 +106,16 @@ impl Machine {
     /// Waits until a probe succeeds: with HTTPS on the port of the API server, with HTTP on that for metrics.
     pub(crate) async fn succeeds(&self, scheme: &str, host: &str, path: &str) {
         eventually!(every = POLL_INTERVAL, {
-            let status = match scheme {
-                "HTTPS" => {
-                    secure_probe(format!("{host}:{}", self.ports.api), path, &self.path("pki/ca.crt")).await
-                }
-                _ => plain_probe(format!("{host}:{}", self.ports.metrics), path).await,
-            };
-            if matches!(status, Ok(200)) {
-                Ok(())
+            let status = if scheme == "HTTPS" {
+                let address = format!("{host}:{}", self.ports.api).parse().unwrap();
+                probe_https(address, &self.path("pki/ca.crt"), path).await
             } else {
-                Err(format!("{scheme} {host} {path} fails: {status:?}"))
+                probe_http(format!("{host}:{}", self.ports.metrics), path).await
+            };
+
+            match status {
+                Ok(200) => Ok(()),
+                _ => Err(format!("{scheme} {host} {path} fails: {status:?}")),
             }
         })
         .await;
@@ -157,28 +156,10 @@ impl Machine {
             command.arg("--cert").arg(self.path("pki/apiserver-etcd-client.crt"));
             command.arg("--key").arg(self.path("pki/apiserver-etcd-client.key"));
             command.args(line.split(' '));
+
             let ended = pintle_tests::program::run(command.into(), "", COMMAND_MAX).await;
             if ended.code == Some(0) { Ok(ended.stdout) } else { Err(format!("{ended:#?}")) }
         })
         .await
     }
-}
-
-/// Status of a path over HTTPS.
-async fn secure_probe(address: String, path: &str, authority: &Path) -> io::Result<u16> {
-    let mut connection = Connection::to(address.parse().unwrap(), authority, Protocol::H1).await?;
-    let request = request("GET", path, &[("host", "localhost")], "");
-    connection.send(request).await.map(|reply| reply.status).map_err(io::Error::other)
-}
-
-/// Status of a path over HTTP.
-async fn plain_probe(address: String, path: &str) -> io::Result<u16> {
-    let mut stream = TcpStream::connect(address).await?;
-    stream
-        .write_all(format!("GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n").as_bytes())
-        .await?;
-    let mut reply = String::new();
-    stream.read_to_string(&mut reply).await?;
-    let status = reply.split(' ').nth(1).and_then(|status| status.parse().ok());
-    status.ok_or_else(|| io::Error::other(reply))
 }

@@ -9,11 +9,10 @@ mod machine;
 mod notifications;
 mod systemd;
 
-use pintle_tests::Directory;
-use pintle_tests::program::{self, Ended};
-use std::path::{Path, PathBuf};
-use std::time::Duration;
-use tokio::process::Command;
+use crate::support::{deploy, run};
+use pintle_tests::member::good;
+use pintle_tests::{Directory, xtask};
+use std::path::Path;
 
 /// Programs that are packaged besides the server.
 const TOOLS: [&str; 2] = ["pintle-chaos", "pintle-load"];
@@ -27,30 +26,16 @@ fn small_tools(directory: &Directory) -> String {
     format!("--tools={}", directory.path().display())
 }
 
-/// Path of a file in `deploy/`.
-fn deploy(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("deploy").join(name)
+/// Runs `cargo xtask COMMAND` with `binary` as the server, and with small tools.
+async fn build_packages(command: &str, binary: &str, output: &Directory) {
+    let tools = small_tools(output);
+    let output = output.path().to_str().unwrap();
+    good(run(xtask(), &[command, "--binary", binary, &tools, "--output", output]).await);
 }
 
 /// Text of a file in `deploy/`.
 fn read(name: &str) -> String {
     std::fs::read_to_string(deploy(name)).unwrap()
-}
-
-/// Runs a program with these arguments to its end.
-async fn run(program: impl AsRef<Path>, words: &[&str]) -> Ended {
-    let mut command = Command::new(program.as_ref());
-    // Packages would take the time of the last commit, which sources without their history lack.
-    command.args(words).env("SOURCE_DATE_EPOCH", "1800000000");
-    // An unoptimized build needs minutes to compress the server on a busy machine.
-    program::run(command, "", Duration::from_secs(600)).await
-}
-
-/// Runs a program that must succeed, and returns its standard output.
-#[track_caller]
-fn succeeds(ended: Ended) -> String {
-    assert_eq!(ended.code, Some(0), "{ended:#?}");
-    ended.stdout
 }
 
 /// Whether openssl, which `certificates.sh` runs, is installed; prints `SKIPPED` if not.
@@ -64,7 +49,7 @@ fn has_openssl() -> bool {
 
 /// Whether this machine has the licences that go into packages; prints `SKIPPED` if not.
 pub(crate) async fn can_package() -> bool {
-    let sysroot = succeeds(run("rustc", &["--print", "sysroot"]).await);
+    let sysroot = good(run("rustc", &["--print", "sysroot"]).await);
     let notices = Path::new(sysroot.trim_end()).join("share/doc/rust/COPYRIGHT-library.html");
 
     let can_package = notices.exists() && Path::new("/usr/share/doc/ca-certificates/copyright").exists();
@@ -94,7 +79,7 @@ async fn is_root() -> bool {
 /// the underscore for build metadata; after a hyphen, the version would be a pre-release.
 async fn kubeadm_tags() -> [String; 2] {
     let version = async |command| {
-        let output = succeeds(run(pintle_tests::pintle(), &[command, "--version"]).await);
+        let output = good(run(pintle_tests::pintle(), &[command, "--version"]).await);
         output.lines().next().unwrap().rsplit(' ').next().unwrap().to_owned()
     };
     let suffix = concat!("_pintle.", env!("CARGO_PKG_VERSION"));
@@ -112,9 +97,7 @@ async fn files_name_the_image_of_this_version() {
         ("kubeadm/patches/etcd0+strategic.yaml", &etcd),
         ("kubeadm/patches/kube-apiserver0+strategic.yaml", &apiserver),
     ] {
-        assert!(
-            read(file).contains(&format!("pintle:{tag}\n")),
-            "{file} does not name the image pintle:{tag}"
-        );
+        let image = format!("pintle:{tag}\n");
+        assert!(read(file).contains(&image), "{file} does not name the image {image}");
     }
 }

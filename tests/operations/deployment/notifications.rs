@@ -64,8 +64,10 @@ async fn first_member_of_a_cluster_is_ready_before_the_others_start() {
         &format!("--listen-client-urls={}", url(3)),
         &format!("--advertise-client-urls={}", url(3)),
     ]);
+
     let member = Process::spawn(command, manager.directory.path().join("log"));
     assert_eq!(manager.message(), "READY=1\n");
+
     member.stop().await;
     assert_eq!(manager.message(), "STOPPING=1\n");
 }
@@ -83,8 +85,10 @@ async fn api_server_is_ready_without_its_storage() {
         "--advertise-address=127.0.0.1",
         "--secure-port=0",
     ]);
+
     let server = Process::spawn(command, manager.directory.path().join("log"));
     assert_eq!(manager.message(), "READY=1\n");
+
     server.stop().await;
     assert_eq!(manager.message(), "STOPPING=1\n");
 }
@@ -103,18 +107,22 @@ async fn errors_that_no_restart_can_fix_have_their_own_exit_status() {
         &["storage", "--name=a", cluster],
         &["storage", &data],
     ];
+
     for words in permanent {
         let ended = manager.run(words).await;
         assert_eq!(ended.code, Some(CONFIGURATION_ERROR), "{words:?}: {ended:#?}");
-        let ended = program::run(tokio::process::Command::from(plain(words)), "", MESSAGE_MAX).await;
+
+        let ended = program::run(without_systemd(words).into(), "", MESSAGE_MAX).await;
         assert_eq!(ended.code, Some(1), "without systemd, {words:?}: {ended:#?}");
     }
+
     // Another process can release the port.
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", taken.local_addr().unwrap());
     let data = format!("--data-dir={}", manager.directory.path().join("new").display());
     let ended = manager.run(&["storage", &data, "--listen-client-urls", &url]).await;
     assert_eq!(ended.code, Some(1), "{ended:#?}");
+
     for unit in ["pintle-storage.service", "pintle-apiserver.service"] {
         let setting = format!("\nRestartPreventExitStatus={CONFIGURATION_ERROR}\n");
         assert!(read(&format!("systemd/{unit}")).contains(&setting), "{unit}");
@@ -130,10 +138,12 @@ async fn removed_member_ends_with_that_exit_status() {
     let _first = plan.start(0, &data[0]);
     let second = plan.start(1, &data[1]);
     plan.healthy().await;
+
     let members = good(plan.ctl("member list").await);
     let line = members.lines().find(|line| line.contains(&plan.peers[1])).unwrap();
     good(plan.reconfigure(&format!("member remove {}", line.split(',').next().unwrap())).await);
     drop(second);
+
     let peer = &plan.peers[1];
     let client = &plan.clients[1];
     let words =
@@ -142,11 +152,12 @@ async fn removed_member_ends_with_that_exit_status() {
         ["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--listen-client-urls", client];
     let cluster = ["--initial-cluster", &plan.initial_cluster(), "--initial-cluster-token", plan.token()];
     let ended = manager.run(&[&words[..], &urls, &cluster].concat()).await;
+
     assert_eq!(ended.code, Some(CONFIGURATION_ERROR), "{ended:#?}");
     assert!(ended.stderr.contains("was removed from the cluster"), "{ended:#?}");
 }
 
-fn plain(words: &[&str]) -> Command {
+fn without_systemd(words: &[&str]) -> Command {
     let mut command = Command::new(pintle());
     command.args(words).env_remove("NOTIFY_SOCKET");
     command

@@ -1,7 +1,8 @@
 //! Units and their environment files.
 
 use super::machine::Machine;
-use super::{has_openssl, read, run};
+use super::{has_openssl, read};
+use crate::support::run;
 use pintle_tests::program::exists;
 use pintle_tests::{Directory, pintle};
 use std::collections::BTreeMap;
@@ -14,13 +15,13 @@ async fn units_are_valid() {
         pintle_tests::skip("install systemd-analyze (Debian: systemd)");
         return;
     }
+
     let directory = Directory::new();
     for unit in UNITS {
-        let text = read(&format!("systemd/{unit}"));
-        let text = text.replace("/usr/bin/pintle", pintle().to_str().unwrap());
-        let ended =
-            run("systemd-analyze", &["verify", "--man=no", directory.write(unit, &text).to_str().unwrap()])
-                .await;
+        let text = read(&format!("systemd/{unit}")).replace("/usr/bin/pintle", pintle().to_str().unwrap());
+        let file = directory.write(unit, &text);
+
+        let ended = run("systemd-analyze", &["verify", "--man=no", file.to_str().unwrap()]).await;
         assert_eq!((ended.code, ended.stdout.as_str(), ended.stderr.as_str()), (Some(0), "", ""), "{unit}");
     }
 }
@@ -37,6 +38,7 @@ fn servers_have_enough_time_to_stop() {
             let after = text.split(before).nth(1).unwrap_or_else(|| panic!("{file} has no {before}"));
             after.split(|digit: char| !digit.is_ascii_digit()).next().unwrap().parse().unwrap()
         };
+
         // Default of --request-timeout.
         let requests = seconds("--shutdown-watch-termination-grace-period=").max(60);
         assert!(seconds(limit) >= seconds("--shutdown-delay-duration=") + requests + 10, "{file}");
@@ -58,15 +60,19 @@ async fn services_start_with_the_installed_settings() {
     if !has_openssl() {
         return;
     }
+
     let mut machine = Machine::new(&["127.0.0.1"]).await;
-    let adapted = |text: &str| machine.with_ports(text).replace("/etc/pintle", &machine.text(""));
+    let adapt = |text: &str| machine.with_ports(text).replace("/etc/pintle", &machine.text(""));
+
     let mut storage = machine.program("pintle");
     storage.arg("storage").env("ETCD_DATA_DIR", machine.path("data"));
-    storage.envs(environment("storage.env").iter().map(|(name, value)| (name, adapted(value))));
+    storage.envs(environment("storage.env").iter().map(|(name, value)| (name, adapt(value))));
+
     let mut apiserver = machine.program("pintle");
     // `$PINTLE_APISERVER_FLAGS` in the unit is split at white space.
-    let flags = adapted(&environment("apiserver.env")["PINTLE_APISERVER_FLAGS"]);
+    let flags = adapt(&environment("apiserver.env")["PINTLE_APISERVER_FLAGS"]);
     apiserver.arg("apiserver").args(flags.split_whitespace()).arg("--bind-address=127.0.0.1");
+
     machine.start("storage", storage);
     machine.start("apiserver", apiserver);
     machine.ready("127.0.0.1").await;

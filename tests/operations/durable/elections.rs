@@ -1,11 +1,12 @@
 //! Storage elects a new leader while clients use the API: requests wait for it.
 
-use super::{CONFIG_MAPS, config_map};
+use super::config_map;
+use crate::support::{CONFIG_MAPS, start_apiserver};
 use pintle_storage::Storage;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_testkit::process::Process;
 use pintle_tests::member::Plan;
-use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, request};
+use pintle_tests::{Connection, Directory, Protocol, TOKEN, request};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,8 +29,7 @@ async fn requests_wait_for_elections() {
     let mut members: Vec<Option<Process>> =
         (0..MEMBERS).map(|index| Some(plan.start(index, &data_dir(index)))).collect();
     plan.healthy().await;
-    let server = Apiserver::start(&[&format!("--etcd-servers={}", plan.clients.join(","))]);
-    server.until("/readyz", 200).await;
+    let server = start_apiserver(&[&format!("--etcd-servers={}", plan.clients.join(","))]).await;
 
     let elections = if pintle_skip::is_long_run() { 4 } else { 2 };
     for kill in [false, true] {
@@ -40,12 +40,8 @@ async fn requests_wait_for_elections() {
             let connection = server.connect(Protocol::H2).await;
             let (created, receiver) = watch::channel(());
             creations.push(receiver);
-            clients.spawn(create_and_read(
-                connection,
-                format!("k{kill}c{client}"),
-                created,
-                Arc::clone(&stop),
-            ));
+            let prefix = format!("k{kill}c{client}");
+            clients.spawn(create_and_read(connection, prefix, created, Arc::clone(&stop)));
         }
 
         for _ in 0..elections {
@@ -56,6 +52,7 @@ async fn requests_wait_for_elections() {
             } else {
                 member.stop().await;
             }
+
             // Responds after the election.
             plan.storage().revision().await.unwrap();
             members[index] = Some(plan.start(index, &data_dir(index)));
@@ -90,10 +87,12 @@ async fn create_and_read(
 ) -> Vec<String> {
     let headers = [("authorization", TOKEN), ("content-type", "application/json")];
     let mut unknown = Vec::new();
+
     for number in 0.. {
         if stop.load(Ordering::Relaxed) {
             break;
         }
+
         let name = format!("{prefix}-{number}");
         let created =
             connection.send(request("POST", CONFIG_MAPS, &headers, config_map(&name))).await.unwrap();
@@ -104,8 +103,10 @@ async fn create_and_read(
             unknown.push(format!("{name}: {}", created.text()));
             assert!(unknown.len() <= UNKNOWN_MAX, "{unknown:?}");
         }
+
         let read = connection.get(&format!("{CONFIG_MAPS}/{name}"), &headers[..1]).await;
         assert!(read.status == 200 || !was_created && read.status == 404, "{} {}", read.status, read.text());
+
         if was_created {
             creations.send_replace(());
         }

@@ -1,35 +1,30 @@
 //! The API server on etcd with mutual TLS, as kubeadm sets it up. etcd then serves gRPC through Go's HTTP
 //! server, which behaves differently from its plain listener.
 
-use super::{CONFIG_MAPS, config_map, resource_version};
-use pintle_tests::{Apiserver, Directory, Etcd, issue};
+use super::{config_map, resource_version};
+use crate::support::{CONFIG_MAPS, start_apiserver};
+use pintle_tests::{Directory, Etcd, issue};
 
 #[tokio::test]
 async fn api_server_serves_from_etcd_with_mutual_tls() {
     if !Etcd::is_here() {
         return;
     }
+
     let pki = Directory::new();
     issue(pki.path(), &["server", "client"]);
     let etcd = Etcd::start_with_tls(pki.path());
-    let start = |url: &str| {
-        let file = |flag: &str, name: &str| format!("--etcd-{flag}={}", pki.path().join(name).display());
-        let servers = format!("--etcd-servers={url}");
-        Apiserver::start(&[
-            &servers,
-            &file("cafile", "ca.crt"),
-            &file("certfile", "client.crt"),
-            &file("keyfile", "client.key"),
-        ])
-    };
+    let file = |flag: &str, name: &str| format!("--etcd-{flag}={}", pki.path().join(name).display());
+    let ca = file("cafile", "ca.crt");
+    let certificate = file("certfile", "client.crt");
+    let key = file("keyfile", "client.key");
 
-    let first = start(&etcd.url());
-    first.until("/readyz", 200).await;
+    let first = start_apiserver(&[&format!("--etcd-servers={}", etcd.url()), &ca, &certificate, &key]).await;
     let written = resource_version(first.post(CONFIG_MAPS, config_map("before")).await.text());
 
     // As in kube-apiserver, the scheme is optional.
-    let second = start(etcd.url().trim_start_matches("https://"));
-    second.until("/readyz", 200).await;
+    let servers = format!("--etcd-servers={}", etcd.url().trim_start_matches("https://"));
+    let second = start_apiserver(&[&servers, &ca, &certificate, &key]).await;
     assert_eq!(first.post(CONFIG_MAPS, config_map("after")).await.status, 201);
 
     let list = second.get(CONFIG_MAPS).await;

@@ -4,7 +4,8 @@
 //! `PINTLE_TEST_ROUNDS=30 PINTLE_TEST_SEED=7 cargo tests --test operations durable::killed -- --nocapture`
 //! kills more often, with reproducible delays.
 
-use super::{CONFIG_MAPS, config_map, resource_version};
+use super::{config_map, resource_version};
+use crate::support::CONFIG_MAPS;
 use pintle_tests::{Connection, Directory, Protocol, Server, Who, request};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -28,6 +29,7 @@ async fn acknowledged_writes_survive_every_kill() {
     let default_rounds = if pintle_skip::is_long_run() { 5 } else { 2 };
     let rounds = variable("PINTLE_TEST_ROUNDS").unwrap_or(default_rounds);
     println!("PINTLE_TEST_SEED={seed} PINTLE_TEST_ROUNDS={rounds}");
+
     let mut rng = StdRng::seed_from_u64(seed);
     let mut directory = Arc::new(Directory::new());
     let mut expected = Acknowledged::new();
@@ -35,14 +37,17 @@ async fn acknowledged_writes_survive_every_kill() {
     for round in 0..rounds {
         let server = Server::start_in(directory);
         newest = check(&server, &expected, newest).await;
+
         let seen = Arc::new(AtomicU64::new(newest));
         let mut writers = JoinSet::new();
         for writer in 0..WRITERS {
             let connection = server.connect(Who::Admin, Protocol::H2).await;
             writers.spawn(write(connection, format!("r{round}w{writer}"), Arc::clone(&seen)));
         }
+
         tokio::time::sleep(Duration::from_millis(rng.random_range(KILL_AFTER_MILLIS))).await;
         directory = server.kill();
+
         let before = expected.len();
         while let Some(written) = writers.join_next().await {
             expected.extend(written.unwrap());
@@ -50,6 +55,7 @@ async fn acknowledged_writes_survive_every_kill() {
         newest = seen.load(Ordering::Relaxed);
         println!("round {round}: {} acknowledged, up to {newest}", expected.len() - before);
     }
+
     let server = Server::start_in(directory);
     check(&server, &expected, newest).await;
     // A graceful stop loses nothing either.
@@ -58,14 +64,15 @@ async fn acknowledged_writes_survive_every_kill() {
 
 /// Creates objects until the server is killed; returns the acknowledged ones.
 async fn write(mut connection: Connection, name: String, newest: Arc<AtomicU64>) -> Acknowledged {
+    let headers = [("content-type", "application/json")];
     let mut acknowledged = Acknowledged::new();
     for number in 0.. {
         let name = format!("{name}n{number}");
-        let headers = [("content-type", "application/json")];
         let Ok(reply) = connection.send(request("POST", CONFIG_MAPS, &headers, config_map(&name))).await
         else {
             break;
         };
+
         assert_eq!(reply.status, 201, "{}", reply.text());
         let version = resource_version(reply.text());
         newest.fetch_max(version, Ordering::Relaxed);
@@ -80,12 +87,13 @@ async fn check(server: &Server, expected: &Acknowledged, newest: u64) -> u64 {
     let mut connection = server.connect(Who::Admin, Protocol::H2).await;
     let list = connection.get(CONFIG_MAPS, &[]).await;
     assert_eq!(list.status, 200, "{}", list.text());
-    let now = resource_version(list.text());
-    assert!(now >= newest, "the revision decreased from {newest} to {now}");
+    let revision = resource_version(list.text());
+    assert!(revision >= newest, "the revision decreased from {newest} to {revision}");
+
     for (name, version) in expected {
         let object = format!(r#""name":"{name}","namespace""#);
         let (_, found) = list.text().split_once(&object).unwrap_or_else(|| panic!("{name} is lost"));
         assert_eq!(resource_version(found), *version, "{name}");
     }
-    now
+    revision
 }

@@ -10,13 +10,13 @@ mod replaced;
 mod several_clusters;
 mod shared_storage;
 
+use serde_json::json;
+
 /// ConfigMap with this name.
 fn config_map(name: &str) -> String {
-    format!(r#"{{"apiVersion":"v1","kind":"ConfigMap","metadata":{{"name":"{name}"}},"data":{{"a":"1"}}}}"#)
+    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {"a": "1"}})
+        .to_string()
 }
-
-/// Collection of ConfigMaps.
-const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
 /// First resource version in a JSON text: that of the object or the list.
 fn resource_version(text: &str) -> u64 {

@@ -1,6 +1,7 @@
 //! Storage outages: the API server keeps running, reports that it is not ready, and recovers by itself.
 
-use super::{CONFIG_MAPS, config_map, resource_version};
+use super::{config_map, resource_version};
+use crate::support::{CONFIG_MAPS, start_apiserver};
 use pintle_tests::member::Plan;
 use pintle_tests::{Apiserver, Directory, Etcd};
 
@@ -9,20 +10,24 @@ async fn api_server_recovers_from_an_etcd_outage() {
     if !Etcd::is_here() {
         return;
     }
+
     let mut etcd = Etcd::start();
     // etcd is already down when the server starts.
     etcd.kill();
     let server = Apiserver::start(&[&format!("--etcd-servers={}", etcd.url())]);
     assert_unready(&server).await;
+
     etcd.restart();
     server.until("/readyz", 200).await;
     let written = resource_version(server.post(CONFIG_MAPS, config_map("before")).await.text());
+
     etcd.kill();
     assert_unready(&server).await;
     assert_eq!(server.get("/livez?exclude=etcd").await.status, 200);
     // A write during the outage fails.
     let rejected = server.post(CONFIG_MAPS, config_map("meanwhile")).await;
     assert!(matches!(rejected.status, 500 | 503 | 504), "{} {}", rejected.status, rejected.text());
+
     etcd.restart();
     server.until("/readyz", 200).await;
     let read = server.get(&format!("{CONFIG_MAPS}/before")).await;
@@ -37,8 +42,7 @@ async fn retries_without_a_leader_are_not_logged() {
     let plan = Plan::new(2, "outage");
     let _first = plan.start(0, &directory.path().join("first"));
     let second = plan.start(1, &directory.path().join("second"));
-    let server = Apiserver::start(&[&format!("--etcd-servers={}", plan.clients[0])]);
-    server.until("/readyz", 200).await;
+    let server = start_apiserver(&[&format!("--etcd-servers={}", plan.clients[0])]).await;
 
     drop(second);
     server.until_logged("etcd watch stream", 100).await;

@@ -1,8 +1,9 @@
 //! Storage that is restored or replaced under a running API server.
 
-use super::{CONFIG_MAPS, config_map, resource_version};
-use futures_util::future::join_all;
-use pintle_storage::{Op, Storage, Txn};
+use super::{config_map, resource_version};
+use crate::support::{CONFIG_MAPS, put, start_apiserver};
+use futures_util::future::try_join_all;
+use pintle_storage::Storage;
 use pintle_testkit::process::Process;
 use pintle_tests::member::{Plan, one};
 use pintle_tests::{Apiserver, Directory, TOKEN, pintle};
@@ -83,8 +84,8 @@ async fn one_endpoint_of_another_cluster_is_not_used() {
 async fn restart_does_not_wait_for_a_slow_client() {
     let directory = Directory::new();
     let (plan, member) = one(&directory).await;
-    let server = Apiserver::start(&[&format!("--etcd-servers={}", plan.clients[0]), "--request-timeout=1h"]);
-    server.until("/readyz", 200).await;
+    let server =
+        start_apiserver(&[&format!("--etcd-servers={}", plan.clients[0]), "--request-timeout=1h"]).await;
 
     let mut upload = server.tls("http/1.1").await;
     let head = format!(
@@ -110,6 +111,7 @@ async fn empty_member_that_responded_first_is_given_up() {
     let server = start_server(&plan.clients).await;
     create(&server, "kept").await;
     server.kill();
+
     // Only the revisions are left to tell the two histories apart.
     grow_to(&plan, 1000).await;
     plan.storage().compact(1000.into()).await.unwrap();
@@ -149,9 +151,7 @@ async fn assert_restarts(server: &Apiserver, divergence: &str, lost: u64) {
 }
 
 async fn start_server(endpoints: &[String]) -> Apiserver {
-    let server = Apiserver::start(&[&format!("--etcd-servers={}", endpoints.join(","))]);
-    server.until("/readyz", 200).await;
-    server
+    start_apiserver(&[&format!("--etcd-servers={}", endpoints.join(","))]).await
 }
 
 async fn start_member(plan: &Plan, directory: &Directory) -> Process {
@@ -165,12 +165,10 @@ async fn create(server: &Apiserver, name: &str) -> u64 {
     resource_version(server.post(CONFIG_MAPS, config_map(name)).await.text())
 }
 
-async fn grow_to(plan: &Plan, revision: u64) {
+/// Writes until the storage has at least this revision.
+pub(super) async fn grow_to(plan: &Plan, revision: u64) {
     let storage = plan.storage();
     while storage.revision().await.unwrap().get() < revision {
-        for response in join_all((0..100).map(|_| storage.txn(Txn::new().then(Op::put("/other", "v"))))).await
-        {
-            response.unwrap();
-        }
+        try_join_all((0..100).map(|_| storage.txn(put("/other", "v")))).await.unwrap();
     }
 }

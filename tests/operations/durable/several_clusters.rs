@@ -1,13 +1,15 @@
 //! `--etcd-servers-overrides`: Events, Leases and Services in a second storage cluster.
 
-use super::{CONFIG_MAPS, config_map};
-use futures_util::future::try_join_all;
+use super::config_map;
+use super::replaced::grow_to;
+use crate::support::CONFIG_MAPS;
 use pintle_meta::{Object, Value};
 use pintle_storage::{KeyRange, Op, RangeRequest, Storage, Txn};
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::member::{Plan, ctl, fails, good};
 use pintle_tests::{Apiserver, Cluster, Directory, wait_for_turn};
+use serde_json::json;
 use std::path::Path;
 use std::time::Duration;
 
@@ -98,10 +100,7 @@ async fn controllers_work_across_clusters() {
     quota_counts_leases(&mut cluster).await;
     orphan_is_kept(&mut cluster, "behind").await;
     let main_revision: u64 = cluster.ok("GET", CONFIG_MAPS, "").await.resource_version().parse().unwrap();
-    let storage = second.storage();
-    while storage.revision().await.unwrap().get() < main_revision + 200 {
-        try_join_all((0..100).map(|_| storage.txn(Txn::new().then(Op::put("/other", ""))))).await.unwrap();
-    }
+    grow_to(&second, main_revision + 200).await;
     orphan_is_kept(&mut cluster, "ahead").await;
 
     cluster.ok("POST", "/apis/coordination.k8s.io/v1/namespaces/limited/leases", &named("late")).await;
@@ -123,9 +122,8 @@ async fn quota_counts_leases(cluster: &mut Cluster) {
 
     cluster.ok("POST", "/api/v1/namespaces", &named("limited")).await;
     cluster.ok("POST", LIMITED, &named("a")).await;
-    cluster
-        .ok("POST", QUOTAS, &format!(r#"{{"metadata":{{"name":"q"}},"spec":{{"hard":{{"{NAME}":"2"}}}}}}"#))
-        .await;
+    let limit = json!({"metadata": {"name": "q"}, "spec": {"hard": {NAME: "2"}}});
+    cluster.ok("POST", QUOTAS, &limit.to_string()).await;
     cluster.until(&quota, has_one).await;
 
     cluster.ok("POST", LIMITED, &named("b")).await;
@@ -138,15 +136,14 @@ async fn quota_counts_leases(cluster: &mut Cluster) {
 /// not.
 async fn orphan_is_kept(cluster: &mut Cluster, name: &str) {
     let owned_by = |owner: &Value| {
-        let reference = format!(
-            r#"{{"apiVersion":"{}","kind":"{}","name":"{}","uid":"{}","blockOwnerDeletion":true}}"#,
-            owner.text_at(&["apiVersion"]),
-            owner.text_at(&["kind"]),
-            owner.name(),
-            owner.uid()
-        );
-        format!(r#"{{"metadata":{{"name":"{}-1","ownerReferences":[{reference}]}}}}"#, owner.name())
+        let reference = json!({
+            "apiVersion": owner.text_at(&["apiVersion"]), "kind": owner.text_at(&["kind"]),
+            "name": owner.name(), "uid": owner.uid(), "blockOwnerDeletion": true,
+        });
+        json!({"metadata": {"name": format!("{}-1", owner.name()), "ownerReferences": [reference]}})
+            .to_string()
     };
+
     let owner = cluster.ok("POST", CONFIG_MAPS, &named(name)).await;
     let lease = cluster.ok("POST", LEASES, &owned_by(&owner)).await;
     let dependent = cluster.ok("POST", CONFIG_MAPS, &owned_by(&lease)).await;
@@ -188,6 +185,7 @@ async fn objects_that_were_left_behind_are_reported_and_can_be_moved() {
     good(main.ctl(&format!("{move_to_second} coordination.k8s.io/leases")).await);
     let mut cluster = Cluster::start_with(&[&servers, &overrides(&second, &[])]).await;
     assert_eq!(cluster.ok("GET", &format!("{LEASES}/l"), "").await.uid(), lease.uid());
+
     // A version from before the move, and one that only a cluster with a higher revision can have had.
     for version in [lease.resource_version(), "5000000"] {
         let watch = format!("{LEASES}?watch=true&timeoutSeconds=60&resourceVersion={version}");
@@ -213,6 +211,7 @@ async fn objects_move_out_of_a_cluster_with_billions_of_revisions() {
     let second_member = second.start(0, &directory.path().join("second"));
     main.healthy().await;
     second.healthy().await;
+
     good(main.ctl("put /registry/events/default/e event").await);
     good(main.ctl("put /registry/leases/default/l lease").await);
     let _main = restore(&main, main_member, &directory.path().join("old"), "3000000000").await;
@@ -286,7 +285,7 @@ async fn until_count(plan: &Plan, prefix: &'static str, condition: impl Fn(u64) 
 }
 
 fn named(name: &str) -> String {
-    format!(r#"{{"metadata":{{"name":"{name}"}}}}"#)
+    json!({"metadata": {"name": name}}).to_string()
 }
 
 fn is_not_found(document: &Value) -> bool {

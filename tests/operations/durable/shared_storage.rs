@@ -1,6 +1,7 @@
 //! Two API servers on one storage: each serves the other's writes, and neither needs the other.
 
-use super::{CONFIG_MAPS, config_map, resource_version};
+use super::{config_map, resource_version};
+use crate::support::CONFIG_MAPS;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use pintle_meta::Object;
@@ -32,37 +33,41 @@ async fn two_api_servers_share_embedded_storage() {
 
 async fn share(servers: &str) {
     // Both start at the same time, and race to create the system objects.
-    let one = Apiserver::start(&[servers]);
+    let server = Apiserver::start(&[servers]);
     let other = Apiserver::start(&[servers]);
-    one.until("/readyz", 200).await;
+    server.until("/readyz", 200).await;
     other.until("/readyz", 200).await;
+
     // A write through one server can be read through the other at once, with the same resource version.
-    let written = resource_version(one.post(CONFIG_MAPS, config_map("first")).await.text());
+    let written = resource_version(server.post(CONFIG_MAPS, config_map("first")).await.text());
     let read = other.get(&format!("{CONFIG_MAPS}/first")).await;
     assert_eq!((read.status, resource_version(read.text())), (200, written), "{}", read.text());
     let list = other.get(CONFIG_MAPS).await;
     assert!(list.text().contains(r#""name":"first""#) && resource_version(list.text()) >= written);
+
     // A watch on the other server starts from that version.
     let mut watcher = other.connect(Protocol::H2).await;
     let path = format!("{CONFIG_MAPS}?watch=true&timeoutSeconds=180&resourceVersion={written}");
     let watch = watcher.open(request("GET", &path, &[("authorization", TOKEN)], "")).await.unwrap();
-    let second = one.post(CONFIG_MAPS, config_map("second")).await;
+    let second = server.post(CONFIG_MAPS, config_map("second")).await;
     assert_eq!(second.status, 201, "{}", second.text());
+
     // Both servers create the same name at the same time: one of the requests conflicts.
-    let (mine, yours) =
-        tokio::join!(one.post(CONFIG_MAPS, config_map("race")), other.post(CONFIG_MAPS, config_map("race")));
+    let (mine, yours) = tokio::join!(
+        server.post(CONFIG_MAPS, config_map("race")),
+        other.post(CONFIG_MAPS, config_map("race"))
+    );
     let mut outcomes = [mine.status, yours.status];
     outcomes.sort_unstable();
     assert_eq!(outcomes, [201, 409]);
     assert_eq!(first_events(watch.into_body(), 2).await, ["ADDED second", "ADDED race"]);
-    one.kill();
+
+    server.kill();
     assert_eq!(other.post(CONFIG_MAPS, config_map("third")).await.status, 201);
     let list = other.get(CONFIG_MAPS).await;
-    assert!(
-        ["first", "second", "race", "third"]
-            .iter()
-            .all(|name| list.text().contains(&format!(r#""name":"{name}""#)))
-    );
+    for name in ["first", "second", "race", "third"] {
+        assert!(list.text().contains(&format!(r#""name":"{name}""#)), "{name}");
+    }
     other.stop().await;
 }
 

@@ -1,8 +1,7 @@
 //! A KMS plugin that starts after the API server, as static Pods may, and one whose key is rotated.
 
-use super::{
-    CONFIG_MAPS, ConfigFile, SECRETS, UNSAFE, encryption, kms_provider, object, rows, start_unready,
-};
+use super::{ConfigFile, SECRETS, UNSAFE, encryption, kms_provider, object, rows, start_unready};
+use crate::support::CONFIG_MAPS;
 use pintle_testkit::kms_plugin::KmsPlugin;
 use pintle_tests::member::{fails, good};
 use pintle_tests::{Apiserver, Cluster, Directory};
@@ -29,17 +28,12 @@ async fn server_is_ready_when_its_plugin_is() {
     assert_eq!(api.status("GET", "/livez", "").await, 200);
     assert_eq!(api.status("GET", "/readyz", "").await, 500);
     let check = api.send("GET", "/healthz/kms-providers", "").await;
-    assert!(
-        check.text().contains("kms-provider-0: kmsv2 Provider plugin is not healthy"),
-        "{}",
-        check.text()
-    );
+    let unhealthy = "kms-provider-0: kmsv2 Provider plugin is not healthy";
+    assert!(check.text().contains(unhealthy), "{}", check.text());
 
     let message = api.error(500, "GET", SECRETS, "").await;
-    assert!(
-        message.contains(r#"/registry/secrets/default/a: the kms provider "plugin" failed"#),
-        "{message}"
-    );
+    let failure = r#"/registry/secrets/default/a: the kms provider "plugin" failed"#;
+    assert!(message.contains(failure), "{message}");
     let message = api.error(500, "POST", SECRETS, &object("b")).await;
     assert!(message.contains("unable to encrypt"), "{message}");
     api.ok("POST", CONFIG_MAPS, &object("a")).await;

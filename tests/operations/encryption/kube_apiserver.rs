@@ -1,10 +1,12 @@
 //! Beside kube-apiserver on one etcd with TLS, with every provider.
 
-use super::{CONFIG_MAPS, ConfigFile, SECRETS, key, kms_provider, marker, object};
+use super::{ConfigFile, SECRETS, key, kms_provider, marker, object};
+use crate::support::CONFIG_MAPS;
 use pintle_meta::Object;
 use pintle_testkit::kms_plugin::KmsPlugin;
 use pintle_tests::Implementation::{Pintle, Stock};
 use pintle_tests::{Cluster, ControlPlane, ControlPlaneServer, Etcd, files_contain};
+use serde_json::json;
 
 type Api = Cluster<ControlPlaneServer>;
 
@@ -20,6 +22,7 @@ async fn each_reads_what_the_other_wrote() {
     if !ControlPlane::is_here() || !Etcd::is_here() {
         return;
     }
+
     let plane = ControlPlane::new().await;
     let _plugin = KmsPlugin::start(&plane.path("kms.sock"));
     let config = ConfigFile(plane.path("keys.yaml"));
@@ -57,8 +60,8 @@ async fn quota_and_node_ports_are_shared(pintle: &mut Api, stock: &mut Api) {
     pintle.ok("PATCH", &format!("{QUOTAS}/q/status"), status).await;
 
     let service = |name: &str| {
-        let spec = r#"{"type": "NodePort", "ports": [{"port": 80, "nodePort": 30080}]}"#;
-        format!(r#"{{"metadata": {{"name": "{name}"}}, "spec": {spec}}}"#)
+        let spec = json!({"type": "NodePort", "ports": [{"port": 80, "nodePort": 30080}]});
+        json!({"metadata": {"name": name}, "spec": spec}).to_string()
     };
     assert_eq!(pintle.ok("POST", SERVICES, &service("first")).await.name(), "first");
     let quota = stock.ok("GET", &format!("{QUOTAS}/q"), "").await;

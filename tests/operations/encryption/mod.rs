@@ -11,15 +11,15 @@ mod unreadable;
 
 use pintle_meta::base64;
 use pintle_testkit::eventually;
+use pintle_testkit::pki::replace_file;
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Apiserver, Cluster, Directory, Protocol, TOKEN, pintle};
+use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::process::Command;
-use tokio::time::timeout;
 
 const SECRETS: &str = "/api/v1/namespaces/default/secrets";
-const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
 const RELOAD: &str = "--encryption-provider-config-automatic-reload";
 const IDENTITY: &str = "identity: {}";
@@ -57,9 +57,7 @@ impl ConfigFile {
             text += &format!("- {{resources: [{resources}], providers: [{providers}]}}\n");
         }
 
-        let next = self.0.with_extension("next");
-        std::fs::write(&next, text).unwrap();
-        std::fs::rename(next, &self.0).unwrap();
+        replace_file(&self.0, &text);
     }
 }
 
@@ -70,15 +68,13 @@ fn key(provider: &str, name: &str) -> String {
 }
 
 fn kms_provider(socket: &Path, timeout: &str) -> String {
-    format!(
-        "kms: {{apiVersion: v2, name: plugin, endpoint: 'unix://{}', timeout: {timeout}}}",
-        socket.display()
-    )
+    let socket = socket.display();
+    format!("kms: {{apiVersion: v2, name: plugin, endpoint: 'unix://{socket}', timeout: {timeout}}}")
 }
 
 /// Object of any kind without required fields. Its [`marker`] is plain text in every storage encoding.
 fn object(name: &str) -> String {
-    format!(r#"{{"metadata": {{"name": "{name}", "annotations": {{"a": "{}"}}}}}}"#, marker(name))
+    json!({"metadata": {"name": name, "annotations": {"a": marker(name)}}}).to_string()
 }
 
 fn marker(name: &str) -> String {
@@ -88,18 +84,18 @@ fn marker(name: &str) -> String {
 /// Runs `pintle encryption COMMAND` as the administrator of a server.
 async fn encryption(server: &Apiserver, command: &str) -> Ended {
     let directory = Directory::new();
-    let kubeconfig = format!(
-        "apiVersion: v1\nkind: Config\ncurrent-context: a\n\
-         contexts: [{{name: a, context: {{cluster: a, user: a}}}}]\n\
-         clusters: [{{name: a, cluster: {{server: 'https://{}', certificate-authority: '{}'}}}}]\n\
-         users: [{{name: a, user: {{token: {}}}}}]\n",
-        server.address(),
-        server.certificate().display(),
-        TOKEN.trim_start_matches("Bearer "),
-    );
+    let url = format!("https://{}", server.address());
+    let cluster = json!({"server": url, "certificate-authority": server.certificate()});
+    let kubeconfig = json!({
+        "apiVersion": "v1", "kind": "Config", "current-context": "a",
+        "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}],
+        "clusters": [{"name": "a", "cluster": cluster}],
+        "users": [{"name": "a", "user": {"token": TOKEN.trim_start_matches("Bearer ")}}],
+    });
+    let kubeconfig = directory.write("kubeconfig", &kubeconfig.to_string());
 
     let mut program = Command::new(pintle());
-    program.args(["encryption", command, "--kubeconfig"]).arg(directory.write("kubeconfig", &kubeconfig));
+    program.args(["encryption", command, "--kubeconfig"]).arg(kubeconfig);
     program::run(program, "", TIMEOUT).await
 }
 

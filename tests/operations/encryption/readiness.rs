@@ -1,10 +1,7 @@
 //! A server that starts without a key is not ready. One that starts with a damaged value is.
 
-#![allow(clippy::disallowed_methods, reason = "`json!` calls them")]
-
-use super::{
-    CONFIG_MAPS, ConfigFile, RELOAD, SECRETS, UNSAFE, encryption, key, object, start_unready, until_text,
-};
+use super::{ConfigFile, RELOAD, SECRETS, UNSAFE, encryption, key, object, start_unready, until_text};
+use crate::support::CONFIG_MAPS;
 use pintle_tests::member::{self, ctl, good};
 use pintle_tests::{Cluster, Directory};
 use serde_json::json;
@@ -20,6 +17,7 @@ async fn define_widgets(api: &mut Cluster) {
         "versions": [{"name": "v1", "served": true, "storage": true, "schema": schema}],
     });
     let crd = json!({"metadata": {"name": "widgets.example.com"}, "spec": spec});
+
     api.ok("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &crd.to_string()).await;
     api.server.until(WIDGETS, 200).await;
 }
@@ -40,6 +38,7 @@ async fn server_without_the_flag_is_unready_until_the_values_are_deleted() {
 
     let mut running = Cluster::start_with(&[&servers, &overrides]).await;
     define_widgets(&mut running).await;
+
     let lost = value_of_key("lost");
     good(other.ctl(&format!("put /registry/secrets/default/a {lost}")).await);
     // Only the first of these counts.
@@ -128,10 +127,8 @@ async fn name_that_matches_no_resource_is_reported() {
     let mut api = Cluster::start_with(&["--embedded-storage=memory", &config.flag(), RELOAD]).await;
 
     let status = encryption(&api.server, "status").await;
-    assert!(
-        status.stderr.contains("warning: `secret` in the configuration matches no resource"),
-        "{status:?}"
-    );
+    let warning = "warning: `secret` in the configuration matches no resource";
+    assert!(status.stderr.contains(warning), "{status:?}");
     api.server.until_logged("matches no resource", 3).await;
     until_unmatched(&api, &["*.app", "secret", "widgets.example.com"]).await;
 

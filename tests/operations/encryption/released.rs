@@ -2,9 +2,10 @@
 
 use super::{ConfigFile, SECRETS, key, kms_provider};
 use crate::releases::fixture;
+use crate::support::put;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut, base64};
-use pintle_storage::{Op, Storage, Txn};
+use pintle_storage::Storage;
 use pintle_testkit::kms_plugin::KmsPlugin;
 use pintle_tests::{Cluster, Directory, member};
 
@@ -23,8 +24,7 @@ async fn values_that_f0955a3_encrypted_are_read() {
     let (plan, _member) = member::one(&directory).await;
     for entry in entries.iter() {
         let value = base64::decode(entry.text_at(&["value_base64"]).as_bytes()).unwrap();
-        let put = Op::put(entry.text_at(&["key"]).to_owned(), value);
-        plan.storage().txn(Txn::new().then(put)).await.unwrap();
+        plan.storage().txn(put(entry.text_at(&["key"]).to_owned(), value)).await.unwrap();
     }
 
     let socket = directory.path().join("kms.sock");

@@ -37,6 +37,7 @@ async fn key_is_rotated_without_a_failed_request() {
         clients.push(Cluster { server: (), client });
     }
     clients[0].ok("POST", SECRETS, &object("untouched")).await;
+
     let mut watcher = nodes[2].server.connect(Protocol::H2).await;
     let watch = request("GET", &format!("{SECRETS}?watch=true"), &[("authorization", TOKEN)], "");
     let events = watcher.open(watch).await.unwrap().into_body();

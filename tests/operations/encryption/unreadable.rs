@@ -1,6 +1,7 @@
 //! Values that can't be decrypted: they stop only their resource, are named, come back, and can be deleted.
 
-use super::{CONFIG_MAPS, ConfigFile, RELOAD, SECRETS, UNSAFE, encryption, key, object, rows, start_unready};
+use super::{ConfigFile, RELOAD, SECRETS, UNSAFE, encryption, key, object, rows, start_unready};
+use crate::support::CONFIG_MAPS;
 use pintle_tests::member::{ctl, fails, good};
 use pintle_tests::{Apiserver, Cluster, Directory, TOKEN, request};
 
@@ -22,6 +23,7 @@ async fn missing_key_stops_only_its_resource_until_it_is_back() {
     config.set(&[&key("aesgcm", "second")]);
     let gate = "--feature-gates=AllowUnsafeMalformedObjectDeletion=true";
     let mut api = start_unready(&[&storage, &config.flag(), RELOAD, gate], "informer-sync").await;
+
     let message = api.error(500, "GET", SECRETS, "").await;
     for part in ["/registry/secrets/default/a", r#"the aesgcm key "first""#, "/registry/secrets/default/b"] {
         assert!(message.contains(part), "{message}");
@@ -46,10 +48,8 @@ async fn corrupt_object_is_deleted_with_the_option(api: &mut Cluster, endpoints:
     {
         good(ctl(&[endpoints, "put", "/registry/secrets/default/corrupt", value]).await);
         let message = api.error(500, "DELETE", &path, "").await;
-        assert!(
-            message.contains("unable to decrypt the value of /registry/secrets/default/corrupt"),
-            "{message}"
-        );
+        let expected = "unable to decrypt the value of /registry/secrets/default/corrupt";
+        assert!(message.contains(expected), "{message}");
     }
 
     let role = r#"{"metadata": {"name": "a"},
@@ -58,6 +58,7 @@ async fn corrupt_object_is_deleted_with_the_option(api: &mut Cluster, endpoints:
         "roleRef": {"kind": "Role", "name": "a"}, "subjects": [{"kind": "User", "name": "bob"}]}"#;
     api.ok("POST", &format!("{RBAC}/roles"), role).await;
     api.ok("POST", &format!("{RBAC}/rolebindings"), binding).await;
+
     let as_bob =
         [("authorization", TOKEN), ("impersonate-user", "bob"), ("content-type", "application/json")];
     let denied = api.client.send(request("DELETE", &path, &as_bob, UNSAFE)).await.unwrap();

@@ -114,9 +114,11 @@ fn masked(side: &Side, ended: &Ended) -> String {
         ];
         masks.map(|(mask, text)| (Regex::new(mask).unwrap(), text)).to_vec()
     });
+
     // etcdctl's log, in JSON, has times and addresses; its errors have their own lines.
     let errors: Vec<&str> = ended.stderr.lines().filter(|line| !line.starts_with('{')).collect();
     let mut text = format!("{:?}\n{}\n{}", ended.code, ended.stdout, errors.join("\n"));
+
     for (address, mask) in [(&side.client, "CLIENT"), (&side.peer, "PEER")] {
         text = text.replace(address.as_str(), mask);
         text = text.replace(address.split_once("//").unwrap().1, mask);
@@ -125,25 +127,26 @@ fn masked(side: &Side, ended: &Ended) -> String {
     for (mask, name) in MASKS.iter() {
         text = mask.replace_all(&text, *name).into_owned();
     }
-    in_order(&text)
+    sort_members(&text)
 }
 
 /// Sorts members, whose order depends on their IDs.
-fn in_order(text: &str) -> String {
+fn sort_members(text: &str) -> String {
     const CLUSTER: &str = "ETCD_INITIAL_CLUSTER=\"";
     let mut lines = Vec::new();
     let mut members = Vec::new();
     for line in text.lines() {
-        match line.strip_prefix(CLUSTER).and_then(|rest| rest.strip_suffix('"')) {
-            _ if line.starts_with("ID, ") => members.push(line.to_owned()),
-            Some(named) => {
-                let mut named: Vec<&str> = named.split(',').collect();
-                named.sort_unstable();
-                lines.push(format!("{CLUSTER}{}\"", named.join(",")));
-            }
-            None => lines.push(line.to_owned()),
+        if line.starts_with("ID, ") {
+            members.push(line.to_owned());
+        } else if let Some(cluster) = line.strip_prefix(CLUSTER).and_then(|rest| rest.strip_suffix('"')) {
+            let mut entries: Vec<&str> = cluster.split(',').collect();
+            entries.sort_unstable();
+            lines.push(format!("{CLUSTER}{}\"", entries.join(",")));
+        } else {
+            lines.push(line.to_owned());
         }
     }
+
     members.sort_unstable();
     lines.extend(members);
     lines.join("\n")

@@ -1,7 +1,8 @@
 //! Commands for single endpoints. etcdctl sends the endpoint as it was given in `:authority`, where it is not
 //! valid.
 
-use super::side::{Side, has_etcdctl};
+use super::side::Side;
+use crate::support::has_etcdctl;
 use pintle_tests::program;
 use std::time::Duration;
 
@@ -32,9 +33,11 @@ async fn commands_work_over_a_unix_socket() {
     if !has_etcdctl().await {
         return;
     }
+
     let directory = pintle_tests::Directory::new();
     let socket = format!("unix://{}", directory.path().join("etcd.sock").display());
     let side = Side::pintle_with("http", &["--listen-client-urls", &socket], &[]).await;
+
     for (line, part) in [
         ("put k v", "OK"),
         ("get k", "v"),
@@ -47,6 +50,7 @@ async fn commands_work_over_a_unix_socket() {
         let words: Vec<&str> = line.split(' ').collect();
         let command = side.command_at(&socket, &words);
         let ended = program::run(command, "", Duration::from_secs(60)).await;
+
         assert_eq!(ended.code, Some(0), "{line}: {ended:#?}");
         let output = ended.stdout + &ended.stderr;
         assert!(output.contains(part), "{line}: {output}");

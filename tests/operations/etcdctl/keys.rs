@@ -71,6 +71,7 @@ async fn key_commands_match_etcd() {
     ] {
         both.run(line).await;
     }
+
     both.run_with_input("put piped", "what came in\n").await;
     both.run("get piped").await;
     both.end();
@@ -95,12 +96,12 @@ async fn transactions_match_etcd() {
         both.run_with_input("txn", input).await;
         both.run_with_input("txn -w json", input).await;
     }
-    let many =
-        format!("\n{}\n\n", (0..129).map(|number| format!("put many{number} x\n")).collect::<String>());
-    both.run_with_input("txn", &many).await;
-    let most =
-        format!("\n{}\n\n", (0..128).map(|number| format!("put many{number} x\n")).collect::<String>());
-    both.run_with_input("txn", &most).await;
+
+    // etcd accepts 128 operations in a transaction.
+    for count in [129, 128] {
+        let puts: String = (0..count).map(|number| format!("put many{number} x\n")).collect();
+        both.run_with_input("txn", &format!("\n{puts}\n\n")).await;
+    }
     both.run("get many --prefix --count-only -w fields").await;
     both.run_with_input("put large", &"x".repeat((1536 << 10) + 1)).await;
     both.end();
@@ -112,6 +113,7 @@ async fn compactions_match_etcd() {
     for number in 0..10 {
         both.run(&format!("put k {number}")).await;
     }
+
     for line in [
         "compaction 5",
         "compaction 5",

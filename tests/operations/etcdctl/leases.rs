@@ -11,6 +11,7 @@ async fn lease_commands_match_etcd() {
     both.run("lease grant 600 -w json").await;
     both.run("lease grant x").await;
     both.run("lease grant 9999999999").await;
+
     let ids = both.ids("lease grant 500", id).await;
     for line in [
         "put k1 v --lease={id}",
@@ -34,6 +35,7 @@ async fn lease_commands_match_etcd() {
     ] {
         both.run_with_id(&ids, line).await;
     }
+
     both.run("lease revoke 77").await;
     both.run("lease timetolive 77").await;
     both.run("lease keep-alive 77").await;

@@ -1,16 +1,17 @@
 //! Membership, leadership and alarms.
 
-fn first_word(stdout: &str) -> String {
+fn member_id(stdout: &str) -> String {
     stdout.split(',').next().unwrap().to_owned()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn member_commands_match_etcd() {
     let Some(mut both) = super::both().await else { return };
-    let member_ids = both.ids("member list", first_word).await;
+    let member_ids = both.ids("member list", member_id).await;
     for line in ["member list", "member list -w json", "member list -w table", "member list -w fields"] {
         both.run(line).await;
     }
+
     both.run_with_id(&member_ids, "move-leader {id}").await;
     both.run("move-leader 77").await;
     both.run("member remove 77").await;
@@ -22,9 +23,10 @@ async fn member_commands_match_etcd() {
     both.run("member add two --learner --peer-urls=http://127.0.0.1:1").await;
     both.run("member add three --learner --peer-urls=http://127.0.0.1:3").await;
     both.run("member list").await;
+
     let learner = |stdout: &str| {
         let line = stdout.lines().find(|line| line.contains("unstarted")).unwrap();
-        first_word(line)
+        member_id(line)
     };
     let learner = both.ids("member list", learner).await;
     for line in [

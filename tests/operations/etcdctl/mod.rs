@@ -12,12 +12,13 @@ mod members;
 mod side;
 mod watches;
 
+use crate::support::has_etcdctl;
 use both::Both;
 use pintle_tests::Etcd;
 
 /// Starts both servers; `None` when a program is missing.
 async fn both() -> Option<Both> {
-    if !side::has_etcdctl().await || !Etcd::is_here() {
+    if !has_etcdctl().await || !Etcd::is_here() {
         return None;
     }
     Some(Both::start().await)

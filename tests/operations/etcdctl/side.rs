@@ -1,12 +1,13 @@
 //! Two clusters of one member each, without data: one of etcd, one of pintle.
 
+use crate::support::{etcdctl_command, program_in};
 use pintle_storage::suite::free_ports;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::member::timeout_flags;
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Directory, pintle};
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsStr;
 use std::process::Command;
 use std::time::Duration;
 
@@ -27,8 +28,7 @@ pub(crate) struct Side {
 impl Side {
     /// Starts a member of etcd.
     pub(crate) async fn etcd() -> Side {
-        let binary = std::env::var_os("PINTLE_TEST_ETCD").filter(|name| !name.is_empty());
-        let mut command = Command::new(binary.unwrap_or_else(|| "etcd".into()));
+        let mut command = Command::new(program_in("PINTLE_TEST_ETCD", "etcd"));
         command.env("ETCD_UNSUPPORTED_ARCH", std::env::consts::ARCH).args(["--logger", "zap"]);
         Side::start("http", command, &[]).await
     }
@@ -49,9 +49,9 @@ impl Side {
     async fn start(scheme: &str, mut command: Command, etcdctl: &[&str]) -> Side {
         let directory = Directory::new();
         let ports = free_ports(2).unwrap();
-        let [client, peer] = [ports[0], ports[1]].map(|port| format!("127.0.0.1:{port}"));
-        let client = format!("{scheme}://{client}");
-        let peer = format!("http://{peer}");
+        let client = format!("{scheme}://127.0.0.1:{}", ports[0]);
+        let peer = format!("http://127.0.0.1:{}", ports[1]);
+
         command.current_dir(directory.path()).args(["--name", "one", "--data-dir", "data"]);
         command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
         command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
@@ -76,8 +76,8 @@ impl Side {
 
     /// etcdctl command for an endpoint of this member.
     pub(crate) fn command_at(&self, endpoint: &str, words: &[impl AsRef<OsStr>]) -> tokio::process::Command {
-        let mut command = tokio::process::Command::new(etcdctl());
-        command.env("ETCDCTL_API", "3").args(["--endpoints", endpoint]).args(&self.flags);
+        let mut command = etcdctl_command();
+        command.args(["--endpoints", endpoint]).args(&self.flags);
         command.args(timeout_flags(words)).args(words);
         command
     }
@@ -91,19 +91,4 @@ impl Side {
         })
         .await;
     }
-}
-
-/// Whether etcdctl is installed; prints `SKIPPED` when it is not.
-pub(crate) async fn has_etcdctl() -> bool {
-    let output =
-        tokio::process::Command::new(etcdctl()).env("ETCDCTL_API", "3").arg("version").output().await;
-    let here = output.is_ok_and(|output| output.status.success());
-    if !here {
-        pintle_tests::skip("install etcdctl (Debian: etcd-client), or set ETCDCTL");
-    }
-    here
-}
-
-fn etcdctl() -> OsString {
-    std::env::var_os("ETCDCTL").filter(|program| !program.is_empty()).unwrap_or_else(|| "etcdctl".into())
 }

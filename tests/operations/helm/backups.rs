@@ -12,11 +12,11 @@ async fn scheduled_backup_is_restored_beside_the_old_data() {
     if !cli::is_here().await {
         return;
     }
+
     let member = &MEMBERS[..1];
     let mut cluster = Cluster::new().await;
     cluster.render(&[VALUES]).await;
-    cluster.start(member);
-    cluster.ready(member).await;
+    cluster.start_ready(member).await;
 
     good(cluster.ctl(&["put", "key", "saved"]).await);
     let log = good(cluster.run("backup").await);
@@ -32,8 +32,7 @@ async fn scheduled_backup_is_restored_beside_the_old_data() {
     good(cluster.run("restore-1-0").await);
 
     cluster.render(&[VALUES, count]).await;
-    cluster.start(member);
-    cluster.ready(member).await;
+    cluster.start_ready(member).await;
     assert_eq!(good(cluster.ctl(&["get", "key"]).await), "key\nsaved\n");
     assert!(cluster.node.claim("data-pintle-storage-0").join("data/member.json").exists());
 }

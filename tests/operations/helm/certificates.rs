@@ -1,13 +1,10 @@
 //! Secrets for the pods of the chart, created from `deploy/certificates.sh` as docs/install/helm.md says.
 
 use super::pods::Node;
-use pintle_tests::{Directory, program};
-use std::path::Path;
-use std::time::Duration;
-use tokio::process::Command;
+use crate::support::{deploy, run};
+use pintle_tests::Directory;
+use pintle_tests::member::good;
 
-/// Time limit of the script.
-const TIMEOUT: Duration = Duration::from_secs(120);
 /// Host names of the storage members.
 const HOSTS: [&str; 4] = [
     "pintle-storage.default.svc.cluster.local",
@@ -59,18 +56,13 @@ const SECRETS: [(&str, &[(&str, &str)]); 10] = [
 /// Creates all Secrets on the node.
 pub(crate) async fn create(node: &Node) {
     let directory = Directory::new();
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("deploy").join("certificates.sh");
-    let mut command = Command::new(script);
-    command.arg(directory.path()).arg("127.0.0.1").args(HOSTS);
-    let created = program::run(command, "", TIMEOUT).await;
-    assert_eq!(created.code, Some(0), "{created:?}");
+    let arguments = [directory.path().to_str().unwrap(), "127.0.0.1"];
+    good(run(deploy("certificates.sh"), &[&arguments[..], &HOSTS].concat()).await);
+
     for (name, files) in SECRETS {
         for (key, file) in files {
-            node.secret(
-                name,
-                key,
-                &std::fs::read_to_string(directory.path().join("pki").join(file)).unwrap(),
-            );
+            let text = std::fs::read_to_string(directory.path().join("pki").join(file)).unwrap();
+            node.secret(name, key, &text);
         }
     }
 }

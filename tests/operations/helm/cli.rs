@@ -1,9 +1,9 @@
 //! Runs the real Helm: `$HELM`, or the one in `$PATH`.
 
+use crate::support::program_in;
 use pintle_meta::{Object, Value};
 use pintle_schema::yaml;
 use pintle_tests::program::{self, Ended};
-use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::process::Command;
@@ -13,7 +13,7 @@ const COMMAND_MAX: Duration = Duration::from_secs(120);
 
 /// Directory of the chart.
 pub(crate) fn chart() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().join("helm/pintle")
+    pintle_skip::repository().join("helm/pintle")
 }
 
 /// Flag of Helm for values that turn on every optional part, except those that need CRDs.
@@ -22,18 +22,17 @@ pub(crate) const ALL_VALUES: &str =
 
 /// Whether Helm is installed; prints `SKIPPED` when it is not.
 pub(crate) async fn is_here() -> bool {
-    let here =
-        Command::new(program()).arg("version").output().await.is_ok_and(|output| output.status.success());
-    if !here {
+    let is_installed = command(&["version"]).output().await.is_ok_and(|output| output.status.success());
+    if !is_installed {
         pintle_tests::skip("install Helm, or set HELM");
     }
-    here
+    is_installed
 }
 
 /// Command with these arguments, without the settings of the user.
 pub(crate) fn command(words: &[&str]) -> Command {
     let home = std::env::temp_dir().join("pintle-tests-helm");
-    let mut command = Command::new(program());
+    let mut command = Command::new(program_in("HELM", "helm"));
     command.args(words);
     for variable in ["HELM_CACHE_HOME", "HELM_CONFIG_HOME", "HELM_DATA_HOME"] {
         command.env(variable, &home);
@@ -73,8 +72,4 @@ fn objects(stream: &str) -> Vec<Value> {
 pub(crate) fn find<'a>(objects: &'a [Value], kind: &str, name: &str) -> &'a Value {
     let found = objects.iter().find(|object| object.kind() == kind && object.name() == name);
     found.unwrap_or_else(|| panic!("there is no {kind} {name}"))
-}
-
-fn program() -> OsString {
-    std::env::var_os("HELM").filter(|program| !program.is_empty()).unwrap_or_else(|| "helm".into())
 }

@@ -2,8 +2,8 @@
 //! had.
 
 use super::cli::{self, find};
-use super::probe;
 use super::release::{Cluster, MEMBERS};
+use crate::support::probe_http;
 use pintle_testkit::eventually;
 use pintle_tests::member::good;
 
@@ -21,6 +21,7 @@ async fn encrypted_data_survives_the_deletion_of_all_pods() {
     if !cli::is_here().await {
         return;
     }
+
     let mut cluster = Cluster::new().await;
     cluster.node.secret("keys", "encryption.yaml", ENCRYPTION);
     let encryption = "--set=apiserver.encryption.secretName=keys";
@@ -36,19 +37,21 @@ async fn encrypted_data_survives_the_deletion_of_all_pods() {
     cluster.start(&["apiserver"]);
     cluster.ready(&MEMBERS).await;
     cluster.ready(&["apiserver"]).await;
+
     assert_eq!(cluster.send("POST", "/api/v1/namespaces/default/secrets", SECRET).await.status, 201);
     let trust = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication";
     cluster.until(trust, "requestheader-client-ca-file\":\"-----BEGIN").await;
     let metrics = cluster.node.address(MEMBERS[0], 2381);
-    assert!(probe::http(metrics, "/metrics").await, "the ServiceMonitor reads this path");
+    assert_eq!(probe_http(metrics, "/metrics").await.unwrap(), 200, "the ServiceMonitor reads this path");
 
     cluster.stop(&MEMBERS).await;
     assert!(cluster.passes("apiserver", "livenessProbe").await, "a restart would not repair the storage");
+
     cluster.render(&["--is-upgrade", encryption]).await;
-    cluster.start(&MEMBERS);
-    cluster.ready(&MEMBERS).await;
+    cluster.start_ready(&MEMBERS).await;
     cluster.ready(&["apiserver"]).await;
     cluster.until("/api/v1/namespaces/default/secrets/a", "password").await;
+
     let get = ["get", "/registry/secrets/default/a", "--consistency=s", "--print-value-only"];
     let stored = good(cluster.ctl(&get).await);
     assert!(stored.starts_with("k8s:enc:secretbox:v1:first:"), "{stored}");
@@ -59,11 +62,11 @@ async fn hook_stops_upgrades_while_a_member_is_down() {
     if !cli::is_here().await {
         return;
     }
+
     let mut cluster = Cluster::new().await;
-    cluster.start(&MEMBERS);
-    cluster.ready(&MEMBERS).await;
-    let checked = cluster.run("storage-health").await;
-    assert_eq!(checked.code, Some(0), "{checked:?}");
+    cluster.start_ready(&MEMBERS).await;
+    good(cluster.run("storage-health").await);
+
     cluster.stop(&MEMBERS[2..]).await;
     let checked = cluster.run("storage-health").await;
     assert_eq!(checked.code, Some(1), "{checked:?}");
@@ -75,30 +78,26 @@ async fn members_are_added_and_removed_one_by_one() {
         return;
     }
     const ADDED: &str = "pintle-storage-3";
+
     let mut cluster = Cluster::new().await;
-    cluster.start(&MEMBERS);
-    cluster.ready(&MEMBERS).await;
+    cluster.start_ready(&MEMBERS).await;
 
     let url = "--peer-urls=https://pintle-storage-3.pintle-storage.default.svc.cluster.local:2380";
-    let added = cluster.ctl(&["member", "add", ADDED, url, "--learner"]).await;
-    assert_eq!(added.code, Some(0), "{added:?}");
-    let id = added.stdout.split_whitespace().nth(1).unwrap();
+    let added = good(cluster.ctl(&["member", "add", ADDED, url, "--learner"]).await);
+    let id = added.split_whitespace().nth(1).unwrap();
     // The hook runs before the new pod exists.
-    let checked = cluster.run("storage-health").await;
-    assert_eq!(checked.code, Some(0), "{checked:?}");
+    good(cluster.run("storage-health").await);
+
     cluster.render(&["--is-upgrade", "--set", "storage.replicas=4"]).await;
-    let state = find(&cluster.objects, "ConfigMap", "pintle-storage")
-        .text_at(&["data", "ETCD_INITIAL_CLUSTER_STATE"]);
-    assert_eq!(state, "existing");
+    let config_map = find(&cluster.objects, "ConfigMap", "pintle-storage");
+    assert_eq!(config_map.text_at(&["data", "ETCD_INITIAL_CLUSTER_STATE"]), "existing");
     cluster.start(&[ADDED]);
     eventually!(cluster.ctl(&["member", "promote", id]).await.code == Some(0)).await;
     cluster.ready(&[ADDED]).await;
 
-    let removed = cluster.ctl(&["member", "remove", id]).await;
-    assert_eq!(removed.code, Some(0), "{removed:?}");
+    good(cluster.ctl(&["member", "remove", id]).await);
     cluster.render(&["--is-upgrade"]).await;
-    let checked = cluster.run("storage-health").await;
-    assert_eq!(checked.code, Some(0), "{checked:?}");
+    good(cluster.run("storage-health").await);
 }
 
 #[tokio::test]
@@ -106,21 +105,20 @@ async fn emptied_members_do_not_bootstrap_a_new_cluster() {
     if !cli::is_here().await {
         return;
     }
+
     let mut cluster = Cluster::new().await;
-    cluster.start(&MEMBERS);
-    cluster.ready(&MEMBERS).await;
+    cluster.start_ready(&MEMBERS).await;
+
     cluster.stop(&MEMBERS).await;
     cluster.node.empty(&cluster.pod(MEMBERS[0]));
     cluster.node.empty(&cluster.pod(MEMBERS[1]));
+
     cluster.start(&MEMBERS);
     for name in &MEMBERS[..2] {
-        let log = || cluster.running[*name].log();
-        eventually!(
-            log().contains("has been in this cluster before"),
-            "{name} does not log why it can't start"
-        )
-        .await;
+        let logs_reason = || cluster.running[*name].log().contains("has been in this cluster before");
+        eventually!(logs_reason(), "{name} does not log why it can't start").await;
     }
+
     // The member with the data waits for the decision of an operator.
     assert!(cluster.passes(MEMBERS[2], "livenessProbe").await);
     assert!(!cluster.passes(MEMBERS[2], "readinessProbe").await);

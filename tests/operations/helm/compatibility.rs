@@ -17,6 +17,7 @@ async fn first_defaults_give_the_same_objects() {
     if !cli::is_here().await {
         return;
     }
+
     let directory = Directory::new();
     let copied = Command::new("cp").arg("-RL").arg(chart().join(".")).arg(directory.path()).status();
     assert!(copied.unwrap().success());

@@ -3,6 +3,7 @@
 use super::cli;
 use super::release::{Cluster, MEMBERS};
 use pintle_tests::ControlPlane;
+use serde_json::json;
 
 const NODE: &str = r#"{"metadata": {"name": "worker"}, "status": {
     "capacity": {"cpu": "2", "memory": "4Gi", "pods": "10"},
@@ -16,21 +17,18 @@ const POD: &str = r#"{"metadata": {"name": "web"}, "spec": {
 /// Enables a program on a free port. Unlike a kubelet, the probes of the test verify the serving certificate, so the
 /// program gets that of the API server. Its Lease is long, because it exits if a busy machine delays a renewal.
 fn enabled(section: &str, port: u16) -> String {
-    format!(
-        r#"--set-json={section}={{
-            "enabled": true,
-            "extraArgs": {{
-                "bind-address": "127.0.0.1", "secure-port": {port},
-                "leader-elect-lease-duration": "10m", "leader-elect-renew-deadline": "9m",
-                "tls-cert-file": "/serving/tls.crt", "tls-private-key-file": "/serving/tls.key"
-            }},
-            "extraVolumeMounts": [{{"name": "serving", "mountPath": "/serving"}}],
-            "extraVolumes": [{{"name": "serving", "secret": {{
-                "secretName": "pintle-apiserver",
-                "items": [{{"key": "tls.crt", "path": "tls.crt"}}, {{"key": "tls.key", "path": "tls.key"}}]
-            }}}}]
-        }}"#
-    )
+    let items = json!([{"key": "tls.crt", "path": "tls.crt"}, {"key": "tls.key", "path": "tls.key"}]);
+    let values = json!({
+        "enabled": true,
+        "extraArgs": {
+            "bind-address": "127.0.0.1", "secure-port": port,
+            "leader-elect-lease-duration": "10m", "leader-elect-renew-deadline": "9m",
+            "tls-cert-file": "/serving/tls.crt", "tls-private-key-file": "/serving/tls.key",
+        },
+        "extraVolumeMounts": [{"name": "serving", "mountPath": "/serving"}],
+        "extraVolumes": [{"name": "serving", "secret": {"secretName": "pintle-apiserver", "items": items}}],
+    });
+    format!("--set-json={section}={values}")
 }
 
 #[tokio::test]
@@ -38,6 +36,7 @@ async fn node_gets_a_range_and_a_pod() {
     if !cli::is_here().await || !ControlPlane::is_here() {
         return;
     }
+
     let mut cluster = Cluster::new().await;
     let controller_manager =
         enabled("controllerManager", cluster.node.address("controller-manager", 10257).port());
@@ -46,8 +45,7 @@ async fn node_gets_a_range_and_a_pod() {
     cluster.render(&[&controller_manager, &scheduler, values]).await;
 
     for pods in [&[MEMBERS[0], "apiserver"], &["controller-manager", "scheduler"]] {
-        cluster.start(pods);
-        cluster.ready(pods).await;
+        cluster.start_ready(pods).await;
     }
 
     assert_eq!(cluster.send("POST", "/api/v1/nodes", NODE).await.status, 201);

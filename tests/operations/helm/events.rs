@@ -16,17 +16,16 @@ async fn upgrade_adds_the_cluster_and_its_outage_leaves_servers_ready() {
     if !cli::is_here().await {
         return;
     }
+
     let mut cluster = Cluster::new().await;
     let no_delay = "--set=apiserver.shutdownDelaySeconds=0,apiserver.shutdownWatchSeconds=0";
     cluster.render(&[ONE_MEMBER_EACH, no_delay]).await;
-    cluster.start(&[MEMBERS[0], "apiserver"]);
-    cluster.ready(&[MEMBERS[0], "apiserver"]).await;
+    cluster.start_ready(&[MEMBERS[0], "apiserver"]).await;
     assert_eq!(cluster.send("POST", LEASES, r#"{"metadata": {"name": "moved"}}"#).await.status, 201);
 
     cluster.stop(&["apiserver"]).await;
     cluster.render(&[ONE_MEMBER_EACH, "--is-upgrade", "--set=events.enabled=true"]).await;
-    cluster.start(&[EVENTS]);
-    cluster.ready(&[EVENTS]).await;
+    cluster.start_ready(&[EVENTS]).await;
 
     let to = "--to=https://pintle-events-0.pintle-events.default.svc.cluster.local:2379";
     let words = ["move-resources", "/events", "coordination.k8s.io/leases", "--keep-revision", to];
@@ -38,8 +37,7 @@ async fn upgrade_adds_the_cluster_and_its_outage_leaves_servers_ready() {
     .await;
     good(moved);
 
-    cluster.start(&["apiserver"]);
-    cluster.ready(&["apiserver"]).await;
+    cluster.start_ready(&["apiserver"]).await;
     assert_eq!(cluster.send("GET", &format!("{LEASES}/moved"), "").await.status, 200);
     assert_eq!(good(cluster.ctl(&["get", "/registry/leases/", "--prefix", "--keys-only"]).await), "");
 

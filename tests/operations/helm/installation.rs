@@ -36,41 +36,36 @@ async fn chart_is_installed_and_upgraded() {
         return;
     }
     kubectl_here!(kubectl, server);
+
     let values = [
         "--set=certificates.source=secrets",
         "--set=monitoring.dashboard.enabled=true",
         "--set=apiserver.configFiles.audit\\.yaml=rules",
     ];
     let installed =
-        run(&server, &[&["install", "pintle", chart().to_str().unwrap()], &values[..]].concat()).await;
-    assert_eq!(installed.code, Some(0), "{installed:#?}");
-    assert!(installed.stdout.contains("    pintle-storage-client\n"), "{}", installed.stdout);
-    kubectl
-        .run("get deployments,statefulsets,services,configmaps,pdb -l app.kubernetes.io/name=pintle -o name")
-        .await
-        .is(INSTALLED);
-    state_and_image(&kubectl, concat!("new ", env!("CARGO_PKG_VERSION"))).await;
+        good(run(&server, &[&["install", "pintle", chart().to_str().unwrap()], &values[..]].concat()).await);
+    assert!(installed.contains("    pintle-storage-client\n"), "{installed}");
+    let get = "get deployments,statefulsets,services,configmaps,pdb -l app.kubernetes.io/name=pintle -o name";
+    kubectl.run(get).await.is(INSTALLED);
+    assert_state_and_image(&kubectl, concat!("new ", env!("CARGO_PKG_VERSION"))).await;
 
     // A newer version of the chart. Most fields of a StatefulSet can't be changed.
     let directory = Directory::new();
     let path = directory.path().to_str().unwrap();
     let newer = ["--version=9.9.9", "--app-version=9.9.9", "--destination", path];
-    let packaged = cli::run(&[&["package", chart().to_str().unwrap()], &newer[..]].concat()).await;
-    assert_eq!(packaged.code, Some(0), "{packaged:#?}");
+    good(cli::run(&[&["package", chart().to_str().unwrap()], &newer[..]].concat()).await);
     let package = format!("{path}/pintle-9.9.9.tgz");
     let upgrade = ["upgrade", "pintle", &package, "--reset-then-reuse-values"];
 
     let (stopped, ()) = tokio::join!(run(&server, &upgrade), finish(&kubectl, FAILED));
-    assert_eq!(stopped.code, Some(1), "{stopped:#?}");
-    assert!(stopped.stderr.contains("pre-upgrade hooks failed"), "{}", stopped.stderr);
-    state_and_image(&kubectl, concat!("new ", env!("CARGO_PKG_VERSION"))).await;
+    fails(&stopped, "pre-upgrade hooks failed");
+    assert_state_and_image(&kubectl, concat!("new ", env!("CARGO_PKG_VERSION"))).await;
 
     let (upgraded, ()) = tokio::join!(run(&server, &upgrade), finish(&kubectl, SUCCEEDED));
-    assert_eq!(upgraded.code, Some(0), "{upgraded:#?}");
-    state_and_image(&kubectl, "existing 9.9.9").await;
+    good(upgraded);
+    assert_state_and_image(&kubectl, "existing 9.9.9").await;
 
-    let removed = run(&server, &["uninstall", "pintle"]).await;
-    assert_eq!(removed.code, Some(0), "{removed:#?}");
+    good(run(&server, &["uninstall", "pintle"]).await);
     server.stop().await;
 }
 
@@ -82,6 +77,7 @@ async fn all_parts_are_installed_and_a_restore_is_not_forgotten() {
     }
     wait_for_turn();
     kubectl_here!(kubectl, server);
+
     let chart = chart();
     let chart = chart.to_str().unwrap();
     let install = ["install", "pintle", chart, ALL_VALUES, "--set=certificates.source=secrets"];
@@ -113,6 +109,7 @@ async fn second_storage_cluster_is_not_added_in_a_rolling_update() {
     }
     wait_for_turn();
     kubectl_here!(kubectl, server);
+
     let chart = chart();
     let chart = chart.to_str().unwrap();
     good(run(&server, &["install", "pintle", chart, NO_OPENAPI, "--set=certificates.source=secrets"]).await);
@@ -157,11 +154,10 @@ async fn set_status(kubectl: &Kubectl<'_>, job: &str, status: &str) {
 }
 
 /// Compares the state for members with an empty volume, and the tag of the storage image.
-async fn state_and_image(kubectl: &Kubectl<'_>, expected: &str) {
-    let state =
-        kubectl.run("get configmap pintle-storage -o jsonpath={.data.ETCD_INITIAL_CLUSTER_STATE}").await;
-    let image = kubectl
-        .run("get statefulset pintle-storage -o jsonpath={.spec.template.spec.containers[0].image}")
-        .await;
+async fn assert_state_and_image(kubectl: &Kubectl<'_>, expected: &str) {
+    let get_state = "get configmap pintle-storage -o jsonpath={.data.ETCD_INITIAL_CLUSTER_STATE}";
+    let get_image = "get statefulset pintle-storage -o jsonpath={.spec.template.spec.containers[0].image}";
+    let state = kubectl.run(get_state).await;
+    let image = kubectl.run(get_image).await;
     assert_eq!(format!("{} {}", state.good(), image.good().trim_start_matches("pintle:")), expected);
 }

@@ -14,7 +14,6 @@ mod installation;
 mod notes;
 mod options;
 mod pods;
-mod probe;
 mod release;
 mod templates;
 mod values;

@@ -1,6 +1,7 @@
 //! The commands that Helm prints after an installation.
 
 use super::cli::{self, chart};
+use pintle_tests::member::good;
 use pintle_tests::{Directory, kubectl_here, program};
 use std::path::Path;
 use std::time::Duration;
@@ -22,25 +23,25 @@ async fn printed_commands_create_a_kubeconfig() {
         return;
     }
     kubectl_here!(kubectl, server);
+
     let secret = "create secret generic pintle-admin --from-literal=ca.crt=the-ca --from-literal=tls.crt=the-certificate \
                   --from-literal=tls.key=the-key";
     kubectl.run(secret).await.good();
+
     let address = "--set=apiserver.advertiseAddress=fd00::7";
-    let rendered =
-        cli::run(&["install", "pintle", chart().to_str().unwrap(), "--dry-run=client", address]).await;
-    assert_eq!(rendered.code, Some(0), "{rendered:#?}");
+    let notes =
+        good(cli::run(&["install", "pintle", chart().to_str().unwrap(), "--dry-run=client", address]).await);
+
     let directory = Directory::new();
     let mut shell = Command::new("sh");
-    shell
-        .args(["-e", "-c", &commands(&rendered.stdout, "Create a kubeconfig")])
-        .current_dir(directory.path());
-    shell.env("KUBECONFIG", server.kubeconfig());
+    shell.args(["-e", "-c", &commands(&notes, "Create a kubeconfig")]);
+    shell.current_dir(directory.path()).env("KUBECONFIG", server.kubeconfig());
     if let Some(kubectl) = std::env::var_os("KUBECTL").filter(|program| !program.is_empty()) {
         let directory = Path::new(&kubectl).parent().unwrap().to_str().unwrap().to_owned();
         shell.env("PATH", format!("{directory}:{}", std::env::var("PATH").unwrap()));
     }
-    let ended = program::run(shell, "", TIMEOUT).await;
-    assert_eq!(ended.code, Some(0), "{ended:#?}");
+    good(program::run(shell, "", TIMEOUT).await);
+
     let created = std::fs::read_to_string(directory.path().join("pintle.kubeconfig")).unwrap();
     // In base64: the-ca, the-certificate, the-key.
     for part in ["https://[fd00::7]:6443", "dGhlLWNh", "dGhlLWNlcnRpZmljYXRl", "dGhlLWtleQ=="] {

@@ -2,7 +2,7 @@
 //! and probes.
 
 use super::cli::find;
-use super::probe;
+use crate::support::{probe_http, probe_https};
 use pintle_meta::Value;
 use pintle_storage::suite::free_ports;
 use pintle_tests::{Directory, pintle};
@@ -47,11 +47,11 @@ impl<'a> Pod<'a> {
 
     /// The container.
     pub(crate) fn container(&self) -> &'a Value {
-        &list(self.spec, "containers")[0]
+        &self.spec.items_at(&["containers"])[0]
     }
 
     fn volume(&self, name: &str) -> Option<&'a Value> {
-        list(self.spec, "volumes").iter().find(|volume| volume.text_at(&["name"]) == name)
+        self.spec.items_at(&["volumes"]).iter().find(|volume| volume.text_at(&["name"]) == name)
     }
 
     fn data(&self, config_map: &str) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
@@ -62,12 +62,14 @@ impl<'a> Pod<'a> {
     /// Environment variables. The pod has the IP address 127.0.0.1.
     fn variables(&self) -> BTreeMap<String, String> {
         let container = self.container();
-        let maps = list(container, "envFrom")
-            .iter()
-            .flat_map(|from| self.data(from.text_at(&["configMapRef", "name"])));
-        let mut variables: BTreeMap<String, String> =
-            maps.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-        for variable in list(container, "env") {
+        let mut variables = BTreeMap::new();
+        for source in container.items_at(&["envFrom"]) {
+            for (name, value) in self.data(source.text_at(&["configMapRef", "name"])) {
+                variables.insert(name.to_owned(), value.to_owned());
+            }
+        }
+
+        for variable in container.items_at(&["env"]) {
             let value = match variable.text_at(&["valueFrom", "fieldRef", "fieldPath"]) {
                 "metadata.name" => &self.name,
                 "status.podIP" => "127.0.0.1",
@@ -117,23 +119,25 @@ impl Node {
     /// Command of the container.
     pub(crate) fn command(&self, pod: &Pod<'_>) -> Command {
         let container = pod.container();
-        let words = ["command", "args"].into_iter().flat_map(|field| list(container, field));
-        let words: Vec<&str> = words.map(|word| word.as_str().unwrap()).collect();
+        let words: Vec<&str> =
+            container.texts_at(&["command"]).chain(container.texts_at(&["args"])).collect();
         self.command_with(pod, &words)
     }
 
     /// Command with these words in the container, as by `kubectl exec`.
     pub(crate) fn command_with(&self, pod: &Pod<'_>, words: &[&str]) -> Command {
-        for mount in list(pod.container(), "volumeMounts") {
+        for mount in pod.container().items_at(&["volumeMounts"]) {
             self.fill(pod, mount);
         }
 
         let mut command = program(words[0]);
         let variables = pod.variables();
         for word in &words[1..] {
-            let expand =
-                |word: String, (name, value): (&String, &String)| word.replace(&format!("$({name})"), value);
-            command.arg(self.local(pod, &variables.iter().fold((*word).to_owned(), expand)));
+            let mut word = (*word).to_owned();
+            for (name, value) in &variables {
+                word = word.replace(&format!("$({name})"), value);
+            }
+            command.arg(self.local(pod, &word));
         }
         command.envs(variables.iter().map(|(name, value)| (name, self.local(pod, value))));
         command
@@ -142,7 +146,7 @@ impl Node {
     /// Replaces the paths and addresses of a pod by those of this machine.
     fn local(&self, pod: &Pod<'_>, text: &str) -> String {
         let mut text = text.to_owned();
-        for mount in list(pod.container(), "volumeMounts") {
+        for mount in pod.container().items_at(&["volumeMounts"]) {
             text = text.replace(mount.text_at(&["mountPath"]), self.mounted(pod, mount).to_str().unwrap());
         }
 
@@ -202,15 +206,18 @@ impl Node {
     pub(crate) async fn passes(&self, pod: &Pod<'_>, probe: &str) -> bool {
         let container = pod.container();
         let request = container.at(&[probe, "httpGet"]).unwrap();
-        let named = |port: &&Value| port.text_at(&["name"]) == request.text_at(&["port"]);
-        let port = list(container, "ports").iter().find(named).unwrap().get("containerPort");
+        let is_probed = |port: &&Value| port.text_at(&["name"]) == request.text_at(&["port"]);
+        let port = container.items_at(&["ports"]).iter().find(is_probed).unwrap().get("containerPort");
         let port = port.and_then(Value::as_int).and_then(|port| u16::try_from(port).ok()).unwrap();
+
         let address = self.address(&pod.name, port);
         let path = request.text_at(&["path"]);
-        match request.text_at(&["scheme"]) {
-            "HTTPS" => probe::https(address, &self.secret_file("pintle-ca", "ca.crt"), path).await,
-            _ => probe::http(address, path).await,
-        }
+        let status = match request.text_at(&["scheme"]) {
+            "HTTPS" => probe_https(address, &self.secret_file("pintle-ca", "ca.crt"), path).await,
+            _ => probe_http(address, path).await,
+        };
+        // A kubelet accepts these codes.
+        matches!(status, Ok(200..400))
     }
 }
 
@@ -233,11 +240,6 @@ fn program(name: &str) -> Command {
     let mut command = Command::new(name);
     command.env_clear().env("PATH", configured.or_else(|| std::env::var_os("PATH")).unwrap());
     command
-}
-
-/// Items of a field; none if it is missing.
-fn list<'a>(object: &'a Value, field: &str) -> &'a [Value] {
-    object.get(field).and_then(Value::as_list).map_or(&[], |items| &items[..])
 }
 
 fn write(path: &Path, text: &str) {

@@ -40,6 +40,7 @@ impl Cluster {
         certificates::create(&node).await;
         let port = free_ports(1).unwrap()[0];
         node.publish("apiserver", port);
+
         let mut cluster = Cluster { node, objects: Vec::new(), port, running: BTreeMap::new() };
         cluster.render(&[]).await;
         cluster
@@ -57,6 +58,7 @@ impl Cluster {
             TOKENS,
             &port,
         ];
+
         let values = values.iter().flat_map(|value| ["--set", value]).collect::<Vec<_>>();
         self.objects = template(&[&values, flags].concat()).await;
     }
@@ -82,6 +84,12 @@ impl Cluster {
             let started = Process::spawn(self.node.command(&pod), self.node.log(&pod));
             self.running.insert((*name).to_owned(), started);
         }
+    }
+
+    /// Starts these pods, and waits until they are ready.
+    pub(crate) async fn start_ready(&mut self, names: &[&str]) {
+        self.start(names);
+        self.ready(names).await;
     }
 
     pub(crate) async fn stop(&mut self, names: &[&str]) {

@@ -2,12 +2,14 @@
 
 use super::cli::{self, ALL_VALUES, chart, find, template};
 use super::pods::{Node, Pod, template_of};
-use pintle_meta::{Object, Value};
+use crate::support::run;
+use pintle_meta::Object;
+use pintle_meta::value::to_json;
 use pintle_schema::yaml;
+use pintle_tests::member::good;
 use pintle_tests::{Directory, program};
 use std::collections::BTreeSet;
 use std::time::Duration;
-use tokio::process::Command;
 
 /// Time limit for one command.
 const COMMAND_MAX: Duration = Duration::from_secs(60);
@@ -61,18 +63,21 @@ async fn program_accepts_the_rendered_command_lines() {
     if !cli::is_here().await {
         return;
     }
+
     for values in VALUES {
         let chart = chart();
         let lint =
             cli::run(&[&["lint", "--strict", chart.to_str().unwrap()], &lintable(values)[..]].concat()).await;
         assert_eq!(lint.code, Some(0), "{values:?}: {lint:#?}");
+
         let objects = template(values).await;
         let mut names = BTreeSet::new();
         assert!(objects.iter().all(|object| names.insert((object.kind(), object.name()))), "{names:?}");
+
         for object in &objects {
             if PODS.iter().any(|(kind, end)| *kind == object.kind() && object.name().ends_with(end)) {
                 let name = format!("{}-0", object.name());
-                accepts(&Pod::of(&objects, (object.kind(), object.name()), &name)).await;
+                assert_command_is_accepted(&Pod::of(&objects, (object.kind(), object.name()), &name)).await;
             }
         }
     }
@@ -84,12 +89,12 @@ fn lintable<'a>(values: &[&'a str]) -> Vec<&'a str> {
 }
 
 /// Asserts that only the certificates are missing to run the container.
-async fn accepts(pod: &Pod<'_>) {
+async fn assert_command_is_accepted(pod: &Pod<'_>) {
     let command = Node::new().command(pod);
     let line = format!("{command:?}");
     let ended = program::run(command.into(), "", COMMAND_MAX).await;
-    let expected = ended.code == Some(1) && ended.stderr.contains("No such file or directory");
-    assert!(expected && !ended.stderr.contains("no effect"), "{line}\n{ended:#?}");
+    let lacks_a_file = ended.code == Some(1) && ended.stderr.contains("No such file or directory");
+    assert!(lacks_a_file && !ended.stderr.contains("no effect"), "{line}\n{ended:#?}");
 }
 
 #[tokio::test]
@@ -97,14 +102,17 @@ async fn cert_manager_creates_all_mounted_secrets() {
     if !cli::is_here().await {
         return;
     }
+
     let objects = template(&[ALL_VALUES, "--set=monitoring.serviceMonitor.enabled=true"]).await;
     let certificates = objects.iter().filter(|object| object.kind() == "Certificate");
     let created: BTreeSet<&str> =
         certificates.map(|object| object.text_at(&["spec", "secretName"])).collect();
+
     let volumes = objects.iter().filter_map(template_of).flat_map(|pod| pod.items_at(&["spec", "volumes"]));
     let mounted: BTreeSet<&str> =
         volumes.filter_map(|volume| volume.at(&["secret", "secretName"])?.as_str()).collect();
     assert_eq!(mounted.difference(&created).count(), 0, "{mounted:?} {created:?}");
+
     // Used outside the chart: by administrators, by Prometheus, and by cert-manager itself.
     let others: Vec<_> = created.difference(&mounted).collect();
     assert_eq!(
@@ -113,8 +121,7 @@ async fn cert_manager_creates_all_mounted_secrets() {
     );
 
     let serving = find(&objects, "Certificate", "pintle-apiserver");
-    let addresses = serving.at(&["spec", "ipAddresses"]).and_then(Value::as_list).unwrap();
-    assert_eq!(addresses.iter().filter_map(Value::as_str).collect::<Vec<_>>(), ["127.0.0.1", "10.96.0.1"]);
+    assert_eq!(serving.texts_at(&["spec", "ipAddresses"]).collect::<Vec<_>>(), ["127.0.0.1", "10.96.0.1"]);
 }
 
 #[tokio::test]
@@ -122,26 +129,29 @@ async fn rules_select_the_jobs_of_the_release() {
     if !cli::is_here().await {
         return;
     }
+
     let flags = [
         "--set=monitoring.rules.enabled=true,monitoring.rules.docsURL=https://example.com/pintle/",
         "--set=monitoring.jobs.storage=etcd-b",
     ];
     let objects = template(&flags).await;
-    let spec = pintle_meta::value::to_json(find(&objects, "PrometheusRule", "pintle").get("spec").unwrap());
-    let text = String::from_utf8(spec).unwrap();
+    let spec = &find(&objects, "PrometheusRule", "pintle")["spec"];
+    let text = String::from_utf8(to_json(spec)).unwrap();
+
     for job in ["pintle-apiserver", "pintle-apiserver-health", "etcd-b"] {
         assert!(text.contains(&format!(r#"job=\"{job}\""#)), "{job}");
     }
     assert!(!text.contains(r#"job=\"apiserver"#) && !text.contains(r#"job=\"etcd\""#));
     assert!(text.contains(r#""runbook_url":"https://example.com/pintle/operations/troubleshooting.md#"#));
+
     if !program::exists("promtool") {
-        return pintle_tests::skip("install promtool (Debian: prometheus)");
+        pintle_tests::skip("install promtool (Debian: prometheus)");
+        return;
     }
+
     let directory = Directory::new();
-    let mut check = Command::new("promtool");
-    check.args(["check", "rules"]).arg(directory.write("rules.yaml", &text));
-    let checked = program::run(check, "", COMMAND_MAX).await;
-    assert_eq!(checked.code, Some(0), "{checked:?}");
+    let rules = directory.write("rules.yaml", &text);
+    good(run("promtool", &["check", "rules", rules.to_str().unwrap()]).await);
 }
 
 #[tokio::test]
@@ -153,8 +163,7 @@ async fn only_the_storage_of_the_chart_must_have_metrics() {
 
     for (flag, has_alert) in [("--set=storage.enabled=true", true), (external, false)] {
         let objects = template(&["--set=monitoring.rules.enabled=true", flag]).await;
-        let text = String::from_utf8(pintle_meta::value::to_json(find(&objects, "PrometheusRule", "pintle")))
-            .unwrap();
+        let text = String::from_utf8(to_json(find(&objects, "PrometheusRule", "pintle"))).unwrap();
         assert_eq!(text.contains("PintleNoStorage"), has_alert, "{flag}");
         assert!(text.contains("PintleStorageNoLeader"), "{flag}");
     }

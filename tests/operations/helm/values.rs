@@ -77,6 +77,7 @@ async fn invalid_values_are_rejected() {
     if !cli::is_here().await {
         return;
     }
+
     for (flag, parts) in INVALID {
         let ended = cli::run(&["template", "pintle", chart().to_str().unwrap(), flag]).await;
         assert_eq!(ended.code, Some(1), "{flag}");

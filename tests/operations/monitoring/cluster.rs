@@ -1,6 +1,7 @@
 //! Three storage members and two API servers, with clients that write and watch.
 
 use super::incidents;
+use crate::support::{CONFIG_MAPS, start_members};
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::member::Plan;
@@ -13,7 +14,6 @@ use tokio::task::JoinSet;
 const WRITE_INTERVAL: Duration = Duration::from_millis(500);
 const CONFIG_MAP: &str =
     r#"{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"generateName": "load-"}}"#;
-const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
 /// Running cluster. Its clients stop on drop.
 pub(crate) struct Cluster {
@@ -41,8 +41,8 @@ impl Cluster {
         let encryption_config = incidents::write_encryption_config(&data);
 
         let plan = Plan::new(3, "monitoring");
-        let members = (0..3).map(|index| plan.start(index, &data.path().join(Plan::name(index)))).collect();
-        plan.healthy().await;
+        let members = start_members(&plan, &data).await;
+
         let mut clients = JoinSet::new();
         let mut servers = Vec::new();
         for index in 0..2 {
@@ -55,6 +55,7 @@ impl Cluster {
                 "--encryption-provider-config-automatic-reload",
             ]);
             servers.push(server.address().to_string());
+
             // Prometheus is forbidden to scrape until the default roles are stored.
             let mut connection = connect_when_ready(&server, path).await;
             if index == 0 {
@@ -62,6 +63,7 @@ impl Cluster {
             }
             clients.spawn(use_server(server, connection, path.to_owned()));
         }
+
         Cluster {
             storage: plan.clients,
             servers,
@@ -90,9 +92,11 @@ async fn use_server(server: Apiserver, mut connection: Connection, certificates:
         let headers = [("content-type", "application/json")];
         connection.send(request(method, path, &headers, body)).await.unwrap().status
     };
+
     let mut watcher = connect(&server, &certificates).await;
     let watch = format!("{CONFIG_MAPS}?watch=true");
     let mut watched = watcher.open(request("GET", &watch, &[], "")).await.unwrap().into_body();
+
     loop {
         assert_eq!(send(&mut connection, "POST", CONFIG_MAPS, CONFIG_MAP).await, 201);
         assert_eq!(send(&mut connection, "GET", &format!("{CONFIG_MAPS}?limit=1"), "").await, 200);

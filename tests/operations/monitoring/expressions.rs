@@ -1,9 +1,9 @@
 //! Expressions of the rules and of the dashboard.
 
+use crate::support::deploy;
 use pintle_meta::Value;
 use pintle_schema::yaml;
 use regex::Regex;
-use std::path::Path;
 
 /// Files in `deploy/monitoring`.
 pub(crate) const RULES: &str = "rules.yaml";
@@ -54,34 +54,37 @@ impl Expression {
 
 /// Text of a file in `deploy/monitoring`.
 pub(crate) fn source(file: &str) -> String {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().join("deploy/monitoring");
-    std::fs::read_to_string(directory.join(file)).unwrap()
+    std::fs::read_to_string(deploy("monitoring").join(file)).unwrap()
 }
 
 /// All expressions.
 pub(crate) fn all() -> Vec<Expression> {
     let rules = read(RULES);
     let dashboard = read(DASHBOARD);
-    let rules = list(&rules, "groups").iter().flat_map(|group| list(group, "rules")).map(|rule| {
+
+    let rules = rules.items_at(&["groups"]).iter().flat_map(|group| group.items_at(&["rules"])).map(|rule| {
         let name = format!("{}{}", rule.text_at(&["record"]), rule.text_at(&["alert"]));
         Expression { name, text: rule.text_at(&["expr"]).to_owned() }
     });
-    let panels = list(&dashboard, "panels").iter().flat_map(|panel| {
+
+    let panels = dashboard.items_at(&["panels"]).iter().flat_map(|panel| {
         let title = panel.text_at(&["title"]);
-        list(panel, "targets").iter().map(move |target| expression(title, target.text_at(&["expr"])))
+        panel.items_at(&["targets"]).iter().map(move |target| expression(title, target.text_at(&["expr"])))
     });
+
     // Queries for the values of variables: `label_values(series, label)`.
-    let variables = list(dashboard.get("templating").unwrap(), "list").iter().filter_map(|variable| {
+    let variables = dashboard.items_at(&["templating", "list"]).iter().filter_map(|variable| {
         let series = variable.text_at(&["definition"]).strip_prefix("label_values(")?;
         Some(expression(variable.text_at(&["name"]), series.rsplit_once(',').unwrap().0))
     });
+
     rules.chain(panels).chain(variables).collect()
 }
 
 /// All alerts.
 pub(crate) fn alerts() -> Vec<Alert> {
     let file = read(RULES);
-    let rules = list(&file, "groups").iter().flat_map(|group| list(group, "rules"));
+    let rules = file.items_at(&["groups"]).iter().flat_map(|group| group.items_at(&["rules"]));
 
     let alerts = rules.filter(|rule| rule.get("alert").is_some()).map(|rule| Alert {
         name: rule.text_at(&["alert"]).to_owned(),
@@ -98,9 +101,4 @@ fn expression(name: &str, text: &str) -> Expression {
 
 fn read(file: &str) -> Value {
     yaml::parse(source(file).as_bytes()).unwrap().value
-}
-
-/// Items of a field; none if it is missing.
-fn list<'a>(object: &'a Value, field: &str) -> &'a [Value] {
-    object.get(field).and_then(Value::as_list).map_or(&[], |items| &items[..])
 }

@@ -2,7 +2,9 @@
 
 use pintle_meta::base64;
 use pintle_testkit::eventually;
+use pintle_testkit::pki::replace_file;
 use pintle_tests::{Connection, Directory, Planned, WebhookServer};
+use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::time::timeout;
@@ -44,26 +46,22 @@ pub(crate) async fn cause_all(admin: &mut Connection, encryption_config: &Path) 
     timeout(TIMEOUT, incidents).await.expect("the webhook and the FlowSchema take effect");
 
     // After the reload, the server counts the encrypted values again.
-    let changed = encryption_config.with_extension("new");
-    std::fs::write(&changed, format!("{ENCRYPTION_CONFIG}# changed\n")).unwrap();
-    std::fs::rename(changed, encryption_config).unwrap();
+    replace_file(encryption_config, &format!("{ENCRYPTION_CONFIG}# changed\n"));
 }
 
 async fn store_secret_through_webhook(admin: &mut Connection) {
     let directory = Directory::new();
     let webhook = WebhookServer::start_with_tls(Planned::Body(500, String::new()), directory.path()).await;
 
-    let address = webhook.address();
+    let url = format!("https://{}", webhook.address());
     let ca_bundle = base64::encode(&std::fs::read(directory.path().join("ca.crt")).unwrap());
-    let configuration = format!(
-        r#"{{"metadata": {{"name": "secrets"}}, "webhooks": [{{
-            "name": "secrets.example.com", "clientConfig": {{"url": "https://{address}", "caBundle": "{ca_bundle}"}},
-            "rules": [{{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["secrets"]}}],
-            "failurePolicy": "Ignore", "sideEffects": "None", "admissionReviewVersions": ["v1"]
-        }}]}}"#
-    );
-    create(admin, "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations", &configuration)
-        .await;
+    let configuration = json!({"metadata": {"name": "secrets"}, "webhooks": [{
+        "name": "secrets.example.com", "clientConfig": {"url": url, "caBundle": ca_bundle},
+        "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["secrets"]}],
+        "failurePolicy": "Ignore", "sideEffects": "None", "admissionReviewVersions": ["v1"],
+    }]});
+    let path = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
+    create(admin, path, &configuration.to_string()).await;
 
     eventually!(every = POLL_INTERVAL, {
         create(admin, "/api/v1/namespaces/default/secrets", r#"{"metadata": {"generateName": "a-"}}"#).await;

@@ -6,9 +6,10 @@ mod expressions;
 mod incidents;
 mod prometheus;
 
+use crate::support::run;
 use cluster::Cluster;
 use expressions::Expression;
-use prometheus::{Prometheus, promtool};
+use prometheus::Prometheus;
 
 /// Expressions without series in a healthy cluster: a part of each, and the reason.
 const EMPTY: [(&str, &str); 4] = [
@@ -18,7 +19,7 @@ const EMPTY: [(&str, &str); 4] = [
     (r#"status="failure""#, "the encryption configuration is valid"),
 ];
 
-fn is_empty_in_health(expression: &Expression) -> bool {
+fn is_empty_when_healthy(expression: &Expression) -> bool {
     EMPTY.iter().any(|(part, _)| expression.text.contains(part))
 }
 
@@ -27,23 +28,27 @@ async fn rules_and_dashboard_find_their_metrics() {
     if !prometheus::is_here() {
         return;
     }
+
     let cluster = Cluster::start().await;
     let prometheus = Prometheus::start(&cluster).await;
     let expressions = expressions::all();
     assert!(expressions.len() > 50, "{expressions:?}");
+
     let mut missing = Vec::new();
-    for expression in expressions.iter().filter(|expression| !is_empty_in_health(expression)) {
+    for expression in expressions.iter().filter(|expression| !is_empty_when_healthy(expression)) {
         if !prometheus.has_series(&expression.without_condition()).await {
             missing.push(expression);
         }
     }
     assert!(missing.is_empty(), "no series for {missing:#?}");
-    for expression in expressions.iter().filter(|expression| is_empty_in_health(expression)) {
+
+    for expression in expressions.iter().filter(|expression| is_empty_when_healthy(expression)) {
         assert_eq!(prometheus.query(&expression.text).await.unwrap(), [], "{expression:?}");
         for metric in expression.metrics() {
             assert!(prometheus.has_series(metric).await, "no metric {metric} for {expression:?}");
         }
     }
+
     assert_eq!(prometheus.query(r#"ALERTS{alertstate="firing"}"#).await.unwrap(), []);
 }
 
@@ -52,8 +57,9 @@ async fn alerts_fire_when_their_fault_lasts() {
     if !prometheus::is_here() {
         return;
     }
+
     let tests = concat!(env!("CARGO_MANIFEST_DIR"), "/operations/monitoring/alerts.yaml");
-    let tested = promtool(&["test", "rules", tests]).await;
+    let tested = run("promtool", &["test", "rules", tests]).await;
     assert_eq!(tested.code, Some(0), "{}{}", tested.stdout, tested.stderr);
 }
 

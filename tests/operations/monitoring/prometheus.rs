@@ -2,19 +2,20 @@
 
 use super::cluster::{Cluster, copy_certificates};
 use super::expressions::{RULES, source};
+use crate::support::run;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_storage::suite::free_ports;
 use pintle_testkit::process::Process;
-use pintle_tests::program::{self, Ended};
+use pintle_tests::member::good;
+use pintle_tests::program;
 use pintle_tests::{Connection, Directory, Protocol};
 use regex::Regex;
 use std::io;
 use std::time::Duration;
-use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 
-/// Time limit for one command, and for the first series of an expression.
+/// Time limit for the first series of an expression.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Running Prometheus; killed on drop.
@@ -28,18 +29,11 @@ pub(crate) struct Prometheus {
 
 /// Whether Prometheus is installed; prints `SKIPPED` when it is not.
 pub(crate) fn is_here() -> bool {
-    let here = program::exists("prometheus") && program::exists("promtool");
-    if !here {
+    let is_installed = program::exists("prometheus") && program::exists("promtool");
+    if !is_installed {
         pintle_tests::skip("install prometheus and promtool (Debian: prometheus)");
     }
-    here
-}
-
-/// Runs promtool with these arguments.
-pub(crate) async fn promtool(words: &[&str]) -> Ended {
-    let mut command = Command::new("promtool");
-    command.args(words);
-    program::run(command, "", TIMEOUT).await
+    is_installed
 }
 
 impl Prometheus {
@@ -49,14 +43,14 @@ impl Prometheus {
         copy_certificates(cluster, directory.path());
         directory.write("rules.yaml", &source(RULES));
         let config = directory.write("prometheus.yml", &configuration(cluster));
-        let checked = promtool(&["check", "config", config.to_str().unwrap()]).await;
-        assert_eq!(checked.code, Some(0), "{checked:?}");
+        good(run("promtool", &["check", "config", config.to_str().unwrap()]).await);
 
         let address = format!("127.0.0.1:{}", free_ports(1).unwrap()[0]);
         let mut command = std::process::Command::new("prometheus");
         command.arg(format!("--config.file={}", config.display()));
         command.arg(format!("--storage.tsdb.path={}", directory.path().join("data").display()));
         command.arg(format!("--web.listen-address={address}"));
+
         let process = Process::spawn(command, directory.path().join("log"));
         let deadline = Instant::now() + TIMEOUT;
         Prometheus { url: format!("http://{address}"), deadline, _process: process, _directory: directory }

@@ -1,9 +1,10 @@
 //! Checks that every API server must pass on every storage.
 
-use super::{Api, CONFIG_MAPS, config_map, exists, name, resource_version};
+use super::{Api, config_map, exists};
+use crate::support::CONFIG_MAPS;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
-use pintle_meta::Value;
+use pintle_meta::{Object, Value};
 use pintle_meta::value::{parse, to_json};
 use pintle_testkit::process::Process;
 use pintle_tests::{ControlPlane, Implementation, TOKEN, request};
@@ -49,7 +50,7 @@ impl Watch {
 pub(super) async fn writes_are_stored_and_watched(api: &mut Api) {
     let path = format!("{CONFIG_MAPS}/written");
     let list = api.ok("GET", CONFIG_MAPS, "").await;
-    let mut watch = Watch::open(api, CONFIG_MAPS, resource_version(&list)).await;
+    let mut watch = Watch::open(api, CONFIG_MAPS, list.resource_version()).await;
 
     let created = api.ok("POST", CONFIG_MAPS, &config_map("written", "writes")).await;
     assert_eq!(api.ok("GET", &path, "").await, created);
@@ -85,12 +86,12 @@ pub(super) async fn pages_are_one_snapshot(api: &mut Api) {
     let token = first.text_at(&["metadata", "continue"]);
     let second = api.ok("GET", &format!("{path}&limit=2&continue={token}"), "").await;
     assert_eq!(names(&second), ["page-3"]);
-    assert_eq!(resource_version(&second), resource_version(&first));
+    assert_eq!(second.resource_version(), first.resource_version());
     assert_eq!(api.names(&path).await, ["page-1", "page-2", "page-4"]);
 }
 
 fn names(list: &Value) -> Vec<&str> {
-    list.items_at(&["items"]).iter().map(name).collect()
+    list.items_at(&["items"]).iter().map(|item| item.name()).collect()
 }
 
 /// A list without a resource version includes every write that another server has acknowledged.
@@ -103,9 +104,8 @@ pub(super) async fn lists_are_consistent(writer: &mut Api, reader: &mut Api) {
 
         writer.ok("DELETE", &format!("{CONFIG_MAPS}/{name}"), "").await;
         // The latest revision then belongs to another resource, so no event of ConfigMaps announces it.
-        writer
-            .ok("POST", "/api/v1/namespaces/default/secrets", r#"{"metadata": {"generateName": "s"}}"#)
-            .await;
+        let secret = r#"{"metadata": {"generateName": "s"}}"#;
+        writer.ok("POST", "/api/v1/namespaces/default/secrets", secret).await;
         assert_eq!(reader.names(&path).await, [""; 0]);
     }
 }
@@ -118,7 +118,7 @@ pub(super) async fn server_outlives_storage(
     implementation: Implementation,
 ) -> Process {
     let before = api.ok("POST", CONFIG_MAPS, &config_map("before-outage", "outage")).await;
-    let mut watch = Watch::open(api, CONFIG_MAPS, resource_version(&before)).await;
+    let mut watch = Watch::open(api, CONFIG_MAPS, before.resource_version()).await;
 
     drop(storage);
     let storage = plane.start_storage(implementation).await;

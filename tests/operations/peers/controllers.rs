@@ -1,12 +1,13 @@
 //! kube-controller-manager and kube-scheduler, under their own accounts, with Pintle's API server. Pintle's
 //! own controllers are off, and the test plays the kubelet.
 
-use super::{Api, DEPLOYMENT, DEPLOYMENTS, config_map, exists, is_not_found, name};
+use super::{Api, DEPLOYMENT, DEPLOYMENTS, config_map, exists, is_not_found};
 use pintle_meta::value::parse;
-use pintle_meta::{Value, base64};
+use pintle_meta::{Object, Value, base64};
 use pintle_testkit::pki::Subject;
 use pintle_tests::Implementation::Pintle;
 use pintle_tests::{Connection, ControlPlane, request};
+use serde_json::json;
 use std::collections::BTreeSet;
 use std::fs;
 
@@ -26,6 +27,7 @@ async fn controller_manager_and_scheduler_run_on_api_server() {
     if !ControlPlane::is_here() {
         return;
     }
+
     let plane = ControlPlane::new().await;
     fs::write(plane.path("audit.yaml"), AUDIT_POLICY).unwrap();
     let _storage = plane.start_storage(Pintle).await;
@@ -38,6 +40,7 @@ async fn controller_manager_and_scheduler_run_on_api_server() {
         let has_holder = |lease: &Value| !lease.text_at(&["spec", "holderIdentity"]).is_empty();
         api.until(&format!("{LEASES}/{component}"), has_holder).await;
     }
+
     let mut kubelet = kubelet_certificate_is_signed(&plane, &mut api).await;
     kubelet_registers_only_its_node(&mut kubelet).await;
     deployment_becomes_bound_pods(&mut api).await;
@@ -54,13 +57,12 @@ async fn controller_manager_and_scheduler_run_on_api_server() {
 /// The controller manager approves and signs the request. Returns a connection with the new certificate.
 async fn kubelet_certificate_is_signed(plane: &ControlPlane, api: &mut Api) -> Connection {
     let signing_request = Subject::default().user("system:node:worker", "system:nodes").request();
-    let pem = base64::encode(signing_request.pem.as_bytes());
-    let csr = format!(
-        r#"{{"metadata": {{"name": "worker"}}, "spec": {{"request": "{pem}",
-            "signerName": "kubernetes.io/kube-apiserver-client-kubelet",
-            "usages": ["digital signature", "client auth"]}}}}"#
-    );
-    api.ok("POST", CSRS, &csr).await;
+    let csr = json!({"metadata": {"name": "worker"}, "spec": {
+        "request": base64::encode(signing_request.pem.as_bytes()),
+        "signerName": "kubernetes.io/kube-apiserver-client-kubelet",
+        "usages": ["digital signature", "client auth"],
+    }});
+    api.ok("POST", CSRS, &csr.to_string()).await;
 
     let is_signed = |csr: &Value| !csr.text_at(&["status", "certificate"]).is_empty();
     let signed = api.until(&format!("{CSRS}/worker"), is_signed).await;
@@ -100,7 +102,7 @@ async fn garbage_is_collected(api: &mut Api, kubelet: &mut Connection) {
     let pods = api.until(PODS, |pods| pods.items_at(&["items"]).iter().all(is_terminating)).await;
     assert_eq!(pods.items_at(&["items"]).len(), 2);
     for pod in pods.items_at(&["items"]) {
-        let path = format!("{PODS}/{}?gracePeriodSeconds=0", name(pod));
+        let path = format!("{PODS}/{}?gracePeriodSeconds=0", pod.name());
         let response = kubelet.send(request("DELETE", &path, &[], "")).await.unwrap();
         assert_eq!(response.status, 200, "{}", response.text());
     }

@@ -1,16 +1,19 @@
 //! Pintle's API server on etcd.
 
 use super::checks::{self, Watch};
-use super::{Api, CONFIG_MAPS, config_map, resource_version};
-use pintle_meta::Value;
+use super::{Api, config_map};
+use crate::support::CONFIG_MAPS;
+use pintle_meta::{Object, Value};
 use pintle_tests::Implementation::{Pintle, Stock};
 use pintle_tests::{ControlPlane, Etcd};
+use serde_json::json;
 
 #[tokio::test]
 async fn api_server_runs_on_etcd() {
     if !ControlPlane::is_here() || !Etcd::is_here() {
         return;
     }
+
     let plane = ControlPlane::new().await;
     let etcd = plane.start_storage(Stock).await;
     let mut api = plane.start_apiserver(Pintle, &[]).await;
@@ -31,7 +34,7 @@ async fn api_server_runs_on_etcd() {
 
     // A server learns of the writes of another one only from etcd.
     let mut other = plane.start_apiserver(Pintle, &[]).await;
-    let mut watch = Watch::open(&mut api, CONFIG_MAPS, resource_version(&after)).await;
+    let mut watch = Watch::open(&mut api, CONFIG_MAPS, after.resource_version()).await;
     let created = other.ok("POST", CONFIG_MAPS, &config_map("from-other", "other")).await;
     assert_eq!(watch.next("ADDED").await, created);
     checks::lists_are_consistent(&mut other, &mut api).await;
@@ -46,11 +49,11 @@ async fn many_quotas_are_never_exceeded(api: &mut Api, other: &mut Api) {
 
     let quotas = format!("{NAMESPACE}/resourcequotas");
     for number in 1..=count {
-        let hard = format!(r#""hard": {{"configmaps": "{}"}}"#, if number == count { 3 } else { 9 });
-        api.ok("POST", &quotas, &format!(r#"{{"metadata": {{"name": "q{number}"}}, "spec": {{{hard}}}}}"#))
-            .await;
-        let status = format!(r#"{{"status": {{{hard}, "used": {{"configmaps": "0"}}}}}}"#);
-        api.ok("PATCH", &format!("{quotas}/q{number}/status"), &status).await;
+        let hard = json!({"configmaps": if number == count { "3" } else { "9" }});
+        let quota = json!({"metadata": {"name": format!("q{number}")}, "spec": {"hard": hard}});
+        let status = json!({"status": {"hard": hard, "used": {"configmaps": "0"}}});
+        api.ok("POST", &quotas, &quota.to_string()).await;
+        api.ok("PATCH", &format!("{quotas}/q{number}/status"), &status.to_string()).await;
     }
 
     let create_three = async |api: &mut Api, prefix: &str| {

@@ -1,7 +1,8 @@
 //! kube-apiserver on Pintle's storage, alone and beside Pintle's API server.
 
 use super::checks::{self, Watch};
-use super::{Api, DEPLOYMENT, DEPLOYMENTS, exists, name, resource_version};
+use super::{Api, DEPLOYMENT, DEPLOYMENTS, exists};
+use pintle_meta::Object;
 use pintle_tests::ControlPlane;
 use pintle_tests::Implementation::{Pintle, Stock};
 
@@ -42,6 +43,7 @@ async fn kube_apiserver_runs_on_storage() {
     if !ControlPlane::is_here() {
         return;
     }
+
     let plane = ControlPlane::new().await;
     let storage = plane.start_storage(Pintle).await;
     let mut stock = plane.start_apiserver(Stock, &["--event-ttl=2s"]).await;
@@ -66,15 +68,15 @@ async fn event_expires_with_its_lease(api: &mut Api) {
     let event = r#"{"metadata": {"name": "started"}, "involvedObject": {"namespace": "default"}}"#;
     let created = api.ok("POST", EVENTS, event).await;
 
-    let mut watch = Watch::open(api, EVENTS, resource_version(&created)).await;
-    assert_eq!(name(&watch.next("DELETED").await), "started");
+    let mut watch = Watch::open(api, EVENTS, created.resource_version()).await;
+    assert_eq!(watch.next("DELETED").await.name(), "started");
     api.error(404, "GET", &format!("{EVENTS}/started"), "").await;
 }
 
 async fn objects_are_read_as_written(writer: &mut Api, reader: &mut Api) {
     for (collection, object) in OBJECTS {
         let created = writer.ok("POST", collection, object).await;
-        let path = format!("{collection}/{}", name(&created));
+        let path = format!("{collection}/{}", created.name());
         assert_eq!(reader.ok("GET", &path, "").await, created, "{path}");
 
         reader.ok("DELETE", &path, "").await;

@@ -9,11 +9,11 @@ mod runbook;
 
 use pintle_meta::Value;
 use pintle_tests::{Cluster, ControlPlaneServer};
+use serde_json::json;
 
 /// API server of either implementation, with a connection of its administrator.
 type Api = Cluster<ControlPlaneServer>;
 
-const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const DEPLOYMENTS: &str = "/apis/apps/v1/namespaces/default/deployments";
 
 const DEPLOYMENT: &str = r#"{"metadata": {"name": "web"}, "spec": {
@@ -26,15 +26,7 @@ const DEPLOYMENT: &str = r#"{"metadata": {"name": "web"}, "spec": {
 
 /// ConfigMap with the label `group`.
 fn config_map(name: &str, group: &str) -> String {
-    format!(r#"{{"metadata": {{"name": "{name}", "labels": {{"group": "{group}"}}}}, "data": {{"a": "1"}}}}"#)
-}
-
-fn name(object: &Value) -> &str {
-    object.text_at(&["metadata", "name"])
-}
-
-fn resource_version(object: &Value) -> &str {
-    object.text_at(&["metadata", "resourceVersion"])
+    json!({"metadata": {"name": name, "labels": {"group": group}}, "data": {"a": "1"}}).to_string()
 }
 
 /// Whether a response is an object or a list, and not an error.

@@ -1,13 +1,13 @@
 //! Runs the commands of docs/install/kubeadm.md on a control plane of kubeadm, with kube-apiserver and etcd.
 
-use super::{CONFIG_MAPS, config_map, exists, kube_apiserver, name};
-use pintle_meta::Value;
+use super::{config_map, exists, kube_apiserver};
+use crate::support::CONFIG_MAPS;
+use pintle_meta::{Object, Value};
 use pintle_tests::manual;
 use pintle_tests::member::{fails, good};
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Cluster, Connection, ControlPlane, Directory, Etcd, KubeadmNode, Kubectl, Protocol};
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -29,6 +29,7 @@ async fn objects_are_equal_after_the_move_and_after_the_way_back() {
     if !(ControlPlane::is_here() && Etcd::is_here() && Etcd::can_be_restored() && Kubectl::is_here().await) {
         return;
     }
+
     // Each start of kube-apiserver takes seconds.
     let count = if pintle_tests::is_long_run() { 3 } else { 1 };
     let mut nodes = Nodes { nodes: KubeadmNode::cluster(count).await, home: Directory::new() };
@@ -118,17 +119,13 @@ async fn members_have_their_urls(nodes: &mut Nodes) -> String {
 async fn steps_that_would_lose_writes_fail(nodes: &mut Nodes) {
     let stop_storage = format!("{MIGRATE} stop-storage /root/to-pintle");
     fails(&nodes.run(0, &stop_storage).await, "kube-apiserver still runs on this node");
-    fails(
-        &nodes.run(0, &format!("{MIGRATE} save /root/early")).await,
-        "kube-apiserver still runs on this node",
-    );
+    let save = format!("{MIGRATE} save /root/early");
+    fails(&nodes.run(0, &save).await, "kube-apiserver still runs on this node");
 
     good(nodes.run(0, &format!("{MIGRATE} stop-apiserver")).await);
     fails(&nodes.run(0, &stop_storage).await, "the snapshot ends at revision");
-    fails(
-        &nodes.run(0, &format!("{MIGRATE} restore pintle /root/to-pintle")).await,
-        "etcd still runs on this node",
-    );
+    let restore = format!("{MIGRATE} restore pintle /root/to-pintle");
+    fails(&nodes.run(0, &restore).await, "etcd still runs on this node");
 }
 
 struct Nodes {
@@ -179,7 +176,7 @@ impl Nodes {
     async fn run(&mut self, index: usize, line: &str) -> Ended {
         let line = line.replace("/root/", &format!("{}/", self.home.path().display()));
         let mut shell = self.nodes[index].shell(&line);
-        shell.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap());
+        shell.current_dir(pintle_skip::repository());
 
         let mut running = std::pin::pin!(program::run(shell, "", TIMEOUT));
         loop {
@@ -224,8 +221,7 @@ async fn objects(api: &mut Cluster<()>) -> Objects {
             let list = api.until(&collection, exists).await;
 
             for object in list.items_at(&["items"]) {
-                let path =
-                    format!("{collection} {}/{}", object.text_at(&["metadata", "namespace"]), name(object));
+                let path = format!("{collection} {}/{}", object.namespace(), object.name());
                 if !is_written_by_servers(&path, object) {
                     objects.insert(path, object.clone());
                 }

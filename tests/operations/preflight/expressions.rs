@@ -83,6 +83,7 @@ async fn each_field_is_an_error() {
     if !Etcd::is_here() {
         return;
     }
+
     let installation = Installation::start().await;
     installation.put(&admission_objects()).await;
     installation.put(&other_objects()).await;
@@ -112,6 +113,7 @@ async fn server_warns_once_and_counts_them_until_they_are_gone() {
     if !Etcd::is_here() {
         return;
     }
+
     let installation = Installation::start().await;
     installation.put(&admission_objects()).await;
     let flags = installation.etcd_flags();

@@ -68,6 +68,7 @@ async fn move_is_not_safe() {
     if !Etcd::is_here() {
         return;
     }
+
     let installation = Installation::start().await;
     let (url, _server) = start(&installation.files, KINE);
 

@@ -10,6 +10,7 @@ async fn unknown_version_is_an_error() {
     if !Etcd::is_here() {
         return;
     }
+
     let installation = Installation::start().await;
     installation.write_manifest(&[], &json!({"image": "kube-apiserver@sha256:00"}));
     let command = installation.command(&[]);
@@ -17,11 +18,8 @@ async fn unknown_version_is_an_error() {
 
     for input in [&[MANIFEST][..], &command_line] {
         let run = async |flag: &str| installation.run(&[&["--output=json", flag], input].concat()).await;
-        assert_messages(
-            &report(&run("--allow-warnings").await),
-            "error",
-            &["version of kube-apiserver is not known"],
-        );
+        let unknown = report(&run("--allow-warnings").await);
+        assert_messages(&unknown, "error", &["version of kube-apiserver is not known"]);
         assert_messages(&report(&run("--kubernetes-version=v1.34.3").await), "warning", &["is 1.34"]);
         good(run("--kubernetes-version=1.36").await);
     }
@@ -32,6 +30,7 @@ async fn pods_must_run_with_the_new_image() {
     if !Etcd::is_here() {
         return;
     }
+
     let installation = Installation::start().await;
     let exec = |program: &str| json!({"exec": {"command": [program, SECRET]}});
     let fields = json!({

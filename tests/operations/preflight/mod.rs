@@ -1,6 +1,4 @@
 //! `pintle preflight` with a real etcd that requires TLS. `peers::runbook` runs it on a cluster of kubeadm.
-#![allow(clippy::disallowed_methods, reason = "`json!` calls them")]
-#![allow(clippy::disallowed_types, reason = "tests write documents of any shape")]
 
 mod expressions;
 mod kine;
@@ -56,13 +54,8 @@ impl Installation {
     async fn put(&self, entries: &[(String, String)]) {
         // etcd accepts 128 operations in a transaction.
         for entries in entries.chunks(128) {
-            let put = |(key, value): &(String, String)| Op::Put {
-                key: key.clone().into(),
-                value: value.clone().into(),
-                lease: None,
-            };
-            let success = entries.iter().map(put).collect();
-            self.client.txn(Txn { compares: Vec::new(), success, failure: Vec::new() }).await.unwrap();
+            let puts = entries.iter().map(|(key, value)| Op::put(key.clone(), value.clone()));
+            self.client.txn(puts.fold(Txn::new(), Txn::then)).await.unwrap();
         }
     }
 
@@ -133,9 +126,8 @@ impl Installation {
 }
 
 fn config_map(name: &str) -> String {
-    format!(
-        r#"{{"kind":"ConfigMap","apiVersion":"v1","metadata":{{"name":"{name}","namespace":"default"}}}}"#
-    )
+    json!({"kind": "ConfigMap", "apiVersion": "v1", "metadata": {"name": name, "namespace": "default"}})
+        .to_string()
 }
 
 /// The report of `--output=json`, whose verdict must be that of the exit status.

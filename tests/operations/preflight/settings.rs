@@ -1,11 +1,11 @@
 //! Flags and files of kube-apiserver and etcd, and users of etcd.
 
 use super::{Installation, MANIFEST, SECRET, assert_messages, report};
+use crate::support::{etcdctl_command, has_etcdctl};
 use pintle_storage::Storage;
 use pintle_tests::member::{fails, good, one};
 use pintle_tests::{Directory, Etcd, Planned, WebhookServer, pintle};
 use std::path::PathBuf;
-use tokio::process::Command;
 
 const AUDIT_EVERYTHING: &str = "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}";
 
@@ -35,6 +35,7 @@ async fn empty_values_of_unused_flags_are_accepted() {
     if !Etcd::is_here() {
         return;
     }
+
     let flags = [
         "--service-node-port-range=",
         "--authentication-token-webhook-version=",
@@ -48,6 +49,7 @@ async fn endpoint_without_the_objects_is_reported() {
     if !Etcd::is_here() {
         return;
     }
+
     let installation = Installation::start().await;
     let directory = Directory::new();
     let (empty, _member) = one(&directory).await;
@@ -74,6 +76,7 @@ async fn nothing_is_written_or_sent(installation: &Installation) {
     let webhook = WebhookServer::start(Planned::Body(200, String::new())).await;
     let kubeconfig = webhook.kubeconfig(installation.files.path(), "audit.conf");
     installation.files.write("audit.yaml", AUDIT_EVERYTHING);
+
     let files = || {
         let entries = installation.files.path().read_dir().unwrap();
         let mut paths: Vec<PathBuf> = entries.map(|entry| entry.unwrap().path()).collect();
@@ -114,11 +117,8 @@ async fn warnings_must_be_allowed(installation: &Installation) {
 
     let ended = installation.preflight(&["--output=json"], &flags).await;
     fails(&ended, "--allow-warnings");
-    assert_messages(
-        &report(&ended),
-        "warning",
-        &["--kubelet-read-only-port has no effect", "duplicate token"],
-    );
+    let warnings = ["--kubelet-read-only-port has no effect", "duplicate token"];
+    assert_messages(&report(&ended), "warning", &warnings);
 
     good(installation.preflight(&["--allow-warnings"], &flags).await);
 }
@@ -148,15 +148,11 @@ async fn all_invalid_flags_and_files_are_listed(installation: &Installation) {
 }
 
 async fn users_of_etcd_are_reported(installation: &Installation) {
-    if Command::new("etcdctl").arg("version").output().await.is_err() {
-        pintle_tests::skip("install etcdctl (Debian: etcd-client)");
+    if !has_etcdctl().await {
         return;
     }
-    let etcdctl = async |line: &str| {
-        let mut command = Command::new("etcdctl");
-        command.env("ETCDCTL_API", "3");
-        installation.ctl(command, line).await;
-    };
+
+    let etcdctl = async |line: &str| installation.ctl(etcdctl_command(), line).await;
     etcdctl(&format!("user add root:{SECRET}")).await;
     etcdctl("role add root").await;
     etcdctl("user grant-role root root").await;
@@ -179,8 +175,8 @@ async fn users_of_etcd_are_reported(installation: &Installation) {
     etcdctl("role add tenant").await;
     etcdctl("role grant-permission tenant --prefix readwrite /registry/").await;
     for (verb, line) in [("add", "--no-password"), ("grant-role", "tenant")] {
-        let mut command = Command::new("etcdctl");
-        command.env("ETCDCTL_API", "3").args(["user", verb, COMMON_NAME]);
+        let mut command = etcdctl_command();
+        command.args(["user", verb, COMMON_NAME]);
         installation.ctl(command, line).await;
     }
     etcdctl("auth enable").await;
@@ -188,9 +184,8 @@ async fn users_of_etcd_are_reported(installation: &Installation) {
     let text = good(installation.preflight(&["--allow-warnings"], &[]).await);
     assert!(text.contains("that of the storage was not checked"), "{text}");
 
-    installation
-        .files
-        .write("etcd.yaml", "{kind: Pod, spec: {containers: [{command: [etcd, --data-dir=/data]}]}}");
+    let etcd_pod = "{kind: Pod, spec: {containers: [{command: [etcd, --data-dir=/data]}]}}";
+    installation.files.write("etcd.yaml", etcd_pod);
     let ended = installation.preflight(&["etcd.yaml", "--allow-warnings", "--output=json"], &[]).await;
     assert_messages(&super::report(&ended), "error", &["can't count the keys"]);
 }

@@ -3,6 +3,7 @@
 use super::{Installation, SECRET, assert_messages, config_map, messages, report};
 use pintle_tests::member::{fails, good, one};
 use pintle_tests::{Cluster, Directory, Etcd};
+use serde_json::{Value, json};
 
 /// More than a page of etcd.
 const CONFIG_MAPS: usize = 600;
@@ -20,40 +21,45 @@ const CRD: &str = r#"{"kind": "CustomResourceDefinition", "apiVersion": "apiexte
         "storedVersions": ["v1", "v2"]
     }}"#;
 
-fn object(api_version: &str, kind: &str, more: &str) -> String {
-    format!(r#"{{"apiVersion":"{api_version}","kind":"{kind}","metadata":{{"name":"a"}}{more}}}"#)
+fn object(api_version: &str, kind: &str) -> String {
+    object_with(api_version, kind, json!({"metadata": {"name": "a"}}))
+}
+
+fn object_with(api_version: &str, kind: &str, mut fields: Value) -> String {
+    fields["apiVersion"] = json!(api_version);
+    fields["kind"] = json!(kind);
+    fields.to_string()
 }
 
 fn node(version: &str) -> String {
-    object("v1", "Node", &format!(r#","status":{{"nodeInfo":{{"kubeletVersion":"{version}"}}}}"#))
+    let status = json!({"nodeInfo": {"kubeletVersion": version}});
+    object_with("v1", "Node", json!({"metadata": {"name": "a"}, "status": status}))
 }
 
 fn unusual_values() -> Vec<(String, String)> {
+    let invalid_time = json!({"metadata": {"creationTimestamp": SECRET}});
+    let unknown_field = json!({"metadata": {"name": "a"}, "future": true});
     let values = [
-        ("/registry/acme.io/widgets/current", object("acme.io/v2", "Widget", "")),
-        ("/registry/acme.io/widgets/old", object("acme.io/v1", "Widget", "")),
-        ("/registry/acme.io/widgets/removed", object("acme.io/v0", "Widget", "")),
+        ("/registry/acme.io/widgets/current", object("acme.io/v2", "Widget")),
+        ("/registry/acme.io/widgets/old", object("acme.io/v1", "Widget")),
+        ("/registry/acme.io/widgets/removed", object("acme.io/v0", "Widget")),
         ("/registry/apiextensions.k8s.io/customresourcedefinitions/widgets.acme.io", CRD.to_owned()),
-        ("/registry/cronjobs/default/beta", object("batch/v1beta1", "CronJob", "")),
-        ("/registry/cronjobs/default/alpha", object("batch/v2alpha1", "CronJob", "")),
-        ("/registry/flowschemas/own", object("flowcontrol.apiserver.k8s.io/v1", "FlowSchema", "")),
-        ("/registry/masterleases/192.0.2.1", object("v1", "Endpoints", "")),
+        ("/registry/cronjobs/default/beta", object("batch/v1beta1", "CronJob")),
+        ("/registry/cronjobs/default/alpha", object("batch/v2alpha1", "CronJob")),
+        ("/registry/flowschemas/own", object("flowcontrol.apiserver.k8s.io/v1", "FlowSchema")),
+        ("/registry/masterleases/192.0.2.1", object("v1", "Endpoints")),
         ("/registry/minions/current", node("v1.36.0")),
         ("/registry/minions/old", node("v1.32.0")),
         ("/registry/minions/unknown", node("devel")),
-        ("/registry/podsecuritypolicy/left", object("policy/v1beta1", "PodSecurityPolicy", "")),
+        ("/registry/podsecuritypolicy/left", object("policy/v1beta1", "PodSecurityPolicy")),
         ("/registry/secrets/default/encrypted", format!("k8s:enc:aescbc:v1:lost:{SECRET}")),
         // The error of the decoder quotes this value.
-        ("/registry/secrets/default/time", object("v1", "Secret", "").replace(r#""name":"a""#, &bad_time())),
-        ("/registry/services/specs/default/newer", object("v1", "Service", r#","future":true"#)),
+        ("/registry/secrets/default/time", object_with("v1", "Secret", invalid_time)),
+        ("/registry/services/specs/default/newer", object_with("v1", "Service", unknown_field)),
         ("/calico/config", SECRET.to_owned()),
         ("compact_rev_key", "1".to_owned()),
     ];
     values.map(|(key, value)| (key.to_owned(), value)).into()
-}
-
-fn bad_time() -> String {
-    format!(r#""creationTimestamp":"{SECRET}""#)
 }
 
 #[tokio::test]
@@ -61,6 +67,7 @@ async fn etcd_and_its_snapshot_have_the_same_findings() {
     if !Etcd::is_here() {
         return;
     }
+
     let installation = Installation::start().await;
     let usual = |number| (format!("/registry/configmaps/default/{number}"), config_map(&format!("{number}")));
     installation.put(&(0..CONFIG_MAPS).map(usual).collect::<Vec<_>>()).await;
@@ -79,6 +86,7 @@ async fn etcd_and_its_snapshot_have_the_same_findings() {
             "widgets.acme.io (1): can't be decoded: the CRD has no version \"acme.io/v0\"",
         ];
         assert_messages(&report, "error", &errors);
+
         let warnings = [
             "keys outside of /registry/: 1",
             "/registry/podsecuritypolicy (1): no built-in resource or CRD",
@@ -86,6 +94,7 @@ async fn etcd_and_its_snapshot_have_the_same_findings() {
             "nodes (1): the version of the kubelet is not known",
         ];
         assert_messages(&report, "warning", &warnings);
+
         let notes = [
             "cronjobs.batch (1): stored as batch/v1beta1",
             // As in kube-apiserver, their storage version is v1beta1.
@@ -126,23 +135,28 @@ async fn encrypted_values_need_their_key() {
     if !Etcd::is_here() {
         return;
     }
+
     let installation = Installation::start().await;
     let configuration = |name: &str, keys: &[char]| {
-        let key = |key: &char| format!("{{name: key-{key}, secret: {SECRET}{}}}", key.to_string().repeat(25));
-        let text = format!(
-            "{{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration, resources: [\
-             {{resources: [secrets], providers: [{{aesgcm: {{keys: [{}]}}}}]}}]}}",
-            keys.iter().map(key).collect::<Vec<_>>().join(", ")
-        );
-        format!("--encryption-provider-config={}", installation.files.write(name, &text).display())
+        let key = |key: &char| {
+            let secret = format!("{SECRET}{}", key.to_string().repeat(25));
+            json!({"name": format!("key-{key}"), "secret": secret})
+        };
+        let keys: Vec<Value> = keys.iter().map(key).collect();
+        let config = json!({
+            "apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration",
+            "resources": [{"resources": ["secrets"], "providers": [{"aesgcm": {"keys": keys}}]}],
+        });
+        let file = installation.files.write(name, &config.to_string());
+        format!("--encryption-provider-config={}", file.display())
     };
     let writing = configuration("writing.yaml", &['a']);
 
     let mut flags = installation.etcd_flags();
     flags.push(writing.clone());
     let mut cluster = Cluster::start_with(&flags.iter().map(String::as_str).collect::<Vec<_>>()).await;
-    let secret = format!(r#"{{"metadata": {{"name": "key"}}, "stringData": {{"password": "{SECRET}"}}}}"#);
-    cluster.ok("POST", "/api/v1/namespaces/default/secrets", &secret).await;
+    let secret = json!({"metadata": {"name": "key"}, "stringData": {"password": SECRET}});
+    cluster.ok("POST", "/api/v1/namespaces/default/secrets", &secret.to_string()).await;
 
     let check = async |flag: &str| report(&installation.preflight(&["--output=json"], &[flag]).await);
     let same = check(&writing).await;
@@ -162,11 +176,12 @@ async fn objects_that_an_override_leaves_behind_are_listed() {
     if !Etcd::is_here() {
         return;
     }
+
     let installation = Installation::start().await;
     let directory = Directory::new();
     let (second, _member) = one(&directory).await;
     good(second.ctl(&format!("put /registry/configmaps/default/served {}", config_map("served"))).await);
-    good(second.ctl(&format!("put /registry/secrets/default/a {}", object("v1", "Secret", ""))).await);
+    good(second.ctl(&format!("put /registry/secrets/default/a {}", object("v1", "Secret"))).await);
     installation.save_snapshot("main.db").await;
     good(second.ctl(&format!("snapshot save {}", installation.path("second.db"))).await);
 
@@ -182,9 +197,8 @@ async fn objects_that_an_override_leaves_behind_are_listed() {
         assert_eq!(keys, ["/registry/configmaps/default/first", "/registry/secrets/default/a"]);
     }
 
-    let twice = installation
-        .preflight(&["--output=json", "--snapshot=main.db", "--snapshot=main.db"], &[&flag])
-        .await;
+    let arguments = ["--output=json", "--snapshot=main.db", "--snapshot=main.db"];
+    let twice = installation.preflight(&arguments, &[&flag]).await;
     assert_messages(&report(&twice), "error", &["main.db is the snapshot of two clusters"]);
 
     // Another list of servers for the main cluster.

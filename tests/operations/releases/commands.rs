@@ -1,22 +1,18 @@
 //! Each command and flag of an earlier release is still in the help.
 
 use super::{fixture, releases};
-use pintle_tests::{pintle, program};
+use crate::support::run;
+use pintle_tests::pintle;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
-use tokio::process::Command;
-
-/// Time limit for one `--help`.
-const TIMEOUT: Duration = Duration::from_secs(120);
 
 #[tokio::test]
 async fn commands_and_flags_are_still_there() {
     let mut problems = Vec::new();
-    for (subcommands, flags) in promised() {
+    for (subcommands, flags) in released_flags() {
         let name = subcommands.join(" ");
-        let mut command = Command::new(pintle());
-        command.args(&subcommands).arg("--help");
-        let help = program::run(command, "", TIMEOUT).await;
+        let mut arguments: Vec<&str> = subcommands.iter().map(String::as_str).collect();
+        arguments.push("--help");
+        let help = run(pintle(), &arguments).await;
         if help.code != Some(0) {
             problems.push(format!("pintle {name}: no such command"));
             continue;
@@ -31,7 +27,7 @@ async fn commands_and_flags_are_still_there() {
 }
 
 /// The flags of each command, in any release.
-fn promised() -> BTreeMap<Vec<String>, BTreeSet<String>> {
+fn released_flags() -> BTreeMap<Vec<String>, BTreeSet<String>> {
     let mut commands: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     for release in releases() {
         let text = std::fs::read_to_string(fixture(&release, "commands.txt")).unwrap();

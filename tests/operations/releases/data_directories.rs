@@ -43,11 +43,12 @@ async fn all_objects_read_back_unchanged() {
 
         let mut compared = 0;
         let mut problems = Vec::new();
-        for (path, then) in lists(&release).as_map().unwrap().iter() {
-            let now = cluster.ok("GET", path, "").await;
-            for old in then.items_at(&["items"]) {
-                let problem = difference(path, old, now.items_at(&["items"]));
-                problems.extend(problem.map(|problem| format!("{path}: {} {problem}", old.name())));
+        for (path, old_list) in lists(&release).as_map().unwrap().iter() {
+            let new_list = cluster.ok("GET", path, "").await;
+            for old in old_list.items_at(&["items"]) {
+                if let Some(problem) = difference(path, old, new_list.items_at(&["items"])) {
+                    problems.push(format!("{path}: {} {problem}", old.name()));
+                }
                 compared += 1;
             }
         }
@@ -70,6 +71,7 @@ fn fill(path: &Path, source: &Path) {
         fs::copy(source, path).unwrap_or_else(|error| panic!("{}: {error}", source.display()));
         return;
     }
+
     for entry in fs::read_dir(path).unwrap() {
         let name = entry.unwrap().file_name();
         fill(&path.join(&name), &source.join(&name));
@@ -94,7 +96,7 @@ fn difference(path: &str, old: &Value, items: &[Value]) -> Option<String> {
     let new = comparable(path, new);
     let fields = old.as_map().unwrap().keys().chain(new.as_map().unwrap().keys());
     let changed: BTreeSet<_> = fields.filter(|field| old.get(field) != new.get(field)).collect();
-    (!changed.is_empty()).then(|| format!("differs in {changed:?}"))
+    if changed.is_empty() { None } else { Some(format!("differs in {changed:?}")) }
 }
 
 fn comparable(path: &str, object: &Value) -> Value {

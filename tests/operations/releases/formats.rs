@@ -1,8 +1,7 @@
 //! The compressed files of cluster version 3 still open. `data/README.md` describes them.
 
-use crate::ctl::backups::restored;
+use crate::support::{all_keys, restore_members};
 use flate2::read::GzDecoder;
-use pintle_storage::{KeyRange, RangeRequest, Storage};
 use pintle_tests::Directory;
 use pintle_tests::member::Plan;
 use std::fs::{self, File};
@@ -30,10 +29,10 @@ fn unpack(directory: &Directory) -> PathBuf {
 
 async fn assert_has_all_keys(plan: &Plan) {
     plan.healthy().await;
-    let found = plan.storage().range(RangeRequest::new(KeyRange::all())).await.unwrap();
+    let found = all_keys(&plan.storage()).await;
 
-    assert_eq!(found.kvs.len(), KEYS);
-    for (number, stored) in found.kvs.iter().enumerate() {
+    assert_eq!(found.len(), KEYS);
+    for (number, stored) in found.iter().enumerate() {
         let key = format!("key-{number:02}");
         assert_eq!(stored.key, key);
         assert_eq!(*stored.bytes().unwrap(), value(number));
@@ -71,7 +70,7 @@ async fn backup_is_restored() {
     let directory = Directory::new();
     let plan = Plan::new(1, "formats");
 
-    let _members = restored(&fixture("backup.db"), &plan, &directory).await;
+    let _members = restore_members(&fixture("backup.db"), &plan, &directory).await;
 
     assert_has_all_keys(&plan).await;
 }

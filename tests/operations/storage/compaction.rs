@@ -1,6 +1,7 @@
 //! Automatic compaction with etcd's flags.
 
-use pintle_storage::{Error, KeyRange, Op, RangeRequest, Revision, Storage, Txn};
+use crate::support::put;
+use pintle_storage::{Error, KeyRange, RangeRequest, Revision, Storage};
 use pintle_testkit::eventually;
 use pintle_tests::Directory;
 use pintle_tests::member::Plan;
@@ -15,13 +16,13 @@ async fn history_older_than_the_retention_is_compacted() {
     let plan = Plan::new(1, "compaction");
     let _member = plan.start_with(0, &directory.path().join("data"), &["--auto-compaction-retention=1s"]);
     plan.healthy().await;
+
     let storage = plan.storage();
     let mut last = Revision::new(0);
-    for number in 0..10 {
-        let op = Op::Put { key: "key".into(), value: vec![number].into(), lease: None };
-        let txn = Txn { compares: Vec::new(), success: vec![op], failure: Vec::new() };
-        last = storage.txn(txn).await.unwrap().revision;
+    for number in 0..10_u8 {
+        last = storage.txn(put("key", vec![number])).await.unwrap().revision;
     }
+
     let mut request = RangeRequest::new(KeyRange::all());
     request.revision = Some(Revision::new(last.get() - 1));
     eventually!(
@@ -29,6 +30,7 @@ async fn history_older_than_the_retention_is_compacted() {
         matches!(storage.range(request.clone()).await, Err(Error::Compacted { .. }))
     )
     .await;
+
     request.revision = None;
     assert_eq!(storage.range(request).await.unwrap().kvs.len(), 1, "the last revision stays");
 }

@@ -1,8 +1,6 @@
 //! Flags and environment variables of etcd.
 
-#![allow(clippy::disallowed_methods, reason = "`json!` calls them")]
-
-use super::run;
+use crate::support::{json_output, run, start_members};
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::member::{Plan, fails, good, one};
@@ -20,26 +18,28 @@ async fn member_joins_with_the_environment_that_member_add_prints() {
     let mut first = all.clone();
     first.peers.truncate(2);
     first.clients.truncate(2);
-    let _members = [0, 1].map(|index| first.start(index, &directory.path().join(index.to_string())));
-    first.healthy().await;
+    let _members = start_members(&first, &directory).await;
+
     let output = good(first.reconfigure(&format!("member add member-2 --peer-urls {}", all.peers[2])).await);
     let variables = output.lines().filter(|line| line.starts_with("ETCD_")).map(|line| {
         let (name, value) = line.split_once('=').unwrap();
         (name.to_owned(), value.trim_matches('"').to_owned())
     });
+
     let mut command = Command::new(pintle());
     command.arg("storage").envs(variables);
     command.env("ETCD_DATA_DIR", directory.path().join("2")).env("ETCD_LISTEN_PEER_URLS", &all.peers[2]);
     command.env("ETCD_LISTEN_CLIENT_URLS", &all.clients[2]).env("ETCD_NONSENSE", "hidden");
     command.env("ETCD_ADVERTISE_CLIENT_URLS", &all.clients[2]).env("ETCD_DISCOVERY_PASSWORD", "hidden");
     let joined = Process::spawn(command, directory.path().join("2.log"));
+
     all.healthy().await;
     let members = good(all.ctl("member list").await);
     assert_eq!(members.matches(", started, ").count(), 3, "{members}");
+
     let log = joined.log();
-    assert!(
-        log.contains("ETCD_INITIAL_CLUSTER_STATE") && log.contains("no flag has their name: ETCD_NONSENSE")
-    );
+    assert!(log.contains("ETCD_INITIAL_CLUSTER_STATE"), "{log}");
+    assert!(log.contains("no flag has their name: ETCD_NONSENSE"), "{log}");
     assert!(!log.contains("hidden"), "{log}");
 }
 
@@ -53,6 +53,7 @@ async fn member_starts_with_the_flags_of_kubeadm() {
     let secure = |url: &str| url.replace("http://", "https://");
     let client = secure(&plan.clients[0]);
     let peer = secure(&plan.peers[0]);
+
     let mut command = Command::new(pintle());
     command.arg("storage").args([
         format!("--advertise-client-urls={client}"),
@@ -81,11 +82,12 @@ async fn member_starts_with_the_flags_of_kubeadm() {
         format!("--trusted-ca-file={}", file("ca.crt")),
     ]);
     let member = Process::spawn(command, directory.path().join("member.log"));
+
     let ca = file("ca.crt");
     let certificate = file("client.crt");
     let key = file("client.key");
     let health = ["ctl", "--endpoints", &client, "--cacert", &ca, "--cert", &certificate, "--key", &key];
-    eventually!(run(&[&health[..], &["endpoint", "health"]].concat()).await.code == Some(0)).await;
+    eventually!(run(pintle(), &[&health[..], &["endpoint", "health"]].concat()).await.code == Some(0)).await;
     assert!(member.log().contains("--snapshot-count is accepted but has no effect"), "{}", member.log());
 }
 
@@ -107,8 +109,9 @@ async fn unsupported_flags_fail_before_the_data_directory_is_created() {
         ),
         ("--initial-cluster=default=http://localhost:2380,b=http://localhost", "missing port"),
     ];
+
     for (flag, part) in cases {
-        fails(&run(&["storage", &data_flag, flag]).await, part);
+        fails(&run(pintle(), &["storage", &data_flag, flag]).await, part);
         assert!(!data.exists(), "{flag}");
     }
 }
@@ -120,12 +123,14 @@ async fn flags_take_precedence_over_the_environment() {
     let directory = Directory::new();
     let (plan, member) = one(&directory).await;
     member.stop().await;
+
     let mut command = Command::new(pintle());
     command.env("ETCD_NAME", "other").env("ETCD_INITIAL_CLUSTER_TOKEN", plan.token());
     command.args(["storage", "--name", "member-0", "--data-dir"]).arg(directory.path().join("first"));
     command.args(["--listen-peer-urls", &plan.peers[0], "--initial-advertise-peer-urls", &plan.peers[0]]);
     command.args(["--listen-client-urls", &plan.clients[0], "--advertise-client-urls", &plan.clients[0]]);
     let member = Process::spawn(command, directory.path().join("again.log"));
+
     plan.healthy().await;
     assert!(good(plan.ctl("member list").await).contains("member-0"));
     assert!(member.log().contains("sets the same flags: ETCD_NAME"), "{}", member.log());
@@ -150,8 +155,8 @@ async fn configuration_file_with_all_sections_is_accepted() {
         "client-transport-security": {"allowed-cn": null, "skip-client-san-verification": false},
         "discovery-config": {"token": "", "client": {"endpoints": [], "auth": {"username": ""}}},
     });
-    let file = directory.path().join("config");
-    std::fs::write(&file, settings.to_string()).unwrap();
+
+    let file = directory.write("config", &settings.to_string());
     let mut command = Command::new(pintle());
     command.args(["storage", "--config-file"]).arg(&file);
     let _member = Process::spawn(command, directory.path().join("log"));
@@ -171,8 +176,7 @@ async fn status_has_a_quota_by_default() {
     let directory = Directory::new();
     let (plan, _member) = one(&directory).await;
 
-    let printed = good(plan.ctl("endpoint status -w json").await);
-    let endpoints: serde_json::Value = serde_json::from_str(&printed).unwrap();
+    let endpoints = json_output(plan.ctl("endpoint status -w json").await);
     let status = &endpoints[0]["Status"];
     assert!(status["dbSizeQuota"].as_u64() > status["dbSize"].as_u64(), "{status}");
 }

@@ -1,7 +1,8 @@
 //! `PINTLE_CRASH_AT`.
 
+use crate::support::{all_keys, put};
 use futures_util::future::join_all;
-use pintle_storage::{KeyRange, Op, RangeRequest, Storage, Txn};
+use pintle_storage::Storage;
 use pintle_tests::member::{Plan, good};
 use pintle_tests::{Directory, pintle, program};
 use std::path::Path;
@@ -31,7 +32,7 @@ async fn member_dies_at_the_crash_point_and_recovers() {
     let running = program::run(member(&plan, &data, "compaction-applied"), "", RUNS_MAX);
     let compacting = async {
         plan.healthy().await;
-        let written = plan.storage().txn(Txn::new().then(Op::put("key", "value"))).await.unwrap();
+        let written = plan.storage().txn(put("key", "value")).await.unwrap();
         plan.ctl(&format!("compaction {}", written.revision.get())).await
     };
 
@@ -42,8 +43,7 @@ async fn member_dies_at_the_crash_point_and_recovers() {
 
     let _member = plan.start(0, &data);
     plan.healthy().await;
-    let found = plan.storage().range(RangeRequest::new(KeyRange::all())).await.unwrap();
-    assert_eq!(found.kvs.len(), 1);
+    assert_eq!(all_keys(&plan.storage()).await.len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -66,14 +66,13 @@ async fn kill_during_conversion(crash_point: &str) {
     let plan = Plan::new(1, crash_point);
     // Longer than a block, and still long enough for a value file when it is compressed.
     let value = |key: &str| -> String { (0..5000).map(|number| format!("{key}{}", number * 7919)).collect() };
-    let put =
-        async |key: &str| plan.storage().txn(Txn::new().then(Op::put(key.to_owned(), value(key)))).await;
+    let write = async |key: &str| plan.storage().txn(put(key.to_owned(), value(key))).await;
 
     let limited = plan.start_with(0, &data, &["--max-cluster-version=2"]);
     plan.healthy().await;
-    put("plain-in-snapshot").await.unwrap();
+    write("plain-in-snapshot").await.unwrap();
     good(plan.ctl("defrag --purge-log").await);
-    put("plain-in-log").await.unwrap();
+    write("plain-in-log").await.unwrap();
     drop(limited);
 
     let mut acknowledged = vec!["plain-in-snapshot", "plain-in-log"];
@@ -81,7 +80,7 @@ async fn kill_during_conversion(crash_point: &str) {
         while !std::fs::read_to_string(data.join("member.json")).unwrap().contains(r#""format": 2"#) {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
-        if put("compressed").await.is_ok() {
+        if write("compressed").await.is_ok() {
             acknowledged.push("compressed");
         }
         let _fails_with_the_member = plan.ctl("defrag --purge-log").await;
@@ -95,9 +94,9 @@ async fn kill_during_conversion(crash_point: &str) {
 
     let _member = plan.start_with(0, &data, &[]);
     plan.healthy().await;
-    let found = plan.storage().range(RangeRequest::new(KeyRange::all())).await.unwrap();
+    let found = all_keys(&plan.storage()).await;
     for key in acknowledged {
-        let stored = found.kvs.iter().find(|stored| stored.key == key);
+        let stored = found.iter().find(|stored| stored.key == key);
         assert!(
             stored.is_some_and(|stored| stored.bytes() == Ok(&value(key).into())),
             "{crash_point}: {key}"

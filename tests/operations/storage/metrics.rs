@@ -1,6 +1,7 @@
 //! Metrics of members, with the names and labels that etcd's alerts and dashboards read.
 
-use pintle_storage::{KeyRange, Op, Storage, Txn, WatchRequest};
+use crate::support::{get, put, start_members};
+use pintle_storage::{KeyRange, Storage, WatchRequest};
 use pintle_testkit::eventually;
 use pintle_testkit::published_metrics::assert_labels_are_listed;
 use pintle_tests::member::{Plan, one};
@@ -11,8 +12,9 @@ use std::collections::BTreeMap;
 type Scrape = BTreeMap<String, f64>;
 
 async fn scrape(url: &str) -> Scrape {
-    let reply = Connection::plain(url, Protocol::H1).await.unwrap().get("/metrics", &[]).await;
+    let reply = get(url, "/metrics").await;
     assert_eq!(reply.status, 200);
+
     let lines = reply.text().lines().filter(|line| !line.starts_with('#') && !line.is_empty());
     let sample = |line: &str| {
         let (series, value) = line.rsplit_once(' ').unwrap();
@@ -47,20 +49,18 @@ const FAILURES: [&str; 7] = [
 ];
 
 fn failures(scrape: &Scrape) -> f64 {
-    let of =
+    let count_of =
         |code: &&str| sum(scrape, "grpc_server_handled_total", &[WATCH, &format!("grpc_code=\"{code}\"")]);
-    FAILURES.iter().map(of).sum()
+    FAILURES.iter().map(count_of).sum()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_series_that_alerts_and_dashboards_read_exist() {
     let directory = Directory::new();
     let plan = Plan::new(3, "monitored");
-    let _members: Vec<_> =
-        (0..3).map(|index| plan.start(index, &directory.path().join(index.to_string()))).collect();
-    plan.healthy().await;
-    let op = Op::Put { key: "key".into(), value: "value".into(), lease: None };
-    plan.storage().txn(Txn::new().then(op)).await.unwrap();
+    let _members = start_members(&plan, &directory).await;
+    plan.storage().txn(put("key", "value")).await.unwrap();
+
     let url = &plan.clients[0];
     let name = "etcd_network_peer_round_trip_time_seconds";
     let found = until(url, "round trip to both members", |scrape| {
@@ -68,6 +68,7 @@ async fn all_series_that_alerts_and_dashboards_read_exist() {
         scrape.iter().filter(|(series, count)| counted(series) && **count > 0.0).count() == 2
     })
     .await;
+
     let names = [
         "etcd_server_has_leader",
         "etcd_server_leader_changes_seen_total",
@@ -88,6 +89,7 @@ async fn all_series_that_alerts_and_dashboards_read_exist() {
     for name in names {
         assert!(found.keys().any(|series| series.split('{').next() == Some(name)), "{name}");
     }
+
     for (name, label) in [
         ("etcd_network_peer_sent_bytes_total", "To=\""),
         ("etcd_network_peer_received_bytes_total", "From=\""),
@@ -98,6 +100,7 @@ async fn all_series_that_alerts_and_dashboards_read_exist() {
         found["etcd_server_quota_backend_bytes"] > found["etcd_mvcc_db_total_size_in_bytes"],
         "without a quota it is what the disk has space for"
     );
+
     // A rate needs the value before the first error.
     let labels = [r#"grpc_type="unary""#, r#"grpc_method="LeaseGrant""#, r#"grpc_code="Internal""#];
     let has_labels = |series: &&String| labels.iter().all(|label| series.contains(label));
@@ -118,6 +121,7 @@ async fn cancelled_watches_are_not_failures() {
     let directory = Directory::new();
     let (plan, _member) = one(&directory).await;
     let url = &plan.clients[0];
+
     // A gRPC message with a WatchCreateRequest for the key "k".
     let create = [0, 0, 0, 0, 5, 0x0a, 3, 0x0a, 1, b'k'];
     let headers = [("content-type", "application/grpc"), ("te", "trailers")];
@@ -127,19 +131,23 @@ async fn cancelled_watches_are_not_failures() {
         let watch = request("POST", "/etcdserverpb.Watch/Watch", &headers, create.to_vec());
         watches.push(connection.open(watch).await.unwrap());
     }
+
     let open = scrape(url).await;
     assert_eq!(sum(&open, "grpc_server_started_total", &[WATCH]), 1000.0);
     let streams = [r#"type="stream""#, r#"client_api_version="unknown""#];
     assert_eq!(sum(&open, "etcd_server_client_requests_total", &streams), 1000.0);
+
     // Half of the streams are reset, and the others lose their connection.
     watches.truncate(500);
     drop(connection);
     drop(watches);
+
     // Clients that could still send requests.
     for _ in 0..20 {
         let storage = plan.storage();
         let _watch = storage.watch(WatchRequest::new(KeyRange::all())).await.unwrap();
     }
+
     let started = |scrape: &Scrape| sum(scrape, "grpc_server_started_total", &[WATCH]);
     let handled = |scrape: &Scrape| sum(scrape, "grpc_server_handled_total", &[WATCH]);
     let ended = until(url, "end of all watches", |scrape| handled(scrape) >= started(scrape)).await;
@@ -157,6 +165,7 @@ async fn unknown_paths_create_no_series() {
     let (plan, _member) = one(&directory).await;
     let url = &plan.clients[0];
     let before = scrape(url).await.len();
+
     let mut connection = Connection::plain(url, Protocol::H2).await.unwrap();
     let requests = if pintle_skip::is_long_run() { 10_000 } else { 300 };
     for number in 0..requests {
@@ -167,5 +176,6 @@ async fn unknown_paths_create_no_series() {
         };
         connection.send(request("POST", &path, &[("content-type", content)], "")).await.unwrap();
     }
+
     assert_eq!(scrape(url).await.len(), before);
 }

@@ -1,15 +1,14 @@
 //! Migration of data from etcd, with its revisions, and back; etcd's data directory itself is rejected.
 
-use super::run;
+use crate::support::{all_keys, etcdctl_command, has_etcdctl, put, run};
 use pintle_storage::etcd::{Etcd as Client, Options};
-use pintle_storage::{KeyRange, KeyValue, LeaseId, Op, RangeRequest, Storage, Txn};
+use pintle_storage::{Op, Storage, Txn};
 use pintle_tests::member::{Plan, ctl, fails, good, one};
-use pintle_tests::{Apiserver, Directory, Etcd, program};
+use pintle_tests::{Apiserver, Directory, Etcd, pintle, program};
 use std::fs;
 use std::io::ErrorKind;
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
-use tokio::process::Command;
 
 #[tokio::test]
 async fn data_directory_of_etcd_is_rejected() {
@@ -17,9 +16,10 @@ async fn data_directory_of_etcd_is_rejected() {
     let data = directory.path().join("data");
     fs::create_dir_all(data.join("member/snap")).unwrap();
     fs::write(data.join("member/snap/db"), "etcd's").unwrap();
+
     let path = data.display().to_string();
     let embedded = Apiserver::run(&[&format!("--embedded-storage={path}")]).await;
-    for ended in [run(&["storage", "--data-dir", &path]).await, embedded] {
+    for ended in [run(pintle(), &["storage", "--data-dir", &path]).await, embedded] {
         fails(&ended, "is the data directory of an etcd");
         assert!(ended.stderr.contains("pintle ctl snapshot restore"), "{ended:?}");
         let names: Vec<_> = fs::read_dir(&data).unwrap().map(|entry| entry.unwrap().file_name()).collect();
@@ -39,6 +39,7 @@ async fn every_data_directory_is_guarded_against_etcd() {
     good(ctl(&["snapshot", "restore", &text("backup.db"), "--data-dir", &text("restored")]).await);
     let server = Apiserver::start(&[&format!("--embedded-storage={}", text("embedded"))]);
     server.until("/livez/ping", 200).await;
+
     for name in ["first", "restored", "embedded"] {
         assert!(path(name).join("member/snap").is_file(), "{name}");
         // RKE2 exits on any other error.
@@ -61,21 +62,12 @@ async fn every_data_directory_is_guarded_against_etcd() {
     assert!(ended.stderr.contains("member.json can't be read"), "{ended:?}");
 }
 
-fn put(key: &str, value: &[u8], lease: Option<LeaseId>) -> Txn {
-    let op = Op::Put { key: key.to_owned().into(), value: value.to_vec().into(), lease };
-    Txn { compares: Vec::new(), success: vec![op], failure: Vec::new() }
-}
-
 /// Client of an etcd that was just started; waits until it responds.
-async fn started(etcd: &Etcd) -> Client {
+async fn connect(etcd: &Etcd) -> Client {
     let storage = Client::new(Options::new(vec![etcd.url()])).unwrap();
     let serving = async { while storage.revision().await.is_err() {} };
     tokio::time::timeout(Duration::from_secs(60), serving).await.expect("etcd responds");
     storage
-}
-
-async fn everything(storage: &dyn Storage) -> Vec<KeyValue> {
-    storage.range(RangeRequest::new(KeyRange::all())).await.unwrap().kvs
 }
 
 /// Saves a backup of the server at `url`.
@@ -90,20 +82,23 @@ async fn migration_from_etcd_and_back_keeps_revisions() {
     if !Etcd::is_here() || !Etcd::can_be_restored() {
         return;
     }
+
     let directory = Directory::new();
     let file = |name: &str| directory.path().join(name).display().to_string();
     let etcd = Etcd::start();
-    let storage = started(&etcd).await;
+    let storage = connect(&etcd).await;
     let lease = storage.lease_grant(Duration::from_secs(3600), None).await.unwrap().id;
     for number in 0..300 {
-        let on = (number % 7 == 0).then_some(lease);
-        storage.txn(put(&format!("/registry/{number:03}"), &vec![1; number * 20], on)).await.unwrap();
+        let key = format!("/registry/{number:03}");
+        let value = vec![1_u8; number * 20];
+        let op = if number % 7 == 0 { Op::put_leased(key, value, lease) } else { Op::put(key, value) };
+        storage.txn(Txn::new().then(op)).await.unwrap();
     }
-    storage.txn(put("/registry/007", b"again", None)).await.unwrap();
+    storage.txn(put("/registry/007", "again")).await.unwrap();
     // The last change is a deletion, so that no key has the last revision.
-    let delete = Op::Delete { range: KeyRange::key("/registry/299") };
-    storage.txn(Txn { compares: Vec::new(), success: vec![delete], failure: Vec::new() }).await.unwrap();
-    let before = everything(&storage).await;
+    storage.txn(Txn::new().then(Op::delete("/registry/299"))).await.unwrap();
+
+    let before = all_keys(&storage).await;
     let revision = storage.revision().await.unwrap().get();
     save(&etcd.url(), &file("etcd.db")).await;
     drop(etcd);
@@ -117,47 +112,47 @@ async fn migration_from_etcd_and_back_keeps_revisions() {
     good(ctl(&[&restore[..], &cluster_flags].concat()).await);
     let member = plan.start(0, &data);
     plan.healthy().await;
+
     let storage = plan.storage();
-    assert_eq!(everything(&storage).await, before);
+    assert_eq!(all_keys(&storage).await, before);
     assert!(storage.revision().await.unwrap().get() >= revision);
     let kept = storage.lease_time_to_live(lease, true).await.unwrap();
     assert_eq!(kept.keys.len(), 42);
-    storage.txn(put("/registry/new", b"here", None)).await.unwrap();
-    let before = everything(&storage).await;
+
+    storage.txn(put("/registry/new", "here")).await.unwrap();
+    let before = all_keys(&storage).await;
     let revision = storage.revision().await.unwrap().get();
     save(&plan.clients[0], &file("pintle.db")).await;
     drop(member);
 
     good(ctl(&["snapshot", "export", &file("pintle.db"), &file("back.db")]).await);
     let etcd = Etcd::restored(&directory.path().join("back.db"));
-    let storage = started(&etcd).await;
-    assert_eq!(everything(&storage).await, before);
+
+    let storage = connect(&etcd).await;
+    assert_eq!(all_keys(&storage).await, before);
     assert_eq!(storage.revision().await.unwrap().get(), revision);
     assert_eq!(storage.lease_time_to_live(lease, true).await.unwrap().keys.len(), 42);
-    let written = storage.txn(put("/registry/newer", b"there", None)).await.unwrap();
+    let written = storage.txn(put("/registry/newer", "there")).await.unwrap();
     assert_eq!(written.revision.get(), revision + 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn users_and_roles_of_etcd_are_only_discarded_on_request() {
-    if !Etcd::is_here() {
-        return;
-    }
-    if Command::new("etcdctl").arg("version").output().await.is_err() {
-        pintle_tests::skip("install etcdctl (Debian: etcd-client)");
+    if !Etcd::is_here() || !has_etcdctl().await {
         return;
     }
 
     let directory = Directory::new();
     let file = |name: &str| directory.path().join(name).display().to_string();
     let etcd = Etcd::start();
-    started(&etcd).await;
+    connect(&etcd).await;
     let etcdctl = async |line: &str| {
-        let mut command = Command::new("etcdctl");
-        command.env("ETCDCTL_API", "3").args(["--command-timeout=60s", "--dial-timeout=60s"]);
+        let mut command = etcdctl_command();
+        command.args(["--command-timeout=60s", "--dial-timeout=60s"]);
         command.args(["--endpoints", &etcd.url()]).args(line.split(' '));
         good(program::run(command, "", Duration::from_secs(120)).await);
     };
+
     etcdctl("user add root:password").await;
     etcdctl("role add root").await;
     etcdctl("role add reader").await;

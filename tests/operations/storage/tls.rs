@@ -1,5 +1,6 @@
 //! TLS files with http URLs, and TLS on Unix sockets.
 
+use crate::support::start_members;
 use pintle_tests::member::{Plan, ctl, good};
 use pintle_tests::{Directory, issue, issue_clients};
 
@@ -8,37 +9,26 @@ use pintle_tests::{Directory, issue, issue_clients};
 async fn tls_files_are_ignored_for_http_urls() {
     let directory = Directory::new();
     issue(directory.path(), &["server"]);
-    let file = |name: &str| directory.path().join(name).display().to_string();
+    let flag = |name: &str, file: &str| format!("--{name}={}", directory.path().join(file).display());
     let plan = Plan::new(3, "certificates");
-    let path = |index: usize| directory.path().join(index.to_string());
-    let mut members: Vec<_> = (0..3).map(|index| plan.start(index, &path(index))).collect();
-    plan.healthy().await;
-    let initial = plan.initial_cluster();
-    let certificate = file("server.crt");
-    let key = file("server.key");
-    let ca = file("ca.crt");
+    let mut members = start_members(&plan, &directory).await;
+
     let flags = [
         "--initial-cluster",
-        &initial,
-        "--peer-cert-file",
-        &certificate,
-        "--peer-key-file",
-        &key,
-        "--peer-trusted-ca-file",
-        &ca,
+        &plan.initial_cluster(),
+        &flag("peer-cert-file", "server.crt"),
+        &flag("peer-key-file", "server.key"),
+        &flag("peer-trusted-ca-file", "ca.crt"),
         "--peer-client-cert-auth",
     ];
     members.remove(0).stop().await;
-    let restarted = plan.start_with(0, &path(0), &flags);
+    let restarted = plan.start_with(0, &directory.path().join(Plan::name(0)), &flags);
     plan.healthy().await;
+
     // The restarted member itself responds, and is not only listed.
-    let one = ["--endpoints", &plan.clients[0], "endpoint", "health"];
-    good(ctl(&one).await);
-    assert!(
-        restarted.log().contains("--peer-client-cert-auth are ignored for this URL"),
-        "{}",
-        restarted.log()
-    );
+    good(ctl(&["--endpoints", &plan.clients[0], "endpoint", "health"]).await);
+    let log = restarted.log();
+    assert!(log.contains("--peer-client-cert-auth are ignored for this URL"), "{log}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -47,6 +37,7 @@ async fn unixs_socket_admits_only_the_allowed_clients() {
     issue_clients(directory.path(), &[("client", "client", "users"), ("other", "other", "users")]);
     std::fs::rename(directory.path().join("ca.crt"), directory.path().join("client-ca.crt")).unwrap();
     issue(directory.path(), &["server"]);
+
     let flag = |name: &str, file: &str| format!("--{name}={}", directory.path().join(file).display());
     let socket = format!("unixs://{}/127.0.0.1:2379", directory.path().display());
     let plan = Plan::new(1, "socket");
@@ -64,19 +55,9 @@ async fn unixs_socket_admits_only_the_allowed_clients() {
     let put_as = async |name: &str, timeout: &str| {
         let certificate = flag("cert", &format!("{name}.crt"));
         let key = flag("key", &format!("{name}.key"));
-        ctl(&[
-            "--endpoints",
-            &socket,
-            "--command-timeout",
-            timeout,
-            &flag("cacert", "ca.crt"),
-            &certificate,
-            &key,
-            "put",
-            "a",
-            "b",
-        ])
-        .await
+        let ca = flag("cacert", "ca.crt");
+        ctl(&["--endpoints", &socket, "--command-timeout", timeout, &ca, &certificate, &key, "put", "a", "b"])
+            .await
     };
     good(put_as("client", "45s").await);
     assert_eq!(put_as("other", "1s").await.code, Some(1));

@@ -1,7 +1,8 @@
 //! Upgrade of a storage cluster from the first release: leases, and the cluster version. `tests/api/watches`
 //! has the upgrade of a whole cluster under load.
 
-use pintle_storage::{Error, KeyRange, Op, RangeRequest, Storage, Txn};
+use crate::support::{all_keys, json_output};
+use pintle_storage::{Error, Op, Storage, Txn};
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::member::{Plan, good};
@@ -11,8 +12,7 @@ use std::process::Command;
 use std::time::Duration;
 
 async fn put(plan: &Plan, key: String) {
-    let op = Op::Put { key: key.into(), value: vec![7; 1000].into(), lease: None };
-    let txn = Txn::new().then(op);
+    let txn = Txn::new().then(Op::put(key, vec![7_u8; 1000]));
     // While a member restarts, its clients use another one; a new leader may have to be elected.
     while let Err(error) = plan.storage().txn(txn.clone()).await {
         assert!(matches!(error, Error::NotApplied(_) | Error::Unknown(_)), "{error}");
@@ -30,10 +30,12 @@ async fn members_are_upgraded_one_by_one() {
     let flags = ["--initial-cluster", &cluster];
     let data = |index: usize| directory.path().join(index.to_string());
     let start = |program: &Path, index| plan.start_program(program, index, &data(index), &flags);
+
     let mut members: Vec<Option<Process>> = (0..3).map(|index| Some(start(&old, index))).collect();
     plan.healthy().await;
     let lease = plan.storage().lease_grant(Duration::from_secs(3600), None).await.unwrap();
     plan.storage().txn(Txn::new().then(Op::put_leased("leased", "x", lease.id))).await.unwrap();
+
     for index in [0, 1, 2] {
         put(&plan, format!("before-{index}")).await;
         members[index].take().unwrap().stop().await;
@@ -43,11 +45,12 @@ async fn members_are_upgraded_one_by_one() {
         put(&plan, format!("after-{index}")).await;
         assert_eq!(plan.storage().lease_keep_alive(lease.id).await.unwrap().ttl, lease.ttl);
     }
+
     // The first release has used version 1.
     let newest = "this cluster version; it is in use now version=3";
     eventually!(members.iter().flatten().any(|member| member.log().contains(newest))).await;
-    let found = plan.storage().range(RangeRequest::new(KeyRange::all())).await.unwrap();
-    assert_eq!(found.kvs.len(), 10);
+    assert_eq!(all_keys(&plan.storage()).await.len(), 10);
+
     // The old program rejects the data without changing it.
     members[0].take().unwrap().stop().await;
     // The reason depends on how far the member had got with the new cluster version.
@@ -56,6 +59,7 @@ async fn members_are_upgraded_one_by_one() {
     let downgraded = start(&old, 0);
     eventually!(reasons.iter().any(|reason| downgraded.log().contains(reason))).await;
     drop(downgraded);
+
     members[0] = Some(start(pintle(), 0));
     plan.healthy().await;
     let log = members[0].as_ref().unwrap().log();
@@ -88,8 +92,7 @@ async fn a_limit_of_the_cluster_version_permits_a_downgrade() {
 
     let _member = plan.start_with(0, &data, &[]);
     wait_for_versions(&plan, 3, 3).await;
-    let found = plan.storage().range(RangeRequest::new(KeyRange::all())).await.unwrap();
-    assert_eq!(found.kvs.len(), 3);
+    assert_eq!(all_keys(&plan.storage()).await.len(), 3);
 }
 
 /// Log, snapshots and state database stay readable for the last release until the cluster version rises.
@@ -99,7 +102,6 @@ async fn data_is_compressed_only_when_the_way_back_is_given_up() {
     let Some(old) = released("f0955a3", &directory) else { return };
     let plan = Plan::new(1, "compressed");
     let data = directory.path().join("data");
-    let keys = async || plan.storage().range(RangeRequest::new(KeyRange::all())).await.unwrap().kvs.len();
     let write_all_files = async |key: &str| {
         put(&plan, format!("{key}-in-snapshot")).await;
         good(plan.ctl("defrag --purge-log").await);
@@ -116,7 +118,7 @@ async fn data_is_compressed_only_when_the_way_back_is_given_up() {
     let member = plan.start_program(&old, 0, &data, &[]);
     plan.healthy().await;
     write_all_files("downgraded").await;
-    assert_eq!(keys().await, 4);
+    assert_eq!(all_keys(&plan.storage()).await.len(), 4);
     member.stop().await;
 
     let member = plan.start_with(0, &data, &[]);
@@ -130,7 +132,7 @@ async fn data_is_compressed_only_when_the_way_back_is_given_up() {
 
     let member = plan.start_with(0, &data, &[]);
     plan.healthy().await;
-    assert_eq!(keys().await, 6);
+    assert_eq!(all_keys(&plan.storage()).await.len(), 6);
     assert!(!member.log().contains("set aside"), "{}", member.log());
 }
 
@@ -138,13 +140,12 @@ async fn data_is_compressed_only_when_the_way_back_is_given_up() {
 async fn wait_for_versions(plan: &Plan, in_use: u32, max: u32) {
     plan.healthy().await;
     eventually!({
-        let output = good(plan.ctl("endpoint status -w json").await);
-        let statuses: serde_json::Value = serde_json::from_str(&output).unwrap();
+        let statuses = json_output(plan.ctl("endpoint status -w json").await);
         let status = &statuses[0]["Status"];
         assert_eq!(status["maxClusterVersion"], max);
 
         let version = status["clusterVersion"].as_u64().unwrap();
-        assert!(version <= u64::from(in_use), "{output}");
+        assert!(version <= u64::from(in_use), "{statuses}");
         version == u64::from(in_use)
     })
     .await;

@@ -1,10 +1,10 @@
 //! Both tools log in with each form of credentials that a kubeconfig can have.
-#![expect(clippy::disallowed_methods, reason = "`json!` calls `serde_json::to_value`")]
 
 use super::{RUN_MAX, start_server, verify, write_kubeconfig};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use pintle_meta::value::parse;
 use pintle_testkit::eventually;
+use pintle_tests::member::good;
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Directory, Planned, Protocol, Server, WebhookServer, Who, issue_clients, pintle_load};
 use serde_json::json;
@@ -102,8 +102,7 @@ impl Login<'_> {
 
         let invalid = other.write("invalid", "users: 1");
 
-        let ended = self.run(&[first, missing, second, invalid], &["--context=other"]).await;
-        assert_eq!(ended.code, Some(0), "{ended:#?}");
+        good(self.run(&[first, missing, second, invalid], &["--context=other"]).await);
     }
 
     async fn through_a_proxy(&self) {
@@ -119,8 +118,7 @@ impl Login<'_> {
              certificate-authority-data: {ca}"
         );
         let kubeconfig = write_kubeconfig(&self.directory, &cluster, &format!("token: {}", self.token));
-        let ended = self.run(&[kubeconfig], &[]).await;
-        assert_eq!(ended.code, Some(0), "{ended:#?}");
+        good(self.run(&[kubeconfig], &[]).await);
     }
 
     /// The plugin first returns a credential that the server rejects.
@@ -165,10 +163,12 @@ impl Login<'_> {
             Planned::Body(200, json!({"token_endpoint": format!("{url}/token")}).to_string()),
             Planned::Body(200, json!({"id_token": self.token, "refresh_token": "*second!"}).to_string()),
         ]);
+
         let user = format!(
             "auth-provider: {{name: oidc, config: {{idp-issuer-url: '{url}', idp-certificate-authority: ca.crt, \
              client-id: tool, id-token: expired-token, refresh-token: first+token}}}}"
         );
+        // Closes the first user, and adds a second one with the same settings.
         let file = self.kubeconfig("", &format!("{user}}}}}, {{name: twin, user: {{{user}"));
         let before = format!("# A comment.\n{}", self.read(&file));
         fs::write(&file, &before).unwrap();
@@ -177,9 +177,9 @@ impl Login<'_> {
         symlink(&file, &link[0]).unwrap();
 
         let rival = Login { directory: Directory::new(), ..*self };
-        let (one, other) = tokio::join!(self.run(&link, &[]), rival.run(&link, &[]));
+        let (first, second) = tokio::join!(self.run(&link, &[]), rival.run(&link, &[]));
 
-        assert_eq!([one.code, other.code], [Some(0); 2], "{one:#?} {other:#?}");
+        assert_eq!([first.code, second.code], [Some(0); 2], "{first:#?} {second:#?}");
         assert_eq!(provider.received(), ["", "grant_type=refresh_token&refresh_token=first%2Btoken"]);
         let expected = before.replace("first+token", "\"*second!\"").replace("expired-token", self.token);
         assert_eq!(self.read(&file), expected);
@@ -274,8 +274,7 @@ async fn load_accepts_the_settings_of_earlier_releases() {
     let mut command = Command::new("bash");
     command.args(["-c", script]).arg(pintle_load()).arg(format!("https://name:password@{}", server.address));
     command.arg(server.pki("ca.crt")).arg(&token).env("DISABLE_HTTP2", "1");
-    let ended = program::run(command, "", RUN_MAX).await;
-    assert_eq!(ended.code, Some(0), "{ended:#?}");
+    good(program::run(command, "", RUN_MAX).await);
 
     // This name of 127.0.0.1 is not exempt from proxies.
     let proxy = TcpSocket::new_v4().unwrap();
@@ -284,16 +283,13 @@ async fn load_accepts_the_settings_of_earlier_releases() {
         "server: 'https://127.1:{}', tls-server-name: localhost, insecure-skip-tls-verify: true",
         server.address.port()
     );
+    let kubeconfig = write_kubeconfig(&login.directory, &cluster, &format!("token: {token}"));
+
     let mut command = Command::new(pintle_load());
-    command
-        .arg("clean")
-        .env("KUBECONFIG", write_kubeconfig(&login.directory, &cluster, &format!("token: {token}")));
-    command
-        .env("HTTPS_PROXY", proxy.local_addr().unwrap().to_string())
-        .env_remove("NO_PROXY")
-        .env_remove("no_proxy");
-    let ended = program::run(command, "", RUN_MAX).await;
-    assert_eq!(ended.code, Some(0), "{ended:#?}");
+    command.arg("clean").env("KUBECONFIG", kubeconfig);
+    command.env("HTTPS_PROXY", proxy.local_addr().unwrap().to_string());
+    command.env_remove("NO_PROXY").env_remove("no_proxy");
+    good(program::run(command, "", RUN_MAX).await);
 }
 
 #[tokio::test]

@@ -115,22 +115,27 @@ impl Injector {
 
     /// Drops the first event when the second one arrives. A client that had left earlier would lose nothing.
     fn without_first_event(self, events: Incoming) -> Body {
-        let mut held = Some(BytesMut::new());
+        let mut buffered = Some(BytesMut::new());
 
         let frames = events.into_data_stream().map_ok(move |piece| {
-            let Some(mut start) = held.take() else { return Frame::data(piece) };
+            let Some(mut start) = buffered.take() else { return Frame::data(piece) };
             start.extend_from_slice(&piece);
             let lines: Vec<&[u8]> = start.split_inclusive(|byte| *byte == b'\n').collect();
             if lines.len() < 2 {
-                held = Some(start);
+                buffered = Some(start);
                 return Frame::data(Bytes::new());
             }
 
             let is_change =
                 lines[0].starts_with(br#"{"type":"ADDED""#) || lines[0].starts_with(br#"{"type":"MODIFIED""#);
-            let is_dropped = is_change && !self.is_injected.send_replace(true);
-            let skipped = if is_dropped { lines[0].len() } else { 0 };
-            Frame::data(start.freeze().slice(skipped..))
+            let mut skipped = 0;
+            if is_change {
+                // Several watches may get here, and only the first one loses its event.
+                let was_injected = self.is_injected.send_replace(true);
+                if !was_injected {
+                    skipped = lines[0].len();
+                }
+            }
         });
         StreamBody::new(frames).boxed_unsync()
     }
@@ -142,7 +147,6 @@ async fn send(upstream: &mut Connection, head: &Parts, body: &Bytes) -> hyper::R
         head.headers.get(CONTENT_TYPE).map_or("application/json", |kind| kind.to_str().unwrap());
     let headers = [("content-type", content_type)];
 
-    upstream
-        .open(request(head.method.as_str(), target.strip_prefix(PREFIX).unwrap(), &headers, body.clone()))
-        .await
+    let path = target.strip_prefix(PREFIX).unwrap();
+    upstream.open(request(head.method.as_str(), path, &headers, body.clone())).await
 }
