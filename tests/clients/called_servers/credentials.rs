@@ -3,6 +3,7 @@
 use super::{MEMORY, Program, certificates, has};
 use pintle_testkit::eventually;
 use pintle_tests::{Cluster, Directory, issue_clients};
+use serde_json::json;
 
 /// Writes `client.crt` and `client.key` for this user.
 fn issue_client(directory: &Directory, user: &str) {
@@ -33,6 +34,7 @@ async fn plugin_authenticates_through_a_proxy_with_tls() {
     if !has("node") {
         return;
     }
+
     let directory = certificates();
     issue_client(&directory, "plugin");
     let webhook = Program::script("node", "whoami.mjs", &[], &directory).await;
@@ -61,6 +63,7 @@ async fn credentials_follow_a_redirect_only_to_the_same_server() {
     if !has("node") {
         return;
     }
+
     let directory = certificates();
     issue_client(&directory, "apiserver");
     let first = Program::script("node", "whoami.mjs", &[], &directory).await;
@@ -78,6 +81,7 @@ async fn busy_connection_to_a_kubelet_does_not_keep_a_replaced_certificate() {
     if !has("node") {
         return;
     }
+
     let directory = certificates();
     issue_client(&directory, "old");
     let kubelet = Program::script("node", "whoami.mjs", &[], &directory).await;
@@ -87,14 +91,14 @@ async fn busy_connection_to_a_kubelet_does_not_keep_a_replaced_certificate() {
         Cluster::start_with(&[MEMORY, "--disable-admission-plugins=ServiceAccount", &certificate, &key])
             .await;
 
-    let node = format!(
-        r#"{{"metadata":{{"name":"n"}},"status":{{"addresses":[{{"type":"InternalIP","address":"127.0.0.1"}}],
-        "daemonEndpoints":{{"kubeletEndpoint":{{"Port":{}}}}}}}}}"#,
-        kubelet.port
-    );
+    let node = json!({"metadata": {"name": "n"}, "status": {
+        "addresses": [{"type": "InternalIP", "address": "127.0.0.1"}],
+        "daemonEndpoints": {"kubeletEndpoint": {"Port": kubelet.port}},
+    }});
     let pod = r#"{"metadata":{"name":"p"},"spec":{"nodeName":"n","containers":[{"name":"c","image":"i"}]}}"#;
-    cluster.ok("POST", "/api/v1/nodes", &node).await;
+    cluster.ok("POST", "/api/v1/nodes", &node.to_string()).await;
     cluster.ok("POST", "/api/v1/namespaces/default/pods", pod).await;
+
     let log = "/api/v1/namespaces/default/pods/p/log";
     assert_eq!(cluster.send("GET", log, "").await.text(), "old, none, none");
 

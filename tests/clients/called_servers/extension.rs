@@ -4,6 +4,7 @@ use super::{CREATE, MEMORY, Program, add_webhook, certificates, denial, has};
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
 use pintle_tests::{Cluster, TOKEN};
+use serde_json::json;
 
 const API_SERVICES: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
 const PATH: &str = "/apis/example.com/v1/reviews";
@@ -21,21 +22,19 @@ async fn start() -> (Cluster, Program) {
 
 /// Creates an APIService, and waits until its condition has this reason.
 async fn register(cluster: &mut Cluster, extension: &Program, version: &str, reason: &str) {
-    let api_service = format!(
-        r#"{{"metadata":{{"name":"{version}.example.com"}},"spec":{{"group":"example.com","version":"{version}",
-        "groupPriorityMinimum":1,"versionPriority":1,"insecureSkipTLSVerify":true,
-        "service":{{"namespace":"default","name":"s","port":{}}}}}}}"#,
-        extension.port
-    );
-    cluster.ok("POST", API_SERVICES, &api_service).await;
+    let name = format!("{version}.example.com");
+    let api_service = json!({"metadata": {"name": name}, "spec": {
+        "group": "example.com", "version": version,
+        "groupPriorityMinimum": 1, "versionPriority": 1, "insecureSkipTLSVerify": true,
+        "service": {"namespace": "default", "name": "s", "port": extension.port},
+    }});
+    cluster.ok("POST", API_SERVICES, &api_service.to_string()).await;
 
-    let has_reason = |found: &Value| {
-        found
-            .items_at(&["status", "conditions"])
-            .iter()
-            .any(|condition| condition.text_at(&["reason"]) == reason)
+    let has_reason = |api_service: &Value| {
+        let conditions = api_service.items_at(&["status", "conditions"]);
+        conditions.iter().any(|condition| condition.text_at(&["reason"]) == reason)
     };
-    cluster.until(&format!("{API_SERVICES}/{version}.example.com"), has_reason).await;
+    cluster.until(&format!("{API_SERVICES}/{name}"), has_reason).await;
 }
 
 #[tokio::test]
@@ -47,9 +46,9 @@ async fn resources_come_from_its_aggregated_discovery() {
     register(&mut cluster, &extension, "v2", "FailedDiscoveryCheck").await;
 
     let accept = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
-    let groups =
-        parse(&cluster.client.get("/apis", &[("authorization", TOKEN), ("accept", accept)]).await.body)
-            .unwrap();
+    let discovery = cluster.client.get("/apis", &[("authorization", TOKEN), ("accept", accept)]).await;
+    let groups = parse(&discovery.body).unwrap();
+
     let group = groups.items_at(&["items"]).iter().find(|group| group.name() == "example.com").unwrap();
     let resources =
         br#"[{"resource":"reviews","scope":"Cluster","responseKind":{"group":"","version":"","kind":""},
@@ -86,9 +85,8 @@ async fn its_webhook_is_called_through_the_api_server() {
     }
     let (mut cluster, _extension) = start().await;
 
-    let client_config =
-        format!(r#"{{"service":{{"namespace":"default","name":"kubernetes","path":"{PATH}"}}}}"#);
-    add_webhook(&mut cluster, &client_config).await;
+    let client_config = json!({"service": {"namespace": "default", "name": "kubernetes", "path": PATH}});
+    add_webhook(&mut cluster, client_config).await;
     assert_eq!(denial(&mut cluster, "plain").await, "system:apiserver");
 
     // The extension must not choose a request of system:masters.

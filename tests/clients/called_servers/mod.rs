@@ -11,6 +11,7 @@ use pintle_meta::base64;
 use pintle_testkit::eventually;
 use pintle_tests::program::{self, Following};
 use pintle_tests::{Cluster, Directory, issue};
+use serde_json::{Value, json};
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use tokio::process::Command;
@@ -65,27 +66,27 @@ fn certificates() -> Directory {
 }
 
 /// `clientConfig` of a webhook at this URL.
-fn at_url(url: &str, directory: &Directory) -> String {
+fn at_url(url: &str, directory: &Directory) -> Value {
     let ca = std::fs::read(directory.path().join("ca.crt")).unwrap();
-    format!(r#"{{"url":"{url}","caBundle":"{}"}}"#, base64::encode(&ca))
+    json!({"url": url, "caBundle": base64::encode(&ca)})
 }
 
 /// Adds a webhook for the ConfigMaps in `default`, and waits until it is called.
-async fn add_webhook(cluster: &mut Cluster, client_config: &str) {
-    let configuration = format!(
-        r#"{{"metadata":{{"name":"w"}},"webhooks":[{{"name":"w.example.com","clientConfig":{client_config},
-        "sideEffects":"None","admissionReviewVersions":["v1"],"timeoutSeconds":30,
-        "namespaceSelector":{{"matchLabels":{{"kubernetes.io/metadata.name":"default"}}}},
-        "rules":[{{"apiGroups":[""],"apiVersions":["v1"],"operations":["CREATE"],"resources":["configmaps"]}}]}}]}}"#
-    );
+async fn add_webhook(cluster: &mut Cluster, client_config: Value) {
+    let configuration = json!({"metadata": {"name": "w"}, "webhooks": [{
+        "name": "w.example.com", "clientConfig": client_config,
+        "sideEffects": "None", "admissionReviewVersions": ["v1"], "timeoutSeconds": 30,
+        "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "default"}},
+        "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["configmaps"]}],
+    }]});
     let path = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
-    cluster.ok("POST", path, &configuration).await;
+    cluster.ok("POST", path, &configuration.to_string()).await;
 
     eventually!(cluster.status("POST", CREATE, r#"{"metadata":{"name":"first"}}"#).await != 201).await;
 }
 
 /// Message with which the webhook denies a ConfigMap of this name.
 async fn denial(cluster: &mut Cluster, name: &str) -> String {
-    let message = cluster.error(400, "POST", CREATE, &format!(r#"{{"metadata":{{"name":"{name}"}}}}"#)).await;
+    let message = cluster.error(400, "POST", CREATE, &json!({"metadata": {"name": name}}).to_string()).await;
     message.split_once("denied the request: ").unwrap().1.to_owned()
 }

@@ -12,8 +12,8 @@ const BUILD_MAX: Duration = Duration::from_secs(600);
 /// Calls a webhook once for each name, with a path as envtest writes it. It denies with the path that it gets.
 async fn check(webhook: &Program, directory: &Directory, names: &[&str], path: &str) {
     let mut cluster = Cluster::start().await;
-    add_webhook(&mut cluster, &at_url(&format!("https://127.0.0.1:{}//review/", webhook.port), directory))
-        .await;
+    let url = format!("https://127.0.0.1:{}//review/", webhook.port);
+    add_webhook(&mut cluster, at_url(&url, directory)).await;
 
     for name in names {
         let message = denial(&mut cluster, name).await;
@@ -64,8 +64,10 @@ async fn node_refuses_streams_and_ends_connections_of_http2() {
 async fn go_is_called_with_http2() {
     let go = std::env::var("GO").unwrap_or_else(|_| "go".to_owned());
     if Command::new(&go).arg("version").output().await.is_err() {
-        return pintle_tests::skip("install Go, or set GO");
+        pintle_tests::skip("install Go, or set GO");
+        return;
     }
+
     let directory = certificates();
     let binary = directory.path().join("webhook");
     let mut build = Command::new(go);
@@ -83,6 +85,7 @@ async fn https_proxy_of_the_environment_resolves_the_name_of_a_webhook() {
     if !has("node") {
         return;
     }
+
     let directory = certificates();
     let webhook = Program::script("node", "webhook.mjs", &[], &directory).await;
     let proxy = Program::script("node", "proxy.mjs", &[], &directory).await;
@@ -92,7 +95,7 @@ async fn https_proxy_of_the_environment_resolves_the_name_of_a_webhook() {
     server.until("/readyz", 200).await;
     let mut cluster = Cluster { client: server.connect(pintle_tests::Protocol::H2).await, server };
 
-    add_webhook(&mut cluster, &at_url(&format!("https://webhook.local:{}/a", webhook.port), &directory))
-        .await;
+    let url = format!("https://webhook.local:{}/a", webhook.port);
+    add_webhook(&mut cluster, at_url(&url, &directory)).await;
     assert!(denial(&mut cluster, "plain").await.starts_with("/a?"));
 }

@@ -1,10 +1,9 @@
 //! Client-side `kubectl apply`, and the migration to server-side apply.
 
 use super::cluster::Cluster;
-use super::kubectl_here;
 use super::team::{self, OBJECTS, first, newer};
 use futures_util::future::join_all;
-use pintle_tests::Kubectl;
+use pintle_tests::{Kubectl, kubectl_here};
 
 /// Objects that kubectl patches with every apply, because of atomic fields, values that Go omits, and
 /// quantities in another notation. The server writes nothing for these patches.
@@ -27,17 +26,18 @@ async fn client_side_apply_is_idempotent_and_keeps_fields_of_others() {
 
 async fn apply_both_versions(kubectl: &Kubectl<'_>, team: &str) {
     let apply = async |manifests: &str| kubectl.run_with("apply -f -", manifests).await.good().to_owned();
+
     let text = first(team);
     assert_eq!(apply(&text).await.matches(" created\n").count(), OBJECTS);
     let before = Cluster::of(kubectl, &text).await;
-    before.is_managed_by(&["kubectl-client-side-apply"]);
-    before.says_who_owns_what();
+    before.assert_managers(&["kubectl-client-side-apply"]);
+    before.assert_managed_fields_exist();
 
     let again = apply(&text).await;
     let patched: Vec<&str> = again.lines().filter_map(|line| line.strip_suffix(" configured")).collect();
     assert_eq!(patched, ALWAYS_PATCHED.map(|name| name.replace("TEAM", team)));
     assert_eq!(again.matches(" unchanged\n").count() + patched.len(), OBJECTS);
-    Cluster::of(kubectl, &text).await.is_as(&before);
+    Cluster::of(kubectl, &text).await.assert_unchanged_since(&before);
     kubectl.run_with("diff -f -", &text).await.is("");
 
     // Another manager adds a label. A newer version keeps it, and removes the fields that it no longer
@@ -47,13 +47,15 @@ async fn apply_both_versions(kubectl: &Kubectl<'_>, team: &str) {
     let differs = kubectl.run_with("diff -f -", &text).await;
     assert_eq!(differs.ended.code, Some(1), "{differs:?}");
     assert!(differs.ended.stdout.contains("-  only-in-1.0.0: removed later\n"), "{differs:?}");
+
     assert_eq!(apply(&text).await.matches(" configured\n").count(), OBJECTS);
     let newer = Cluster::of(kubectl, &text).await;
-    newer.all_have("theirs", "kept");
-    newer.has_nothing_of_the_first_version();
-    newer.is_managed_by(&["kubectl-client-side-apply", "others"]);
-    newer.says_who_owns_what();
+    newer.assert_label("theirs", "kept");
+    newer.assert_first_version_is_gone();
+    newer.assert_managers(&["kubectl-client-side-apply", "others"]);
+    newer.assert_managed_fields_exist();
     kubectl.run_with("diff -f -", &text).await.is("");
+
     migrate_to_server_side_apply(kubectl, team).await;
 }
 
@@ -79,26 +81,31 @@ async fn migrate_to_server_side_apply(kubectl: &Kubectl<'_>, team: &str) {
     let rejected = kubectl.run_with("apply --server-side -f -", &newer(team)).await;
     let conflicts = rejected.ended.stderr.lines().filter_map(conflict);
     assert_eq!(conflicts.collect::<Vec<_>>(), CONFLICTS.map(|path| path.replace("TEAM", team)));
+
     let apply = async |manifests: &str| {
         let result = kubectl.run_with("apply --server-side --force-conflicts -f -", manifests).await;
         assert_eq!(result.good().matches(" serverside-applied\n").count(), OBJECTS);
         Cluster::of(kubectl, manifests).await
     };
+
     let once = apply(&newer(team)).await;
-    once.is_managed_by(&["kubectl*", "kubectl-last-applied*", "others"]);
-    once.says_who_owns_what();
-    apply(&newer(team)).await.is_as(&once);
+    once.assert_managers(&["kubectl*", "kubectl-last-applied*", "others"]);
+    once.assert_managed_fields_exist();
+    apply(&newer(team)).await.assert_unchanged_since(&once);
+
     let back = apply(&team::first(team)).await;
-    back.all_have("theirs", "kept");
+    back.assert_label("theirs", "kept");
     let forth = apply(&newer(team)).await;
-    forth.has_nothing_of_the_first_version();
-    forth.all_have("theirs", "kept");
-    forth.says_who_owns_what();
+    forth.assert_first_version_is_gone();
+    forth.assert_label("theirs", "kept");
+    forth.assert_managed_fields_exist();
 }
 
 /// Path of the conflicting field in a line that kubectl printed.
 fn conflict(line: &str) -> Option<String> {
-    let with_one = line.strip_prefix("Apply failed with 1 conflict: ");
-    let path = with_one.and_then(|rest| rest.rsplit_once(": ").map(|(_, path)| path));
-    path.or(line.strip_prefix("- ")).map(str::to_owned)
+    let path = match line.strip_prefix("Apply failed with 1 conflict: ") {
+        Some(conflict) => conflict.rsplit_once(": ")?.1,
+        None => line.strip_prefix("- ")?,
+    };
+    Some(path.to_owned())
 }

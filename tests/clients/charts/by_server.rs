@@ -1,10 +1,9 @@
 //! Server-side `kubectl apply`.
 
 use super::cluster::Cluster;
-use super::kubectl_here;
 use super::team::{self, OBJECTS, first, newer};
 use futures_util::future::join_all;
-use pintle_tests::Kubectl;
+use pintle_tests::{Kubectl, kubectl_here};
 
 #[tokio::test]
 async fn server_side_apply_is_idempotent_and_reports_conflicts() {
@@ -19,12 +18,14 @@ async fn apply_both_versions(kubectl: &Kubectl<'_>, team: &str) {
         assert_eq!(result.good().matches(" serverside-applied").count(), OBJECTS);
         Cluster::of(kubectl, manifests).await
     };
+
     let text = first(team);
     let before = apply("", &text).await;
-    before.is_managed_by(&["kubectl*"]);
-    before.says_who_owns_what();
-    apply("", &text).await.is_as(&before);
-    apply("--dry-run=server", &newer(team)).await.is_as(&before);
+    before.assert_managers(&["kubectl*"]);
+    before.assert_managed_fields_exist();
+
+    apply("", &text).await.assert_unchanged_since(&before);
+    apply("--dry-run=server", &newer(team)).await.assert_unchanged_since(&before);
     kubectl.run_with("diff --server-side -f -", &text).await.is("");
 
     // Another manager changes a label of the chart: applying the chart conflicts until it is forced.
@@ -35,18 +36,18 @@ async fn apply_both_versions(kubectl: &Kubectl<'_>, team: &str) {
         r#"Apply failed with 1 conflict: conflict with "others" using v1: .metadata.labels.helm.sh/chart"#,
     );
     assert_eq!(rejected.ended.stderr.matches("Apply failed with 1 conflict: ").count(), OBJECTS);
-    Cluster::of(kubectl, &text).await.all_have("helm.sh/chart", "other");
+    Cluster::of(kubectl, &text).await.assert_label("helm.sh/chart", "other");
 
     let text = newer(team);
     let newer = apply("--force-conflicts", &text).await;
-    newer.all_have("theirs", "kept");
-    newer.has_nothing_of_the_first_version();
-    newer.is_managed_by(&["kubectl*", "others"]);
-    newer.says_who_owns_what();
-    apply("", &text).await.is_as(&newer);
+    newer.assert_label("theirs", "kept");
+    newer.assert_first_version_is_gone();
+    newer.assert_managers(&["kubectl*", "others"]);
+    newer.assert_managed_fields_exist();
+    apply("", &text).await.assert_unchanged_since(&newer);
 
     // Two managers that apply the same values share the fields.
     let shared = apply("--field-manager=copy --force-conflicts", &text).await;
-    shared.is_managed_by(&["copy*", "kubectl*", "others"]);
-    shared.says_who_owns_what();
+    shared.assert_managers(&["copy*", "kubectl*", "others"]);
+    shared.assert_managed_fields_exist();
 }

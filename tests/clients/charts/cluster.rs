@@ -24,8 +24,7 @@ impl Cluster {
         eventually!({
             let cluster = Cluster::read(kubectl, manifests).await;
             let flow_schema = cluster.objects.iter().find(|object| object.kind() == "FlowSchema").unwrap();
-            let conditions = flow_schema["status"]["conditions"].as_list();
-            let dangling = conditions.and_then(|conditions| conditions.first());
+            let dangling = flow_schema.items_at(&["status", "conditions"]).first();
             if dangling.is_some_and(|condition| condition.text_at(&["reason"]) == "Found") {
                 return Ok(cluster);
             }
@@ -37,14 +36,14 @@ impl Cluster {
     async fn read(kubectl: &Kubectl<'_>, manifests: &str) -> Cluster {
         let result = kubectl.run_with("get -f - -o json --show-managed-fields", manifests).await;
         let list = parse(result.good().as_bytes()).unwrap();
-        let objects = list.get("items").and_then(Value::as_list).unwrap().to_vec();
+        let objects = list.items_at(&["items"]).to_vec();
         assert_eq!(objects.len(), team::OBJECTS);
         Cluster { objects }
     }
 
     /// Asserts that nothing was written since `before`: even the resourceVersions are equal.
     #[track_caller]
-    pub(crate) fn is_as(&self, before: &Cluster) {
+    pub(crate) fn assert_unchanged_since(&self, before: &Cluster) {
         for (now, before) in self.objects.iter().zip(&before.objects) {
             assert_eq!(now, before, "{} {}", now.kind(), now.name());
         }
@@ -52,7 +51,7 @@ impl Cluster {
 
     /// Asserts that every object has this label.
     #[track_caller]
-    pub(crate) fn all_have(&self, label: &str, value: &str) {
+    pub(crate) fn assert_label(&self, label: &str, value: &str) {
         for object in &self.objects {
             let found = object.text_at(&["metadata", "labels", label]);
             assert_eq!(found, value, "{label} of {} {}", object.kind(), object.name());
@@ -61,7 +60,7 @@ impl Cluster {
 
     /// Asserts that the fields of the first version alone are removed.
     #[track_caller]
-    pub(crate) fn has_nothing_of_the_first_version(&self) {
+    pub(crate) fn assert_first_version_is_gone(&self) {
         for object in &self.objects {
             let mut bare = object.clone();
             // Client-side apply keeps the last applied configuration in this annotation.
@@ -75,26 +74,26 @@ impl Cluster {
 
     /// Asserts that every object has exactly these field managers; a `*` marks those that apply.
     #[track_caller]
-    pub(crate) fn is_managed_by(&self, wanted: &[&str]) {
+    pub(crate) fn assert_managers(&self, expected: &[&str]) {
         for object in &self.objects {
-            let mut found: Vec<String> = ManagedFields::of(object)
-                .0
-                .keys()
+            let managed_fields = ManagedFields::of(object);
+            let managers = managed_fields.0.keys();
+            let mut found: Vec<String> = managers
                 .map(|manager| format!("{}{}", manager.name, if manager.applies { "*" } else { "" }))
                 .collect();
             found.sort();
 
-            let mut wanted = wanted.to_vec();
+            let mut expected = expected.to_vec();
             if object.kind() == "FlowSchema" {
-                wanted.insert(0, FLOW_SCHEMA_STATUS_MANAGER);
+                expected.insert(0, FLOW_SCHEMA_STATUS_MANAGER);
             }
-            assert_eq!(found, wanted, "{} {}", object.kind(), object.name());
+            assert_eq!(found, expected, "{} {}", object.kind(), object.name());
         }
     }
 
     /// Asserts that all managed fields exist, except those with empty values.
     #[track_caller]
-    pub(crate) fn says_who_owns_what(&self) {
+    pub(crate) fn assert_managed_fields_exist(&self) {
         let mut absent = Vec::new();
         for object in &self.objects {
             let kind = object.group_version_kind().unwrap();
@@ -102,6 +101,7 @@ impl Cluster {
             let found = owned_but_absent(schema, object).into_iter();
             absent.extend(found.map(|text| format!("{} {}: {text}", object.kind(), object.name())));
         }
+
         // Applied as `false`, which Go omits.
         absent.retain(|text| !text.contains(".globalDefault,"));
         assert!(absent.is_empty(), "{}", absent.join("\n"));

@@ -6,5 +6,3 @@ mod by_hand;
 mod by_server;
 mod cluster;
 mod team;
-
-use pintle_tests::kubectl_here;

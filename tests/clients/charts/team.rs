@@ -28,12 +28,9 @@ pub(crate) fn first(team: &str) -> String {
 
 /// Manifests of a team in their newer version: other images, and some lines removed.
 pub(crate) fn newer(team: &str) -> String {
-    let kept: Vec<String> = first(team)
-        .lines()
-        .filter(|line| !line.contains(REMOVED))
-        .map(|line| line.replace("1.0.0", "1.1.0"))
-        .collect();
-    kept.join("\n") + "\n"
+    let first = first(team);
+    let kept = first.lines().filter(|line| !line.contains(REMOVED));
+    kept.map(|line| line.replace("1.0.0", "1.1.0") + "\n").collect()
 }
 
 #[test]

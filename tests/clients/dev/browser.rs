@@ -1,9 +1,4 @@
 //! Headless Chromium, driven through its DevTools protocol.
-#![allow(
-    clippy::disallowed_types,
-    clippy::disallowed_methods,
-    reason = "the protocol has messages of many shapes"
-)]
 
 use futures_util::{SinkExt, StreamExt};
 use pintle_testkit::eventually;
@@ -33,6 +28,7 @@ impl Browser {
             pintle_tests::skip(format_args!("install {PROGRAM}"));
             return None;
         }
+
         let profile = Directory::new();
         let mut command = Command::new(PROGRAM);
         command.args([
@@ -51,6 +47,7 @@ impl Browser {
         ]);
         command.arg("--remote-debugging-port=0").arg(format!("--user-data-dir={}", profile.path().display()));
         let process = command.stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true).spawn().unwrap();
+
         let port_file = profile.path().join("DevToolsActivePort");
         let written = eventually!(
             std::fs::read_to_string(&port_file).ok().filter(|text| text.contains("/devtools/")),
@@ -61,6 +58,7 @@ impl Browser {
         let stream = TcpStream::connect(format!("127.0.0.1:{port}")).await.unwrap();
         let (socket, _) =
             tokio_tungstenite::client_async(format!("ws://127.0.0.1:{port}{path}"), stream).await.unwrap();
+
         let mut browser = Browser {
             socket,
             session: Json::Null,
@@ -68,11 +66,11 @@ impl Browser {
             _process: process,
             _profile: profile,
         };
+
         let target = browser.call("Target.createTarget", json!({"url": url})).await;
-        browser.session = browser
-            .call("Target.attachToTarget", json!({"targetId": target["targetId"], "flatten": true}))
-            .await["sessionId"]
-            .take();
+        let attach = json!({"targetId": target["targetId"], "flatten": true});
+        let mut attached = browser.call("Target.attachToTarget", attach).await;
+        browser.session = attached["sessionId"].take();
         browser.call("Runtime.enable", json!({})).await;
         Some(browser)
     }
@@ -104,7 +102,8 @@ impl Browser {
 
     /// Presses a key that has a name, with its code.
     pub(crate) async fn press(&mut self, (name, code): (&str, u8)) {
-        self.key(json!({"key": name, "code": name, "windowsVirtualKeyCode": code, "text": if name == "Enter" { "\r" } else { "" }})).await;
+        let text = if name == "Enter" { "\r" } else { "" };
+        self.key(json!({"key": name, "code": name, "windowsVirtualKeyCode": code, "text": text})).await;
     }
 
     /// Saves a picture of the page in the directory `$PINTLE_SCREENSHOTS`, if that is set.
@@ -117,7 +116,8 @@ impl Browser {
     }
 
     pub(crate) async fn evaluate(&mut self, expression: &str) -> Json {
-        self.call("Runtime.evaluate", json!({"expression": expression, "returnByValue": true})).await["result"]["value"].take()
+        let parameters = json!({"expression": expression, "returnByValue": true});
+        self.call("Runtime.evaluate", parameters).await["result"]["value"].take()
     }
 
     async fn key(&mut self, mut event: Json) {
@@ -134,11 +134,13 @@ impl Browser {
             call["sessionId"] = self.session.clone();
         }
         self.socket.send(call.to_string().into()).await.unwrap();
+
         loop {
-            let mut message: Json =
-                serde_json::from_slice(&self.socket.next().await.unwrap().unwrap().into_data()).unwrap();
-            self.exceptions
-                .extend((message["method"] == "Runtime.exceptionThrown").then(|| message.to_string()));
+            let data = self.socket.next().await.unwrap().unwrap().into_data();
+            let mut message: Json = serde_json::from_slice(&data).unwrap();
+            if message["method"] == "Runtime.exceptionThrown" {
+                self.exceptions.push(message.to_string());
+            }
             if message["id"] == 1 {
                 return message["result"].take();
             }

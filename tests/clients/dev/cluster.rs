@@ -44,12 +44,14 @@ impl Cluster {
         let pids = BTreeMap::new();
         let addresses = BTreeMap::new();
         let mut cluster = Cluster { parent, directory: Arc::clone(directory), pids, addresses };
+
         assert_eq!(cluster.line("export"), format!("export KUBECONFIG={}", cluster.kubeconfig().display()));
         cluster.line("  NAME ");
         while let Some((name, pid, address)) = row(&cluster.line("")) {
             cluster.pids.insert(name.clone(), pid);
             cluster.addresses.insert(name, address);
         }
+
         assert_eq!(cluster.pids.len(), processes, "{:?}", cluster.pids);
         cluster.line("Objects are stored in");
         cluster
@@ -78,11 +80,8 @@ impl Cluster {
     pub(crate) fn kill(&mut self, name: &str) {
         let pid = self.pids[name];
         signal(pid, "KILL");
-        let ended = self.line(name);
-        assert_eq!(
-            ended,
-            format!("{name} (PID {pid}) ended: signal: 9 (SIGKILL); it will be restarted in 3.0 s")
-        );
+        let report = format!("{name} (PID {pid}) ended: signal: 9 (SIGKILL); it will be restarted in 3.0 s");
+        assert_eq!(self.line(name), report);
     }
 
     /// Waits until a killed process is restarted and ready.
@@ -123,12 +122,12 @@ pub(crate) async fn until_good(kubectl: &Kubectl<'_>, line: &str) -> KubectlOutp
 /// Waits until all these processes have ended.
 pub(crate) async fn until_gone(pids: &[u32]) {
     for pid in pids {
-        eventually!(!is_there(*pid), "process {pid} is still running").await;
+        eventually!(!is_running(*pid), "process {pid} is still running").await;
     }
 }
 
 /// Whether a process runs; zombies don't.
-pub(crate) fn is_there(pid: u32) -> bool {
+pub(crate) fn is_running(pid: u32) -> bool {
     // Small Linux systems lack `ps`.
     if cfg!(target_os = "linux") {
         let status = std::fs::read_to_string(format!("/proc/{pid}/status"));

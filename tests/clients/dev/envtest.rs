@@ -18,6 +18,7 @@ async fn both_programs_get_healthy_with_the_flags_of_envtest() {
         command.args(flags.split_whitespace());
         Process::spawn(command, assets.path().join(format!("{name}.log")))
     };
+
     // envtest passes a flag if the help text has it.
     for (name, flag, is_listed) in
         [("etcd", "--unsafe-no-fsync", true), ("kube-apiserver", "--insecure-port", false)]
@@ -25,11 +26,8 @@ async fn both_programs_get_healthy_with_the_flags_of_envtest() {
         std::os::unix::fs::symlink(pintle(), assets.path().join(name)).unwrap();
         let mut help = tokio::process::Command::new(assets.path().join(name));
         help.arg("--help");
-        assert_eq!(
-            good(program::run(help, "", Duration::from_secs(60)).await).contains(flag),
-            is_listed,
-            "{flag}"
-        );
+        let help = good(program::run(help, "", Duration::from_secs(60)).await);
+        assert_eq!(help.contains(flag), is_listed, "{flag}");
     }
 
     let ports = Plan::new(1, "envtest");
@@ -57,6 +55,7 @@ async fn both_programs_get_healthy_with_the_flags_of_envtest() {
              --service-account-signing-key-file={directory}/sa-signer.key --service-cluster-ip-range=10.0.0.0/24"
         ),
     );
+
     let trusted = certificates.path().join("ca.crt");
     eventually!({
         let connected = Connection::to(address.parse().unwrap(), &trusted, Protocol::H1).await;
@@ -64,6 +63,7 @@ async fn both_programs_get_healthy_with_the_flags_of_envtest() {
         connection.get("/healthz", &[]).await.status == 200
     })
     .await;
+
     apiserver.stop().await;
     etcd.stop().await;
 }

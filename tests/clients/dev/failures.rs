@@ -9,8 +9,10 @@ async fn cluster_survives_the_loss_of_any_single_process() {
     if !Kubectl::is_here().await {
         return;
     }
+
     let mut cluster = Cluster::start(&Arc::new(Directory::new()));
     let kubectl = cluster.kubectl();
+
     // A write through one API server can be read through the other at once.
     kubectl.run("create configmap before --from-literal=a=1").await.good();
     kubectl.run("--context=apiserver-2 get configmap before").await.good();
@@ -31,6 +33,7 @@ async fn cluster_survives_the_loss_of_any_single_process() {
     kubectl.run("--context=apiserver-2 create configmap without-apiserver-1").await.good();
     while watch.line().await != "configmap/without-apiserver-1" {}
     cluster.until_back("apiserver-1");
+
     let names = kubectl.run("get configmaps --output=name").await;
     for name in
         ["before", "without-storage-1", "without-storage-2", "without-storage-3", "without-apiserver-1"]

@@ -27,16 +27,17 @@ async fn loaded_objects_stay_until_a_reset_with_valid_flags() {
     input.write("all.yaml", MANIFESTS);
     input.write("README.md", "not: [a manifest");
     let load = format!("--load={}", input.path().display());
+
     for _ in 0..2 {
         let server = Server::start_with(Arc::clone(&directory), &[&load]);
-        assert_eq!(
-            [status(&server, FOO).await, status(&server, "/api/v1/namespaces/shop/pods/web").await],
-            [200; 2]
-        );
+        assert_eq!(status(&server, FOO).await, 200);
+        assert_eq!(status(&server, "/api/v1/namespaces/shop/pods/web").await, 200);
         server.stop().await;
     }
+
     fails(&run(&directory, &["--reset", "--load=missing"]).await, "missing: No such file");
     fails(&run(&directory, &["--reset", "--", "--authorization-mode=Any"]).await, "is not a valid mode");
+
     for (flags, expected) in [(&[][..], 200), (&["--reset"], 404)] {
         let server = Server::start_with(Arc::clone(&directory), flags);
         assert_eq!(status(&server, FOO).await, expected);
@@ -48,7 +49,10 @@ async fn loaded_objects_stay_until_a_reset_with_valid_flags() {
 #[tokio::test]
 async fn manifest_that_the_server_rejects_ends_the_start_with_its_place() {
     let directory = Directory::new();
-    let file = directory.write("a.yaml", "---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: A}}\n---\n{apiVersion: a.io/v1, kind: A, metadata: {name: a}}");
+    let manifests = "---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: A}}\n\
+                     ---\n{apiVersion: a.io/v1, kind: A, metadata: {name: a}}";
+    let file = directory.write("a.yaml", manifests);
+
     let ended = run(&directory, &["--in-memory", &format!("--load={}", file.display())]).await;
     fails(&ended, r#"a.yaml:1: ConfigMap "A": ConfigMap "A" is invalid"#);
     fails(&ended, r#"a.yaml:3: A "a": a.io/v1 has no such kind"#);
@@ -59,17 +63,14 @@ async fn kubeconfig_flag_replaces_only_its_own_file() {
     let directory = Arc::new(Directory::new());
     let home = Directory::new();
     let foreign = home.write("config", "kind: Config\n");
-    fails(
-        &run(&directory, &[&format!("--kubeconfig={}", foreign.display())]).await,
-        "was not written by `pintle dev`",
-    );
+    let ended = run(&directory, &[&format!("--kubeconfig={}", foreign.display())]).await;
+    fails(&ended, "was not written by `pintle dev`");
     assert_eq!(std::fs::read_to_string(foreign).unwrap(), "kind: Config\n");
+
     let own = home.path().join("new/config");
+    let kubeconfig = format!("--kubeconfig={}", own.display());
     for _ in 0..2 {
-        let server = Server::start_with(
-            Arc::clone(&directory),
-            &["--in-memory", &format!("--kubeconfig={}", own.display())],
-        );
+        let server = Server::start_with(Arc::clone(&directory), &["--in-memory", &kubeconfig]);
         assert!(std::fs::read_to_string(&own).unwrap().contains(&server.address.to_string()));
         server.stop().await;
     }

@@ -156,13 +156,10 @@ async fn objects_arrive_unchanged_from_the_agent_pintle_and_warnings_are_shown()
     let _server = start(&project, dev(&project, &["--audit", "--load", "text.yaml,old.yaml"])).await;
 
     let kubectl = Kubectl::with_config(&project.path().join(".pintle/kubeconfig"));
-    assert_eq!(
-        kubectl.run("get configmap text --output=jsonpath={.data.text}").await.good(),
-        "a\u{85}b\u{7f}"
-    );
+    kubectl.run("get configmap text --output=jsonpath={.data.text}").await.is("a\u{85}b\u{7f}");
     let managers =
         "get clusterrolebinding pintle-dev:viewer --output=jsonpath={.metadata.managedFields[*].manager}";
-    assert_eq!(kubectl.run(managers).await.good(), "pintle-dev");
+    kubectl.run(managers).await.is("pintle-dev");
 
     let log = log(&project);
     assert!(log.contains(r#"warning: old.yaml:1: Endpoints "old": v1 Endpoints is deprecated"#), "{log}");

@@ -1,6 +1,6 @@
 //! Shutdown of a cluster, and restart on its data.
 
-use super::cluster::{Cluster, command, is_there, until_gone};
+use super::cluster::{Cluster, command, is_running, until_gone};
 use pintle_tests::{Directory, Kubectl, pintle};
 use std::process::Command;
 use std::sync::Arc;
@@ -10,11 +10,13 @@ async fn processes_exit_with_the_parent_and_a_restart_has_all_data() {
     if !Kubectl::is_here().await {
         return;
     }
+
     let directory = Arc::new(Directory::new());
     let cluster = Cluster::start(&directory);
     let children = cluster.children();
     let addresses = cluster.addresses.clone();
     cluster.kubectl().run("create configmap first --from-literal=a=1").await.good();
+
     // A killed parent can't stop its children; they exit by themselves.
     cluster.kill_parent();
     // The next start waits for the processes that are still exiting.
@@ -28,16 +30,14 @@ async fn processes_exit_with_the_parent_and_a_restart_has_all_data() {
     // With a graceful stop, all processes end before the parent.
     let children = cluster.children();
     assert!(cluster.stop().success());
-    assert!(!children.iter().any(|pid| is_there(*pid)), "{children:?}");
+    assert!(!children.iter().any(|pid| is_running(*pid)), "{children:?}");
 
     // A flag can't change the number of members.
     let other = command(&directory, "5").output().unwrap();
     assert_eq!(other.status.code(), Some(1));
     let stderr = String::from_utf8(other.stderr).unwrap();
-    assert!(
-        stderr.contains("holds a cluster of 3 storage members, not 5\nhelp: start it with --nodes 3"),
-        "{stderr}"
-    );
+    let error = "holds a cluster of 3 storage members, not 5\nhelp: start it with --nodes 3";
+    assert!(stderr.contains(error), "{stderr}");
 
     let cluster = Cluster::start(&directory);
     cluster.kubectl().run("get configmap second").await.good();
@@ -48,17 +48,16 @@ async fn second_storage_takes_over_the_leases_of_an_earlier_start() {
     if !Kubectl::is_here().await {
         return;
     }
+
     let directory = Arc::new(Directory::new());
     let start = |flags: &[&str], processes| {
         let mut command = Command::new(pintle());
-        command
-            .args(["dev", "--nodes=1", "--port=0", "--no-controllers", "--data-dir"])
-            .arg(directory.path())
-            .args(flags);
+        command.args(["dev", "--nodes=1", "--port=0", "--no-controllers"]).args(flags);
+        command.arg("--data-dir").arg(directory.path());
         Cluster::start_by(command, &directory, processes)
     };
-    let lease = directory
-        .write("lease.yaml", "apiVersion: coordination.k8s.io/v1\nkind: Lease\nmetadata: {name: l}\n");
+    let manifest = "apiVersion: coordination.k8s.io/v1\nkind: Lease\nmetadata: {name: l}\n";
+    let lease = directory.write("lease.yaml", manifest);
 
     let cluster = start(&[&format!("--load={}", lease.display())], 2);
     assert!(cluster.stop().success());

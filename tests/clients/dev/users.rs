@@ -18,19 +18,20 @@ async fn developer_edits_and_viewer_reads() {
     if !Kubectl::is_here().await {
         return;
     }
+
     let server = Server::start();
     let developer = user(&server, "developer");
     let viewer = user(&server, "viewer");
+
     // The rules of both roles are collected after the start.
     until_good(&developer, "create configmap menu --from-literal=soup=leek").await;
     until_good(&viewer, "get configmap menu").await;
+
     let forbidden = |user: &str, action: &str| format!("User \"{user}\" cannot {action}");
     viewer.run("delete configmap menu").await.fails(&forbidden("viewer", "delete resource \"configmaps\""));
     viewer.run("get secrets").await.fails(&forbidden("viewer", "list resource \"secrets\""));
-    developer
-        .run("create clusterrole all --verb=* --resource=*")
-        .await
-        .fails(&forbidden("developer", "create resource \"clusterroles\""));
+    let created = developer.run("create clusterrole all --verb=* --resource=*").await;
+    created.fails(&forbidden("developer", "create resource \"clusterroles\""));
     server.stop().await;
 }
 
@@ -39,14 +40,17 @@ async fn old_data_directories_get_what_is_missing() {
     if !Kubectl::is_here().await {
         return;
     }
+
     let server = Server::start();
     let admin = Kubectl::of(&server);
     admin.run(TRUST).await.prints(&["requestheader-client-ca-file", r#"[\"X-Remote-User\"]"#]);
+
     // As earlier versions left them.
     let patch = r#"{"data":{"requestheader-client-ca-file":null,"requestheader-username-headers":null}}"#;
     let object = ["--namespace=kube-system", "patch", "configmap", "extension-apiserver-authentication"];
     admin.words(&[&object[..], &["--patch", patch]].concat(), "").await.good();
     admin.run("delete clusterrolebinding pintle-dev:viewer").await.good();
+
     let front_proxy = server.pki("front-proxy");
     let viewer = server.pki("viewer.crt");
     let directory = server.kill();

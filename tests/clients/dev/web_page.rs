@@ -2,6 +2,7 @@
 
 use super::browser::Browser;
 use pintle_tests::{Cluster, Directory, Protocol, Reply, Server, Who, request};
+use serde_json::json;
 use std::sync::Arc;
 
 const TAB: (&str, u8) = ("Tab", 9);
@@ -47,11 +48,10 @@ async fn send(server: &Server, method: &str, path: &str, body: &str) -> Reply {
 async fn only_the_files_of_a_development_server_are_public_and_its_token_only_lists() {
     let server = Server::start();
     let cluster = Cluster::start().await;
-    let token = format!(
-        "Bearer {}",
-        std::fs::read_to_string(server.pki("ui-token.csv")).unwrap().split(',').next().unwrap()
-    );
+    let token_file = std::fs::read_to_string(server.pki("ui-token.csv")).unwrap();
+    let token = format!("Bearer {}", token_file.split(',').next().unwrap());
     let as_page = [("authorization", token.as_str())];
+
     for (headers, path, status) in [
         (&[][..], "/ui", 200),
         (&[], "/ui/state", 403),
@@ -61,12 +61,10 @@ async fn only_the_files_of_a_development_server_are_public_and_its_token_only_li
         (&as_page, CONFIG_MAPS, 200),
         (&as_page, "/api/v1/nodes/a/proxy/", 403),
     ] {
-        assert_eq!(
-            server.connect(Who::Nobody, Protocol::H1).await.get(path, headers).await.status,
-            status,
-            "{path}"
-        );
+        let mut connection = server.connect(Who::Nobody, Protocol::H1).await;
+        assert_eq!(connection.get(path, headers).await.status, status, "{path}");
     }
+
     assert_eq!(cluster.server.connect(Protocol::H1).await.get("/ui", &[]).await.status, 403);
     assert_eq!(cluster.server.get("/ui").await.status, 200);
 }
@@ -99,10 +97,9 @@ async fn queries_are_only_in_traces_and_without_secrets() {
 async fn page_works_with_the_keyboard_and_shows_markup_as_text() {
     let directory = Arc::new(Directory::new());
     let server = Server::start_with(Arc::clone(&directory), &[]);
-    let Some(mut browser) = Browser::open(&format!("file://{}/ui.html", directory.path().display())).await
-    else {
-        return;
-    };
+    let url = format!("file://{}/ui.html", directory.path().display());
+    let Some(mut browser) = Browser::open(&url).await else { return };
+
     browser.until(&shows("objects", "kube-system")).await;
     browser.until("!location.href.includes('token')").await;
     browser.resize(1366, 768).await;
@@ -121,9 +118,9 @@ async fn page_works_with_the_keyboard_and_shows_markup_as_text() {
     restarts_have_an_age(&mut browser, &server).await;
     server_that_hangs_is_reported(&mut browser).await;
 
-    browser
-        .until("performance.getEntriesByType('resource').every(({name}) => name.startsWith(location.origin))")
-        .await;
+    let loads_only_own_files =
+        "performance.getEntriesByType('resource').every(({name}) => name.startsWith(location.origin))";
+    browser.until(loads_only_own_files).await;
     assert_eq!(browser.exceptions, [""; 0]);
 }
 
@@ -133,7 +130,7 @@ async fn object_is_chosen_with_the_keyboard(browser: &mut Browser, server: &Serv
     browser.press(ENTER).await;
     browser.until(&shows("objects", "default/kube-root-ca.crt")).await;
 
-    let menu = format!(r#"{{"metadata":{{"name":"menu"}},"data":{{"soup":"leek","markup":"{MARKUP}"}}}}"#);
+    let menu = json!({"metadata": {"name": "menu"}, "data": {"soup": "leek", "markup": MARKUP}}).to_string();
     let path = format!("{CONFIG_MAPS}?fieldManager=cook");
     assert_eq!(send(server, "POST", &path, &menu).await.status, 201);
     browser.until(&shows("events", "ADDED\tdefault/menu")).await;
@@ -193,9 +190,8 @@ async fn ages_advance(browser: &mut Browser) {
 
 async fn namespace_filters_the_list(browser: &mut Browser) {
     let filter = "document.getElementById('namespace')";
-    browser
-        .evaluate(&format!("{filter}.value = 'kube-public'; {filter}.dispatchEvent(new Event('change'))"))
-        .await;
+    let choose = format!("{filter}.value = 'kube-public'; {filter}.dispatchEvent(new Event('change'))");
+    browser.evaluate(&choose).await;
 
     browser.until(&format!("!{}", shows("objects", "default/"))).await;
     browser.until(&shows("objects", "kube-public/kube-root-ca.crt")).await;
@@ -270,7 +266,8 @@ async fn top_has_clients_and_storage(browser: &mut Browser, server: &Server) {
 }
 
 async fn nothing_is_cut_off(browser: &mut Browser, server: &Server) {
-    let object = format!(r#"{{"apiVersion":"v1","kind":"ConfigMap","metadata":{{"name":"{LONG_NAME}"}}}}"#);
+    let object =
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": LONG_NAME}}).to_string();
     let path = format!("{CONFIG_MAPS}/{LONG_NAME}?fieldManager={LONG_NAME}");
     assert_eq!(send(server, "PATCH", &path, &object).await.status, 201);
 
@@ -293,9 +290,8 @@ async fn nothing_is_cut_off(browser: &mut Browser, server: &Server) {
 }
 
 async fn link_reveals_its_row_and_reaches_no_subresource(browser: &mut Browser) {
-    browser
-        .evaluate("location.hash = 'objects?resource=clusterroles.rbac.authorization.k8s.io&object=view'")
-        .await;
+    let link = "objects?resource=clusterroles.rbac.authorization.k8s.io&object=view";
+    browser.evaluate(&format!("location.hash = '{link}'")).await;
     browser.until(&shows("object-title", "ClusterRole view")).await;
     browser.until("document.getElementById('objects-region').scrollTop > 0").await;
 
@@ -306,14 +302,29 @@ async fn link_reveals_its_row_and_reaches_no_subresource(browser: &mut Browser) 
 async fn table_follows_its_crd(browser: &mut Browser, server: &Server) {
     let path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/soups.example.com";
     let apply = format!("{path}?fieldManager=cook");
-    let crd = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, \
-        metadata: {name: soups.example.com}, \
-        spec: {group: example.com, scope: Cluster, names: {plural: soups, kind: Soup}, versions: [VERSIONS]}}";
-    let version = "schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}, \
-        additionalPrinterColumns: [{name: Name, type: string, jsonPath: .title}, \
-        {name: Peas, type: integer, jsonPath: .peas}]";
-    let first = format!("{{name: v1, served: true, storage: true, {version}}}");
-    assert_eq!(send(server, "PATCH", &apply, &crd.replace("VERSIONS", &first)).await.status, 201);
+    let crd = |versions: &[serde_json::Value]| {
+        let crd = json!({
+            "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+            "metadata": {"name": "soups.example.com"},
+            "spec": {
+                "group": "example.com", "scope": "Cluster", "names": {"plural": "soups", "kind": "Soup"},
+                "versions": versions,
+            },
+        });
+        crd.to_string()
+    };
+    let version = |name: &str, served: bool| {
+        json!({
+            "name": name, "served": served, "storage": name == "v1",
+            "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}},
+            "additionalPrinterColumns": [
+                {"name": "Name", "type": "string", "jsonPath": ".title"},
+                {"name": "Peas", "type": "integer", "jsonPath": ".peas"},
+            ],
+        })
+    };
+
+    assert_eq!(send(server, "PATCH", &apply, &crd(&[version("v1", true)])).await.status, 201);
     browser.evaluate("location.hash = 'objects?resource=soups.example.com'").await;
     browser.until(&shows("objects-note", "No objects")).await;
 
@@ -326,10 +337,8 @@ async fn table_follows_its_crd(browser: &mut Browser, server: &Server) {
     browser.press(DOWN).await;
     browser.until(&shows("object", r#"note: "a\u202eb""#)).await;
 
-    let second = format!(
-        "{{name: v1, served: false, storage: true, {version}}}, {{name: v2, served: true, storage: false, {version}}}"
-    );
-    assert_eq!(send(server, "PATCH", &apply, &crd.replace("VERSIONS", &second)).await.status, 200);
+    let only_v2 = crd(&[version("v1", false), version("v2", true)]);
+    assert_eq!(send(server, "PATCH", &apply, &only_v2).await.status, 200);
     browser.until(&shows("object", "apiVersion: example.com/v2")).await;
 
     assert_eq!(send(server, "DELETE", path, "").await.status, 200);

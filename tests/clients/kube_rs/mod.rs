@@ -1,16 +1,11 @@
 //! kube-rs, the Rust client: typed objects, typed errors, watches that resume, and an operator.
-#![allow(
-    clippy::disallowed_methods,
-    clippy::disallowed_types,
-    reason = "kube-rs takes patches as values of serde_json"
-)]
 
 mod objects;
 mod operator;
 mod watches;
 
 use k8s_openapi::api::core::v1::ConfigMap;
-use kube::api::ObjectMeta;
+use kube::api::{ObjectMeta, PostParams};
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::core::Status;
 use kube::{Api, Client, Config};
@@ -34,6 +29,11 @@ fn config_map(name: &str, data: &[(&str, &str)]) -> ConfigMap {
         data: Some(data.collect()),
         ..ConfigMap::default()
     }
+}
+
+/// Creates an empty ConfigMap.
+async fn create(api: &Api<ConfigMap>, name: &str) -> kube::Result<ConfigMap> {
+    api.create(&PostParams::default(), &config_map(name, &[])).await
 }
 
 /// `Status` of a failed request.

@@ -1,9 +1,9 @@
 //! Watches: from a resource version, resumed, with a selector, and through the watcher of kube's runtime.
 
-use super::{config_map, config_maps};
+use super::{config_maps, create};
 use futures_util::{Stream, StreamExt, pin_mut};
 use k8s_openapi::api::core::v1::ConfigMap;
-use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams, WatchEvent, WatchParams};
+use kube::api::{DeleteParams, ListParams, Patch, PatchParams, WatchEvent, WatchParams};
 use kube::runtime::watcher::{self, watcher};
 use pintle_tests::Server;
 use serde_json::json;
@@ -41,15 +41,18 @@ async fn resumed_watch_neither_repeats_nor_skips_events() {
     let from = api.list(&ListParams::default()).await.unwrap().metadata.resource_version.unwrap();
     let events = api.watch(&WatchParams::default(), &from).await.unwrap();
     pin_mut!(events);
-    api.create(&PostParams::default(), &config_map("a", &[])).await.unwrap();
+
+    create(&api, "a").await.unwrap();
     let changed = Patch::Merge(json!({"data": {"k": "v"}}));
     api.patch("a", &PatchParams::default(), &changed).await.unwrap();
     assert_eq!(next(&mut events).await.0, "added a");
     let (what, seen) = next(&mut events).await;
     assert_eq!(what, "modified a");
+
     api.delete("a", &DeleteParams::default()).await.unwrap();
-    api.create(&PostParams::default(), &config_map("b", &[])).await.unwrap();
+    create(&api, "b").await.unwrap();
     assert_eq!(next(&mut events).await.0, "deleted a");
+
     // A second watch resumes after the last event that the first one had received.
     let resumed = api.watch(&WatchParams::default(), &seen).await.unwrap();
     pin_mut!(resumed);
@@ -66,7 +69,8 @@ async fn watch_with_selector_sends_added_and_deleted_for_label_changes() {
     let from = api.list(&ListParams::default()).await.unwrap().metadata.resource_version.unwrap();
     let events = api.watch(&WatchParams::default().labels("on=yes"), &from).await.unwrap();
     pin_mut!(events);
-    api.create(&PostParams::default(), &config_map("a", &[])).await.unwrap();
+
+    create(&api, "a").await.unwrap();
     for value in ["yes", "no"] {
         let label = Patch::Merge(json!({"metadata": {"labels": {"on": value}}}));
         api.patch("a", &PatchParams::default(), &label).await.unwrap();
@@ -81,29 +85,32 @@ async fn runtime_watcher_lists_and_watches() {
     for config in [watcher::Config::default(), watcher::Config::default().streaming_lists()] {
         let server = Server::start();
         let api = config_maps(&server).await;
-        api.create(&PostParams::default(), &config_map("before", &[])).await.unwrap();
+        create(&api, "before").await.unwrap();
+
         let events = watcher(api.clone(), config);
         pin_mut!(events);
+
         // A streaming list may start at any version, so that the first object may also come after the initial
         // events.
         let mut seen = Vec::new();
-        let mut complete = false;
+        let mut is_initialized = false;
         while seen.last().is_none_or(|name| name != "after") {
             match timeout(EVENT_MAX, events.next()).await.unwrap().unwrap().unwrap() {
                 watcher::Event::Init => {}
                 watcher::Event::InitApply(object) => {
-                    assert!(!complete, "initial object after the end of the initial events");
+                    assert!(!is_initialized, "initial object after the end of the initial events");
                     seen.push(object.metadata.name.unwrap());
                 }
                 watcher::Event::InitDone => {
-                    complete = true;
-                    api.create(&PostParams::default(), &config_map("after", &[])).await.unwrap();
+                    is_initialized = true;
+                    create(&api, "after").await.unwrap();
                 }
                 watcher::Event::Apply(object) => seen.push(object.metadata.name.unwrap()),
                 other @ watcher::Event::Delete(_) => panic!("nothing was deleted: {other:?}"),
             }
         }
-        assert_eq!((seen, complete), (vec!["before".to_owned(), "after".to_owned()], true));
+
+        assert_eq!((seen, is_initialized), (vec!["before".to_owned(), "after".to_owned()], true));
         server.stop().await;
     }
 }
@@ -115,8 +122,9 @@ async fn server_shutdown_ends_watches() {
     let api = config_maps(&server).await;
     let events = api.watch(&WatchParams::default().disable_bookmarks(), "0").await.unwrap();
     pin_mut!(events);
-    api.create(&PostParams::default(), &config_map("a", &[])).await.unwrap();
+    create(&api, "a").await.unwrap();
     assert_eq!(next(&mut events).await.0, "added a");
+
     server.stop().await;
     assert!(timeout(EVENT_MAX, events.next()).await.unwrap().is_none_or(|event| event.is_err()));
 }

@@ -3,25 +3,22 @@
 use super::{run, shop};
 use pintle_meta::base64;
 use pintle_testkit::pki::Subject;
+use serde_json::json;
 
 #[tokio::test]
 async fn auth_commands_show_user_and_rights() {
     shop!(kubectl, server);
-    run!(kubectl, "auth whoami").prints(&[
-        "Username",
-        "kubernetes-admin",
-        "[system:masters system:authenticated]",
-    ]);
+    let whoami = run!(kubectl, "auth whoami");
+    whoami.prints(&["Username", "kubernetes-admin", "[system:masters system:authenticated]"]);
     run!(kubectl, "auth can-i create pods").is("yes\n");
+
     let rejected = run!(kubectl, "auth can-i create pods -n shop --as=jane");
     assert_eq!((rejected.ended.code, rejected.ended.stdout.as_str()), (Some(1), "no\n"));
+
     run!(kubectl, "create rolebinding jane -n shop --clusterrole=edit --user=jane").good();
     run!(kubectl, "auth can-i create pods -n shop --as=jane").is("yes\n");
-    run!(kubectl, "auth can-i --list -n shop --as=jane").prints(&[
-        "selfsubjectreviews.authentication.k8s.io",
-        "deployments.apps",
-        "[/livez]",
-    ]);
+    let rules = run!(kubectl, "auth can-i --list -n shop --as=jane");
+    rules.prints(&["selfsubjectreviews.authentication.k8s.io", "deployments.apps", "[/livez]"]);
     server.stop().await;
 }
 
@@ -32,22 +29,19 @@ async fn impersonated_users_have_their_own_rights_only() {
         "User \"jane\" cannot list resource \"configmaps\" in API group \"\" in the namespace \"shop\"";
     run!(kubectl, "get configmaps -n shop --as=jane").fails(jane);
     run!(kubectl, "get configmaps -n shop --as=jane --as-group=system:masters -o name").good();
+
     run!(kubectl, "create role reader -n shop --verb=get,list --resource=configmaps").good();
     run!(kubectl, "create rolebinding reader -n shop --role=reader --group=readers").good();
     run!(kubectl, "get configmaps -n shop --as=jane --as-group=readers -o name").good();
     run!(kubectl, "delete configmaps --all -n shop --as=jane --as-group=readers").fails("cannot delete");
+
     // Nobody can grant more than they have.
     run!(kubectl, "create rolebinding admins -n shop --clusterrole=admin --group=rbac").good();
-    run!(
-        kubectl,
-        "create clusterrolebinding all --clusterrole=cluster-admin --user=x --as=x --as-group=rbac"
-    )
-    .fails("cannot create resource \"clusterrolebindings\"");
-    run!(
-        kubectl,
-        "create rolebinding all -n shop --clusterrole=cluster-admin --user=x --as=x --as-group=rbac"
-    )
-    .fails("is attempting to grant RBAC permissions not currently held");
+    let grant = "all --clusterrole=cluster-admin --user=x --as=x --as-group=rbac";
+    run!(kubectl, "create clusterrolebinding {grant}")
+        .fails("cannot create resource \"clusterrolebindings\"");
+    run!(kubectl, "create rolebinding {grant} -n shop")
+        .fails("is attempting to grant RBAC permissions not currently held");
     server.stop().await;
 }
 
@@ -64,16 +58,18 @@ async fn tokens_are_created_for_service_accounts() {
 #[tokio::test]
 async fn certificate_signing_requests_are_approved_and_denied() {
     shop!(kubectl, server);
-    let request = Subject::default().common_name("jane").request().pem;
+    let request = base64::encode(Subject::default().common_name("jane").request().pem.as_bytes());
+    let signer = "kubernetes.io/kube-apiserver-client";
+
     for (name, action, done, condition) in
         [("yes", "approve", "approved", "Approved"), ("no", "deny", "denied", "Denied")]
     {
-        let manifest = format!(
-            "apiVersion: certificates.k8s.io/v1\nkind: CertificateSigningRequest\nmetadata: {{name: '{name}'}}\n\
-             spec: {{request: {}, signerName: kubernetes.io/kube-apiserver-client, usages: [client auth]}}",
-            base64::encode(request.as_bytes())
-        );
-        kubectl.run_with("create -f -", &manifest).await.good();
+        let csr = json!({
+            "apiVersion": "certificates.k8s.io/v1", "kind": "CertificateSigningRequest", "metadata": {"name": name},
+            "spec": {"request": request, "signerName": signer, "usages": ["client auth"]},
+        });
+        kubectl.run_with("create -f -", &csr.to_string()).await.good();
+
         run!(kubectl, "get certificatesigningrequest {name}").prints(&["kubernetes-admin", "Pending"]);
         run!(kubectl, "certificate {action} {name}")
             .is(&format!("certificatesigningrequest.certificates.k8s.io/{name} {done}\n"));

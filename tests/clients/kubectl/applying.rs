@@ -2,22 +2,24 @@
 
 use super::{SHOP, kubectl_here, run};
 
-fn map(data: &str) -> String {
+fn config_map(data: &str) -> String {
     format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: settings}}\ndata: {data}\n")
 }
 
 #[tokio::test]
 async fn apply_changes_only_modified_keys() {
     kubectl_here!(kubectl, server);
-    let data = "get configmap settings -o jsonpath={.data}";
     let apply = async |text: &str| kubectl.run_with("apply -f -", text).await;
-    apply(&map("{a: one, b: two}")).await.is("configmap/settings created\n");
-    apply(&map("{a: one, b: two}")).await.is("configmap/settings unchanged\n");
-    apply(&map("{a: one, b: three}")).await.is("configmap/settings configured\n");
+
+    apply(&config_map("{a: one, b: two}")).await.is("configmap/settings created\n");
+    apply(&config_map("{a: one, b: two}")).await.is("configmap/settings unchanged\n");
+    apply(&config_map("{a: one, b: three}")).await.is("configmap/settings configured\n");
+
     // A key of another client stays; a key that is no longer applied is removed.
-    run!(kubectl, r#"patch configmap settings --type=merge -p {{"data":{{"theirs":"kept"}}}}"#).good();
-    apply(&map("{b: three}")).await.is("configmap/settings configured\n");
-    run!(kubectl, "{data}").is(r#"{"b":"three","theirs":"kept"}"#);
+    let patch = r#"{"data":{"theirs":"kept"}}"#;
+    run!(kubectl, "patch configmap settings --type=merge -p {patch}").good();
+    apply(&config_map("{b: three}")).await.is("configmap/settings configured\n");
+    kubectl.run("get configmap settings -o jsonpath={.data}").await.is(r#"{"b":"three","theirs":"kept"}"#);
     server.stop().await;
 }
 
@@ -27,11 +29,13 @@ async fn second_apply_of_several_objects_changes_nothing() {
     // A Secret with stringData always differs from the stored one.
     let (rest, _) = SHOP.rsplit_once("---").unwrap();
     let apply = async |text: &str| kubectl.run_with("apply -f -", text).await;
+
     apply(rest).await.is(
         "namespace/shop created\ndeployment.apps/web created\nservice/web created\nconfigmap/settings created\n",
     );
     apply(rest).await.is("namespace/shop unchanged\ndeployment.apps/web unchanged\nservice/web unchanged\n\
          configmap/settings unchanged\n");
+
     let newer = rest.replace("server:1", "server:2").replace("replicas: 2\n", "");
     let newer = newer.replace("spec:\n    selector", "spec:\n  selector");
     apply(&newer).await.prints(&["deployment.apps/web configured\n", "service/web unchanged\n"]);
@@ -43,9 +47,10 @@ async fn second_apply_of_several_objects_changes_nothing() {
 #[tokio::test]
 async fn diff_prints_changes_and_applies_nothing() {
     kubectl_here!(kubectl, server);
-    kubectl.run_with("apply -f -", &map("{a: one}")).await.good();
-    kubectl.run_with("diff -f -", &map("{a: one}")).await.is("");
-    let differs = kubectl.run_with("diff -f -", &map("{a: two}")).await;
+    kubectl.run_with("apply -f -", &config_map("{a: one}")).await.good();
+    kubectl.run_with("diff -f -", &config_map("{a: one}")).await.is("");
+
+    let differs = kubectl.run_with("diff -f -", &config_map("{a: two}")).await;
     assert_eq!(differs.ended.code, Some(1), "{differs:?}");
     assert!(differs.ended.stdout.contains("-  a: one\n+  a: two\n"), "{differs:?}");
     run!(kubectl, "get configmap settings -o jsonpath={{.data.a}}").is("one");

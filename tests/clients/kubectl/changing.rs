@@ -20,12 +20,15 @@ async fn edit_updates_an_object() {
 async fn label_and_annotate_update_metadata() {
     shop!(kubectl, server);
     let labels = "get deployment web -n shop -o jsonpath={.metadata.labels}";
+
     run!(kubectl, "label deployment web -n shop tier=front").is("deployment.apps/web labeled\n");
     run!(kubectl, "{labels}").is(r#"{"app":"web","tier":"front"}"#);
+
     run!(kubectl, "label deployment web -n shop tier=back").fails("already has a value (front)");
     run!(kubectl, "label deployment web -n shop tier=back --overwrite").good();
     run!(kubectl, "label deployment web -n shop tier-").is("deployment.apps/web unlabeled\n");
     run!(kubectl, "{labels}").is(r#"{"app":"web"}"#);
+
     run!(kubectl, "annotate configmap settings -n shop example.com/a=b").is("configmap/settings annotated\n");
     run!(kubectl, "label deployment web -n shop a=b!").fails("a valid label must be");
     server.stop().await;
@@ -35,18 +38,21 @@ async fn label_and_annotate_update_metadata() {
 async fn patch_supports_merge_json_and_strategic_merge() {
     shop!(kubectl, server);
     let patch = "patch configmap settings -n shop";
-    run!(kubectl, r#"{patch} --type=merge -p {{"data":{{"colour":"blue"}}}}"#)
-        .is("configmap/settings patched\n");
+    let blue = r#"{"data":{"colour":"blue"}}"#;
+
+    run!(kubectl, "{patch} --type=merge -p {blue}").is("configmap/settings patched\n");
     run!(kubectl, "{COLOUR}").is("blue");
-    run!(kubectl, r#"{patch} --type=merge -p {{"data":{{"colour":"blue"}}}}"#)
-        .is("configmap/settings patched (no change)\n");
+    run!(kubectl, "{patch} --type=merge -p {blue}").is("configmap/settings patched (no change)\n");
+
     let replace = r#"[{"op":"replace","path":"/data/colour","value":"green"}]"#;
     run!(kubectl, "{patch} --type=json -p {replace}").is("configmap/settings patched\n");
     run!(kubectl, "{COLOUR}").is("green");
+
     let container = r#"{"spec":{"template":{"spec":{"containers":[{"name":"side","image":"side:1"}]}}}}"#;
     run!(kubectl, "patch deployment web -n shop -p {container}").is("deployment.apps/web patched\n");
     let images = "get deployment web -n shop -o jsonpath={.spec.template.spec.containers[*].image}";
     run!(kubectl, "{images}").is("side:1 server:1");
+
     run!(kubectl, "set image deployment/web -n shop server=server:2")
         .is("deployment.apps/web image updated\n");
     run!(kubectl, "{images}").is("side:1 server:2");
@@ -56,11 +62,12 @@ async fn patch_supports_merge_json_and_strategic_merge() {
 #[tokio::test]
 async fn replace_updates_only_existing_objects() {
     shop!(kubectl, server);
-    let map =
+    let config_map =
         "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings, namespace: shop}\ndata: {only: this}\n";
-    kubectl.run_with("replace -f -", map).await.is("configmap/settings replaced\n");
+    kubectl.run_with("replace -f -", config_map).await.is("configmap/settings replaced\n");
     run!(kubectl, "get configmap settings -n shop -o jsonpath={{.data}}").is(r#"{"only":"this"}"#);
-    let missing = map.replace("settings", "missing");
+
+    let missing = config_map.replace("settings", "missing");
     kubectl.run_with("replace -f -", &missing).await.fails("configmaps \"missing\" not found");
     server.stop().await;
 }

@@ -18,15 +18,20 @@ async fn delete_removes_objects_and_reports_missing_ones() {
 async fn object_with_finalizer_is_deleted_when_the_finalizer_is_removed() {
     shop!(kubectl, server);
     let patch = "patch configmap settings -n shop --type=merge -p";
-    run!(kubectl, r#"{patch} {{"metadata":{{"finalizers":["example.com/keep"]}}}}"#).good();
+    let keep = r#"{"metadata":{"finalizers":["example.com/keep"]}}"#;
+    let release = r#"{"metadata":{"finalizers":null}}"#;
+
+    run!(kubectl, "{patch} {keep}").good();
     run!(kubectl, "delete configmap settings -n shop --wait=false")
         .prints(&["configmap \"settings\" deleted"]);
-    let going = run!(kubectl, "get configmap settings -n shop -o jsonpath={{.metadata.deletionTimestamp}}");
-    assert!(!going.good().is_empty(), "{going:?}");
+    let timestamp =
+        run!(kubectl, "get configmap settings -n shop -o jsonpath={{.metadata.deletionTimestamp}}");
+    assert!(!timestamp.good().is_empty(), "{timestamp:?}");
+
     let waiting = async { run!(kubectl, "wait --for=delete configmap/settings -n shop --timeout=60s") };
-    let freeing = async { run!(kubectl, r#"{patch} {{"metadata":{{"finalizers":null}}}}"#) };
-    let (waited, freed) = tokio::join!(waiting, freeing);
-    freed.good();
+    let releasing = async { run!(kubectl, "{patch} {release}") };
+    let (waited, released) = tokio::join!(waiting, releasing);
+    released.good();
     waited.good();
     run!(kubectl, "get configmap settings -n shop").fails("configmaps \"settings\" not found");
     server.stop().await;

@@ -4,8 +4,8 @@ use super::{kubectl_here, run};
 
 /// Cells of the table row whose first cell is `first`.
 fn row<'a>(table: &'a str, first: &str) -> Vec<&'a str> {
-    let rows = table.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
-    rows.into_iter().find(|row| row.first() == Some(&first)).unwrap_or_default()
+    let mut rows = table.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
+    rows.find(|row| row.first() == Some(&first)).unwrap_or_default()
 }
 
 #[tokio::test]
@@ -14,12 +14,15 @@ async fn version_and_cluster_info_describe_the_server() {
     let version = run!(kubectl, "version");
     assert_eq!(version.ended.code, Some(0));
     assert!(version.ended.stdout.contains("Server Version: v1.36."), "{version:?}");
+
     // kubectl warns if the minor versions differ by more than one.
     let is_near =
         (35..=37).any(|minor| version.ended.stdout.contains(&format!("Client Version: v1.{minor}.")));
     assert_eq!(version.ended.stderr.contains("version difference"), !is_near, "{version:?}");
+
     // Only a server that was built together with kubectl passes.
     run!(kubectl, "get namespaces --match-server-version").fails("differs from client version");
+
     let info = run!(kubectl, "cluster-info");
     info.prints(&["Kubernetes control plane", &format!("https://{}", server.address)]);
     run!(kubectl, "get --raw /readyz").is("ok");
@@ -36,8 +39,9 @@ async fn get_componentstatuses_returns_the_health_of_components() {
     let table = &printed("get componentstatuses").await;
     assert_eq!(row(table, "etcd-0"), ["etcd-0", "Healthy", "ok"]);
     assert!(!row(table, "scheduler").is_empty() && !row(table, "controller-manager").is_empty(), "{table}");
-    let chosen = printed("get componentstatuses --field-selector metadata.name=etcd-0 -o name").await;
-    assert_eq!(chosen, "componentstatus/etcd-0\n");
+
+    let selected = printed("get componentstatuses --field-selector metadata.name=etcd-0 -o name").await;
+    assert_eq!(selected, "componentstatus/etcd-0\n");
     assert_eq!(printed("get componentstatuses -l a=b -o name").await, "");
     server.stop().await;
 }
@@ -61,6 +65,7 @@ async fn api_resources_and_api_versions_list_the_api() {
     assert_eq!(row(table, "deployments"), ["deployments", "deploy", "apps/v1", "true", "Deployment"]);
     assert_eq!(row(table, "namespaces"), ["namespaces", "ns", "v1", "false", "Namespace"]);
     assert_eq!(row(table, "leases"), ["leases", "coordination.k8s.io/v1", "true", "Lease"]);
+
     let apps = run!(kubectl, "api-resources --api-group=apps -o name");
     apps.is(
         "controllerrevisions.apps\ndaemonsets.apps\ndeployments.apps\nreplicasets.apps\nstatefulsets.apps\n",
@@ -82,6 +87,7 @@ async fn flowschema_table_is_sorted_by_precedence() {
     assert_eq!(names[..3], ["exempt", "probes", "system-leader-election"]);
     assert_eq!(names.last(), Some(&"catch-all"));
     assert!(table.good().lines().all(|line| line.ends_with("False")), "no priority level is missing");
+
     let names = run!(kubectl, "get flowschemas -o name");
     assert!(names.good().starts_with("flowschema.flowcontrol.apiserver.k8s.io/catch-all\n"));
     server.stop().await;
@@ -97,6 +103,7 @@ async fn explain_prints_the_fields_of_a_kind() {
         "    containerPort\t<integer> -required-",
         "enum: Always, IfNotPresent, Never",
     ]);
+
     let field = run!(kubectl, "explain deployment.spec.replicas");
     field.prints(&["GROUP:      apps", "FIELD: replicas <integer>", "Number of desired pods."]);
     run!(kubectl, "explain pod.spec.nonsense").fails("field \"nonsense\" does not exist");

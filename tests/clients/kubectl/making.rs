@@ -10,6 +10,7 @@ async fn create_accepts_several_documents() {
          secret/key created\n",
     );
     kubectl.run_with("create -f -", SHOP).await.fails("configmaps \"settings\" already exists");
+
     run!(kubectl, "create namespace other").is("namespace/other created\n");
     run!(kubectl, "create configmap c -n other --from-literal=a=b").is("configmap/c created\n");
     run!(kubectl, "create secret generic s -n other --from-literal=a=b").is("secret/s created\n");
@@ -23,27 +24,25 @@ async fn create_accepts_several_documents() {
 #[tokio::test]
 async fn get_prints_the_columns_of_each_kind() {
     shop!(kubectl, server);
-    let words = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>().join(" ");
-    let wide = run!(kubectl, "get deployment web -n shop -o wide");
-    let wide = words(wide.good());
-    assert!(
-        wide.starts_with("NAME READY UP-TO-DATE AVAILABLE AGE CONTAINERS IMAGES SELECTOR web 0/2 0 0 "),
-        "{wide}"
-    );
-    assert!(wide.ends_with(" server server:1 app=web"), "{wide}");
-    let settings = run!(kubectl, "get configmap settings -n shop --no-headers");
-    assert!(words(settings.good()).starts_with("settings 2 "));
-    let key = run!(kubectl, "get secret key -n shop --no-headers");
-    assert!(words(key.good()).starts_with("key Opaque 1 "));
-    let everywhere = run!(kubectl, "get configmaps -A");
-    assert!(words(everywhere.good()).starts_with("NAMESPACE NAME DATA AGE "));
-    let all = run!(kubectl, "get all -n shop");
-    all.prints(&["service/web", "deployment.apps/web"]);
+    let table = async |line: &str| {
+        let output = kubectl.run(line).await;
+        output.good().split_whitespace().collect::<Vec<_>>().join(" ")
+    };
+
+    let wide = table("get deployment web -n shop -o wide").await;
+    let start = "NAME READY UP-TO-DATE AVAILABLE AGE CONTAINERS IMAGES SELECTOR web 0/2 0 0 ";
+    assert!(wide.starts_with(start) && wide.ends_with(" server server:1 app=web"), "{wide}");
+
+    assert!(table("get configmap settings -n shop --no-headers").await.starts_with("settings 2 "));
+    assert!(table("get secret key -n shop --no-headers").await.starts_with("key Opaque 1 "));
+    assert!(table("get configmaps -A").await.starts_with("NAMESPACE NAME DATA AGE "));
+
+    run!(kubectl, "get all -n shop").prints(&["service/web", "deployment.apps/web"]);
     run!(kubectl, "get deployments,services -n shop -o name").is("deployment.apps/web\nservice/web\n");
-    let labels = run!(kubectl, "get deployment -n shop --show-labels --no-headers -l app=web");
-    assert!(words(labels.good()).ends_with("app=web"));
-    let service = run!(kubectl, "get service web -n shop --no-headers");
-    assert!(words(service.good()).starts_with("web ClusterIP 10.0."), "{service:?}");
+    assert!(table("get deployment -n shop --show-labels --no-headers -l app=web").await.ends_with("app=web"));
+    let service = table("get service web -n shop --no-headers").await;
+    assert!(service.starts_with("web ClusterIP 10.0."), "{service}");
+
     let nothing = run!(kubectl, "get pods -n nowhere").ended.stderr;
     assert!(nothing.contains("No resources found in nowhere namespace."), "{nothing}");
     server.stop().await;
@@ -71,6 +70,7 @@ async fn get_supports_every_output_format() {
     ]);
     run!(kubectl, "get configmap settings -n shop -o json")
         .prints(&["\"colour\": \"red\"", "\"kind\": \"ConfigMap\""]);
+
     run!(kubectl, "get configmap settings -n shop -o jsonpath={{.data.colour}}").is("red");
     run!(kubectl, "get configmaps -n shop -o custom-columns=N:.metadata.name,C:.data.colour")
         .is("N          C\nsettings   red\n");

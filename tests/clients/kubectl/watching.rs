@@ -10,11 +10,14 @@ async fn watch_prints_existing_objects_and_changes() {
     );
     let words = |line: String| line.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
     assert_eq!(words(watch.line().await), ["settings", "red"]);
-    run!(kubectl, r#"patch configmap settings -n shop --type=merge -p {{"data":{{"colour":"blue"}}}}"#)
-        .good();
+
+    let blue = r#"{"data":{"colour":"blue"}}"#;
+    run!(kubectl, "patch configmap settings -n shop --type=merge -p {blue}").good();
     assert_eq!(words(watch.line().await), ["settings", "blue"]);
+
     run!(kubectl, "create configmap other -n shop --from-literal=colour=green").good();
     assert_eq!(words(watch.line().await), ["other", "green"]);
+
     run!(kubectl, "delete configmap other -n shop").good();
     assert_eq!(words(watch.line().await), ["other", "green"]);
     server.stop().await;
@@ -27,6 +30,7 @@ async fn watch_with_output_watch_events_prints_event_types() {
     let first_two = |line: String| line.split_whitespace().take(2).map(str::to_owned).collect::<Vec<_>>();
     assert_eq!(first_two(watch.line().await), ["EVENT", "NAME"]);
     assert_eq!(first_two(watch.line().await), ["ADDED", "settings"]);
+
     run!(kubectl, "delete configmap settings -n shop").good();
     assert_eq!(first_two(watch.line().await), ["DELETED", "settings"]);
     server.stop().await;

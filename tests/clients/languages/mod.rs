@@ -48,17 +48,20 @@ pub(crate) async fn python_with(name: &str, requirements: &Path) -> Option<PathB
         pintle_tests::skip("install python3, with venv and pip");
         return None;
     }
+
     let directory = Directory::kept(name);
-    let mut make = Command::new("python3");
-    make.args(["-m", "venv"]).arg(&directory);
-    if !fetched("a Python environment", &program::run(make, "", FETCH_MAX).await) {
+    let mut venv = Command::new("python3");
+    venv.args(["-m", "venv"]).arg(&directory);
+    if !fetched("a Python environment", &program::run(venv, "", FETCH_MAX).await) {
         return None;
     }
 
     let mut install = Command::new(directory.join("bin/pip"));
     install.args(["install", "--quiet", "--requirement"]).arg(requirements);
-    fetched("Python packages", &program::run(install, "", FETCH_MAX).await)
-        .then(|| directory.join("bin/python"))
+    if !fetched("Python packages", &program::run(install, "", FETCH_MAX).await) {
+        return None;
+    }
+    Some(directory.join("bin/python"))
 }
 
 #[tokio::test]
@@ -74,19 +77,22 @@ async fn python_client_lists_creates_watches_and_deletes() {
 #[tokio::test]
 async fn node_client_lists_creates_watches_and_deletes() {
     if !(program::exists("node") && program::exists("npm")) {
-        return pintle_tests::skip("install node and npm");
+        pintle_tests::skip("install node and npm");
+        return;
     }
+
     let directory = Directory::kept("node");
     for file in ["package.json", "walk.mjs"] {
         fs::copy(sources("node").join(file), directory.join(file)).unwrap();
     }
+
     let mut install = Command::new("npm");
-    install
-        .args(["install", "--no-audit", "--no-fund", "--no-package-lock", "--silent"])
-        .current_dir(&directory);
+    install.args(["install", "--no-audit", "--no-fund", "--no-package-lock", "--silent"]);
+    install.current_dir(&directory);
     if !fetched("the Node client", &program::run(install, "", FETCH_MAX).await) {
         return;
     }
+
     let mut node = Command::new("node");
     node.arg("walk.mjs").current_dir(&directory);
     walk(node, Server::in_memory()).await;

@@ -39,12 +39,15 @@ pub(super) struct Outcome {
 impl Shell {
     /// Starts in the root of the repository. Programs in `home/bin` come first, and all files go below `home`.
     pub(super) fn start(home: &Path) -> Shell {
-        let repository = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
         let path = format!("{}/bin:{}", home.display(), std::env::var("PATH").unwrap());
 
         let mut command = Command::new("bash");
         command.args(["-c", LOOP]);
-        command.current_dir(repository).env("PATH", path).env("HOME", home).env("TMPDIR", home);
+        command
+            .current_dir(pintle_skip::repository())
+            .env("PATH", path)
+            .env("HOME", home)
+            .env("TMPDIR", home);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0);
         let mut process = command.spawn().unwrap();
 

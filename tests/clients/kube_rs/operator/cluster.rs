@@ -24,6 +24,7 @@ impl Cluster {
         let directory = Directory::new();
         issue(directory.path(), &["apiserver"]);
         let (plan, storage) = member::one(&directory).await;
+
         let file = |flag: &str, name: &str| format!("--{flag}={}", directory.path().join(name).display());
         let flags = [
             format!("--etcd-servers={}", plan.clients[0]),
@@ -33,6 +34,7 @@ impl Cluster {
         let servers: Vec<_> =
             (0..2).map(|_| Apiserver::start(&flags.each_ref().map(String::as_str))).collect();
         let cluster = Cluster { servers, balancer: Balancer::start().await, _storage: storage, directory };
+
         for server in &cluster.servers {
             until_ready(&cluster.client_of(server.address()).await).await;
             cluster.balancer.add(server.address());

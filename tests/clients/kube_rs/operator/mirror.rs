@@ -1,5 +1,6 @@
 //! The custom resource `Mirror`, and its reconciliation: the text of a mirror is copied to a ConfigMap.
 
+use futures_util::StreamExt;
 use k8s_openapi::api::core::v1::ConfigMap;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::api::{ApiResource, DeleteParams, GroupVersionKind, ObjectMeta, Patch, PatchParams, PostParams};
@@ -108,19 +109,17 @@ struct Operator {
 
 /// Reconciles all mirrors until it is dropped.
 pub(super) async fn run(client: Client, journal: Arc<Journal>) {
-    use futures_util::StreamExt;
     let copies = watcher::Config::default().labels(&format!("{ROLE}=copy"));
     let controller = Controller::new_with(mirrors(&client), watcher::Config::default(), resource())
         .owns(config_maps(&client), copies);
     let operator = Arc::new(Operator { client, journal: Arc::clone(&journal) });
-    let outcomes = controller.run(reconcile, |_, _, _| Action::requeue(RETRY), operator);
-    let note = |outcome: Result<_, _>| {
+    let mut outcomes = std::pin::pin!(controller.run(reconcile, |_, _, _| Action::requeue(RETRY), operator));
+
+    while let Some(outcome) = outcomes.next().await {
         if let Err(error) = outcome {
             journal.errors.lock().push(format!("{error:?}"));
         }
-        std::future::ready(())
-    };
-    outcomes.map(|outcome| outcome.map(drop)).for_each(note).await;
+    }
 }
 
 async fn reconcile(
@@ -135,6 +134,7 @@ async fn reconcile(
             Event::Cleanup(mirror) => operator.clean_up(&mirror).await,
         }
     };
+
     let action = finalizer(&mirrors(&operator.client), FINALIZER, mirror, event).await?;
     if is_cleanup {
         operator.journal.released.lock().push(uid);
@@ -157,6 +157,7 @@ impl Operator {
         };
         let params = PatchParams::apply("mirror-operator").force();
         config_maps(&self.client).patch(&mirror.name_any(), &params, &Patch::Apply(copy)).await?;
+
         let status =
             json!({"status": MirrorStatus { observed_generation: mirror.metadata.generation.unwrap() }});
         let params = PatchParams::default();
@@ -168,9 +169,11 @@ impl Operator {
     async fn clean_up(&self, mirror: &Mirror) -> kube::Result<Action> {
         let config_maps = config_maps(&self.client);
         match config_maps.delete(&mirror.name_any(), &DeleteParams::default()).await {
+            Ok(_) => {}
             Err(kube::Error::Api(status)) if status.is_not_found() => {}
-            outcome => _ = outcome?,
+            Err(error) => return Err(error),
         }
+
         let receipt = ConfigMap {
             metadata: ObjectMeta {
                 name: mirror.uid().as_deref().map(receipt),
@@ -181,9 +184,9 @@ impl Operator {
             ..ConfigMap::default()
         };
         match config_maps.create(&PostParams::default(), &receipt).await {
-            Err(kube::Error::Api(status)) if status.is_already_exists() => {}
-            outcome => _ = outcome?,
+            Ok(_) => Ok(Action::await_change()),
+            Err(kube::Error::Api(status)) if status.is_already_exists() => Ok(Action::await_change()),
+            Err(error) => Err(error),
         }
-        Ok(Action::await_change())
     }
 }

@@ -24,11 +24,13 @@ async fn operator_loses_nothing_when_an_api_server_and_its_leader_fail() {
     let crds: Api<CustomResourceDefinition> = Api::all(cluster.client().await);
     crds.create(&PostParams::default(), &mirror::crd()).await.unwrap();
     await_condition(crds, mirror::CRD_NAME, is_crd_established()).await.unwrap();
+
     let journal = Arc::new(Journal::default());
     let mut replicas = Vec::new();
     for name in ["one", "two"] {
         replicas.push(Replica::start(name, cluster.client().await, Arc::clone(&journal)));
     }
+
     let mut user = User::new(cluster.client().await, Arc::clone(&journal));
     for number in 0..OBJECTS {
         user.create(number, "first").await;

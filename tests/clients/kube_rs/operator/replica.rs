@@ -100,6 +100,7 @@ impl Election {
             self.leases.create(&params, &Lease { metadata, spec: Some(spec) }).await?;
             return Ok(true);
         };
+
         let spec = lease.spec.take().unwrap_or_default();
         if spec.holder_identity.as_deref() != Some(self.name) {
             if self.seen.0 != lease.metadata.resource_version {
@@ -109,6 +110,7 @@ impl Election {
                 return Ok(false);
             }
         }
+
         lease.spec = Some(self.renewed(spec));
         self.leases.replace(LEASE, &params, &lease).await?;
         Ok(true)

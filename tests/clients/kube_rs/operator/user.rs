@@ -35,7 +35,7 @@ impl User {
         let mirror = Mirror::new(&name(number), &resource(), MirrorSpec { text: text.to_owned() });
         let created = retry(async || self.mirrors.create(&PostParams::default(), &mirror).await).await;
         // An earlier attempt may have succeeded.
-        assert!(created.as_ref().map_or_else(Status::is_already_exists, |_| true), "{created:?}");
+        assert!(created.as_ref().err().is_none_or(Status::is_already_exists), "{created:?}");
         self.wanted.insert(name(number), text.to_owned());
     }
 
@@ -51,7 +51,7 @@ impl User {
         let name = name(number);
         let mirror = retry(async || self.mirrors.get(&name).await).await.unwrap();
         let deleted = retry(async || self.mirrors.delete(&name, &DeleteParams::default()).await).await;
-        assert!(deleted.as_ref().map_or_else(Status::is_not_found, |_| true), "{deleted:?}");
+        assert!(deleted.as_ref().err().is_none_or(Status::is_not_found), "{deleted:?}");
         self.deleted.insert(mirror.uid().unwrap());
         self.wanted.remove(&name);
     }
@@ -60,7 +60,7 @@ impl User {
     pub(super) async fn delete_child(&self, number: usize) {
         let name = name(number);
         let deleted = retry(async || self.config_maps.delete(&name, &DeleteParams::default()).await).await;
-        assert!(deleted.as_ref().map_or_else(Status::is_not_found, |_| true), "{deleted:?}");
+        assert!(deleted.as_ref().err().is_none_or(Status::is_not_found), "{deleted:?}");
     }
 
     /// Waits until each mirror has a ConfigMap with its text and a status of its last change, and nothing
@@ -71,11 +71,8 @@ impl User {
             if reconciled == self.wanted {
                 return Ok(());
             }
-            Err(format!(
-                "{reconciled:#?} instead of {:#?}; errors: {:#?}",
-                self.wanted,
-                self.journal.errors()
-            ))
+            let errors = self.journal.errors();
+            Err(format!("{reconciled:#?} instead of {:#?}; errors: {errors:#?}", self.wanted))
         })
         .await;
     }
@@ -87,26 +84,12 @@ impl User {
         let mut found: BTreeMap<String, String> = BTreeMap::new();
         let mut copies: BTreeMap<String, ConfigMap> =
             self.labeled("copy").await.into_iter().map(|copy| (copy.name_any(), copy)).collect();
+
         for mirror in mirrors {
-            let observed = mirror.status.as_ref().map(|status| status.observed_generation);
-            let state = match copies.remove(&mirror.name_any()) {
-                _ if mirror.metadata.deletion_timestamp.is_some() => "is being deleted".to_owned(),
-                _ if observed != mirror.metadata.generation => {
-                    format!("generation {observed:?} was observed")
-                }
-                None => "no ConfigMap".to_owned(),
-                Some(copy)
-                    if copy
-                        .owner_references()
-                        .iter()
-                        .all(|owner| Some(&owner.uid) != mirror.uid().as_ref()) =>
-                {
-                    "another owner".to_owned()
-                }
-                Some(copy) => copy.data.unwrap_or_default().remove("text").unwrap_or_default(),
-            };
+            let state = state(&mirror, copies.remove(&mirror.name_any()));
             found.insert(mirror.name_any(), state);
         }
+
         found.extend(copies.into_keys().map(|name| (name, "a ConfigMap without a mirror".to_owned())));
         found
     }
@@ -126,6 +109,23 @@ impl User {
     pub(super) fn deleted(&self) -> &BTreeSet<String> {
         &self.deleted
     }
+}
+
+/// Text of the copy of a mirror, or what is wrong with the two.
+fn state(mirror: &Mirror, copy: Option<ConfigMap>) -> String {
+    if mirror.metadata.deletion_timestamp.is_some() {
+        return "is being deleted".to_owned();
+    }
+    let observed = mirror.status.as_ref().map(|status| status.observed_generation);
+    if observed != mirror.metadata.generation {
+        return format!("generation {observed:?} was observed");
+    }
+
+    let Some(copy) = copy else { return "no ConfigMap".to_owned() };
+    if copy.owner_references().iter().all(|owner| Some(&owner.uid) != mirror.uid().as_ref()) {
+        return "another owner".to_owned();
+    }
+    copy.data.unwrap_or_default().remove("text").unwrap_or_default()
 }
 
 fn name(number: usize) -> String {
