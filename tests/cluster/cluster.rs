@@ -119,18 +119,16 @@ impl Cluster {
         self.gateway.until(&format!("kubectl wait node/{name} --for condition=Ready")).await;
 
         if self.is_control_plane(node) {
-            self.gateway
-                .until(&format!("kubectl taint node {name} node-role.kubernetes.io/control-plane-"))
-                .await;
+            let untaint = format!("kubectl taint node {name} node-role.kubernetes.io/control-plane-");
+            self.gateway.until(&untaint).await;
         }
     }
 
     async fn wait_for_addons(&self) {
         step("Waiting for kube-proxy and CoreDNS");
         for addon in ["daemonset/kube-proxy", "deployment/coredns"] {
-            self.gateway
-                .run(&format!("kubectl --namespace kube-system rollout status {addon} --timeout 4m"))
-                .await;
+            let wait = format!("kubectl --namespace kube-system rollout status {addon} --timeout 4m");
+            self.gateway.run(&wait).await;
         }
     }
 

@@ -3,6 +3,7 @@
 use crate::Fallible;
 use crate::host::GATEWAY;
 use crate::progress::step;
+use pintle_skip::repository;
 use pintle_tests::program;
 use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
@@ -51,10 +52,6 @@ impl Files {
     }
 }
 
-pub(crate) fn repository() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
-}
-
 pub(crate) fn script(name: &str) -> PathBuf {
     repository().join("tests/cluster/scripts").join(name)
 }
@@ -84,10 +81,10 @@ fn lock() -> Fallible<File> {
 
     match file.try_lock() {
         Ok(()) => Ok(file),
-        Err(TryLockError::WouldBlock) => Err(
-            "another `cargo cluster` is running\nhelp: stop it, or use its cluster with `cargo cluster exec`"
-                .into(),
-        ),
+        Err(TryLockError::WouldBlock) => {
+            let help = "stop it, or use its cluster with `cargo cluster exec`";
+            Err(format!("another `cargo cluster` is running\nhelp: {help}").into())
+        }
         Err(TryLockError::Error(error)) => Err(error.into()),
     }
 }
@@ -113,10 +110,8 @@ pub(crate) async fn export_chart(commit: &str, output: &Path) -> Fallible<()> {
 
     // The chart has links to files in deploy/.
     let mut git = Command::new("git");
-    git.current_dir(repository())
-        .args(["archive", "--output"])
-        .arg(&archive)
-        .args([commit, "helm", "deploy"]);
+    git.current_dir(repository());
+    git.args(["archive", "--output"]).arg(&archive).args([commit, "helm", "deploy"]);
     run(&mut git, "a shallow clone needs `git fetch --unshallow`").await?;
 
     let mut tar = Command::new("tar");

@@ -44,7 +44,7 @@ impl Host {
             .env("DEBIAN", &files.debian)
             .env("KUBERNETES", &files.kubernetes)
             .env("PINTLE", &files.pintle)
-            .env("REPOSITORY", files::repository())
+            .env("REPOSITORY", pintle_skip::repository())
             .env("LOGS", &logs)
             .env("SHARED", files::shared())
             .stdin(Stdio::piped())

@@ -19,10 +19,8 @@ impl<'a> Workload<'a> {
         gateway.run("kubectl apply --filename /opt/manifests/web.yaml").await;
         gateway.run("kubectl rollout status deployment/web --timeout 4m").await;
 
-        let pods = gateway
-            .run("kubectl get pods --selector app=web --output jsonpath={.items[*].metadata.name}")
-            .await;
-        let pods: Vec<_> = pods.split(' ').map(str::to_owned).collect();
+        let get = "kubectl get pods --selector app=web --output jsonpath={.items[*].metadata.name}";
+        let pods: Vec<_> = gateway.run(get).await.split(' ').map(str::to_owned).collect();
         let containers = running_containers(cluster).await;
 
         let web_servers = containers.iter().filter(|container| container.ends_with(" default web"));
@@ -39,10 +37,8 @@ impl<'a> Workload<'a> {
 
     pub(crate) async fn wait_for_message(&self, message: &str) {
         for pod in &self.pods {
-            self.cluster
-                .gateway
-                .until(&format!("kubectl exec {pod} -- grep -x {message} /pages/message"))
-                .await;
+            let grep = format!("kubectl exec {pod} -- grep -x {message} /pages/message");
+            self.cluster.gateway.until(&grep).await;
         }
     }
 

@@ -18,7 +18,9 @@ impl Area {
         let mut names = Vec::new();
         for entry in std::fs::read_dir(data_path("cases"))? {
             let file_name = entry?.file_name();
-            names.extend(file_name.to_string_lossy().strip_suffix(".json").map(str::to_owned));
+            if let Some(name) = file_name.to_string_lossy().strip_suffix(".json") {
+                names.push(name.to_owned());
+            }
         }
         names.sort();
         Ok(names)
@@ -32,11 +34,13 @@ impl Area {
         let prefixes: Vec<String> = wanted.iter().map(prefix).collect();
 
         let mut areas = Vec::new();
-        for name in names.iter().filter(|name| prefixes.iter().any(|start| start.starts_with(&prefix(name))))
-        {
+        for name in &names {
+            if !prefixes.iter().any(|start| start.starts_with(&prefix(name))) {
+                continue;
+            }
             let mut area = Area::read(name)?;
-            area.selected
-                .retain(|index| prefixes.iter().any(|start| area.cases[*index].name().starts_with(start)));
+            let is_wanted = |case: &Case| prefixes.iter().any(|start| case.name().starts_with(start));
+            area.selected.retain(|index| is_wanted(&area.cases[*index]));
             areas.push(area);
         }
 

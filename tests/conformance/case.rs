@@ -171,23 +171,22 @@ fn is_condition(value: &Value) -> bool {
 #[cfg(test)]
 mod tests {
     use crate::area::Area;
+    use serde_json::json;
 
     #[test]
     fn mistakes_in_a_case_are_errors() {
-        let get = r#""request": "GET /""#;
-        for (step, message) in [
-            (
-                format!(r#"{get}, "ignores": []"#),
-                "case a/b, step 1: unknown key ignores; the keys are note, ",
-            ),
-            (format!(r#"{get}, "only": ["kind"]"#), "only must be a list of pointers"),
-            (format!(r#"{get}, "until": {{"code": 200}}"#), "until must be a map with"),
-            (format!(r#"{get}, "hook": "/allow""#), "exactly one of the keys"),
-            (format!(r#"{get}, "body": 1, "raw": "1""#), "body and raw exclude each other"),
-            (format!(r#"{get}, "compare": false, "status": 200"#), "remove its response"),
-            (format!(r#"{get}, "compare": false"#), "no step is compared"),
+        for (mut step, message) in [
+            (json!({"ignores": []}), "case a/b, step 1: unknown key ignores; the keys are note, "),
+            (json!({"only": ["kind"]}), "only must be a list of pointers"),
+            (json!({"until": {"code": 200}}), "until must be a map with"),
+            (json!({"hook": "/allow"}), "exactly one of the keys"),
+            (json!({"body": 1, "raw": "1"}), "body and raw exclude each other"),
+            (json!({"compare": false, "status": 200}), "remove its response"),
+            (json!({"compare": false}), "no step is compared"),
         ] {
-            let text = format!(r#"[{{"name": "a/b", "steps": [{{{step}}}]}}]"#);
+            step["request"] = json!("GET /");
+            let text = json!([{"name": "a/b", "steps": [step]}]).to_string();
+
             let error = Area::parse("a", &text).err().unwrap().to_string();
             assert!(error.contains(message), "{error}");
         }

@@ -4,7 +4,7 @@ use crate::json;
 use pintle_meta::Value;
 
 /// Number of characters of a value that a difference shows.
-const SHOWN_MAX: usize = 1000;
+const EXCERPT_MAX: usize = 1000;
 
 /// One line for each difference, which starts with its JSON pointer.
 pub(crate) fn differences(recorded: &Value, actual: &Value) -> Vec<String> {
@@ -27,13 +27,13 @@ fn compare(path: &str, recorded: Option<&Value>, actual: Option<&Value>, found: 
             }
         }
         _ if recorded == actual => {}
-        _ => found.push(format!("{path}: recorded {}, got {}", shown(recorded), shown(actual))),
+        _ => found.push(format!("{path}: recorded {}, got {}", excerpt(recorded), excerpt(actual))),
     }
 }
 
-fn shown(value: Option<&Value>) -> String {
+fn excerpt(value: Option<&Value>) -> String {
     let text = value.map_or_else(|| "nothing".to_owned(), json::line);
-    match text.char_indices().nth(SHOWN_MAX) {
+    match text.char_indices().nth(EXCERPT_MAX) {
         Some((end, _)) => format!("{}...", &text[..end]),
         None => text,
     }
@@ -49,9 +49,8 @@ mod tests {
 
     #[test]
     fn order_of_keys_is_no_difference() {
-        assert!(
-            between(r#"{"a": 1, "b": {"c": 2, "d": 3}}"#, r#"{"b": {"d": 3, "c": 2}, "a": 1}"#).is_empty()
-        );
+        let found = between(r#"{"a": 1, "b": {"c": 2, "d": 3}}"#, r#"{"b": {"d": 3, "c": 2}, "a": 1}"#);
+        assert!(found.is_empty());
     }
 
     #[test]

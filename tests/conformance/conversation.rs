@@ -76,11 +76,15 @@ impl Conversation<'_> {
             ("namespace", "POST /api/v1/namespaces", "{ns}"),
             ("serviceAccount", "POST /api/v1/namespaces/{ns}/serviceaccounts", "default"),
         ];
-        for (_, request, name) in objects.into_iter().take_while(|(key, ..)| case.settings.get(key).is_none())
-        {
+        for (setting, request, name) in objects {
+            // The only value of a setting is `false`. Without a namespace, there is no ServiceAccount either.
+            if case.settings.get(setting).is_some() {
+                break;
+            }
+
             let body = Value::from([("metadata", Value::from([("name", name.into())]))]);
-            let reply =
-                self.send(&Step::new(&Value::from([("request", request.into()), ("body", body)]))?).await?;
+            let step = Step::new(&Value::from([("request", request.into()), ("body", body)]))?;
+            let reply = self.send(&step).await?;
             if reply.status != 201 {
                 return Err(format!("{request}: {}", String::from_utf8_lossy(&reply.body)).into());
             }
@@ -97,6 +101,7 @@ impl Conversation<'_> {
             }
             return Ok(Value::map());
         }
+
         if step.has("hook") {
             let calls = self.calls(step).await?;
             return Ok(Value::from([("response", self.stored_body(step, &calls))]));
@@ -152,17 +157,18 @@ impl Conversation<'_> {
     }
 
     fn unmet_condition(&self, step: &Step, reply: &Reply, body: &Value) -> Option<String> {
-        step.entries("until").find_map(|(key, wanted)| {
+        for (key, expected) in step.entries("until") {
             let actual = if key == "status" { Value::Int(reply.status.into()) } else { json::at(body, key) };
-            let wanted = self.expand(wanted);
-            (actual != wanted).then(|| {
-                format!(
-                    "{key} did not become {} in time; last response: {}",
-                    json::line(&wanted),
+            let expected = self.expand(expected);
+            if actual != expected {
+                let expected = json::line(&expected);
+                return Some(format!(
+                    "{key} did not become {expected} in time; last response: {}",
                     json::line(body)
-                )
-            })
-        })
+                ));
+            }
+        }
+        None
     }
 
     async fn send(&mut self, step: &Step) -> Fallible<Reply> {

@@ -173,13 +173,11 @@ mod tests {
 
     #[test]
     fn only_long_containers_are_broken_into_lines() {
-        let word = format!("\"{}\"", "x".repeat(50));
-        let value = parse(&format!(r#"{{"short":{{"a":[1]}},"long":[{word},{word},{word}]}}"#)).unwrap();
+        let expand = |text: &str| text.replace('W', &"x".repeat(50));
+        let value = parse(&expand(r#"{"short":{"a":[1]},"long":["W","W","W"]}"#)).unwrap();
 
-        let lines = format!(
-            "{{\n  \"short\": {{\"a\": [1]}},\n  \"long\": [\n    {word}, {word},\n    {word}\n  ]\n}}\n"
-        );
-        assert_eq!(file(&value), lines);
+        let lines = "{\n  \"short\": {\"a\": [1]},\n  \"long\": [\n    \"W\", \"W\",\n    \"W\"\n  ]\n}\n";
+        assert_eq!(file(&value), expand(lines));
     }
 
     #[test]

@@ -8,6 +8,7 @@
 //! replay         compares them, and applies pending.txt;  record writes them
 //! ```
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
+#![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use `json!`"))]
 
 mod area;
 mod case;

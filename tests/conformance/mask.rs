@@ -181,10 +181,10 @@ fn remove(value: &mut Value, parts: &[String]) {
             }
         }
         Value::List(list) => {
-            for (_, item) in
-                list.make_mut().iter_mut().enumerate().filter(|(index, _)| is_named(&index.to_string()))
-            {
-                remove(item, rest);
+            for (index, item) in list.make_mut().iter_mut().enumerate() {
+                if is_named(&index.to_string()) {
+                    remove(item, rest);
+                }
             }
         }
         _ => {}
@@ -265,14 +265,11 @@ mod tests {
     fn next_second_changes_no_order_of_managers_but_a_wrong_order_stays() {
         let managers = |entries: [(&str, &str); 2]| {
             let entries =
-                entries.map(|(manager, time)| format!(r#"{{"manager": "{manager}", "time": "{time}"}}"#));
-            let body = format!(r#"{{"managedFields": [{}]}}"#, entries.join(", "));
+                entries.map(|(manager, time)| serde_json::json!({"manager": manager, "time": time}));
+            let body = serde_json::json!({"managedFields": entries}).to_string();
             let masked = json::parse(&stored(GET, &body)).unwrap();
-            masked
-                .items_at(&["managedFields"])
-                .iter()
-                .map(|entry| entry.text_at(&["manager"]))
-                .collect::<String>()
+            let entries = masked.items_at(&["managedFields"]);
+            entries.iter().map(|entry| entry.text_at(&["manager"])).collect::<String>()
         };
         let [earlier, first, next] = ["2020-01-01T00:00:00Z", "2030-01-01T00:00:00Z", "2030-01-01T00:00:01Z"];
 

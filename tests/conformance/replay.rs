@@ -95,7 +95,9 @@ pub(crate) fn area(
                 (true, true) => Some(format!("{} matches; remove it from pending.txt", case.name())),
                 _ => None,
             };
-            has_failed.set(has_failed.get() || failure.is_some());
+            if failure.is_some() {
+                has_failed.set(true);
+            }
             Fallible::Ok(failure)
         };
 
@@ -104,7 +106,8 @@ pub(crate) fn area(
             futures_util::stream::iter(&area.selected).map(|index| replay(*index)).buffered(parallel);
         let mut failures = Vec::new();
         while let Some(result) = results.next().await {
-            failures.extend(result.map_err(|error| peers.with_log(&error))?);
+            let failure = result.map_err(|error| peers.with_log(&error))?;
+            failures.extend(failure);
         }
         Ok(failures)
     })

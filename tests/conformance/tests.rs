@@ -6,6 +6,7 @@ use crate::replay::{self, Pending};
 use crate::{read_text, record};
 use indicatif::ProgressBar;
 use pintle_tests::pintle;
+use serde_json::{Value, json};
 
 macro_rules! areas {
     ($($area:ident),* $(,)?) => {
@@ -81,19 +82,21 @@ fn wrong_default_is_found() {
 
 #[test]
 fn each_part_of_a_response_is_compared_and_pending_cases_must_differ() {
-    let ping = r#""request": "GET /livez/ping", "response": "ok""#;
-    let text = r#""type": "text/plain; charset=utf-8""#;
-    let cases = [
-        ("same", format!(r#"{ping}, {text}, "status": 200"#)),
-        ("status", format!(r#"{ping}, {text}, "status": 201"#)),
-        ("type", format!(r#"{ping}, "status": 200"#)),
-        ("warning", format!(r#"{ping}, {text}, "status": 200, "warnings": ["w"]"#)),
-        ("new", r#""request": "GET /livez/ping""#.to_owned()),
-        ("pending", format!(r#"{ping}, {text}, "status": 201"#)),
-        ("fixed", format!(r#"{ping}, {text}, "status": 200"#)),
-    ];
-    let cases = cases.map(|(name, step)| format!(r#"{{"name": "a/{name}", "steps": [{{{step}}}]}}"#));
-    let area = Area::parse("a", &format!("[{}]", cases.join(","))).unwrap();
+    let text = "text/plain; charset=utf-8";
+    let case = |name: &str, mut step: Value| {
+        step["request"] = json!("GET /livez/ping");
+        json!({"name": format!("a/{name}"), "steps": [step]})
+    };
+    let cases = json!([
+        case("same", json!({"response": "ok", "type": text, "status": 200})),
+        case("status", json!({"response": "ok", "type": text, "status": 201})),
+        case("type", json!({"response": "ok", "status": 200})),
+        case("warning", json!({"response": "ok", "type": text, "status": 200, "warnings": ["w"]})),
+        case("new", json!({})),
+        case("pending", json!({"response": "ok", "type": text, "status": 201})),
+        case("fixed", json!({"response": "ok", "type": text, "status": 200})),
+    ]);
+    let area = Area::parse("a", &cases.to_string()).unwrap();
 
     let differs = |name, line| format!("a/{name} differs\n  step 1: GET /livez/ping\n    {line}");
     assert_eq!(
@@ -110,21 +113,24 @@ fn each_part_of_a_response_is_compared_and_pending_cases_must_differ() {
 
 #[test]
 fn recorder_writes_and_renews_responses_but_keeps_a_case_that_fails() {
-    let case = |name: &str, user: &str, response: &str| {
-        let request =
-            r#""request": "GET /api/v1/namespaces/{ns}", "only": ["/metadata/name", "/metadata/uid"]"#;
-        format!(r#"{{"name": "a/{name}", "steps": [{{{request}, "as": "{user}"{response}}}]}}"#)
+    let case = |name: &str, user: &str, recorded: &Value| {
+        let mut step = recorded.clone();
+        step["request"] = json!("GET /api/v1/namespaces/{ns}");
+        step["only"] = json!(["/metadata/name", "/metadata/uid"]);
+        step["as"] = json!(user);
+        json!({"name": format!("a/{name}"), "steps": [step]})
     };
-    let response = r#", "status": 200, "response": {"/metadata/name": "{ns}", "/metadata/uid": "<uid>"}"#;
-    let outdated = r#", "status": 404"#;
-    let area = |new, old| {
-        let cases = [case("new", "admin", new), case("old", "admin", old), case("fails", "nobody", outdated)];
-        Area::parse("a", &format!("[{}]", cases.join(","))).unwrap()
+    let response = json!({"status": 200, "response": {"/metadata/name": "{ns}", "/metadata/uid": "<uid>"}});
+    let outdated = json!({"status": 404});
+    let area = |new: &Value, old: &Value| {
+        let cases =
+            [case("new", "admin", new), case("old", "admin", old), case("fails", "nobody", &outdated)];
+        Area::parse("a", &json!(cases).to_string()).unwrap()
     };
 
-    let mut recorded = area("", outdated);
+    let mut recorded = area(&json!({}), &outdated);
     let failed = record::area(&mut recorded, Program::Pintle(pintle(), &[]), &ProgressBar::hidden()).unwrap();
 
     assert_eq!(failed, 1);
-    assert_eq!(recorded.text(), area(response, response).text());
+    assert_eq!(recorded.text(), area(&response, &response).text());
 }

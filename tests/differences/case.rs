@@ -41,11 +41,10 @@ impl Case {
     /// Reads a file that `write` wrote.
     pub(crate) fn read(file: &Path) -> Fallible<Case> {
         let steps = Step::all_in(&data::document(file)?);
-        if steps.is_empty() || steps.iter().any(|step| step.method.is_empty() || !step.path.starts_with('/'))
-        {
-            return Err(
-                format!("{}: expected a list of requests with method and path", file.display()).into()
-            );
+        let is_request = |step: &Step| !step.method.is_empty() && step.path.starts_with('/');
+        if steps.is_empty() || !steps.iter().all(is_request) {
+            let file = file.display();
+            return Err(format!("{file}: expected a list of requests with method and path").into());
         }
         Ok(Case { origin: "replay".to_owned(), steps })
     }

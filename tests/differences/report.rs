@@ -56,10 +56,8 @@ fn print_finding(finding: &Finding) {
     let difference = &finding.difference;
     println!("\n=== {} (cases: {})", difference.cause, finding.count);
     if finding.confirmations < CONFIRMATIONS {
-        println!(
-            "  time was up after {} of {CONFIRMATIONS} runs; replay it to rule out chance",
-            finding.confirmations
-        );
+        let runs = finding.confirmations;
+        println!("  time was up after {runs} of {CONFIRMATIONS} runs; replay it to rule out chance");
     }
     for step in &finding.case.steps {
         println!("  {step}");

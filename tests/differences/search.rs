@@ -82,6 +82,7 @@ impl Search<'_> {
             Limit::Cases(count) => progress(count as u64, "cases"),
             Limit::Time(time) => progress(time.as_secs(), "s"),
         };
+
         let cases = cases.enumerate().map_while(|(index, case)| {
             let position = match limit {
                 Limit::Cases(_) => index as u64,
@@ -89,7 +90,7 @@ impl Search<'_> {
             };
             bar.set_position(position);
             bar.set_message(format!("{} causes", self.results.lock().findings.len()));
-            (Some(position) < bar.length()).then_some(case)
+            if Some(position) < bar.length() { Some(case) } else { None }
         });
 
         let outcome = self.for_each(cases, async |pair, case| self.run_case(pair, case).await).await;
@@ -146,6 +147,7 @@ impl Search<'_> {
         case.steps.truncate(run.requests);
         let cause = difference.cause.clone();
         let mut finding = Finding { case, difference, count: 1, confirmations: 0 };
+
         if let Some(earlier) = results.findings.remove(&cause) {
             let count = earlier.count + 1;
             // The text decides between equal sizes, so that it does not matter which case ends first.
@@ -214,7 +216,8 @@ async fn confirm(pair: &mut Pair<'_>, case: Case, found: &Finding, deadline: Ins
 async fn difference_of(pair: &mut Pair<'_>, case: &Case, cause: &str, effort: Effort) -> Option<Difference> {
     let run = pair.run(case, effort).await;
     let difference = run.difference?;
-    (run.requests == case.steps.len() && difference.cause == cause).then_some(difference)
+    let is_in_last_step = run.requests == case.steps.len();
+    if is_in_last_step && difference.cause == cause { Some(difference) } else { None }
 }
 
 /// Progress bar on standard error, if that is a terminal.

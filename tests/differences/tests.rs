@@ -26,6 +26,7 @@ async fn fixed_and_generated_cases_get_the_responses_of_kube_apiserver() {
     if !ControlPlane::is_here() {
         return;
     }
+
     let files = std::fs::read_dir("differences/data/fixed").unwrap();
     let files: Vec<String> = files.map(|file| file.unwrap().path().display().to_string()).collect();
     let output = Directory::new();
@@ -42,6 +43,7 @@ async fn planted_difference_is_found_and_shrunk() {
     if !ControlPlane::is_here() {
         return;
     }
+
     let output = Directory::new();
     let planted = "--pintle-flag=--default-not-ready-toleration-seconds=7";
     // A slow machine must not end the shrinking early.
@@ -51,10 +53,9 @@ async fn planted_difference_is_found_and_shrunk() {
     let report = &ended.stdout;
     assert_eq!(ended.code, Some(1), "{report}{}", ended.stderr);
     assert!(report.contains("=== 201 for 201, field tolerations.tolerationSeconds"), "{report}");
-    assert!(
-        report.contains("tolerationSeconds: 300\n") && report.contains("tolerationSeconds: 7\n"),
-        "{report}"
-    );
+    for line in ["tolerationSeconds: 300\n", "tolerationSeconds: 7\n"] {
+        assert!(report.contains(line), "{report}");
+    }
 
     // Only what a valid Pod needs is left.
     let smallest =

@@ -104,9 +104,8 @@ impl<'a> Release<'a> {
 
     /// Stores a text in the inner cluster.
     pub(super) async fn write(&self, message: &str) {
-        self.gateway
-            .until(&format!("{INNER_KUBECTL} label --overwrite namespace default message={message}"))
-            .await;
+        let label = format!("{INNER_KUBECTL} label --overwrite namespace default message={message}");
+        self.gateway.until(&label).await;
     }
 
     pub(super) async fn read(&self) -> String {

@@ -40,9 +40,8 @@ async fn majority_serves_without_leader(cluster: &Cluster) {
 
     step(&format!("Cutting off {}, which leads the storage", leader.name));
     gateway.run(&format!("ip link set {} nomaster", leader.name)).await;
-    gateway
-        .until(&format!("{} patch configmap web --patch 'data: {{message: majority}}'", kubectl_at(other)))
-        .await;
+    let patch = format!("{} patch configmap web --patch 'data: {{message: majority}}'", kubectl_at(other));
+    gateway.until(&patch).await;
 
     // Its own API server must not respond with the old object.
     let read = format!("{} --kubeconfig /etc/kubernetes/admin.conf get --raw", kubectl_at(leader));

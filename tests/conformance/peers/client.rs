@@ -31,6 +31,7 @@ impl Client<'_> {
             request.headers_mut().entry("authorization").or_insert(format!("Bearer {token}").parse()?);
         }
 
+        // The server may have closed an idle connection. Then the request is sent again on a new one.
         if let Some(mut idle) = self.connections.remove(user) {
             match idle.send(request.clone()).await {
                 Err(error) if was_not_processed(&error) => {}
@@ -47,9 +48,8 @@ impl Client<'_> {
                 Connection::to(self.address, &ca, Protocol::H1).await?
             }
             None => {
-                return Err(
-                    format!("unknown user {user}; tests/conformance/README.md lists the users").into()
-                );
+                let message = format!("unknown user {user}; tests/conformance/README.md lists the users");
+                return Err(message.into());
             }
         };
         let reply = connection.send(request).await?;

@@ -162,10 +162,8 @@ impl Peers {
             Server::KubeApiserver { process, .. } => process.log(),
         };
         let lines: Vec<&str> = log.lines().collect();
-        format!(
-            "{error}\nend of the server's log:\n{}",
-            lines[lines.len().saturating_sub(LOG_LINES)..].join("\n")
-        )
+        let tail = lines[lines.len().saturating_sub(LOG_LINES)..].join("\n");
+        format!("{error}\nend of the server's log:\n{tail}")
     }
 }
 
@@ -214,7 +212,8 @@ fn write_credentials() -> Fallible<Directory> {
 
 /// Client certificate of a user, if [`CERTIFICATES`] has one.
 fn certificate(directory: &Path, user: &str) -> Option<PathBuf> {
-    CERTIFICATES.iter().any(|(name, ..)| *name == user).then(|| directory.join(format!("clients/{user}.crt")))
+    let has_certificate = CERTIFICATES.iter().any(|(name, ..)| *name == user);
+    has_certificate.then(|| directory.join(format!("clients/{user}.crt")))
 }
 
 fn write_audit_files(directory: &Directory, hook: &Hook) -> Fallible<()> {

@@ -1,4 +1,5 @@
-//! What the webhook responds. The path of a call chooses it; the recordings depend on these exact responses.
+//! What the webhook responds. The path of a call chooses it. The recordings depend on these exact responses, so they
+//! are templates, and not built with `json!`, which sorts keys and drops spaces.
 
 use crate::{Fallible, json};
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -25,7 +26,7 @@ pub(super) async fn reply(head: &Parts, review: &Value) -> Fallible<(u16, String
         ["convert-fail", ..] => {
             r#""convertedObjects": [], "result": {"status": "Failed", "message": "no way"}"#.to_owned()
         }
-        ["wronguid", ..] => return Ok((200, reviewed(review, "nope", r#""allowed": true"#))),
+        ["wronguid", ..] => return Ok((200, review_response(review, "nope", r#""allowed": true"#))),
         ["garbage", ..] => return Ok((200, "this is not json".to_owned())),
         ["status", code, ..] => return Ok((code.parse()?, status("test webhook failure"))),
         ["hang", ..] => std::future::pending().await,
@@ -33,17 +34,19 @@ pub(super) async fn reply(head: &Parts, review: &Value) -> Fallible<(u16, String
         ["apis", group, "v1", .., name] => return Ok((200, gauge(head, group, name))),
         _ => return Ok((404, status("no such hook"))),
     };
-    Ok((200, reviewed(review, review.text_at(&["request", "uid"]), &fields)))
+    Ok((200, review_response(review, review.text_at(&["request", "uid"]), &fields)))
 }
 
-fn reviewed(review: &Value, uid: &str, fields: &str) -> String {
-    let version = review.text_at(&["apiVersion"]);
-    let kind = review.text_at(&["kind"]);
-    format!(r#"{{"apiVersion": "{version}", "kind": "{kind}", "response": {{"uid": "{uid}", {fields}}}}}"#)
+fn review_response(review: &Value, uid: &str, fields: &str) -> String {
+    r#"{"apiVersion": "$version", "kind": "$kind", "response": {"uid": "$uid", $fields}}"#
+        .replace("$version", review.text_at(&["apiVersion"]))
+        .replace("$kind", review.text_at(&["kind"]))
+        .replace("$uid", uid)
+        .replace("$fields", fields)
 }
 
 fn status(message: &str) -> String {
-    format!(r#"{{"kind": "Status", "message": "{message}"}}"#)
+    r#"{"kind": "Status", "message": "$message"}"#.replace("$message", message)
 }
 
 fn denial(status: &str) -> String {
@@ -56,16 +59,18 @@ fn patch(operations: &str) -> String {
 }
 
 fn add_label(object: &Value, key: &str, value: &str) -> String {
-    let label = format!(r#"{{"op": "add", "path": "/metadata/labels/{key}", "value": "{value}"}}"#);
+    let label = r#"{"op": "add", "path": "/metadata/labels/$key", "value": "$value"}"#;
+    let label = label.replace("$key", key).replace("$value", value);
     if json::at(object, "/metadata/labels").is_empty() {
-        return patch(&format!(r#"{{"op": "add", "path": "/metadata/labels", "value": {{}}}}, {label}"#));
+        let labels = r#"{"op": "add", "path": "/metadata/labels", "value": {}}"#;
+        return patch(&format!("{labels}, {label}"));
     }
     patch(&label)
 }
 
 fn add_sidecar(pod: &Value) -> String {
-    if pod.items_at(&["spec", "containers"]).iter().any(|container| container.text_at(&["name"]) == "sidecar")
-    {
+    let containers = pod.items_at(&["spec", "containers"]);
+    if containers.iter().any(|container| container.text_at(&["name"]) == "sidecar") {
         return r#""allowed": true"#.to_owned();
     }
     patch(
@@ -92,17 +97,18 @@ fn convert(review: &Value) -> String {
             spec.insert(new, value);
         }
     }
-    format!(
-        r#""convertedObjects": {}, "result": {{"status": "Success"}}"#,
-        json::line(&Value::from_iter(objects))
-    )
+
+    let objects = json::line(&Value::from_iter(objects));
+    r#""convertedObjects": $objects, "result": {"status": "Success"}"#.replace("$objects", &objects)
 }
 
 fn resource_list(group: &str) -> String {
-    let gauges = r#"{"name": "gauges", "singularName": "gauge", "namespaced": false, "kind": "Gauge", "verbs": ["get", "list"]}"#;
-    format!(
-        r#"{{"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": "{group}/v1", "resources": [{gauges}]}}"#
-    )
+    let list = concat!(
+        r#"{"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": "$group/v1", "resources": ["#,
+        r#"{"name": "gauges", "singularName": "gauge", "namespaced": false, "kind": "Gauge", "#,
+        r#""verbs": ["get", "list"]}]}"#,
+    );
+    list.replace("$group", group)
 }
 
 /// Object of the extension API server, which shows the request that it has got.

@@ -75,6 +75,7 @@ impl Client {
             reply.is_unchanged = object.resource_version() == self.resource_version;
             self.resource_version = object.resource_version().to_owned();
         }
+
         if reply.status == 201 && !object.uid().is_empty() {
             self.remember(step, &object);
             self.wait_for_effect(&object).await;
@@ -86,6 +87,7 @@ impl Client {
     pub(super) async fn clean_up(&mut self) {
         self.resource_version.clear();
         self.continue_token.clear();
+
         while let Some(path) = self.created.pop() {
             let delete = Step::new("DELETE", format!("{path}?gracePeriodSeconds=0"), Value::Null);
             let object = self.request(&delete).await.document();
@@ -110,6 +112,7 @@ impl Client {
             Ok(reply) => reply,
             Err(error) => return Reply { text: error.to_string(), ..Reply::default() },
         };
+
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).replace(&self.name, NAME);
         Reply {
             status: reply.status,
@@ -132,7 +135,8 @@ impl Client {
             let group = object.text_at(&["spec", "group"]);
             let plural = object.text_at(&["spec", "names", "plural"]);
             let list = Step::new("GET", format!("/apis/{group}/v1/{plural}"), Value::Null);
-            return self.poll(&list, Reply::is_success).await;
+            self.poll(&list, Reply::is_success).await;
+            return;
         }
 
         // A server loads policies in the order of their creation, so a later one shows that this one is loaded.

@@ -55,10 +55,9 @@ impl Known {
     fn unexplained(&self, step: &Step, expected: &Response, actual: &Response) -> Option<[Response; 2]> {
         let exchange = format!("{} {} {}:{}", step.method, step.path, expected.status, actual.status);
         let listed_in = |patterns: &RegexSet| {
-            [
-                listed(patterns, &format!("{exchange} -"), expected),
-                listed(patterns, &format!("{exchange} +"), actual),
-            ]
+            let missing = listed(patterns, &format!("{exchange} -"), expected);
+            let additional = listed(patterns, &format!("{exchange} +"), actual);
+            [missing, additional]
         };
         if listed_in(&self.whole).iter().any(|lines| !lines.is_empty()) {
             return Some([expected, actual].map(|side| Response { status: side.status, lines: Vec::new() }));

@@ -95,8 +95,8 @@ impl Pair<'_> {
         // No difference if kube-apiserver's response varies in its content, or in the order of Pintle's content.
         for _ in 0..REPETITIONS {
             let again = Response::new(&self.upstream.request(step).await, &self.servers.masks);
-            if again != expected && (again.is_permutation_of(&actual) || !again.is_permutation_of(&expected))
-            {
+            let has_other_content = !again.is_permutation_of(&expected);
+            if again != expected && (has_other_content || again.is_permutation_of(&actual)) {
                 return None;
             }
         }

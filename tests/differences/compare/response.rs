@@ -46,6 +46,7 @@ impl Response {
                 lines.push(format!("cause {field}: {message} ({reason})"));
             }
         }
+
         if !reply.is_success()
             && let Some(message) = body.take_at(&["message"])
         {
@@ -55,10 +56,10 @@ impl Response {
 
         let mut entries = body.take_at(&["metadata", "managedFields"]).unwrap_or_default();
         sort_entries(&mut entries);
-        for path in
-            tree::paths(&body).iter().filter(|path| path.last().is_some_and(|key| key == "managedFields"))
-        {
-            if let Some(entries) = tree::get_mut(&mut body, path) {
+        for path in tree::paths(&body) {
+            if path.last().is_some_and(|key| key == "managedFields")
+                && let Some(entries) = tree::get_mut(&mut body, &path)
+            {
                 sort_entries(entries);
             }
         }

@@ -35,10 +35,10 @@ impl Servers {
     /// Starts the servers, and creates the objects of data/setup.yaml in both.
     pub(crate) async fn start(args: &Args) -> Fallible<Servers> {
         if !ControlPlane::is_here() {
-            return Err(
-                "Kubernetes' programs are missing; see docs/internals/testing.md#with-real-peers".into()
-            );
+            let message = "Kubernetes' programs are missing; see docs/internals/testing.md#with-real-peers";
+            return Err(message.into());
         }
+
         let masks = Masks::read()?;
         let setup = Step::all_in(&data::document(&data::path("setup.yaml"))?);
 
@@ -57,6 +57,7 @@ impl Servers {
             plane.start_apiserver(Stock, &upstream_flags),
             plane.start_apiserver(Pintle, &pintle_flags)
         );
+
         for step in setup {
             let body = crate::tree::json(&step.body);
             upstream.ok(&step.method, &step.path, &body).await;

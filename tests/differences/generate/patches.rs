@@ -9,6 +9,7 @@ use rand::seq::{IndexedRandom, SliceRandom};
 /// JSON merge patch (RFC 7386).
 pub(super) fn merge(old: &Value, new: &Value) -> Value {
     let (Some(old), Some(new)) = (old.as_map(), new.as_map()) else { return new.clone() };
+
     let mut patch = Map::new();
     for key in old.keys().filter(|key| !new.contains_key(key)) {
         patch.insert(key.clone(), Value::Null);
@@ -83,6 +84,7 @@ fn add_operations(path: &str, old: &Value, new: &Value, operations: &mut Vec<Val
     let operation = |name: &str, path: &str, value: &Value| {
         Value::from([("op", name.into()), ("path", path.into()), ("value", value.clone())])
     };
+
     match (old, new) {
         _ if old == new => {}
         (Value::Map(old), Value::Map(new)) => {

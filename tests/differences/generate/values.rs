@@ -161,10 +161,13 @@ impl Values<'_> {
 
         let last_word = name[name.rfind(char::is_uppercase).unwrap_or(0)..].to_lowercase();
         let expected = schema.text_at(&["type"]).replace("integer", "number").replace("boolean", "bool");
-        [name, last_word.as_str()].into_iter().find_map(|rule| {
-            let value = self.grammar.expand(&format!("field.{rule}"), &mut self.rng)?;
-            (value.json_kind() == expected).then_some(value)
-        })
+        for rule in [name, last_word.as_str()] {
+            let value = self.grammar.expand(&format!("field.{rule}"), &mut self.rng);
+            if value.as_ref().is_some_and(|value| value.json_kind() == expected) {
+                return value;
+            }
+        }
+        None
     }
 
     /// Key for the map in the field `name`.
@@ -174,8 +177,11 @@ impl Values<'_> {
     }
 
     fn faulty(&mut self, schema: &Value) -> Value {
+        if self.rng.random_bool(0.06) {
+            return self.expand("any");
+        }
+
         let rule = match schema.text_at(&["type"]) {
-            _ if self.rng.random_bool(0.06) => "any",
             "string" if schema["format"] == Value::from("int-or-string") => "badIntOrString",
             "string" => "badString",
             "integer" | "number" => "badInteger",

@@ -9,6 +9,7 @@ use pintle_samples::object::Kind;
 pub fn object(bytes: &[u8]) -> Option<(Kind, Value, &[u8])> {
     let (length, rest) = bytes.split_first()?;
     let (chance, rest) = rest.split_at(usize::from(*length).min(rest.len()));
+
     let mut choices = Choices(chance);
     let kind = Kind::chosen(&mut choices);
     let live = kind.created(kind.document(&mut choices), "creator");

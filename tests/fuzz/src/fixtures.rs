@@ -12,6 +12,7 @@ const CHANGES_MAX: usize = 12;
 
 static FIXTURES: LazyLock<HashMap<String, Value>> = LazyLock::new(|| {
     let Some(directory) = pintle_skip::external_data("kubernetes/roundtrip") else { return HashMap::new() };
+
     let files = directory.read_dir().expect("the fixtures are readable");
     let json = files.flatten().filter(|file| file.path().extension().is_some_and(|ending| ending == "json"));
     let read = |file: std::fs::DirEntry| {
@@ -25,6 +26,7 @@ pub fn changed(kind: &Kind, choices: &mut Choices<'_>) -> Option<Value> {
     let name = &kind.version().kind;
     let group = if name.group.is_empty() { "core" } else { name.group.as_str() };
     let mut document = FIXTURES.get(&format!("{group}.{}.{}.json", name.version, name.kind))?.clone();
+
     for _ in 0..choices.below(CHANGES_MAX) {
         change(&mut document, choices);
     }
@@ -36,29 +38,29 @@ fn change(value: &mut Value, choices: &mut Choices<'_>) {
     let stays_here = choices.below(6) == 0;
     match value {
         Value::Map(map) if !map.is_empty() && !stays_here => {
-            let at = choices.below(map.len());
+            let index = choices.below(map.len());
             if choices.below(5) == 0 {
-                let key = map.keys().nth(at).cloned().unwrap_or_default();
+                let key = map.keys().nth(index).cloned().unwrap_or_default();
                 map.remove(&key);
-            } else if let Some((_, member)) = map.iter_mut().nth(at) {
+            } else if let Some((_, member)) = map.iter_mut().nth(index) {
                 change(member, choices);
             }
         }
         Value::List(list) if !list.is_empty() && !stays_here => {
-            let at = choices.below(list.len());
+            let index = choices.below(list.len());
             if choices.below(4) == 0 {
-                let again = list[at].clone();
-                list.push(again);
+                let copy = list[index].clone();
+                list.push(copy);
             } else {
-                change(&mut list.make_mut()[at], choices);
+                change(&mut list.make_mut()[index], choices);
             }
         }
-        other => *other = odd(other, choices),
+        other => *other = unusual(other, choices),
     }
 }
 
 /// Unusual value of the same type, mostly invalid.
-fn odd(value: &Value, choices: &mut Choices<'_>) -> Value {
+fn unusual(value: &Value, choices: &mut Choices<'_>) -> Value {
     const TEXTS: [&str; 16] = [
         "",
         "a",
@@ -78,6 +80,7 @@ fn odd(value: &Value, choices: &mut Choices<'_>) -> Value {
         "é\u{0}",
     ];
     const NUMBERS: [i64; 8] = [0, 1, -1, 80, 65_536, i32::MAX as i64, i64::MAX, i64::MIN];
+
     match value {
         Value::Int(_) => Value::Int(NUMBERS[choices.below(NUMBERS.len())]),
         Value::Bool(flag) => Value::Bool(!flag),

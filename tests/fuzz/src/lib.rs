@@ -3,3 +3,4 @@
 pub mod backup;
 pub mod chance;
 pub mod fixtures;
+pub mod headers;

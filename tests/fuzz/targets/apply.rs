@@ -13,6 +13,7 @@ fuzz_target!(|bytes: &[u8]| {
     if !matches!(parsed.value, Value::Map(_)) {
         return;
     }
+
     let Ok(once) = kind.applied(&live, &parsed.value, "applier", true) else { return };
     kind.applied(&once, &parsed.value, "applier", false).expect("the same configuration was applied before");
 });

@@ -9,10 +9,11 @@ use pintle_samples::object::Kind;
 use pintle_schema::{decode, yaml};
 
 fuzz_target!(|bytes: &[u8]| {
-    let Some((how, rest)) = bytes.split_first() else { return };
+    let Some((encoding, rest)) = bytes.split_first() else { return };
     let (chance, body) = rest.split_at(rest.len().min(2));
     let kind = Kind::chosen(&mut Choices(chance));
-    let decoded = match how % 2 {
+
+    let decoded = match encoding % 2 {
         0 => decode::json(body, kind.schema()),
         _ => match yaml::parse(body) {
             Ok(parsed) => decode::value(parsed.value, kind.schema()),
@@ -20,6 +21,7 @@ fuzz_target!(|bytes: &[u8]| {
         },
     };
     let Ok(decoded) = decoded else { return };
+
     let again = decode::value(decoded.value.clone(), kind.schema()).expect("decoded values are valid");
     assert_eq!(to_json(&again.value), to_json(&decoded.value));
 });

@@ -1,5 +1,5 @@
-//! CEL expressions about a custom object: rejected, or evaluated within every cost limit. The first byte selects the meaning of
-//! the rest: the text of an expression, or choices that make one.
+//! CEL expressions about a custom object: rejected, or evaluated within every cost limit. The first byte selects the
+//! meaning of the rest: the text of an expression, or choices that make one.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -7,8 +7,8 @@ use pintle_samples::documents::Choices;
 use pintle_samples::expressions;
 
 fuzz_target!(|bytes: &[u8]| {
-    let Some((how, rest)) = bytes.split_first() else { return };
-    match how % 2 {
+    let Some((mode, rest)) = bytes.split_first() else { return };
+    match mode % 2 {
         0 => expressions::check(&String::from_utf8_lossy(rest)),
         _ => expressions::check(&expressions::expression(&mut Choices(rest))),
     }

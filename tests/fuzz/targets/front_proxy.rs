@@ -1,5 +1,5 @@
-//! Headers of an authenticating proxy: a user has a name, and the headers that are forwarded to kubelets and pods name nobody.
-//! Each line of the input is a header.
+//! Headers of an authenticating proxy: a user has a name, and the headers that are forwarded to kubelets and pods name
+//! nobody. Each line of the input is a header.
 #![no_main]
 
 use http::{HeaderMap, HeaderName, HeaderValue};
@@ -16,21 +16,16 @@ fuzz_target!(|bytes: &[u8]| {
         extra_prefixes: texts(&["X-Remote-Extra-", "X-"]),
         ..FrontProxyConfig::default()
     });
-    let headers: HeaderMap = bytes.split(|byte| *byte == b'\n').filter_map(header).collect();
+
+    let headers = pintle_fuzz::headers::parse(bytes);
     if let Some(user) = proxy.named_user(&headers) {
         assert!(!user.name.is_empty() && user.groups.iter().all(|group| !group.is_empty()));
-        assert!(
-            user.extra.is_sorted_by(|one, next| one.0 < next.0)
-                && user.extra.iter().all(|(_, values)| !values.is_empty())
-        );
+        assert!(user.extra.is_sorted_by(|previous, next| previous.0 < next.0));
+        assert!(user.extra.iter().all(|(_, values)| !values.is_empty()));
     }
+
     let is_forwarded = |(name, _): &(&HeaderName, &HeaderValue)| !proxy.has_identity(name);
     let forwarded: HeaderMap =
         headers.iter().filter(is_forwarded).map(|(name, value)| (name.clone(), value.clone())).collect();
     assert!(proxy.named_user(&forwarded).is_none());
 });
-
-fn header(line: &[u8]) -> Option<(HeaderName, HeaderValue)> {
-    let colon = line.iter().position(|byte| *byte == b':')?;
-    Some((HeaderName::from_bytes(&line[..colon]).ok()?, HeaderValue::from_bytes(&line[colon + 1..]).ok()?))
-}

@@ -1,5 +1,5 @@
-//! Frames of HTTP/2 with header blocks, in pieces whose size is the first byte. They are rejected, or every byte is passed
-//! on, and every field that is written again reads the same.
+//! Frames of HTTP/2 with header blocks, in pieces whose size is the first byte. They are rejected, or every byte is
+//! passed on, and every field that is written again reads the same.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

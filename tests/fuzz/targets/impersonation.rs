@@ -1,13 +1,13 @@
-//! Headers that name a user to impersonate: a user has a name, and headers without a name are rejected. Each line of the input is
-//! a header.
+//! Headers that name a user to impersonate: a user has a name, and headers without a name are rejected. Each line of
+//! the input is a header.
 #![no_main]
 
-use http::{HeaderMap, HeaderName, HeaderValue};
+use http::HeaderValue;
 use libfuzzer_sys::fuzz_target;
 use pintle_auth::wanted_user;
 
 fuzz_target!(|bytes: &[u8]| {
-    let headers: HeaderMap = bytes.split(|byte| *byte == b'\n').filter_map(header).collect();
+    let headers = pintle_fuzz::headers::parse(bytes);
     let names_nobody = headers.get("impersonate-user").is_none_or(HeaderValue::is_empty);
     match wanted_user(&headers) {
         Ok(Some(user)) => assert!(!user.name.is_empty() && !names_nobody),
@@ -15,8 +15,3 @@ fuzz_target!(|bytes: &[u8]| {
         Err(status) => assert!(status.code == 400 && names_nobody),
     }
 });
-
-fn header(line: &[u8]) -> Option<(HeaderName, HeaderValue)> {
-    let colon = line.iter().position(|byte| *byte == b':')?;
-    Some((HeaderName::from_bytes(&line[..colon]).ok()?, HeaderValue::from_bytes(&line[colon + 1..]).ok()?))
-}

@@ -11,14 +11,16 @@ use pintle_schema::patch::merge;
 
 fuzz_target!(|bytes: &[u8]| {
     let Some((kind, live, rest)) = chance::object(bytes) else { return };
-    let Some((how, rest)) = rest.split_first() else { return };
-    let document = match how % 4 {
+    let Some((mode, rest)) = rest.split_first() else { return };
+
+    let document = match mode % 4 {
         0 => decode::json(rest, kind.schema()).ok().map(|decoded| decoded.value),
         1 => merge::parse(rest).and_then(|patch| merge::apply(&live, &patch)).ok(),
         2 => fixtures::changed(&kind, &mut Choices(rest)),
         _ => Some(kind.document(&mut Choices(rest))),
     };
     let Some(Ok(decoded)) = document.map(|document| decode::value(document, kind.schema())) else { return };
+
     let object = kind.updated(&live, decoded.value, "writer");
     let (created, updated) = kind.rejections(&object, &live);
     for error in created.iter().chain(updated.iter()) {

@@ -10,14 +10,17 @@ use pintle_schema::patch::{json, merge, strategic};
 
 fuzz_target!(|bytes: &[u8]| {
     let Some((kind, live, patch)) = chance::object(bytes) else { return };
+
     let outcomes = [
         json::JsonPatch::parse(patch).and_then(|patch| patch.apply(&live)),
         merge::parse(patch).and_then(|patch| merge::apply(&live, &patch)),
         strategic::parse(patch).and_then(|patch| strategic::apply(&live, &patch, kind.schema())),
     ];
+
     for shape in [Shape::Operations, Shape::Members] {
         assert!(strict_errors(patch, shape).len() <= 1000);
     }
+
     for document in outcomes.into_iter().flatten() {
         for decoded in
             [decode::value(document.clone(), kind.schema()), decode::unstructured(document, kind.schema())]

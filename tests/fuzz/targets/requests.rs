@@ -112,6 +112,7 @@ fn requests(
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     let recorder = Recorder::default();
     let (mut client, stream) = tokio::io::duplex(1 << 20);
+
     let send = async move {
         for piece in sent.chunks(piece.into()) {
             if client.write_all(piece).await.is_err() {
@@ -120,11 +121,13 @@ fn requests(
             // Paused time advances when the server has nothing more to do.
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
+
         // The timeout is the usual end: the connection is still open.
         let mut received = Vec::new();
         let _ = tokio::time::timeout(Duration::from_millis(1), client.read_to_end(&mut received)).await;
         received
     };
+
     let (received, ()) =
         runtime.expect("a runtime").block_on(async { tokio::join!(send, server(stream, recorder.clone())) });
     let found = std::mem::take(&mut *recorder.0.lock());
@@ -145,6 +148,7 @@ async fn hyper_alone(stream: DuplexStream, recorder: Recorder, h2: bool) {
     let builder = Builder::new(TokioExecutor::new());
     let mut builder = if h2 { builder.http2_only() } else { builder.http1_only() };
     builder.http1().max_headers(1024);
+
     let service = service_fn(|request| {
         let recorded = recorder.clone().record(request);
         async { Ok::<_, Infallible>(recorded.await) }

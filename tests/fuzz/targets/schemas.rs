@@ -14,6 +14,7 @@ fuzz_target!(|bytes: &[u8]| {
         }
         return;
     }
+
     let mut choices = Choices(bytes);
     let object = schemas::object(&mut choices);
     schemas::check(&schemas::schema(&mut choices), &object);

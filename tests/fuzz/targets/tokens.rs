@@ -1,6 +1,6 @@
-//! A JSON Web Token is valid only if it has the header and the claims of the one that the key signed. A JSON Web Key Set
-//! is the same after it was encoded and decoded. The first byte selects the meaning of the rest: a token, changes to the
-//! valid token, or a key set.
+//! A JSON Web Token is valid only if it has the header and the claims of the one that the key signed. A JSON Web Key
+//! Set is the same after it was encoded and decoded. The first byte selects the meaning of the rest: a token, changes
+//! to the valid token, or a key set.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -12,11 +12,11 @@ const TOKEN: &str = include_str!("../../../benches/access/token.txt");
 const KEY: &str = include_str!("../../../benches/access/key.json");
 
 fuzz_target!(|bytes: &[u8]| {
-    let Some((how, rest)) = bytes.split_first() else { return };
-    match how % 3 {
+    let Some((mode, rest)) = bytes.split_first() else { return };
+    match mode % 3 {
         0 => check_token(&String::from_utf8_lossy(rest)),
         1 => {
-            // Pairs of a position and the byte to write there.
+            // Two bytes of a position, and the byte to write there.
             let mut token = TOKEN.trim().as_bytes().to_vec();
             for change in rest.chunks_exact(3) {
                 let at = usize::from(u16::from_be_bytes([change[0], change[1]])) % token.len();
@@ -31,6 +31,7 @@ fuzz_target!(|bytes: &[u8]| {
 fn check_token(token: &str) {
     let Some(jwt) = Jwt::parse(token) else { return };
     let _ = Claims::read(jwt.unverified_claims());
+
     let key = parse(KEY.as_bytes()).expect("the key is JSON");
     let keys = KeySet::new(vec![PublicKey::from_jwk(&key).expect("the key is valid")]);
     if keys.verify(&jwt, &Algorithm::ALL).is_ok() {
