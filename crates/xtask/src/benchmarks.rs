@@ -2,8 +2,8 @@
 
 use crate::Outcome;
 use crate::failure::Failure;
+use crate::file::read_text;
 use crate::program::{self, exists};
-use std::fs;
 use std::path::Path;
 use std::process::Command;
 
@@ -36,7 +36,7 @@ pub(crate) fn count_instructions() -> Outcome {
         return Err(Failure::Missing("valgrind (Debian: apt-get install valgrind)".to_owned()));
     }
 
-    let baseline = fs::read_to_string(BASELINE).map_err(|error| Failure::file(Path::new(BASELINE), error))?;
+    let baseline = read_text(Path::new(BASELINE))?;
     let lines = baseline.lines().filter(|line| !line.starts_with('#'));
     let rows: Vec<&str> = lines.filter_map(|line| line.split_whitespace().next()).collect();
 

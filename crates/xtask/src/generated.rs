@@ -2,6 +2,7 @@
 
 use crate::Outcome;
 use crate::failure::Failure;
+use crate::file::{self, entries, read_text};
 use crate::program::{self, cargo};
 use std::collections::BTreeMap;
 use std::fs;
@@ -16,10 +17,9 @@ pub(crate) fn wire(check: bool) -> Outcome {
     program::run(generator.args(["--bin", "generate-wire"]).arg(&out))?;
 
     let mut files = BTreeMap::new();
-    for entry in fs::read_dir(&out).map_err(failed)? {
-        let entry = entry.map_err(failed)?;
-        let text = fs::read_to_string(entry.path()).map_err(failed)?;
-        files.insert(Path::new("crates/wire/src/generated").join(entry.file_name()), text);
+    for path in entries(&out)? {
+        let name = path.file_name().expect("an entry has a name");
+        files.insert(Path::new("crates/wire/src/generated").join(name), read_text(&path)?);
     }
     fs::remove_dir_all(&out).map_err(failed)?;
     if check { compare(&files) } else { write(&files) }
@@ -28,9 +28,7 @@ pub(crate) fn wire(check: bool) -> Outcome {
 /// Writes the files.
 pub(crate) fn write(files: &BTreeMap<PathBuf, String>) -> Outcome {
     for (path, text) in files {
-        let directory = path.parent().expect("each path begins with a directory");
-        fs::create_dir_all(directory).map_err(|error| Failure::file(directory, error))?;
-        fs::write(path, text).map_err(|error| Failure::file(path, error))?;
+        file::write(path, text)?;
     }
     println!("wrote {} files", files.len());
     Ok(())

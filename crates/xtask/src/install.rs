@@ -1,12 +1,12 @@
 //! Test of `cargo install`, which uses neither the settings in `.cargo/config.toml` nor, by default, `Cargo.lock`.
 //!
-//! It builds all dependencies again. Therefore, successful installations are recorded, and `cargo verify` only runs the test
-//! if a manifest has changed since.
+//! It builds all dependencies again. Therefore, successful installations are recorded, and `cargo verify` only runs the
+//! test if a manifest has changed since.
 
 use crate::Outcome;
 use crate::failure::Failure;
+use crate::file::{entries, read, sha256, write};
 use crate::program::{self, cargo, linting};
-use sha2::{Digest, Sha256};
 use std::fs;
 use std::path::{Path, PathBuf, absolute};
 use std::process::Command;
@@ -30,7 +30,7 @@ pub(crate) struct Args {
 /// If the installation fails, or the program does not work.
 pub(crate) fn run(args: &Args) -> Outcome {
     test(args)?;
-    fs::write(RECORD, inputs()?).map_err(|error| Failure::file(Path::new(RECORD), error))
+    write(Path::new(RECORD), inputs()?)
 }
 
 /// Tests the installation unless it is recorded.
@@ -43,6 +43,7 @@ pub(crate) fn run_if_changed() -> Outcome {
         println!("up to date: no input has changed since the installation recorded in {RECORD}");
         return Ok(());
     }
+
     test(&Args::default())?;
     println!("`cargo xtask install` records this installation, which is skipped until the next change");
     Ok(())
@@ -71,28 +72,15 @@ fn test(args: &Args) -> Outcome {
 /// Hashes of the manifests, which select dependencies, features and compiler flags, and of the code that depends on the
 /// feature `jemalloc`. All other files are compiled by other stages in the same way.
 fn inputs() -> Result<Vec<u8>, Failure> {
-    let mut files = Vec::from(
-        ["Cargo.toml", "crates/pintle/src/main.rs", "crates/profiling/src/heap/jemalloc.rs"]
-            .map(PathBuf::from),
-    );
+    let own = ["Cargo.toml", "crates/pintle/src/main.rs", "crates/profiling/src/heap/jemalloc.rs"];
+    let mut files = Vec::from(own.map(PathBuf::from));
     let packages = entries(Path::new("crates"))?.into_iter().filter(|path| !path.ends_with("xtask"));
     files.extend(packages.map(|package| package.join("Cargo.toml")));
     files.retain(|file| file.is_file());
 
     let mut lines = String::new();
     for file in files {
-        let content = fs::read(&file).map_err(|error| Failure::file(&file, error))?;
-        let hash: String = Sha256::digest(content).iter().map(|byte| format!("{byte:02x}")).collect();
-        lines += &format!("{hash} *{}\n", file.display());
+        lines += &format!("{} *{}\n", sha256(read(&file)?), file.display());
     }
     Ok(lines.into_bytes())
-}
-
-/// Sorted paths of the files and directories in a directory.
-fn entries(directory: &Path) -> Result<Vec<PathBuf>, Failure> {
-    let failed = |error| Failure::file(directory, error);
-    let entries = fs::read_dir(directory).map_err(failed)?.map(|entry| entry.map(|entry| entry.path()));
-    let mut entries = entries.collect::<Result<Vec<_>, _>>().map_err(failed)?;
-    entries.sort();
-    Ok(entries)
 }

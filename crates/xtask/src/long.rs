@@ -39,6 +39,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let seconds = (u32::from(args.minutes) * 60).to_string();
     let threads = std::thread::available_parallelism().map_or(1, usize::from).to_string();
     let build = || program::run(&mut cargo(&["build", "--release", "--package", "pintle"]));
+    let server = program::server()?.with_file_name("../release/pintle");
 
     let mut stages = Stages::default();
     let outcome = runs.iter().try_for_each(|run| match run {
@@ -56,7 +57,6 @@ pub(crate) fn run(args: &Args) -> Outcome {
         }
         Run::Chaos => {
             let advice = "run the printed command again with the printed `--seed`";
-            let server = program::server()?.with_file_name("../release/pintle");
 
             stages.run("chaos", advice, || {
                 build()?;
@@ -67,14 +67,13 @@ pub(crate) fn run(args: &Args) -> Outcome {
         }
         Run::Soak => stages.run("soak", "see docs/operations/soak-test.md", || {
             build()?;
-            soak::run_long(&program::server()?.with_file_name("../release/pintle"), args.minutes)
+            soak::run_long(&server, args.minutes)
         }),
         Run::Cluster => stages.run("cluster", "see tests/cluster/README.md", || {
             if !can_run_nodes() {
                 return Err(Failure::Missing("root and cgroup v1, for `cargo cluster`".to_owned()));
             }
             build()?;
-            let server = program::server()?.with_file_name("../release/pintle");
 
             // The variable permits the build of an earlier release.
             program::run(cargo(&["cluster", "--all", "--binary"]).arg(&server).env("PINTLE_LONG_TESTS", "1"))

@@ -5,6 +5,7 @@ mod benchmarks;
 mod catalog;
 mod chaos;
 mod failure;
+mod file;
 mod generated;
 mod go;
 mod install;
@@ -74,6 +75,7 @@ fn main() -> ExitCode {
         Task::Version(args) => version::run(&args),
         Task::Wire { check } => generated::wire(check),
     });
+
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) if failure.is_skip() => {

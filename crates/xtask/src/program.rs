@@ -99,17 +99,22 @@ pub(crate) fn output(command: &mut Command) -> Result<Output, Failure> {
     command.stdin(Stdio::null()).output().map_err(|error| failure(command, error))
 }
 
-/// Runs a command, and returns its standard output without the last line break.
+/// Runs a command, and returns its standard output.
 ///
 /// # Errors
 /// Same as [`run`]. The error has what the program has printed to the standard error.
-pub(crate) fn printed(command: &mut Command) -> Result<String, Failure> {
+pub(crate) fn stdout(command: &mut Command) -> Result<Vec<u8>, Failure> {
     let output = output(command)?;
     if !output.status.success() {
         let message = String::from_utf8_lossy(&output.stderr);
         return Err(failure(command, format!("failed: {}\n{}", output.status, message.trim_end())));
     }
-    Ok(String::from_utf8_lossy(&output.stdout).trim_end().to_owned())
+    Ok(output.stdout)
+}
+
+/// Like [`stdout`], as text without the last line break.
+pub(crate) fn printed(command: &mut Command) -> Result<String, Failure> {
+    Ok(String::from_utf8_lossy(&stdout(command)?).trim_end().to_owned())
 }
 
 /// Whether a program is installed. `question` is a harmless argument, such as `--version`.

@@ -21,8 +21,7 @@ impl Stages {
     ) -> Outcome {
         println!("=== {stage}");
         let begun = now();
-        let outcome = work();
-        let (result, outcome) = match outcome {
+        let (result, outcome) = match work() {
             Ok(()) => ("ok".to_owned(), Ok(())),
             Err(failure) if failure.is_skip() => {
                 println!("SKIPPED: {failure}");
@@ -30,6 +29,7 @@ impl Stages {
             }
             Err(failure) => ("FAILED".to_owned(), Err(failure)),
         };
+
         self.0.push((stage, begun.elapsed(), result));
         outcome.map_err(|source| Failure::Stage { stage, advice, source: Box::new(source) })
     }
@@ -58,6 +58,7 @@ mod tests {
         stages.run("format", "run `cargo fmt`", || Ok(())).unwrap();
         let failure = stages.run("lint", "fix it", || Err(Failure::Found("a warning".into()))).unwrap_err();
         assert_eq!(failure.to_string(), "stage lint failed: a warning\nhelp: fix it");
+
         let table = stages.table();
         let words: Vec<_> = table.lines().map(|line| line.split_whitespace().collect::<Vec<_>>()).collect();
         assert_eq!((words[0][0], words[0][3]), ("format", "ok"));

@@ -41,36 +41,31 @@ pub(crate) fn run(args: &Args) -> Outcome {
 }
 
 fn verify(args: &Args, stages: &mut Stages) -> Outcome {
-    stages
-        .run("format", "run `cargo fmt --all`", || program::run(&mut cargo(&["fmt", "--all", "--check"])))?;
+    let check_format = || program::run(&mut cargo(&["fmt", "--all", "--check"]));
+    stages.run("format", "run `cargo fmt --all`", check_format)?;
     stages.run("features", "name the missing features in tests/Cargo.toml", features)?;
+
     // This stage builds all tests and programs that the following stages run.
     stages.run("lint", "fix the warnings of clippy; each `expect` needs a reason", program::build_all)?;
     stages.run("catalog", "run `cargo catalog CHECKOUT` and commit what it writes", catalog::verify)?;
     stages.run("wire", "run `cargo xtask wire` and commit what it writes", || generated::wire(true))?;
     stages.run("tests", "run the failed test alone: `cargo tests NAME`", || tests(args))?;
+
     // Short runs with new seeds each time, which are printed. `cargo xtask long` runs longer.
     stages.run("simulate", "run the printed command, which replays the seed", || {
         let simulation = program::built("pintle-simulation")?;
         let short = ["--minutes", "0.25", "--threads", "2"];
 
         program::run(Command::new(&simulation).args(short))?;
-        program::run(Command::new(&simulation).args(short).args([
-            "--api-servers",
-            "2",
-            "--fault-seconds",
-            "4",
-        ]))
+        let with_apiservers = ["--api-servers", "2", "--fault-seconds", "4"];
+        program::run(Command::new(&simulation).args(short).args(with_apiservers))
     })?;
     stages.run("chaos", "run the printed command again with the printed `--seed`", chaos::run_briefly)?;
     stages.run("soak", "see docs/operations/soak-test.md", soak::run_briefly)?;
     stages.run("benchmarks", "run the printed command", benchmarks::run_briefly)?;
     stages.run("instructions", "run the printed command", benchmarks::count_instructions)?;
-    stages.run(
-        "install",
-        "run the printed command; dependencies may need an exact version",
-        install::run_if_changed,
-    )
+    let advice = "run the printed command; dependencies may need an exact version";
+    stages.run("install", advice, install::run_if_changed)
 }
 
 /// Checks that dev-dependencies add no features to other packages, which `cargo dev` and the tests would each compile.
@@ -85,6 +80,7 @@ fn features() -> Outcome {
         let text = String::from_utf8_lossy(&output.stdout).replace(" (*)", "");
         Ok(text.lines().map(str::to_owned).collect::<BTreeSet<_>>())
     };
+
     let with_tests = tree("normal,build,dev")?;
     let different: Vec<_> = tree("normal,build")?.difference(&with_tests).cloned().collect();
     if different.is_empty() {
@@ -98,13 +94,9 @@ fn tests(args: &Args) -> Outcome {
     if args.plain_tests || !exists("cargo-nextest", "--version") {
         return plain_tests();
     }
-    program::run(linting(&mut cargo(&[
-        "nextest",
-        "run",
-        "--no-default-features",
-        "--workspace",
-        "--no-fail-fast",
-    ])))?;
+
+    let mut nextest = cargo(&["nextest", "run", "--no-default-features", "--workspace", "--no-fail-fast"]);
+    program::run(linting(&mut nextest))?;
     program::run(linting(&mut cargo(&["tests", "--doc", "--quiet"])))
 }
 

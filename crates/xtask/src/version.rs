@@ -2,8 +2,8 @@
 
 use crate::Outcome;
 use crate::failure::Failure;
+use crate::file::{entries, read, read_text, write};
 use crate::program::{self, cargo};
-use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Version of the workspace.
@@ -52,7 +52,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
     check_new(version)?;
 
     for Edit { path, text } in edits(top, version)? {
-        fs::write(&path, text).map_err(|error| Failure::file(&path, error))?;
+        write(&path, text)?;
         println!("changed {}", path.display());
     }
     program::run(&mut cargo(&["update", "--quiet", "--workspace"]))?;
@@ -82,9 +82,7 @@ pub(crate) fn check(top: &Path) -> Outcome {
 /// # Errors
 /// If its section is empty.
 pub(crate) fn check_changelog() -> Outcome {
-    let changelog =
-        fs::read_to_string(CHANGELOG).map_err(|error| Failure::file(Path::new(CHANGELOG), error))?;
-
+    let changelog = read_text(Path::new(CHANGELOG))?;
     let newest = changelog.split(HEADING).nth(1).unwrap_or_default();
     if newest.trim() == CURRENT {
         return Err(Failure::Found(format!("the section {CURRENT} of {CHANGELOG} is empty")));
@@ -95,9 +93,8 @@ pub(crate) fn check_changelog() -> Outcome {
 fn check_new(version: &str) -> Outcome {
     // Debian, Helm and kubeadm each have their own rules for suffixes.
     let Some(numbers) = numbers(version) else {
-        return Err(Failure::Found(format!(
-            "{version:?} is no version\nhelp: write three numbers: {CURRENT}"
-        )));
+        let reason = format!("{version:?} is no version\nhelp: write three numbers: {CURRENT}");
+        return Err(Failure::Found(reason));
     };
     if Some(numbers) < self::numbers(CURRENT) {
         return Err(Failure::Found(format!("{version} is older than the current version, {CURRENT}")));
@@ -115,9 +112,8 @@ fn numbers(version: &str) -> Option<[u32; 3]> {
 fn edits(top: &Path, version: &str) -> Result<Vec<Edit>, Failure> {
     let mut edits = Vec::new();
     let mut edit = |path: PathBuf, change: &dyn Fn(&str) -> String| -> Outcome {
-        let content = fs::read(&path).map_err(|error| Failure::file(&path, error))?;
         // A picture.
-        let Ok(old) = String::from_utf8(content) else { return Ok(()) };
+        let Ok(old) = String::from_utf8(read(&path)?) else { return Ok(()) };
 
         let text = change(&old);
         if text != old {
@@ -141,12 +137,10 @@ fn files(path: PathBuf) -> Result<Vec<PathBuf>, Failure> {
         return Ok(vec![path]);
     }
 
-    let failed = |error| Failure::file(&path, error);
     let mut found = Vec::new();
-    for entry in fs::read_dir(&path).map_err(failed)? {
-        found.extend(files(entry.map_err(failed)?.path())?);
+    for entry in entries(&path)? {
+        found.extend(files(entry)?);
     }
-    found.sort();
     Ok(found)
 }
 
@@ -173,7 +167,7 @@ fn after_version(text: &str) -> Option<&str> {
 
     let rest = &text[version.len()..];
     // The image for kubeadm's Pod `etcd` has a tag that starts with etcd's version.
-    (!rest.starts_with("-0_pintle.")).then_some(rest)
+    if rest.starts_with("-0_pintle.") { None } else { Some(rest) }
 }
 
 /// Starts the changelog with a section for the version, unless it does so already.

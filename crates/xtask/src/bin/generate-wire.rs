@@ -22,6 +22,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "pintle/batch.proto",
     ];
     let files = protox::compile(protocols, [root])?;
+
     // A table of the methods for clients. Members call `pintle.peer` among themselves.
     let mut methods = "pub const METHODS: &[GrpcMethod] = &[".to_owned();
     for file in files.file.iter().filter(|file| file.package() != "pintle.peer") {
@@ -40,6 +41,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         }
     }
     fs::write(Path::new(&out).join("methods.rs"), methods + "];")?;
+
     tonic_prost_build::configure()
         .out_dir(&out)
         .bytes(".")

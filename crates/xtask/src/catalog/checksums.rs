@@ -1,10 +1,10 @@
 //! Checksums of the generated files and of the edited input. Without a checkout, they show that a generated file was
 //! edited, or that the input was edited and the generator did not run.
 
-use super::{Files, input, read, server};
+use super::{Files, input, server};
 use crate::Outcome;
 use crate::failure::Failure;
-use sha2::{Digest, Sha256};
+use crate::file::{read_text, sha256};
 use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 
@@ -36,9 +36,9 @@ impl Checksums {
     pub(super) fn renewed(mut self, repository: &Path, files: &Files) -> Result<Checksums, Failure> {
         self.0.retain(|path, _| server::FILES.iter().any(|kept| path == Path::new(kept)));
         for path in input::FILES {
-            self.0.insert(PathBuf::from(path), checksum(&read(&repository.join(path))?));
+            self.0.insert(PathBuf::from(path), sha256(read_text(&repository.join(path))?));
         }
-        self.0.extend(files.iter().map(|(path, text)| (path.clone(), checksum(text))));
+        self.0.extend(files.iter().map(|(path, text)| (path.clone(), sha256(text))));
         Ok(self)
     }
 
@@ -57,10 +57,11 @@ impl Checksums {
     pub(super) fn verify(&self, repository: &Path) -> Outcome {
         let mut edited = Vec::new();
         for (path, expected) in &self.0 {
-            if checksum(&read(&repository.join(path))?) != *expected {
+            if sha256(read_text(&repository.join(path))?) != *expected {
                 edited.push(path.display().to_string());
             }
         }
+
         if !edited.is_empty() {
             let edited = edited.join(", ");
             return Err(Failure::Found(format!("edited since `cargo catalog` ran: {edited}; run it again")));
@@ -68,8 +69,4 @@ impl Checksums {
         println!("{} files have their checksums", self.0.len());
         Ok(())
     }
-}
-
-fn checksum(text: &str) -> String {
-    Sha256::digest(text).iter().map(|byte| format!("{byte:02x}")).collect()
 }

@@ -44,6 +44,7 @@ pub(super) fn check_table(repository: &Path) -> Outcome {
         let newest = history.rsplit(' ').next().unwrap_or_default();
         let state: Vec<&str> = newest.split(':').skip(1).filter(|word| !word.contains('=')).collect();
         let state = state.join(":");
+
         match ours.remove(name) {
             None => problems.push(line.error(format!("add the gate {name} to {TABLE}"))),
             Some((own, line)) if own != state => {

@@ -1,7 +1,7 @@
 //! Edited input of the generator: what no checkout says in a form that can be read.
 
-use super::read;
 use crate::failure::Failure;
+use crate::file::read_text;
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
@@ -35,7 +35,7 @@ impl Line {
 pub(super) fn lines(path: &Path) -> Result<Vec<Line>, Failure> {
     let line =
         |(number, text): (u32, &str)| Line { path: path.to_owned(), number, text: text.trim().to_owned() };
-    let text = read(path)?;
+    let text = read_text(path)?;
     let all = (1..).zip(text.lines()).map(line);
     Ok(all.filter(|line| !line.text.is_empty() && !line.text.starts_with('#')).collect())
 }

@@ -24,6 +24,7 @@ mod types;
 
 use crate::Outcome;
 use crate::failure::Failure;
+use crate::file::read_text;
 use crate::generated;
 use crate::go::Checkout;
 use checksums::Checksums;
@@ -82,9 +83,10 @@ pub(crate) fn run(args: &Args) -> Outcome {
 
     if args.check {
         generated::compare(&with_checksums(repository, files)?)?;
-        return check_alone(repository);
+        check_alone(repository)
+    } else {
+        update(repository, files)
     }
-    update(repository, files)
 }
 
 /// Checks that need no checkout.
@@ -101,8 +103,8 @@ fn from_source(checkout: &Checkout, repository: &Path) -> Result<Files, Failure>
     let resources = resources::discover(checkout, &packages)?;
 
     let mut files = types::make(checkout, &packages, &resources, repository)?;
-    files
-        .insert(data.join("resources.facts"), resources::make(checkout, &resources, &published, repository)?);
+    let resource_table = resources::make(checkout, &resources, &published, repository)?;
+    files.insert(data.join("resources.facts"), resource_table);
     files.insert(data.join("openapi.facts"), published.facts());
     files.insert(data.join(gates::FILE), gates::make(checkout)?);
     files.insert(PathBuf::from(GNOSTIC), gnostic::make(checkout)?);
@@ -141,12 +143,8 @@ fn update(repository: &Path, files: Files) -> Outcome {
     Ok(())
 }
 
-fn read(path: &Path) -> Result<String, Failure> {
-    fs::read_to_string(path).map_err(|error| Failure::file(path, error))
-}
-
 fn read_json(path: &Path) -> Result<Value, Failure> {
-    parse(read(path)?.as_bytes()).map_err(|error| Failure::file(path, error))
+    parse(read_text(path)?.as_bytes()).map_err(|error| Failure::file(path, error))
 }
 
 /// `v1`, or `apps/v1`.

@@ -27,8 +27,8 @@ impl Published {
         let Some(get) = self.0.at(&["paths", &path, "get"]) else { return String::new() };
 
         if get.text_at(&["x-kubernetes-action"]) == "connect" {
-            let deep = self.0.at(&["paths", &format!("{path}/{{path}}")]).is_some();
-            return if deep { " connect=subpath" } else { " connect" }.to_owned();
+            let has_subpath = self.0.at(&["paths", &format!("{path}/{{path}}")]).is_some();
+            return if has_subpath { " connect=subpath" } else { " connect" }.to_owned();
         }
         if get.texts_at(&["produces"]).any(|media| media == "text/plain") {
             let api_version = group_version(&resource.group, &version.name);
@@ -59,12 +59,10 @@ impl Published {
                 }
             }
         }
+
         for kind in known {
-            let _ = writeln!(
-                text,
-                "known {}",
-                group_version(kind.text_at(&["group"]), kind.text_at(&["version"]))
-            );
+            let api_version = group_version(kind.text_at(&["group"]), kind.text_at(&["version"]));
+            let _ = writeln!(text, "known {api_version}");
         }
         text
     }

@@ -122,8 +122,11 @@ fn unknown_input_is_an_error_with_file_and_line() {
         let line = tree.edit(file, old, new);
 
         let error = generate(&tree).unwrap_err().to_string();
-        let place = format!("{file}:{line}: ");
-        assert!(error.lines().any(|it| it.contains(&place) && it.contains(reason)), "{new}: {error}");
+        let location = format!("{file}:{line}: ");
+        assert!(
+            error.lines().any(|message| message.contains(&location) && message.contains(reason)),
+            "{new}: {error}"
+        );
     }
 }
 
@@ -205,7 +208,7 @@ fn committed_tables_are_as_they_were_generated() {
 #[test]
 fn each_data_file_says_whether_it_is_generated_or_edited() {
     let data = own_repository().join(DATA);
-    let readme = read(&data.join("README.md")).unwrap();
+    let readme = read_text(&data.join("README.md")).unwrap();
     let checksums = Checksums::read(own_repository()).unwrap();
 
     let mut pending = vec![data.clone()];
@@ -220,7 +223,7 @@ fn each_data_file_says_whether_it_is_generated_or_edited() {
         let is_generated = (has_checksum && !name.starts_with("input")) || name == Path::new("checksums");
         let word = if is_generated { "Generated" } else { "Edited" };
 
-        let has_header = read(&path).unwrap().starts_with(&format!("# {word}"));
+        let has_header = read_text(&path).unwrap().starts_with(&format!("# {word}"));
         let is_in_readme = readme.contains(&format!("| `{}` | {} |", name.display(), word.to_lowercase()));
         assert!(has_header || is_in_readme || name == Path::new("README.md"), "{name:?} must say: {word}");
     }

@@ -4,6 +4,7 @@ use super::declaration::{Declaration, Keyword, Source};
 use super::tokens::{self, Token, split};
 use super::types::Type;
 use crate::failure::Failure;
+use crate::file::{entries, read_text};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs;
@@ -81,11 +82,11 @@ impl Checkout {
     /// Name in the package clause, which is found without parsing the package.
     pub(crate) fn package_name(&self, path: &str) -> Result<Option<String>, Failure> {
         for file in go_files(self.directory(path)?)? {
-            let text = read(&file)?;
+            let text = read_text(&file)?;
             let clause = text.lines().find_map(|line| line.strip_prefix("package "));
+            let name = clause.and_then(|rest| rest.split(' ').next());
             // Programs that generate a package often lie in its directory.
-            if let Some(name) = clause.and_then(|rest| rest.split(' ').next()).filter(|name| *name != "main")
-            {
+            if let Some(name) = name.filter(|name| *name != "main") {
                 return Ok(Some(name.to_owned()));
             }
         }
@@ -101,7 +102,7 @@ impl Checkout {
         let directory = self.directory(path)?.to_owned();
         let mut declarations = Vec::new();
         for file in go_files(&directory)? {
-            let text = read(&file)?;
+            let text = read_text(&file)?;
             if !is_generated(&text) {
                 declarations.extend(Declaration::read_all(&file, path, &text)?.into_iter().map(Rc::new));
             }
@@ -174,8 +175,8 @@ impl Checkout {
         for term in split(expression, "+") {
             let part = if let Some(open) = tokens::position(term, |token| token.is("(")) {
                 let called = self.lookup(source, &Type::parse(&term[..open]))?;
-                let is_conversion =
-                    term[0].is("string") || called.is_some_and(|it| it.keyword == Keyword::Type);
+                let is_conversion = term[0].is("string")
+                    || called.is_some_and(|declaration| declaration.keyword == Keyword::Type);
                 if is_conversion { self.evaluate(source, tokens::inside(term, open), depth)? } else { None }
             } else if let Some(constant) = self.lookup(source, &Type::parse(term))? {
                 self.evaluate(&constant.source, constant.value().unwrap_or_default(), depth)?
@@ -192,7 +193,10 @@ impl Checkout {
 impl Package {
     /// The function, type, constant or variable with a name.
     pub(crate) fn find(&self, name: &str) -> Option<Rc<Declaration>> {
-        self.declarations.iter().find(|it| it.name == name && it.receiver.is_none()).cloned()
+        self.declarations
+            .iter()
+            .find(|declaration| declaration.name == name && declaration.receiver.is_none())
+            .cloned()
     }
 
     /// Like [`Package::find`], with an error if there is none.
@@ -203,7 +207,7 @@ impl Package {
     /// A method that is declared for `receiver` itself.
     pub(crate) fn method(&self, receiver: &str, name: &str) -> Option<&Declaration> {
         let mut all = self.declarations.iter().map(Rc::as_ref);
-        all.find(|it| it.name == name && it.receiver.as_deref() == Some(receiver))
+        all.find(|declaration| declaration.name == name && declaration.receiver.as_deref() == Some(receiver))
     }
 
     /// Error that names the directory.
@@ -234,15 +238,10 @@ fn list_packages(
 }
 
 fn go_files(directory: &Path) -> Result<Vec<PathBuf>, Failure> {
-    let failed = |error| Failure::file(directory, error);
-    let mut files = Vec::new();
-    for entry in fs::read_dir(directory).map_err(failed)? {
-        let entry = entry.map_err(failed)?;
-        if is_go_file(&entry.file_name().to_string_lossy()) && entry.path().is_file() {
-            files.push(entry.path());
-        }
-    }
-    files.sort();
+    let mut files = entries(directory)?;
+    files.retain(|path| {
+        path.file_name().is_some_and(|name| is_go_file(&name.to_string_lossy())) && path.is_file()
+    });
     Ok(files)
 }
 
@@ -254,8 +253,4 @@ fn is_go_file(name: &str) -> bool {
 fn is_generated(text: &str) -> bool {
     let mut head = text.lines().take_while(|line| !line.starts_with("package "));
     head.any(|line| line.starts_with("// Code generated ") && !line.contains("register-gen"))
-}
-
-fn read(file: &Path) -> Result<String, Failure> {
-    fs::read_to_string(file).map_err(|error| Failure::file(file, error))
 }

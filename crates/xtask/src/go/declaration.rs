@@ -52,7 +52,7 @@ pub(crate) struct Declaration {
     /// Tokens after the keyword; never empty.
     pub(crate) tokens: Vec<Token>,
     pub(crate) source: Rc<Source>,
-    /// For a constant whose value follows from its place in a group: that place, and the last value above it.
+    /// For a constant whose value follows from its position in a group: that position, and the last value above it.
     implied: String,
 }
 
@@ -158,14 +158,14 @@ fn function(statement: &[Token], source: &Rc<Source>) -> Result<Declaration, Fai
 fn group(keyword: Keyword, statement: &[Token], source: &Rc<Source>) -> Vec<Declaration> {
     let mut all = Vec::new();
     let mut last_value: &[Token] = &[];
-    for (place, spec) in specs(statement).into_iter().enumerate() {
+    for (position, spec) in specs(statement).into_iter().enumerate() {
         let has_value = tokens::contains(spec, "=");
         if has_value {
             last_value = &spec[1..];
         }
         let is_implied = keyword == Keyword::Const && (!has_value || tokens::contains(spec, "iota"));
         let implied =
-            if is_implied { format!(" {place} {}", tokens::text(last_value)) } else { String::new() };
+            if is_implied { format!(" {position} {}", tokens::text(last_value)) } else { String::new() };
 
         all.extend(leading_names(spec).map(|name| Declaration {
             keyword,

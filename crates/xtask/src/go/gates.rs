@@ -35,7 +35,8 @@ pub(crate) fn feature_gates(checkout: &Checkout) -> Result<BTreeMap<String, Gate
             for map in maps(&declaration.tokens) {
                 has_map = true;
                 for entry in split(map, ",") {
-                    gates.extend([gate(checkout, &declaration.source, entry)?]);
+                    let (name, gate) = gate(checkout, &declaration.source, entry)?;
+                    gates.insert(name, gate);
                 }
             }
         }
@@ -52,7 +53,8 @@ fn maps(code: &[Token]) -> impl Iterator<Item = &[Token]> {
 
     // Other braces after these names hold the body of a function, or a single gate.
     literals.filter(|literal| {
-        tokens::split_once(literal, ":").is_some_and(|(_, value)| value.first().is_some_and(|it| it.is("{")))
+        tokens::split_once(literal, ":")
+            .is_some_and(|(_, value)| value.first().is_some_and(|token| token.is("{")))
     })
 }
 
@@ -64,12 +66,12 @@ fn gate(checkout: &Checkout, source: &Rc<Source>, entry: &[Token]) -> Result<(St
     let (name, specs) = tokens::split_once(entry, ":").ok_or_else(unknown)?;
     let versions = elements(specs).ok_or_else(unknown)?;
     let versions = if member(&versions, "PreRelease").is_some() { vec![specs] } else { versions };
-    let history: Option<Vec<String>> = versions.into_iter().map(spec).collect();
+    let history: Option<Vec<String>> = versions.into_iter().map(history_word).collect();
     let history = history.filter(|history| !history.is_empty()).ok_or_else(unknown)?;
     Ok((checkout.string(source, name)?, Gate { history, source: Rc::clone(source), line }))
 }
 
-fn spec(literal: &[Token]) -> Option<String> {
+fn history_word(literal: &[Token]) -> Option<String> {
     let members = elements(literal)?;
     let version = |key| member(&members, key)?.iter().find_map(Token::string);
     let switch = |key| member(&members, key).map_or(Some(false), |value| tokens::text(value).parse().ok());

@@ -131,7 +131,9 @@ impl Scanner<'_> {
 
         // The markers of the block move down with each of its lines.
         let mut markers = self.markers.remove(&self.line).unwrap_or_default();
-        markers.extend(comment[2..].trim().strip_prefix('+').map(Str::from));
+        if let Some(marker) = comment[2..].trim().strip_prefix('+') {
+            markers.push(Str::from(marker));
+        }
         if !markers.is_empty() {
             self.markers.insert(self.line + 1, markers);
         }

@@ -3,10 +3,9 @@
 use super::compress::gzip;
 use super::file_tree::FileTree;
 use super::image::ALIASES;
-use super::read;
 use super::release::Release;
 use crate::failure::Failure;
-use std::fs;
+use crate::file::{entries, read};
 use std::path::Path;
 
 /// Builds the archive. Everything is in one directory.
@@ -24,10 +23,12 @@ pub(super) fn archive(release: &Release) -> Result<Vec<u8>, Failure> {
     for file in ["CHANGELOG.md", "README.md", "SECURITY.md"] {
         tree.file(file, 0o644, read(Path::new(file))?);
     }
+
     release.add_licenses(&mut tree, "");
     for directory in ["deploy", "docs", "helm"] {
         add_directory(&mut tree, Path::new(directory))?;
     }
+
     let prefix = format!("pintle-{}-linux-{}/", release.version, release.architecture);
     Ok(gzip(&tree.tar(&prefix, release.time)))
 }
@@ -35,9 +36,7 @@ pub(super) fn archive(release: &Release) -> Result<Vec<u8>, Failure> {
 /// Adds all files below a directory, except certificates that somebody has created there. A symbolic link
 /// becomes a copy, so that the chart also works without the other directories.
 fn add_directory(tree: &mut FileTree, directory: &Path) -> Result<(), Failure> {
-    let failed = |error| Failure::file(directory, error);
-    for entry in fs::read_dir(directory).map_err(failed)? {
-        let path = entry.map_err(failed)?.path();
+    for path in entries(directory)? {
         if path.ends_with("pki") || path.ends_with("admin.conf") {
             continue;
         }

@@ -2,6 +2,7 @@
 
 use crate::Outcome;
 use crate::failure::Failure;
+use crate::file::read;
 use crate::program::{self, cargo};
 use std::path::{Path, PathBuf, absolute};
 use std::process::Command;
@@ -49,7 +50,7 @@ pub(super) fn instrumented_server() -> Result<PathBuf, Failure> {
 /// If the file is no profile, or the build fails.
 pub(super) fn optimized_server(profile: &Path) -> Result<PathBuf, Failure> {
     // rustc only warns about a file that it can't use.
-    let content = super::read(profile)?;
+    let content = read(profile)?;
     if !content.starts_with(b"\xfflprofi\x81") {
         return Err(Failure::file(profile, "not a profile\nhelp: `cargo xtask profile` records one"));
     }

@@ -1,9 +1,8 @@
 //! Certificate authorities in the image. They verify public servers, such as OpenID Connect issuers.
 
-use super::read;
 use crate::failure::Failure;
-use std::fs;
-use std::path::{Path, PathBuf};
+use crate::file::{entries, read};
+use std::path::Path;
 
 /// Path of the bundle on this machine, and in the image.
 pub(super) const BUNDLE: &str = "/etc/ssl/certs/ca-certificates.crt";
@@ -33,13 +32,8 @@ impl Authorities {
 }
 
 fn public() -> Result<Vec<u8>, Failure> {
-    let failed = |error| Failure::file(Path::new(MOZILLA), error);
-    let entries = fs::read_dir(MOZILLA).map_err(failed)?.map(|entry| entry.map(|entry| entry.path()));
-    let mut files: Vec<PathBuf> = entries.collect::<Result<_, _>>().map_err(failed)?;
-    files.sort();
-
     let mut bundle = Vec::new();
-    for file in files {
+    for file in entries(Path::new(MOZILLA))? {
         bundle.extend(read(&file)?.trim_ascii_end());
         bundle.push(b'\n');
     }

@@ -19,9 +19,8 @@ pub(super) fn sources() -> Result<String, Failure> {
     // The archive would also contain untracked files.
     let changes = git(&["status", "--porcelain", "--untracked-files=normal"])?;
     if !changes.is_empty() {
-        return Err(Failure::Found(format!(
-            "the work tree has changes:\n{changes}\nhelp: commit or remove them"
-        )));
+        let reason = format!("the work tree has changes:\n{changes}\nhelp: commit or remove them");
+        return Err(Failure::Found(reason));
     }
 
     let tag = tag();

@@ -1,7 +1,6 @@
-//! Compression and checksums.
+//! Compression.
 
 use flate2::{Compression, GzBuilder};
-use sha2::{Digest, Sha256};
 use std::io::Write;
 
 /// Size in bytes above which the best compression takes too long: for the program it saves 1 %.
@@ -13,9 +12,4 @@ pub(super) fn gzip(content: &[u8]) -> Vec<u8> {
     let mut encoder = GzBuilder::new().write(Vec::new(), level);
     let written = encoder.write_all(content).and_then(|()| encoder.finish());
     written.expect("writing to memory does not fail")
-}
-
-/// SHA-256 in hexadecimal.
-pub(super) fn sha256(content: &[u8]) -> String {
-    Sha256::digest(content).iter().map(|byte| format!("{byte:02x}")).collect()
 }

@@ -2,13 +2,12 @@
 
 use super::compress::gzip;
 use super::file_tree::FileTree;
-use super::read;
 use super::release::{Program, Release};
 use crate::failure::Failure;
+use crate::file::read;
 use crate::program;
 use std::path::{Path, absolute};
 use std::process::Command;
-use time::OffsetDateTime;
 use time::format_description::well_known::Rfc2822;
 
 /// Installed files: path, and source in `deploy/`. Files in `etc` are configuration files, which an upgrade does not
@@ -48,12 +47,14 @@ pub(super) fn package(release: &Release) -> Result<Vec<u8>, Failure> {
         let manual = source_of(&format!("{name}.1"))?;
         data.file(&format!("usr/share/man/man1/{name}.1.gz"), 0o644, gzip(&manual));
     }
+
     for (path, source) in FILES {
         data.file(path, 0o644, source_of(source)?);
     }
     for (shell, path) in COMPLETIONS {
         data.file(path, 0o644, completion(release.server(), shell)?);
     }
+
     data.file("usr/share/pintle/certificates.sh", 0o755, source_of("certificates.sh")?);
     data.file("usr/share/doc/pintle/changelog.gz", 0o644, gzip(changelog(release).as_bytes()));
     for name in ["CHANGELOG.md", "SECURITY.md"] {
@@ -92,15 +93,7 @@ fn source_of(name: &str) -> Result<Vec<u8>, Failure> {
 fn completion(server: &Program, shell: &str) -> Result<Vec<u8>, Failure> {
     // A bare file name would be looked up in PATH.
     let path = absolute(&server.path).map_err(|error| Failure::file(&server.path, error))?;
-    let mut command = Command::new(path);
-    command.args(["completion", shell]);
-
-    let output = program::output(&mut command)?;
-    if !output.status.success() {
-        let message = String::from_utf8_lossy(&output.stderr);
-        return Err(program::failure(&command, format!("failed: {}\n{}", output.status, message.trim_end())));
-    }
-    Ok(output.stdout)
+    program::stdout(Command::new(path).args(["completion", shell]))
 }
 
 /// The file `control`: `deploy/debian/control`, and the fields that depend on the programs.
@@ -130,9 +123,7 @@ fn glibc(program: &[u8]) -> Option<u32> {
 
 /// Debian requires a changelog; this one only names the release.
 fn changelog(release: &Release) -> String {
-    let time =
-        i64::try_from(release.time).ok().and_then(|time| OffsetDateTime::from_unix_timestamp(time).ok());
-    let date = time.and_then(|time| time.format(&Rfc2822).ok()).unwrap_or_default();
+    let date = release.date_time().and_then(|time| time.format(&Rfc2822).ok()).unwrap_or_default();
     let Release { version, maintainer, .. } = release;
     format!(
         "pintle ({version}) stable; urgency=medium\n\n  * Release {version}.\n\n -- {maintainer}  {date}\n"

@@ -1,7 +1,7 @@
 //! Files of a package in memory: sorted, with fixed times and owners.
 
-use super::write;
 use crate::Outcome;
+use crate::file::write;
 use std::collections::BTreeMap;
 use std::path::Path;
 use tar::{Builder, EntryType, Header};
@@ -70,6 +70,7 @@ impl FileTree {
                 Content::Link(_) => (EntryType::Symlink, "", &[]),
                 Content::Directory => (EntryType::Directory, "/", &[]),
             };
+
             let mut header = Header::new_gnu();
             header.set_entry_type(kind);
             header.set_mode(*mode);
@@ -77,6 +78,7 @@ impl FileTree {
             header.set_gid(*owner);
             header.set_mtime(time);
             header.set_size(data.len() as u64);
+
             // Not `set_path`, which removes the `./` of Debian packages.
             copy(&format!("{prefix}{path}{end}"), &mut header.as_old_mut().name);
             if let Content::Link(target) = content {
@@ -118,24 +120,23 @@ mod tests {
         tree.file("usr/bin/a", 0o755, "a");
         tree.link("usr/bin/b", "a");
         tree.directory("var/lib/a", 0o700, 7);
+
         let mut other = FileTree::default();
         other.directory("var/lib/a", 0o700, 7);
         other.link("usr/bin/b", "a");
         other.file("usr/bin/a", 0o755, "a");
         assert_eq!(tree.tar("./", 9), other.tar("./", 9));
+
         let archive = tree.tar("./", 9);
         let mut archive = tar::Archive::new(archive.as_slice());
         let entries: Vec<_> = archive.entries().unwrap().map(Result::unwrap).collect();
-        let shown = entries.iter().map(|entry| {
+        let listing = entries.iter().map(|entry| {
             let header = entry.header();
             let path = String::from_utf8(entry.path_bytes().into_owned()).unwrap();
-            format!(
-                "{path} {:o} {} {}",
-                header.mode().unwrap(),
-                header.uid().unwrap(),
-                header.mtime().unwrap()
-            )
+            let [uid, mtime] = [header.uid(), header.mtime()].map(Result::unwrap);
+            format!("{path} {:o} {uid} {mtime}", header.mode().unwrap())
         });
+
         let expected = [
             "./usr/ 755 0 9",
             "./usr/bin/ 755 0 9",
@@ -145,6 +146,6 @@ mod tests {
             "./var/lib/ 755 0 9",
             "./var/lib/a/ 700 7 9",
         ];
-        assert_eq!(shown.collect::<Vec<_>>(), expected);
+        assert_eq!(listing.collect::<Vec<_>>(), expected);
     }
 }

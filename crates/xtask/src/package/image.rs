@@ -1,12 +1,12 @@
 //! Container image without a base image: the programs, their libraries, and the files that they need from a system.
 
 use super::certificates::{self, Authorities};
-use super::compress::{gzip, sha256};
+use super::compress::gzip;
 use super::contents::system;
 use super::file_tree::FileTree;
-use super::read;
 use super::release::Release;
 use crate::failure::Failure;
+use crate::file::{read, sha256};
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
 use std::path::Path;
@@ -29,6 +29,7 @@ pub(super) fn layout(release: &Release, name: &str, authorities: Authorities) ->
     let packed = gzip(&layer);
     let config = to_json(&config(release, &sha256(&layer)));
     let tags = tags(release)?;
+
     let manifest = to_json(&Value::from([
         ("schemaVersion", Value::Int(2)),
         ("mediaType", MANIFEST.into()),
@@ -40,12 +41,14 @@ pub(super) fn layout(release: &Release, name: &str, authorities: Authorities) ->
         ("mediaType", "application/vnd.oci.image.index.v1+json".into()),
         ("manifests", tags.iter().map(|tag| index_entry(release, &manifest, name, tag)).collect()),
     ]);
+
     // Not part of the image layout: `docker load` needs it unless Docker uses containerd's image store.
     let docker = Value::from_iter([Value::from([
         ("Config", path(&config).into()),
         ("RepoTags", tags.iter().map(|tag| Value::from(format!("{name}:{tag}"))).collect()),
         ("Layers", Value::from_iter([Value::from(path(&packed))])),
     ])]);
+
     let mut layout = FileTree::default();
     layout.file("oci-layout", 0o644, r#"{"imageLayoutVersion":"1.0.0"}"#);
     layout.file("index.json", 0o644, to_json(&index));
@@ -77,19 +80,13 @@ fn tags(release: &Release) -> Result<Vec<String>, Failure> {
 /// Entry of `index.json`, which has one for each tag.
 fn index_entry(release: &Release, manifest: &[u8], name: &str, tag: &str) -> Value {
     let [kind, digest, size] = descriptor(MANIFEST, manifest);
-    let platform = [("architecture", release.architecture.into()), ("os", "linux".into())];
+    let platform = Value::from([("architecture", release.architecture.into()), ("os", "linux".into())]);
     // containerd reads the whole name, other tools only the tag.
     let annotations = [
         ("io.containerd.image.name", qualified(&format!("{name}:{tag}")).into()),
         ("org.opencontainers.image.ref.name", tag.into()),
     ];
-    Value::from([
-        kind,
-        digest,
-        size,
-        ("platform", Value::from(platform)),
-        ("annotations", Value::from(annotations)),
-    ])
+    Value::from([kind, digest, size, ("platform", platform), ("annotations", Value::from(annotations))])
 }
 
 /// Root file system.

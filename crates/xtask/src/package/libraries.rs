@@ -19,13 +19,12 @@ fn parse(printed: &str) -> Result<Vec<PathBuf>, Failure> {
     let mut paths = Vec::new();
     for line in printed.lines() {
         if line.contains("not found") {
-            return Err(Failure::Found(format!(
-                "the program needs a library that is missing: {}",
-                line.trim()
-            )));
+            let reason = format!("the program needs a library that is missing: {}", line.trim());
+            return Err(Failure::Found(reason));
         }
-        let found = line.split_whitespace().find(|word| word.starts_with('/'));
-        paths.extend(found.map(PathBuf::from));
+        if let Some(path) = line.split_whitespace().find(|word| word.starts_with('/')) {
+            paths.push(PathBuf::from(path));
+        }
     }
     Ok(paths)
 }
@@ -40,6 +39,7 @@ mod tests {
                        \t/lib64/ld-linux-x86-64.so.2 (0x00007f01)\n";
         let expected = ["/lib/x86_64-linux-gnu/libc.so.6", "/lib64/ld-linux-x86-64.so.2"].map(PathBuf::from);
         assert_eq!(parse(printed).unwrap(), expected);
+
         assert!(parse("\tstatically linked\n").unwrap().is_empty());
         let missing = parse("\tlibz.so.1 => not found\n").unwrap_err().to_string();
         assert!(missing.ends_with("libz.so.1 => not found"), "{missing}");

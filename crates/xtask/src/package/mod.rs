@@ -23,6 +23,7 @@ mod release;
 
 use crate::Outcome;
 use crate::failure::Failure;
+use crate::file::{read, sha256, write};
 use certificates::Authorities;
 use release::Release;
 use std::fs;
@@ -55,6 +56,7 @@ pub(crate) struct Args {
 pub(crate) fn image(args: &Args) -> Outcome {
     let release = Release::load(args)?;
     let layout = image::layout(&release, &args.image_name, Authorities::OfMachine)?;
+
     let directory = args.output.join("image");
     if directory.exists() {
         fs::remove_dir_all(&directory).map_err(|error| Failure::file(&directory, error))?;
@@ -101,25 +103,14 @@ fn write_packages(release: &Release, args: &Args, authorities: Authorities) -> O
     let mut checksums = String::new();
     for (name, content) in &files {
         write(&args.output.join(name), content)?;
-        checksums.push_str(&format!("{}  {name}\n", compress::sha256(content)));
+        checksums.push_str(&format!("{}  {name}\n", sha256(content)));
     }
-    write(&args.output.join("SHA256SUMS"), checksums.as_bytes())?;
+    write(&args.output.join("SHA256SUMS"), &checksums)?;
     println!("{}:\n{checksums}", args.output.display());
     Ok(())
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, Failure> {
-    fs::read(path).map_err(|error| Failure::file(path, error))
-}
-
 /// Some licence files are not UTF-8.
-fn read_text(path: &Path) -> Result<String, Failure> {
+fn read_lossy(path: &Path) -> Result<String, Failure> {
     Ok(String::from_utf8_lossy(&read(path)?).into_owned())
-}
-
-/// Writes a file, and creates its directory if necessary.
-fn write(path: &Path, content: &[u8]) -> Outcome {
-    let directory = path.parent().unwrap_or(Path::new("."));
-    fs::create_dir_all(directory).map_err(|error| Failure::file(directory, error))?;
-    fs::write(path, content).map_err(|error| Failure::file(path, error))
 }

@@ -6,8 +6,9 @@ use super::contents::system::{self, SystemPackage};
 use super::contents::toolchain::Toolchain;
 use super::file_tree::FileTree;
 use super::libraries::libraries;
-use super::{Args, build, maintainer, read};
+use super::{Args, build, maintainer};
 use crate::failure::Failure;
+use crate::file::read;
 use crate::{program, version};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -114,11 +115,15 @@ impl Release {
         }
     }
 
+    /// The time of all files; `None` if it is out of range.
+    pub(super) fn date_time(&self) -> Option<OffsetDateTime> {
+        OffsetDateTime::from_unix_timestamp(i64::try_from(self.time).ok()?).ok()
+    }
+
     /// The time in RFC 3339.
     pub(super) fn date(&self) -> String {
-        let time =
-            i64::try_from(self.time).ok().and_then(|time| OffsetDateTime::from_unix_timestamp(time).ok());
-        time.and_then(|time| time.format(&Rfc3339).ok()).unwrap_or_else(|| "1970-01-01T00:00:00Z".to_owned())
+        let date = self.date_time().and_then(|time| time.format(&Rfc3339).ok());
+        date.unwrap_or_else(|| "1970-01-01T00:00:00Z".to_owned())
     }
 }
 
@@ -164,10 +169,7 @@ fn time() -> Result<u64, Failure> {
             String::from_utf8_lossy(&commit.stdout).trim().to_owned()
         }
     };
-    text.parse().map_err(|_| {
-        Failure::Found(
-            "this is no git repository: set SOURCE_DATE_EPOCH to the time of the release in seconds since 1970"
-                .to_owned(),
-        )
-    })
+
+    let help = "set SOURCE_DATE_EPOCH to the time of the release in seconds since 1970";
+    text.parse().map_err(|_| Failure::Found(format!("this is no git repository: {help}")))
 }

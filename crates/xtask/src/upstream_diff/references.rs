@@ -33,15 +33,14 @@ impl References {
             let entry = entry.map_err(failed)?;
             let name = entry.file_name();
             let path = relative.join(&name);
+            let is_source =
+                path.extension().is_some_and(|extension| SOURCES.iter().any(|known| extension == *known));
 
             if entry.file_type().map_err(failed)?.is_dir() {
                 if name != "target" && !name.to_string_lossy().starts_with('.') {
                     self.read_directory(repository, &path)?;
                 }
-            } else if path
-                .extension()
-                .is_some_and(|extension| SOURCES.iter().any(|known| extension == *known))
-            {
+            } else if is_source {
                 let text = fs::read_to_string(entry.path()).map_err(|error| Failure::file(&path, error))?;
                 self.read_file(&path, &text);
             }
@@ -77,7 +76,8 @@ fn comment(line: &str) -> Option<&str> {
 fn after_marker(comment: &str) -> Option<&str> {
     let (before, list) = MARKERS.iter().find_map(|marker| comment.split_once(marker))?;
     // In backticks, a comment speaks about the marker.
-    (before.matches('`').count() % 2 == 0).then(|| list.trim())
+    let is_in_backticks = before.matches('`').count() % 2 == 1;
+    if is_in_backticks { None } else { Some(list.trim()) }
 }
 
 /// Words of a list that are names in Go; the whole list if it has none.

@@ -23,12 +23,8 @@ pub(super) fn text(references: &References, old: &Snapshot, new: &Snapshot) -> S
             unchanged += 1;
         } else {
             let change = word(!before.0.is_empty(), !after.0.is_empty());
-            changed.add(&[
-                vec![change.to_owned()],
-                vec![name.clone()],
-                places.clone(),
-                details(before, after),
-            ]);
+            let row = [vec![change.to_owned()], vec![name.clone()], places.clone(), details(before, after)];
+            changed.add(&row);
         }
     }
 
@@ -37,7 +33,8 @@ pub(super) fn text(references: &References, old: &Snapshot, new: &Snapshot) -> S
     summary.push_str(&format!("{names:6}  Names in our comments, of which {unchanged} are unchanged\n"));
 
     let inventories = old.named.values().chain(new.named.values());
-    let named: HashSet<&str> = inventories.flat_map(|it| it.0.keys()).map(String::as_str).collect();
+    let named: HashSet<&str> =
+        inventories.flat_map(|inventory| inventory.0.keys()).map(String::as_str).collect();
     let snapshots = old.surveys.iter().zip(&new.surveys);
     let surveys =
         SURVEYS.iter().zip(snapshots).map(|(survey, (old, new))| survey_table(survey, old, new, &named));
@@ -79,10 +76,12 @@ fn differences<'a>(old: &'a Inventory, new: &'a Inventory) -> impl Iterator<Item
     names.into_iter().filter_map(|name| {
         let before = old.0.get(name);
         let after = new.0.get(name);
-        let is_same = before.map(|it| &it.value) == after.map(|it| &it.value);
+        if before.map(|entry| &entry.value) == after.map(|entry| &entry.value) {
+            return None;
+        }
 
         let change = word(before.is_some(), after.is_some());
-        (!is_same).then_some(Difference { name, change, old: before, latest: after.or(before)? })
+        Some(Difference { name, change, old: before, latest: after.or(before)? })
     })
 }
 
@@ -101,15 +100,15 @@ fn bare(name: &str) -> &str {
 }
 
 fn survey_table(survey: &Survey, old: &Inventory, new: &Inventory, named: &HashSet<&str>) -> Table {
-    let headings: &[&str] = match survey.is_code {
-        true => &["change", "name", "upstream"],
-        false => &["change", "name", "value", "upstream"],
+    let headings: &[&str] = if survey.is_code {
+        &["change", "name", "upstream"]
+    } else {
+        &["change", "name", "value", "upstream"]
     };
 
     let mut table = Table::new(survey.title, headings);
-    for Difference { name, change, old, latest } in
-        differences(old, new).filter(|it| !named.contains(it.name))
-    {
+    let unnamed = differences(old, new).filter(|difference| !named.contains(difference.name));
+    for Difference { name, change, old, latest } in unnamed {
         let mut cells = vec![vec![change.to_owned()]];
         if survey.is_code {
             cells.push(vec![bare(name).to_owned()]);
@@ -134,11 +133,8 @@ struct Table {
 
 impl Table {
     fn new(title: &'static str, headings: &[&str]) -> Table {
-        Table {
-            title,
-            lines: vec![headings.iter().map(|heading| heading.to_uppercase()).collect()],
-            count: 0,
-        }
+        let headings = headings.iter().map(|heading| heading.to_uppercase()).collect();
+        Table { title, lines: vec![headings], count: 0 }
     }
 
     /// Adds a row from the lines of each cell.
@@ -154,6 +150,7 @@ impl Table {
         if self.count == 0 {
             return String::new();
         }
+
         let width =
             |column: usize| self.lines.iter().map(|line| line[column].len()).max().unwrap_or_default();
         let widths: Vec<usize> =

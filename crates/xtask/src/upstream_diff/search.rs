@@ -68,8 +68,9 @@ fn paths_by_name(checkout: &Checkout, progress: &ProgressBar) -> Result<Paths, F
 }
 
 fn paths_by_alias(checkout: &Checkout, packages: &[Rc<Package>]) -> Paths {
-    let mut sources: Vec<_> = packages.iter().flat_map(|it| &it.declarations).map(|it| &it.source).collect();
-    sources.dedup_by(|one, other| Rc::ptr_eq(one, other));
+    let declarations = packages.iter().flat_map(|package| &package.declarations);
+    let mut sources: Vec<_> = declarations.map(|declaration| &declaration.source).collect();
+    sources.dedup_by(|left, right| Rc::ptr_eq(left, right));
 
     let mut paths = Paths::new();
     for (alias, path) in sources.iter().flat_map(|source| &source.imports) {
@@ -81,13 +82,12 @@ fn paths_by_alias(checkout: &Checkout, packages: &[Rc<Package>]) -> Paths {
 }
 
 fn whole_package(checkout: &Checkout, name: &str) -> Result<Vec<Rc<Declaration>>, Failure> {
+    let Some((_, last)) = name.rsplit_once('/') else { return Ok(Vec::new()) };
+    let ending = format!("/{last}");
+
     let mut found = Vec::new();
-    if let Some((_, last)) = name.rsplit_once('/') {
-        let ending = format!("/{last}");
-        for path in checkout.import_paths().filter(|path| path.ends_with(&ending) && has_segments(path, name))
-        {
-            found.extend(checkout.package(path)?.declarations.iter().cloned());
-        }
+    for path in checkout.import_paths().filter(|path| path.ends_with(&ending) && has_segments(path, name)) {
+        found.extend(checkout.package(path)?.declarations.iter().cloned());
     }
     Ok(found)
 }
@@ -107,7 +107,7 @@ fn qualified(checkout: &Checkout, paths: &Paths, name: &str) -> Result<Vec<Rc<De
 /// Whether `path` has the segments of `wanted` in their order.
 fn has_segments(path: &str, wanted: &str) -> bool {
     let mut segments = path.split('/');
-    wanted.split('/').filter(|it| !it.is_empty()).all(|wanted| segments.any(|segment| segment == wanted))
+    wanted.split('/').filter(|part| !part.is_empty()).all(|wanted| segments.any(|segment| segment == wanted))
 }
 
 /// Declarations that `NAME` or `TYPE.NAME` means in a package.
@@ -118,16 +118,19 @@ fn members(package: &Package, name: &str) -> Vec<Rc<Declaration>> {
     let (ty, member) = name.split_once('.').unwrap_or((name, ""));
 
     // A method, or a declaration with all its methods.
-    let found = select(&|it| {
-        *it.receiver.as_ref().unwrap_or(&it.name) == ty && (member.is_empty() || it.name == member)
+    let found = select(&|candidate| {
+        *candidate.receiver.as_ref().unwrap_or(&candidate.name) == ty
+            && (member.is_empty() || candidate.name == member)
     });
     match member {
         _ if !found.is_empty() => found,
         // A method of any type.
-        "" => select(&|it| it.name == name),
+        "" => select(&|candidate| candidate.name == name),
         // A field, or a method of an interface, is part of its type.
-        _ => {
-            select(&|it| it.name == ty && it.keyword == Keyword::Type && tokens::contains(&it.tokens, member))
-        }
+        _ => select(&|candidate| {
+            candidate.name == ty
+                && candidate.keyword == Keyword::Type
+                && tokens::contains(&candidate.tokens, member)
+        }),
     }
 }

@@ -93,8 +93,8 @@ fn json_fields(owner: &Declaration) -> Vec<(String, Field)> {
 
 fn type_name(ty: &Declaration) -> String {
     let path = ty.source.package.as_str();
-    let short =
-        ["k8s.io/api/", "/apis/"].iter().find_map(|root| path.split_once(root)).map_or(path, |it| it.1);
+    let below_root = ["k8s.io/api/", "/apis/"].iter().find_map(|root| path.split_once(root));
+    let short = below_root.map_or(path, |(_, rest)| rest);
     format!("{short} {}", ty.name)
 }
 
@@ -106,11 +106,13 @@ fn fields(checkout: &Checkout) -> Result<Inventory, Failure> {
             // Go ignores `inline`, and the loader all of the protobuf tag but the number.
             let options = field.tag("json").unwrap_or_default().split(',').skip(1);
             words.extend(options.filter(|option| *option != "inline").map(str::to_owned));
-            words.extend(
-                field.tag("protobuf").and_then(|tag| tag.split(',').nth(1)).map(|it| format!("#{it}")),
-            );
+            if let Some(number) = field.tag("protobuf").and_then(|tag| tag.split(',').nth(1)) {
+                words.push(format!("#{number}"));
+            }
             for key in ["patchStrategy", "patchMergeKey"] {
-                words.extend(field.tag(key).map(|value| format!("{key}={value}")));
+                if let Some(value) = field.tag(key) {
+                    words.push(format!("{key}={value}"));
+                }
             }
 
             let is_schema =
@@ -142,7 +144,7 @@ fn declarative_rules(checkout: &Checkout) -> Result<Inventory, Failure> {
 
 fn sorted_markers(markers: &[Str], is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
     let mut wanted: Vec<String> =
-        markers.iter().filter(|it| is_wanted(it)).map(|it| format!("+{it}")).collect();
+        markers.iter().filter(|marker| is_wanted(marker)).map(|marker| format!("+{marker}")).collect();
     wanted.sort();
     wanted
 }
@@ -195,29 +197,29 @@ fn validation(checkout: &Checkout) -> Result<Inventory, Failure> {
     };
 
     let mut all = declarations(checkout, &APIS)?;
-    all.retain(|it| it.source.package.contains("/validat") || is_used_by_rules(it));
+    all.retain(|declaration| {
+        declaration.source.package.contains("/validat") || is_used_by_rules(declaration)
+    });
     all.extend(declarations(checkout, &["k8s.io/apimachinery/pkg/util/validation"])?);
     Ok(inventory_of(checkout, &all))
 }
 
 fn strategies(checkout: &Checkout) -> Result<Inventory, Failure> {
     let is_in = |declaration: &Declaration, files: &[&str]| {
-        files.iter().any(|it| declaration.source.path.ends_with(it))
+        files.iter().any(|file| declaration.source.path.ends_with(file))
     };
 
     let mut all = declarations(checkout, &APIS)?;
-    all.retain(|it| is_in(it, &["defaults.go", "conversion.go", "util.go", "warnings.go"]));
-    all.extend(
-        declarations(checkout, &REGISTRIES)?
-            .into_iter()
-            .filter(|it| is_in(it, &["strategy.go", "storage.go", "printers.go"])),
-    );
+    all.retain(|declaration| is_in(declaration, &["defaults.go", "conversion.go", "util.go", "warnings.go"]));
+    let mut of_registries = declarations(checkout, &REGISTRIES)?;
+    of_registries.retain(|declaration| is_in(declaration, &["strategy.go", "storage.go", "printers.go"]));
+    all.extend(of_registries);
     Ok(inventory_of(checkout, &all))
 }
 
 fn inventory_of(checkout: &Checkout, declarations: &[Rc<Declaration>]) -> Inventory {
     let mut inventory = Inventory::default();
-    for declaration in declarations.iter().filter(|it| it.name != "_") {
+    for declaration in declarations.iter().filter(|declaration| declaration.name != "_") {
         inventory.add_declaration(checkout, declaration);
     }
     inventory

@@ -33,11 +33,8 @@ impl FailedTests {
             self.count += 1;
             self.is_in_output = self.tests.len() < NAMES_MAX;
             if self.is_in_output {
-                self.tests.push(FailedTest {
-                    name: name.to_owned(),
-                    message: Vec::new(),
-                    has_panicked: false,
-                });
+                let test = FailedTest { name: name.to_owned(), message: Vec::new(), has_panicked: false };
+                self.tests.push(test);
             }
         } else if line == "failures:" {
             self.is_in_output = false;

@@ -98,12 +98,15 @@ pub(in crate::catalog) fn discover(
     let directory = checkout.root().join("api/discovery");
     let mut groups = vec![(String::new(), vec!["v1".to_owned()])];
     for group in read_json(&directory.join("apis.json"))?.items_at(&["groups"]) {
-        let versions = group.items_at(&["versions"]).iter().map(|it| it.text_at(&["version"]).to_owned());
+        let versions =
+            group.items_at(&["versions"]).iter().map(|entry| entry.text_at(&["version"]).to_owned());
         groups.push((group.text_at(&["name"]).to_owned(), versions.collect()));
     }
 
     let mut resources: Vec<Resource> = Vec::new();
-    for (group, version) in groups.iter().flat_map(|(group, all)| all.iter().map(move |it| (group, it))) {
+    let group_versions =
+        groups.iter().flat_map(|(group, versions)| versions.iter().map(move |version| (group, version)));
+    for (group, version) in group_versions {
         let prefix = if group.is_empty() { "api".to_owned() } else { format!("apis__{group}") };
         let path = directory.join(format!("{prefix}__{version}.json"));
         let document = read_json(&path)?;

@@ -51,9 +51,8 @@ impl Edited {
                 (("index", members), Some(entry)) => entry.index.replace(members.to_owned()).is_some(),
                 (("fields", labels), Some(entry)) => entry.fields.replace(labels.to_owned()).is_some(),
                 _ => {
-                    return Err(line.error(
-                        "expected `resource`, or below it `strategy`, `index`, `fields` or `column`",
-                    ));
+                    let reason = "expected `resource`, or below it `strategy`, `index`, `fields` or `column`";
+                    return Err(line.error(reason));
                 }
             };
             if is_repeated {

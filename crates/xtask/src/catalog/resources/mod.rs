@@ -40,7 +40,8 @@ pub(super) fn make(
         Writer { checkout, published, printers, common_columns, text: String::new(), problems: Vec::new() };
 
     for (group, versions) in &discovery.groups {
-        let stable: Vec<&str> = versions.iter().map(String::as_str).filter(|it| is_stable(it)).collect();
+        let stable: Vec<&str> =
+            versions.iter().map(String::as_str).filter(|version| is_stable(version)).collect();
         if !stable.is_empty() {
             let _ = writeln!(writer.text, "group {} {}", group_word(group), stable.join(" "));
         }
@@ -55,18 +56,23 @@ pub(super) fn make(
                 Err(Failure::file(&repository.join(input::RESOURCES), reason))
             }
         };
-        writer.problems.extend(outcome.err());
+        if let Err(problem) = outcome {
+            writer.problems.push(problem);
+        }
     }
-    writer
-        .problems
-        .extend(entries.values().map(|entry| entry.heading.error("upstream has no such resource")));
-    Failure::all(writer.problems).map(|()| writer.text)
+
+    let unknown = entries.values().map(|entry| entry.heading.error("upstream has no such resource"));
+    writer.problems.extend(unknown);
+    Failure::all(writer.problems)?;
+    Ok(writer.text)
 }
 
 /// The table has stable versions on and all others off, as upstream's policy is.
 fn check_only_stable_versions_are_on(checkout: &Checkout) -> Outcome {
     let package = checkout.package(CONTROL_PLANE)?;
-    for list in package.declarations.iter().filter(|it| it.name.ends_with("EnabledByDefault")) {
+    for list in
+        package.declarations.iter().filter(|declaration| declaration.name.ends_with("EnabledByDefault"))
+    {
         if let Some(version) = list.value().into_iter().flatten().find(|token| !is_stable(&token.text)) {
             let reason =
                 format!("{} is on by default, but the generator turns on only stable versions", version.text);
@@ -88,13 +94,8 @@ struct Writer<'a> {
 impl Writer<'_> {
     fn resource(&mut self, resource: &Resource, store: Option<&Store>, mut entry: Entry) -> Outcome {
         let scope = if resource.is_namespaced { "namespaced" } else { "cluster" };
-        let _ = writeln!(
-            self.text,
-            "resource {} {} {} {scope}",
-            resource.name(),
-            resource.singular,
-            resource.kind
-        );
+        let Resource { singular, kind, .. } = resource;
+        let _ = writeln!(self.text, "resource {} {singular} {kind} {scope}", resource.name());
         for (word, names) in [("short", &resource.short_names), ("categories", &resource.categories)] {
             if !names.is_empty() {
                 let _ = writeln!(self.text, "  {word} {names}");
@@ -104,8 +105,8 @@ impl Writer<'_> {
         match (&resource.stored_as, store) {
             (Some(kind), Some(store)) => {
                 let index = entry.index.as_ref().map(|members| format!(" {members}")).unwrap_or_default();
-                let _ =
-                    writeln!(self.text, "  store {} {kind}{index}", store.prefix(self.checkout, resource)?);
+                let prefix = store.prefix(self.checkout, resource)?;
+                let _ = writeln!(self.text, "  store {prefix} {kind}{index}");
                 self.strategy(resource, store, &entry)?;
                 entry.fields.get_or_insert_with(|| DEFAULT_FIELDS.to_owned());
             }
@@ -129,32 +130,39 @@ impl Writer<'_> {
         let has_generation = entry.strategy.iter().any(|word| word.starts_with("generation="));
         match (store.generation_writer(), has_generation) {
             (Some(function), false) => {
-                let place = format!("`{}` in {}", resource.name(), input::RESOURCES);
-                return Err(function.error(format!("this sets the generation; say how at {place}")));
+                let location = format!("`{}` in {}", resource.name(), input::RESOURCES);
+                return Err(function.error(format!("this sets the generation; say how at {location}")));
             }
             (None, true) => return Err(entry.heading.error("upstream's strategy sets no generation")),
             _ => {}
         }
 
-        let mut words = vec!["strategy".to_owned()];
-        let mut add = |is_set: bool, word: &str| words.extend(is_set.then(|| word.to_owned()));
-        add(store.answer("AllowCreateOnUpdate")?, "create-on-update");
-        add(store.answer("AllowUnconditionalUpdate")?, "unconditional");
-        entry.strategy.iter().for_each(|word| add(true, word));
+        let mut words = vec!["strategy"];
+        if store.constant_method("AllowCreateOnUpdate")? {
+            words.push("create-on-update");
+        }
+        if store.constant_method("AllowUnconditionalUpdate")? {
+            words.push("unconditional");
+        }
+        words.extend(entry.strategy.iter().map(String::as_str));
 
         let policies = store.garbage_collection_policies()?;
-        if entry.strategy.iter().any(|word| word == "orphan") && !policies.contains(&"OrphanDependents") {
+        if words.contains(&"orphan") && !policies.contains(&"OrphanDependents") {
             return Err(entry.heading.error("upstream's strategy never orphans dependents"));
         }
-        add(policies.contains(&"Unsupported"), "no-gc");
-        add(store.member("TTLFunc").is_some_and(|function| tokens::text(function) != "nil"), "expires");
+        if policies.contains(&"Unsupported") {
+            words.push("no-gc");
+        }
+        if store.member("TTLFunc").is_some_and(|function| tokens::text(function) != "nil") {
+            words.push("expires");
+        }
+        if store.flag("ReturnDeletedObject")? {
+            let documents_status = self.published.deletes_to_status(resource);
+            words.push(if documents_status { "returns-deleted=status" } else { "returns-deleted" });
+        }
 
-        let returns_deleted = store.flag("ReturnDeletedObject")?;
-        let documents_status = self.published.deletes_to_status(resource);
-        add(returns_deleted, if documents_status { "returns-deleted=status" } else { "returns-deleted" });
-        words.extend(store.resets()?.map(|members| format!("resets={members}")));
-
-        let _ = writeln!(self.text, "  {}", words.join(" "));
+        let resets = store.resets()?.map(|members| format!(" resets={members}")).unwrap_or_default();
+        let _ = writeln!(self.text, "  {}{resets}", words.join(" "));
         if store.method("CheckGracefulDelete")?.is_some() {
             self.text.push_str("  graceful\n");
         }
@@ -166,18 +174,13 @@ impl Writer<'_> {
             let own = entry.columns.remove(&column.name);
             match own.as_ref().or(self.common_columns.get(&column.name)) {
                 Some(line) => {
-                    let _ = writeln!(
-                        self.text,
-                        "  column {}|{}|{}",
-                        column.name,
-                        column.properties,
-                        edited::cell(line)
-                    );
+                    let cell = edited::cell(line);
+                    let _ = writeln!(self.text, "  column {}|{}|{cell}", column.name, column.properties);
                 }
                 None => {
                     let advice = format!("add `column {}|CELL` to `{}`", column.name, resource.name());
-                    self.problems
-                        .push(column.source.error(column.line, format!("{advice} in {}", input::RESOURCES)));
+                    let advice = format!("{advice} in {}", input::RESOURCES);
+                    self.problems.push(column.source.error(column.line, advice));
                 }
             }
         }

@@ -29,7 +29,8 @@ pub(super) fn stores(checkout: &Checkout) -> Result<HashMap<String, Store>, Fail
                 let Some(kind) = kind_of(literal) else { continue };
 
                 // The strategies are in the same package, or in its parent.
-                let has_strategies = package.declarations.iter().any(|it| it.name == "PrepareForCreate");
+                let has_strategies =
+                    package.declarations.iter().any(|declaration| declaration.name == "PrepareForCreate");
                 let parent = path.rsplit_once('/').map_or(path, |(parent, _)| parent);
                 let store = Store {
                     function: Rc::clone(function),
@@ -95,19 +96,20 @@ impl Store {
     }
 
     /// Value of a method of the strategy whose body is `return true` or `return false`.
-    pub(super) fn answer(&self, name: &str) -> Result<bool, Failure> {
+    pub(super) fn constant_method(&self, name: &str) -> Result<bool, Failure> {
         let method =
             self.method(name)?.ok_or_else(|| self.strategies.error(&format!("has no method {name}")))?;
-        match method.tokens.as_slice() {
+        let value = match method.tokens.as_slice() {
             [.., open, word, value, _] if open.is("{") && word.is("return") => value.text.parse().ok(),
             _ => None,
-        }
-        .ok_or_else(|| method.error("expected `return true` or `return false`"))
+        };
+        value.ok_or_else(|| method.error("expected `return true` or `return false`"))
     }
 
     /// Method of the strategy of the resource itself.
     pub(super) fn method(&self, name: &str) -> Result<Option<&Declaration>, Failure> {
-        let creators = self.strategies.declarations.iter().filter(|it| it.name == "PrepareForCreate");
+        let creators =
+            self.strategies.declarations.iter().filter(|declaration| declaration.name == "PrepareForCreate");
         let receivers = creators.filter_map(|method| method.receiver.as_deref());
         let own: Vec<&str> = receivers.filter(|name| !is_strategy_of(name, "status")).collect();
         match own.as_slice() {
@@ -142,16 +144,22 @@ impl Store {
 
     /// Fields that a write to a subresource can't change.
     pub(super) fn subresource_resets(&self, subresource: &str) -> Result<Option<String>, Failure> {
-        let mut methods = self.strategies.declarations.iter().filter(|it| it.name == "GetResetFields");
-        let method =
-            methods.find(|it| it.receiver.as_ref().is_some_and(|name| is_strategy_of(name, subresource)));
+        let mut methods =
+            self.strategies.declarations.iter().filter(|declaration| declaration.name == "GetResetFields");
+        let method = methods.find(|declaration| {
+            declaration.receiver.as_ref().is_some_and(|name| is_strategy_of(name, subresource))
+        });
         method.map(|method| reset_fields(method)).transpose()
     }
 
     /// Function of the strategies that sets `metadata.generation`.
     pub(super) fn generation_writer(&self) -> Option<&Declaration> {
         let writes = |words: &[Token]| words[0].is("Generation") && (words[1].is("=") || words[1].is("++"));
-        self.strategies.declarations.iter().map(Rc::as_ref).find(|it| it.tokens.windows(2).any(writes))
+        self.strategies
+            .declarations
+            .iter()
+            .map(Rc::as_ref)
+            .find(|declaration| declaration.tokens.windows(2).any(writes))
     }
 }
 

@@ -31,9 +31,8 @@ pub(super) fn make(
     get: impl Fn(&str) -> Result<Value, Failure>,
     of_forks: &[Line],
 ) -> Result<String, Failure> {
-    if let Some(line) =
-        of_forks.iter().find(|line| RESOURCES.iter().all(|(_, plural)| line.split().0 != *plural))
-    {
+    let is_unknown = |line: &&Line| RESOURCES.iter().all(|(_, plural)| line.split().0 != *plural);
+    if let Some(line) = of_forks.iter().find(is_unknown) {
         return Err(line.error("expected the plural of a bootstrap resource, and a name"));
     }
 
@@ -95,23 +94,19 @@ mod tests {
         let of_forks = input::lines(&Tree::new().path().join(input::SERVER)).unwrap();
         let get = |path: &str| {
             let items = if path.ends_with(&format!("/{plural}")) { items } else { "" };
-            Ok(parse(format!(r#"{{"items":[{items}]}}"#).as_bytes()).unwrap())
+            Ok(parse(r#"{"items":[ITEMS]}"#.replace("ITEMS", items).as_bytes()).unwrap())
         };
         make(get, &of_forks)
     }
 
     #[test]
     fn table_does_not_depend_on_the_run() {
-        let service = |run: u32| {
-            let condition = format!(r#"{{"type":"Available","lastTransitionTime":"{run}"}}"#);
-            format!(
-                r#"{{"metadata":{{"name":"v1.","uid":"{run}"}},"status":{{"conditions":[{condition}]}}}}"#
-            )
-        };
-        let first = table("apiservices", &service(1)).unwrap();
+        let service = r#"{"metadata":{"name":"v1.","uid":"RUN"},
+            "status":{"conditions":[{"type":"Available","lastTransitionTime":"RUN"}]}}"#;
+        let first = table("apiservices", &service.replace("RUN", "1")).unwrap();
 
         assert!(first.starts_with(r#"apiservices {"metadata":{"name":"v1."},"status":"#), "{first}");
-        assert_eq!(first, table("apiservices", &service(2)).unwrap());
+        assert_eq!(first, table("apiservices", &service.replace("RUN", "2")).unwrap());
     }
 
     #[test]

@@ -17,7 +17,10 @@ pub(super) fn make(help: &str) -> Result<String, Failure> {
         } else if let Some(flag) = line.get(NAME_COLUMN..).and_then(|rest| rest.strip_prefix("--")) {
             let (heading, mut usage) = flag.split_once("  ").unwrap_or((flag, ""));
             while let Some((_, more)) = lines.next_if(|(_, line)| is_continuation(line)) {
-                usage = if more.trim().is_empty() { usage } else { more };
+                // The default is in the last line of the usage.
+                if !more.trim().is_empty() {
+                    usage = more;
+                }
             }
 
             let (name, ty) = heading.split_once(' ').unwrap_or((heading, "bool"));
@@ -26,9 +29,8 @@ pub(super) fn make(help: &str) -> Result<String, Failure> {
                 text.push('\n');
             }
         } else if !line.trim().is_empty() {
-            return Err(Failure::Found(format!(
-                "line {number} of `kube-apiserver --help` is no group and no flag"
-            )));
+            let reason = format!("line {number} of `kube-apiserver --help` is no group and no flag");
+            return Err(Failure::Found(reason));
         }
     }
 

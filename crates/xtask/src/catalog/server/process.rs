@@ -1,18 +1,19 @@
 //! A new kube-apiserver with an etcd of its own, on the loopback address. No other client has changed its objects.
 
 use crate::failure::Failure;
+use crate::file::{self, read_text};
 use crate::program;
 use pintle_meta::value::{Value, parse};
-use std::fs::{self, File};
+use std::fs::File;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// Pause between two looks at the server.
+/// Pause between two polls of the server.
 const PAUSE: Duration = Duration::from_secs(1);
-/// Number of looks after which the server is given up.
+/// Number of polls after which the server is given up.
 const ATTEMPTS_MAX: usize = 180;
 
 /// Running programs, which are killed when this is dropped.
@@ -47,11 +48,8 @@ impl Server {
         command.args(["--endpoint-reconciler-type=none", "--authorization-mode=RBAC"]);
         command.arg("--cert-dir").arg(server.directory.path()).arg("--token-auth-file").arg(tokens);
         command.arg("--service-account-issuer=https://kubernetes.default.svc");
-        command
-            .arg("--service-account-key-file")
-            .arg(&key)
-            .arg("--service-account-signing-key-file")
-            .arg(&key);
+        command.arg("--service-account-key-file").arg(&key);
+        command.arg("--service-account-signing-key-file").arg(&key);
         server.spawn(&mut command, "kube-apiserver.log")?;
         Ok(server)
     }
@@ -75,9 +73,9 @@ impl Server {
             }
             last = current;
         }
-        Err(last
-            .err()
-            .unwrap_or_else(|| Failure::Found("the objects of kube-apiserver keep changing".to_owned())))
+
+        last?;
+        Err(Failure::Found("the objects of kube-apiserver keep changing".to_owned()))
     }
 
     /// JSON at a path of the API.
@@ -94,7 +92,7 @@ impl Server {
     fn check_running(&mut self) -> Result<(), Failure> {
         for (child, log) in &mut self.children {
             if let Some(status) = child.try_wait().map_err(|error| Failure::file(log, error))? {
-                let text = fs::read_to_string(&log).map_err(|error| Failure::file(log, error))?;
+                let text = read_text(log)?;
                 let lines: Vec<&str> = text.lines().collect();
                 let end = lines[lines.len().saturating_sub(5)..].join("\n");
                 return Err(Failure::file(log, format!("its program has ended ({status}):\n{end}")));
@@ -113,7 +111,7 @@ impl Server {
 
     fn write(&self, name: &str, text: &str) -> Result<PathBuf, Failure> {
         let path = self.path(name);
-        fs::write(&path, text).map_err(|error| Failure::file(&path, error))?;
+        file::write(&path, text)?;
         Ok(path)
     }
 
@@ -136,10 +134,8 @@ impl Drop for Server {
 pub(super) fn stdout(command: &mut Command) -> Result<String, Failure> {
     let output = program::output(command)?;
     if !output.status.success() {
-        return Err(program::failure(
-            command,
-            format!("failed: {}", String::from_utf8_lossy(&output.stderr).trim()),
-        ));
+        let message = String::from_utf8_lossy(&output.stderr);
+        return Err(program::failure(command, format!("failed: {}", message.trim())));
     }
     String::from_utf8(output.stdout).map_err(|error| program::failure(command, error))
 }

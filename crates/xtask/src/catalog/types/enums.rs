@@ -14,15 +14,16 @@ impl Enums {
         let mut enums: HashMap<String, BTreeSet<String>> = HashMap::new();
         for package in packages {
             let package = checkout.package(&package.path)?;
-            for constant in package.declarations.iter().filter(|it| it.keyword == Keyword::Const) {
+            for constant in
+                package.declarations.iter().filter(|declaration| declaration.keyword == Keyword::Const)
+            {
                 let Some((left, value)) = tokens::split_once(&constant.tokens, "=") else { continue };
 
                 // `A T = "a"`, or `A = T("a")`
                 let converted_to = tokens::split_once(value, "(").map_or(&[][..], |(ty, _)| ty);
                 let ty = if left.len() > 1 { &left[1..] } else { converted_to };
-                if let Some(ty) =
-                    checkout.resolve(&constant.source, &Type::parse(ty))?.filter(|ty| is_enum(ty))
-                {
+                let ty = checkout.resolve(&constant.source, &Type::parse(ty))?;
+                if let Some(ty) = ty.filter(|ty| is_enum(ty)) {
                     let value = checkout.string(&constant.source, value)?;
                     enums.entry(definition_name(&ty)).or_default().insert(value);
                 }

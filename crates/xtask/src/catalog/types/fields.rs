@@ -54,6 +54,7 @@ fn add_members(checkout: &Checkout, owner: &Declaration, prefix: &str, members: 
     if prefix.matches('.').count() > NESTING_MAX {
         return Err(owner.error("this struct embeds itself"));
     }
+
     for field in owner.fields().into_iter().flatten().filter(is_in_json) {
         let is_inline = field.is_embedded && json_name(&field).is_empty();
         let inline =
@@ -129,7 +130,9 @@ impl<'a> Writer<'a> {
         let mut numbers = HashSet::new();
         for member in members(self.checkout, owner)? {
             let number = self.number_of(owner, &member)?;
-            if let Some(number) = number.filter(|number| !numbers.insert(*number)) {
+            if let Some(number) = number
+                && !numbers.insert(number)
+            {
                 return Err(member.error(format!("another field has the protobuf number {number}")));
             }
 
@@ -188,10 +191,11 @@ impl<'a> Writer<'a> {
         if in_go != derived_go_type(&ty, own) {
             words.push(format!("go={in_go}"));
         }
+
         let named = self.checkout.resolve(&member.source, written)?;
-        if ty.starts_with("[]")
-            && named.is_some_and(|it| marker_values(it.markers(), "protobuf.nullable") == ["true"])
-        {
+        let is_nullable =
+            named.is_some_and(|named| marker_values(named.markers(), "protobuf.nullable") == ["true"]);
+        if ty.starts_with("[]") && is_nullable {
             words.push("boxed".to_owned());
         }
 
@@ -278,10 +282,9 @@ impl<'a> Writer<'a> {
         let json = match written.strip_prefix("ref(").and_then(|rest| rest.strip_suffix(')')) {
             Some(constant) => {
                 let (package, name) = constant.rsplit_once('.').unwrap_or((&member.source.package, constant));
-                format!(
-                    "{:?}",
-                    self.checkout.string_constant(package, name).map_err(|error| member.error(error))?
-                )
+                let value =
+                    self.checkout.string_constant(package, name).map_err(|error| member.error(error))?;
+                format!("{value:?}")
             }
             None => written.to_owned(),
         };

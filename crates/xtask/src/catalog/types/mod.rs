@@ -41,9 +41,11 @@ pub(super) fn make(
     let mut files = Files::new();
     for (name, declaration) in &structs {
         let package = &declaration.source.package;
-        let path = match in_use.contains_key(name) {
-            true => format!("types/{}.facts", file_name(package)),
-            false => "removed/types.facts".to_owned(),
+        let is_in_use = in_use.contains_key(name);
+        let path = if is_in_use {
+            format!("types/{}.facts", file_name(package))
+        } else {
+            "removed/types.facts".to_owned()
         };
 
         let text = files.entry(Path::new(DATA).join(path)).or_default();
@@ -54,9 +56,7 @@ pub(super) fn make(
         text.push_str(&writer.lines(declaration)?);
 
         // Objects of removed versions are converted before anything validates them.
-        if in_use.contains_key(name)
-            && let Some(names) = printed::names(checkout, declaration)?
-        {
+        if is_in_use && let Some(names) = printed::names(checkout, declaration)? {
             text.push_str(&format!("  printed {names}\n"));
         }
     }
@@ -73,11 +73,8 @@ fn outdated(packages: &[ApiPackage], in_use: &Structs) -> String {
         let unused = package.kinds.values().filter(|kind| !in_use.contains_key(&definition_name(kind)));
         let unused: Vec<&str> = unused.map(|kind| kind.name.as_str()).collect();
         if !unused.is_empty() {
-            lines.insert(format!(
-                "{} {}\n",
-                group_version(&package.group, &package.version),
-                unused.join(" ")
-            ));
+            let api_version = group_version(&package.group, &package.version);
+            lines.insert(format!("{api_version} {}\n", unused.join(" ")));
         }
     }
     lines.into_iter().collect()
@@ -121,7 +118,8 @@ impl Edited {
 fn served_kinds(packages: &[ApiPackage], discovery: &Discovery) -> Result<Vec<Rc<Declaration>>, Failure> {
     let mut found = Vec::new();
     for kind in discovery.kinds() {
-        let package = packages.iter().find(|it| it.group == kind.group && it.version == kind.version);
+        let package =
+            packages.iter().find(|package| package.group == kind.group && package.version == kind.version);
         let find = |name: &str| package.and_then(|package| package.kinds.get(name)).cloned();
 
         let missing =

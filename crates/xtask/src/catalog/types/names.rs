@@ -37,9 +37,10 @@ pub(super) fn definition_name(declaration: &Declaration) -> String {
 
 /// Reference to a struct from the package `own`, within which its bare name is enough.
 pub(super) fn reference(target: &Declaration, own: &str) -> String {
-    match target.source.package == own {
-        true => format!("@{}", target.name),
-        false => format!("@{}", definition_name(target)),
+    if target.source.package == own {
+        format!("@{}", target.name)
+    } else {
+        format!("@{}", definition_name(target))
     }
 }
 

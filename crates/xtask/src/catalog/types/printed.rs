@@ -23,9 +23,11 @@ pub(super) fn names(checkout: &Checkout, versioned: &Declaration) -> Result<Opti
         return Ok(None);
     }
 
-    let word = |field: &Field| match own.contains(&&field.name) {
-        true => Some(field.name.to_string()),
-        false => Some(format!("{}={}", field.name, zero(&field.ty)?)),
+    let word = |field: &Field| {
+        if own.contains(&&field.name) {
+            return Some(field.name.to_string());
+        }
+        Some(format!("{}={}", field.name, zero(&field.ty)?))
     };
     // If the internal type has an additional struct, error messages print another version.
     let words: Option<Vec<String>> = printed.iter().map(word).collect();

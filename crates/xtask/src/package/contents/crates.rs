@@ -1,7 +1,7 @@
 //! The crates that the programs are built from, according to cargo.
 
 use crate::failure::Failure;
-use crate::package::read_text;
+use crate::file::read_text;
 use crate::program::{cargo, printed};
 use pintle_meta::Value;
 use pintle_meta::value::parse;

@@ -4,7 +4,8 @@ use super::crates::{Crate, Crates};
 use super::system::COMMON_LICENSES;
 use super::toolchain::Toolchain;
 use crate::failure::Failure;
-use crate::package::{read, read_text};
+use crate::file::read;
+use crate::package::read_lossy;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -49,13 +50,13 @@ fn of_crates(crates: &Crates, toolchain: &Toolchain) -> Result<String, Failure> 
         document += "\n";
 
         for (origin, path) in texts(published, toolchain)? {
-            let text = read_text(&path)?.replace('\r', "");
+            let text = read_lossy(&path)?.replace('\r', "");
             origins_by_text.entry(text).or_default().push(format!("{name} {version}: {origin}\n"));
         }
     }
 
     // The notices of the standard library only name this licence.
-    let unicode = read_text(&toolchain.licenses.join("Unicode-3.0.txt"))?;
+    let unicode = read_lossy(&toolchain.licenses.join("Unicode-3.0.txt"))?;
     origins_by_text.entry(unicode).or_default().push("Rust's standard library: Unicode-3.0\n".to_owned());
 
     let mut sections: Vec<_> =
@@ -114,12 +115,15 @@ fn standard_texts(published: &Crate, toolchain: &Toolchain) -> Result<Vec<(Strin
 
     let words = license.split([' ', '(', ')', '+']);
     let ids = words.filter(|word| !["", "AND", "OR", "WITH"].contains(word));
-    ids.map(|id| {
+
+    let mut texts = Vec::new();
+    for id in ids {
         let candidates = [toolchain.licenses.join(format!("{id}.txt")), Path::new(COMMON_LICENSES).join(id)];
-        let path = candidates.into_iter().find(|path| path.exists()).ok_or_else(|| {
-            Failure::Found(format!("the crate {name} has no licence file, and this machine no text of {id}"))
-        })?;
-        Ok((format!("standard text of {id}; authors: {authors}"), path))
-    })
-    .collect()
+        let Some(path) = candidates.into_iter().find(|path| path.exists()) else {
+            let reason = format!("the crate {name} has no licence file, and this machine no text of {id}");
+            return Err(Failure::Found(reason));
+        };
+        texts.push((format!("standard text of {id}; authors: {authors}"), path));
+    }
+    Ok(texts)
 }

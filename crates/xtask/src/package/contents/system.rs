@@ -2,8 +2,9 @@
 
 use crate::Outcome;
 use crate::failure::Failure;
+use crate::file::read;
 use crate::package::file_tree::FileTree;
-use crate::package::{read, read_text};
+use crate::package::read_lossy;
 use crate::program::{self, printed};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -64,7 +65,7 @@ pub(in crate::package) fn add_licenses(root: &mut FileTree, packages: &[SystemPa
 
     for SystemPackage { name, .. } in packages {
         let path = format!("/usr/share/doc/{name}/copyright");
-        let copyright = read_text(Path::new(&path))?;
+        let copyright = read_lossy(Path::new(&path))?;
 
         for license in common_licenses(&copyright) {
             root.file(&license[1..], 0o644, read(Path::new(license))?);
@@ -114,15 +115,14 @@ fn owner(file: &Path) -> Result<String, Failure> {
             return Ok(name.to_owned());
         }
     }
-    Err(Failure::file(
-        file,
-        "belongs to no package, so its licence is unknown\nhelp: link the system's library",
-    ))
+
+    let reason = "belongs to no package, so its licence is unknown\nhelp: link the system's library";
+    Err(Failure::file(file, reason))
 }
 
 fn distribution() -> Result<String, Failure> {
     let path = Path::new("/etc/os-release");
-    let text = read_text(path)?;
+    let text = read_lossy(path)?;
 
     let id = text.lines().find_map(|line| line.strip_prefix("ID="));
     Ok(id.ok_or_else(|| Failure::file(path, "has no ID"))?.trim_matches('"').to_owned())
