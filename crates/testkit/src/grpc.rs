@@ -7,7 +7,7 @@ use h2::{RecvStream, SendStream};
 use http::{HeaderMap, Response};
 use std::collections::BTreeMap;
 use std::path::Path;
-use tokio::net::UnixListener;
+use tokio::net::{UnixListener, UnixStream};
 use tokio::task::JoinSet;
 
 /// Length of the flag and the size before each message.
@@ -170,24 +170,23 @@ where
     server.spawn(async move {
         let mut connections = JoinSet::new();
         while let Ok((stream, _)) = listener.accept().await {
-            let handle = handle.clone();
-            connections.spawn(async move {
-                let Ok(mut connection) = h2::server::handshake(stream).await else { return };
-                let mut calls = JoinSet::new();
-                while let Some(Ok((request, head))) = connection.accept().await {
-                    let method = request.uri().path().to_owned();
-                    let requests = request.into_body();
-                    calls.spawn(handle(Call {
-                        method,
-                        requests,
-                        unread: BytesMut::new(),
-                        head,
-                        responses: None,
-                    }));
-                }
-                calls.join_all().await;
-            });
+            connections.spawn(serve_connection(stream, handle.clone()));
         }
     });
     server
+}
+
+async fn serve_connection<F>(stream: UnixStream, handle: impl Fn(Call) -> F)
+where
+    F: Future<Output = ()> + Send + 'static,
+{
+    let Ok(mut connection) = h2::server::handshake(stream).await else { return };
+
+    let mut calls = JoinSet::new();
+    while let Some(Ok((request, head))) = connection.accept().await {
+        let method = request.uri().path().to_owned();
+        let requests = request.into_body();
+        calls.spawn(handle(Call { method, requests, unread: BytesMut::new(), head, responses: None }));
+    }
+    calls.join_all().await;
 }

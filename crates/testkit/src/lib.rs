@@ -11,3 +11,4 @@ pub mod pki;
 pub mod polling;
 pub mod process;
 pub mod published_metrics;
+pub mod random;
