@@ -74,6 +74,7 @@ fn pss_hash(parameters: &[u8]) -> Option<Hash> {
     if mask.oid != MGF1 || mask_hash.oid != hash.oid || !is_plain(&hash) || !is_plain(&mask_hash) {
         return None;
     }
+
     match (hash.oid.as_str(), salt_length) {
         ("2.16.840.1.101.3.4.2.1", 32) => Some(Hash::Sha256),
         ("2.16.840.1.101.3.4.2.2", 48) => Some(Hash::Sha384),

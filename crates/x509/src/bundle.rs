@@ -23,6 +23,7 @@ pub fn root_certificates(bundle: &[u8]) -> Result<Vec<Certificate>, Error> {
             }
         }
     }
+
     if !certificates.is_empty() {
         return Ok(certificates);
     }
@@ -97,15 +98,14 @@ impl CertificateFile {
         }
 
         if certificates.is_empty() {
-            let reason = match &invalid {
-                Some(error) => Some(error.to_string()),
-                None if has_usual => Some("a PEM block is cut short".to_owned()),
-                None => pem::flaw(text).map(str::to_owned),
+            let cause = match &invalid {
+                Some(error) => format!(": {error}"),
+                None if has_usual => ": a PEM block is cut short".to_owned(),
+                None => pem::flaw(text).map(|flaw| format!(": {flaw}")).unwrap_or_default(),
             };
-            return Err(NoCertificate {
-                cause: reason.map(|reason| format!(": {reason}")).unwrap_or_default(),
-            });
+            return Err(NoCertificate { cause });
         }
+
         let skipped = pem::count_markers(text, CERTIFICATE).saturating_sub(certificates.len());
         Ok(CertificateFile { certificates, invalid, skipped })
     }

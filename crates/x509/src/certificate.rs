@@ -101,20 +101,22 @@ impl Certificate {
         let mut fields = Reader::new(signed.content, rules);
 
         let version = take_version(&mut fields)?;
-        if der::is_negative(fields.big_integer().ok_or("x509: malformed serial number")?) {
+        let serial_number = fields.big_integer().ok_or("x509: malformed serial number")?;
+        if der::is_negative(serial_number) {
             return Err("x509: negative serial number".into());
         }
 
         let algorithm = fields.enter(SEQUENCE).ok_or("x509: malformed signature algorithm identifier")?;
-        if outer.enter(SEQUENCE).ok_or("x509: malformed algorithm identifier")?.rest != algorithm.rest {
+        let outer_algorithm = outer.enter(SEQUENCE).ok_or("x509: malformed algorithm identifier")?;
+        if outer_algorithm.rest != algorithm.rest {
             return Err("x509: inner and outer signature algorithm identifiers don't match".into());
         }
         let algorithm = Algorithm::of(&algorithm_identifier(algorithm)?);
 
         let (issuer_der, _) = take_name(&mut fields)?;
         let mut validity = fields.enter(SEQUENCE).ok_or("x509: malformed validity")?;
-        let not_before = take_time(&mut validity)?;
-        let not_after = take_time(&mut validity)?;
+        let not_before = parse_time(&mut validity)?;
+        let not_after = parse_time(&mut validity)?;
         let (subject_der, subject) = take_name(&mut fields)?;
         let key = take_key(&mut fields)?;
         let extensions = take_extensions(&mut fields, version)?;
@@ -170,7 +172,7 @@ fn take_name(fields: &mut Reader<'_>) -> Result<(Vec<u8>, Subject), Error> {
 }
 
 /// Upstream: x509.parseTime
-fn take_time(validity: &mut Reader<'_>) -> Result<i64, Error> {
+fn parse_time(validity: &mut Reader<'_>) -> Result<i64, Error> {
     if validity.has(UTC_TIME) {
         let time = validity.any().and_then(|time| timestamp::utc(time.content));
         return Ok(time.ok_or("x509: malformed UTCTime")?);

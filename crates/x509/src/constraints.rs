@@ -42,6 +42,7 @@ impl NameConstraints {
         let mut lists = extension.enter(SEQUENCE).ok_or(INVALID)?;
         let permitted = lists.enter_optional(constructed(0)).ok_or(INVALID)?;
         let excluded = lists.enter_optional(constructed(1)).ok_or(INVALID)?;
+
         if !extension.is_empty() || !lists.is_empty() {
             return Err(INVALID.into());
         }
@@ -77,10 +78,9 @@ impl Subtrees {
 fn text(bytes: &[u8], name_type: &str, is_valid: fn(&str) -> bool) -> Result<String, Error> {
     let Some(text) = ascii(bytes) else {
         let text = String::from_utf8_lossy(bytes);
-        return Err(format!(
-            "x509: invalid constraint value: x509: {text:?} cannot be encoded as an IA5String"
-        )
-        .into());
+        let message =
+            format!("x509: invalid constraint value: x509: {text:?} cannot be encoded as an IA5String");
+        return Err(message.into());
     };
     if !is_valid(&text) {
         return Err(format!("x509: failed to parse {name_type} constraint {text:?}").into());
@@ -114,11 +114,8 @@ fn network(bytes: &[u8]) -> Result<Network, Error> {
     let width = mask_bytes.len() * 8;
     let ones = (bits << (128 - width)).leading_ones();
     if ones != bits.count_ones() {
-        return Err(format!(
-            "x509: IP constraint contained invalid mask {bits:0digits$x}",
-            digits = width / 4
-        )
-        .into());
+        let digits = width / 4;
+        return Err(format!("x509: IP constraint contained invalid mask {bits:0digits$x}").into());
     }
     Ok(Network { address, mask })
 }

@@ -74,7 +74,7 @@ impl Header {
         let tag = take_byte(&mut rest)?;
         let mut number = u32::from(tag & HIGH_TAG);
         if tag & HIGH_TAG == HIGH_TAG {
-            number = take_base128(&mut rest)?;
+            number = parse_base128_int(&mut rest)?;
             if number < u32::from(HIGH_TAG) {
                 return Err(Error::syntax("non-minimal tag"));
             }
@@ -115,6 +115,7 @@ fn take_length(bytes: &mut &[u8], rules: Rules) -> Result<usize, Error> {
             return Err(Error::structure("superfluous leading zeros in length"));
         }
     }
+
     if length < 0x80 && rules == Rules::Go {
         return Err(Error::structure("non-minimal length"));
     }
@@ -122,7 +123,7 @@ fn take_length(bytes: &mut &[u8], rules: Rules) -> Result<usize, Error> {
 }
 
 /// Upstream: asn1.parseBase128Int
-fn take_base128(bytes: &mut &[u8]) -> Result<u32, Error> {
+fn parse_base128_int(bytes: &mut &[u8]) -> Result<u32, Error> {
     let too_large = || Error::structure("base 128 integer too large");
     if bytes.first() == Some(&0x80) {
         return Err(Error::syntax("integer is not minimally encoded"));
@@ -152,11 +153,11 @@ pub(crate) fn oid(mut content: &[u8]) -> Result<String, Error> {
     }
 
     // The first number holds two arcs.
-    let first = take_base128(&mut content)?;
+    let first = parse_base128_int(&mut content)?;
     let root = (first / 40).min(2);
     let mut text = format!("{root}.{}", first - root * 40);
     while !content.is_empty() {
-        write!(text, ".{}", take_base128(&mut content)?).expect("writing to a string succeeds");
+        write!(text, ".{}", parse_base128_int(&mut content)?).expect("writing to a string succeeds");
     }
     Ok(text)
 }
@@ -185,6 +186,7 @@ pub(crate) fn integer(content: &[u8]) -> Result<i64, Error> {
     if content.len() > 8 {
         return Err(Error::structure("integer too large"));
     }
+
     let sign = if is_negative(content) { -1 } else { 0 };
     Ok(content.iter().fold(sign, |number, byte| number << 8 | i64::from(*byte)))
 }

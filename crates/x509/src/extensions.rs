@@ -62,7 +62,7 @@ impl Extensions {
     /// Upstream: x509.processExtensions
     pub(crate) fn parse(list: Reader<'_>) -> Result<Extensions, Error> {
         let mut extensions = Extensions::default();
-        for extension in split(list)? {
+        for extension in parse_extension_list(list)? {
             let is_handled = extensions.add(&extension)?;
             extensions.has_unhandled_critical |= extension.is_critical && !is_handled;
         }
@@ -100,7 +100,7 @@ impl Extensions {
 }
 
 /// Upstream: x509.parseExtension
-fn split(mut list: Reader<'_>) -> Result<Vec<Extension<'_>>, Error> {
+fn parse_extension_list(mut list: Reader<'_>) -> Result<Vec<Extension<'_>>, Error> {
     let mut extensions = Vec::new();
     let mut seen = HashSet::new();
     while !list.is_empty() {
@@ -108,6 +108,7 @@ fn split(mut list: Reader<'_>) -> Result<Vec<Extension<'_>>, Error> {
         let oid = fields.oid().ok_or("x509: malformed extension OID field")?;
         let is_critical = fields.flag().ok_or("x509: malformed extension critical field")?;
         let value = fields.enter(OCTET_STRING).ok_or("x509: malformed extension value field")?;
+
         if !seen.insert(oid.clone()) {
             return Err(format!("x509: certificate contains duplicate extension with OID {oid:?}").into());
         }
@@ -159,6 +160,7 @@ fn check_unused(extension: &Extension<'_>) -> Result<bool, Error> {
     let not_critical = |name: &str| {
         if extension.is_critical { Err(format!("x509: {name} incorrectly marked critical")) } else { Ok(()) }
     };
+
     match extension.oid.as_str() {
         SUBJECT_KEY_ID => {
             not_critical("subject key identifier")?;

@@ -60,7 +60,7 @@ pub fn decode(mut text: &[u8]) -> Option<(Block, &[u8])> {
         let begin = text[..end].windows(BEGIN.len()).rposition(|window| window == BEGIN);
         let begin = begin.filter(|begin| *begin == 0 || text[begin - 1] == b'\n');
         if let Some(begin) = begin
-            && let (first_line, after) = line(&text[begin + BEGIN.len()..])
+            && let (first_line, after) = get_line(&text[begin + BEGIN.len()..])
             && let Some(label) = first_line.strip_suffix(DASHES)
         {
             let body = skip_headers(after)?;
@@ -72,7 +72,7 @@ pub fn decode(mut text: &[u8]) -> Option<(Block, &[u8])> {
             let has_headers = body.len() < after.len();
             let content = text.get(text.len() - body.len()..end);
             if (content.is_some() || !has_headers)
-                && let Some(rest) = close(trailer, first_line)
+                && let Some(rest) = after_end_line(trailer, first_line)
                 && let Some(bytes) = decode_base64(content.unwrap_or_default())
             {
                 let label = String::from_utf8_lossy(label).into_owned();
@@ -86,7 +86,7 @@ pub fn decode(mut text: &[u8]) -> Option<(Block, &[u8])> {
 /// First line without the spaces and tabs at its end, and the text after it.
 ///
 /// Upstream: pem.getLine
-fn line(text: &[u8]) -> (&[u8], &[u8]) {
+fn get_line(text: &[u8]) -> (&[u8], &[u8]) {
     let (mut line, rest) = match text.iter().position(|byte| *byte == b'\n') {
         Some(end) => (text[..end].strip_suffix(b"\r").unwrap_or(&text[..end]), &text[end + 1..]),
         None => (text, &[][..]),
@@ -100,7 +100,7 @@ fn line(text: &[u8]) -> (&[u8], &[u8]) {
 /// Text from the first line without a colon on; `None` if there is no such line.
 fn skip_headers(mut text: &[u8]) -> Option<&[u8]> {
     while !text.is_empty() {
-        let (header, rest) = line(text);
+        let (header, rest) = get_line(text);
         if !header.contains(&b':') {
             return Some(text);
         }
@@ -110,8 +110,8 @@ fn skip_headers(mut text: &[u8]) -> Option<&[u8]> {
 }
 
 /// Text after an END line, if the rest of that line is `expected` and white space.
-fn close<'a>(trailer: &'a [u8], expected: &[u8]) -> Option<&'a [u8]> {
-    match line(trailer.strip_prefix(expected)?) {
+fn after_end_line<'a>(trailer: &'a [u8], expected: &[u8]) -> Option<&'a [u8]> {
+    match get_line(trailer.strip_prefix(expected)?) {
         ([], rest) => Some(rest),
         _ => None,
     }
@@ -147,8 +147,9 @@ fn repair(text: &[u8]) -> Vec<u8> {
                 3 => repaired.extend(b"=\n"),
                 _ => {}
             }
-            let label = trailer.windows(DASHES.len()).position(|window| window == DASHES);
-            repaired.extend(label.map_or(line, |length| &line[..END.len() + length + DASHES.len()]));
+            let label_length = trailer.windows(DASHES.len()).position(|window| window == DASHES);
+            let marker_length = label_length.map_or(line.len(), |length| END.len() + length + DASHES.len());
+            repaired.extend(&line[..marker_length]);
             digits = 0;
         } else if line.contains(&b':') {
             repaired.extend(line);

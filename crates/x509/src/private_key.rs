@@ -35,7 +35,10 @@ impl PrivateKey {
     pub fn parse(der: &[u8]) -> Option<PrivateKey> {
         // Go ignores what follows a key, except for PKCS #1.
         let key = Reader::new(der, Rules::Go).element(SEQUENCE)?.whole;
-        rsa(der).or_else(|| rsa(rsa_in_pkcs8(key)?)).or_else(|| ecdsa(key)).or_else(|| ed25519(key))
+        parse_pkcs1_private_key(der)
+            .or_else(|| parse_pkcs1_private_key(rsa_in_pkcs8(key)?))
+            .or_else(|| parse_ecdsa(key))
+            .or_else(|| parse_ed25519(key))
     }
 
     /// Keys of a PEM file, in order. There is at least one.
@@ -47,11 +50,8 @@ impl PrivateKey {
         let keys: Vec<PrivateKey> =
             blocks.iter().filter_map(|block| PrivateKey::parse(&block.bytes)).collect();
         if keys.is_empty() {
-            return Err(format!(
-                "the file contains no usable private key: {}",
-                PrivateKey::why_unusable(text)
-            )
-            .into());
+            let reason = PrivateKey::why_unusable(text);
+            return Err(format!("the file contains no usable private key: {reason}").into());
         }
         Ok(keys)
     }
@@ -70,7 +70,7 @@ impl PrivateKey {
 }
 
 /// Upstream: x509.ParsePKCS1PrivateKey
-fn rsa(der: &[u8]) -> Option<PrivateKey> {
+fn parse_pkcs1_private_key(der: &[u8]) -> Option<PrivateKey> {
     let mut outer = Reader::new(der, Rules::Go);
     let mut numbers = outer.enter(SEQUENCE)?;
     let version = numbers.integer(INTEGER)?;
@@ -79,6 +79,7 @@ fn rsa(der: &[u8]) -> Option<PrivateKey> {
     for _ in 0..3 {
         numbers.big_integer()?;
     }
+
     if version > 1 || !outer.is_empty() {
         return None;
     }
@@ -95,7 +96,7 @@ fn rsa_in_pkcs8(der: &[u8]) -> Option<&[u8]> {
     Some(fields.field(OCTET_STRING, "").ok()?.content)
 }
 
-fn ecdsa(der: &[u8]) -> Option<PrivateKey> {
+fn parse_ecdsa(der: &[u8]) -> Option<PrivateKey> {
     let curves = [
         (Curve::P256, &signature::ECDSA_P256_SHA256_ASN1_SIGNING),
         (Curve::P384, &signature::ECDSA_P384_SHA384_ASN1_SIGNING),
@@ -108,7 +109,7 @@ fn ecdsa(der: &[u8]) -> Option<PrivateKey> {
     })
 }
 
-fn ed25519(der: &[u8]) -> Option<PrivateKey> {
+fn parse_ed25519(der: &[u8]) -> Option<PrivateKey> {
     let pair = Ed25519KeyPair::from_pkcs8_maybe_unchecked(der).ok()?;
     let public = PublicKey::Ed25519(pair.public_key().as_ref().to_vec());
     Some(PrivateKey { public, encoding: KeyEncoding::Pkcs8(der.to_vec()) })

@@ -148,6 +148,7 @@ impl PublicKey {
             PublicKey::Ed25519(key) => (ED25519_DER, Vec::new(), key.clone()),
             PublicKey::Unsupported => return None,
         };
+
         let algorithm = der::encode(SEQUENCE, &[der::encode(OID, oid), parameters].concat());
         let bits = der::encode(BIT_STRING, &[vec![0], key].concat());
         Some(der::encode(SEQUENCE, &[algorithm, bits].concat()))
@@ -192,7 +193,9 @@ fn check_dsa(parameters: &[u8], key: &[u8]) -> Result<(), Error> {
     let group = Reader::new(parameters, Rules::Go).enter(SEQUENCE);
     let numbers = group
         .and_then(|mut group| Some([key, group.big_integer()?, group.big_integer()?, group.big_integer()?]));
-    if numbers.ok_or("x509: invalid DSA parameters")?.iter().any(|number| der::positive(number).is_none()) {
+    let numbers = numbers.ok_or("x509: invalid DSA parameters")?;
+
+    if numbers.iter().any(|number| der::positive(number).is_none()) {
         return Err("x509: zero or negative DSA parameter".into());
     }
     Ok(())

@@ -20,6 +20,7 @@ fn damaged_blocks_do_not_spoil_a_bundle() {
     let good = certificate();
     let cut = format!("{}\n", &good[..150]);
     let cut_with_end = format!("{}\n-----END CERTIFICATE-----\n", &good[..30]);
+
     for damaged in [cut, cut_with_end, good.replace("MII", "M!I"), good.replace("END CERTIFICATE", "END X")] {
         for text in [format!("{damaged}{good}"), format!("{good}{damaged}")] {
             assert_eq!(root_certificates(text.as_bytes()).unwrap().len(), 1, "{text}");
@@ -94,6 +95,7 @@ fn errors_of_key_files_name_the_cause_and_quote_nothing() {
     let der = key();
     let good = pem::encode("PRIVATE KEY", &der);
     let damaged = "a PEM block is damaged";
+
     for (text, cause) in [
         (Vec::new(), "it is empty"),
         (der, "it is DER, not PEM"),

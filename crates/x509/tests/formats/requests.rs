@@ -43,6 +43,7 @@ fn whole_subject_is_read() {
     let bob = set(COMMON_NAME, &utf8("bob"));
     let group = set(ORGANIZATION, &utf8("g"));
     let both = [attribute(COMMON_NAME, &utf8("bob")), attribute(ORGANIZATION, &utf8("g"))].concat();
+
     for (case, name) in [
         ("empty set", [&bob[..], &[0x31, 0], &group].concat()),
         ("set with two values", element(0x31, &both)),
