@@ -37,7 +37,7 @@ pub use allowed_clients::AllowedClients;
 pub use certificate::{Certificate, Purpose};
 pub use client::{ClientFiles, ClientTls, DefaultTrust, Stream};
 pub use client_verifier::ClientAuth;
-pub use error_text::tls_error_text;
+pub use error_text::{TrustError, tls_error_text};
 pub use first_bytes::FirstBytes;
 pub use invalid_certificate::InvalidCertificate;
 pub use pem::Pem;

@@ -12,7 +12,6 @@ use super::{
 use crate::raft::{self, Member, Peer, PeerError, PeerFuture, Peers, Rejection};
 use futures_util::stream::BoxStream;
 use futures_util::{Stream, StreamExt};
-use http::Uri;
 use parking_lot::Mutex;
 use pintle_storage::dial::{Endpoint, MemberTls, Transport};
 use pintle_wire::pintle::peer as wire;
@@ -54,7 +53,7 @@ impl raft::Transport for GrpcTransport {
         Box::pin(async move {
             let addresses = urls.iter().filter_map(|url| parse_address(url)).collect();
             let connection = PeerConnection::new(addresses, self.tls.clone());
-            let (transport, origin) = connected(&connection, self.advice).await?;
+            let (transport, origin) = connection.transport().await?;
             let mut client = PeerClient::with_origin(transport, origin);
 
             match timeout(INTRODUCE_TIMEOUT, client.introduce(wire::IntroduceRequest {})).await {
@@ -146,13 +145,6 @@ fn read_status(status: &Status, advice: TlsAdvice) -> PeerError {
     }
 }
 
-async fn connected(connection: &PeerConnection, advice: TlsAdvice) -> Result<(Transport, Uri), PeerError> {
-    connection.transport().await.map_err(|error| match error {
-        PeerError::Unreachable(why) => PeerError::Unreachable(advice.explain(&why)),
-        error => error,
-    })
-}
-
 fn parse_address(url: &str) -> Option<Endpoint> {
     match Endpoint::parse(url) {
         Ok(address) => Some(address),
@@ -166,7 +158,7 @@ fn parse_address(url: &str) -> Option<Endpoint> {
 impl GrpcPeer {
     async fn client(&self, connection: &PeerConnection) -> Result<Client, PeerError> {
         self.reachability.note_request();
-        let (transport, origin) = connected(connection, self.advice).await.inspect_err(|error| {
+        let (transport, origin) = connection.transport().await.inspect_err(|error| {
             self.traffic.failures.increment(1);
             self.reachability.note(&Contact::Unreachable(&error.to_string()));
         })?;

@@ -1,5 +1,6 @@
 //! Connection to one member, established on demand and again after it was lost.
 
+use super::tls_advice::with_advice;
 use crate::raft::PeerError;
 use http::Uri;
 use parking_lot::Mutex;
@@ -135,7 +136,7 @@ async fn connect(addresses: &[Endpoint], tls: Option<&Arc<MemberTls>>) -> Result
             Ok(Ok((transport, driver))) => {
                 return Ok((Open { transport, origin: address.origin.clone() }, driver));
             }
-            Ok(Err(error)) => why = format!("{address}: {error}"),
+            Ok(Err(error)) => why = with_advice(&error, format!("{address}: {error}")),
             Err(_) => why = format!("{address}: connection timed out"),
         }
     }

@@ -3,6 +3,7 @@
 
 use super::PeerTls;
 use pintle_storage::dial::error_chain;
+use pintle_tls::TrustError;
 use std::error::Error;
 
 /// Explains TLS errors of this member's connections.
@@ -17,43 +18,36 @@ impl TlsAdvice {
         TlsAdvice { lacks_certificate: *tls != PeerTls::default() && tls.certificate.is_none() }
     }
 
-    /// Returns the error of a failed connection with advice.
-    pub(super) fn explain(self, error: &str) -> String {
-        const ADVICE: [(&str, &str); 3] = [
-            (
-                "tls: certificate required",
-                "it requires a client certificate: set --peer-cert-file and --peer-key-file",
-            ),
-            (
-                "tls: unknown certificate authority",
-                "it does not trust this member's certificate: both need the same CA (--peer-trusted-ca-file)",
-            ),
-            (
-                "x509: certificate signed by unknown authority",
-                "its certificate was issued by another CA than --peer-trusted-ca-file",
-            ),
-        ];
-
-        match ADVICE.iter().find(|(alert, _)| error.contains(alert)) {
-            Some((_, advice)) => format!("{advice} ({error})"),
-            None => error.to_owned(),
-        }
-    }
-
     /// Returns the error of a lost connection with advice. In TLS 1.3 a server rejects a client only after the
     /// handshake, and the reason is lost if the client is sending at that time.
     pub(super) fn explain_broken(self, error: &(dyn Error + 'static)) -> String {
-        let error = pintle_tls::tls_error_text(error).unwrap_or_else(|| error_chain(error));
-        let explained = self.explain(&error);
+        let text = pintle_tls::tls_error_text(error).unwrap_or_else(|| error_chain(error));
 
-        if explained == error && self.lacks_certificate {
+        if self.lacks_certificate && TrustError::of(error).is_none() {
             return format!(
                 "this member has no client certificate: set --peer-cert-file and --peer-key-file if others require \
-                 one ({error})"
+                 one ({text})"
             );
         }
-        explained
+        with_advice(error, text)
     }
+}
+
+/// Adds advice to the `text` of a connection's error, if a certificate was not trusted.
+pub(super) fn with_advice(error: &(dyn Error + 'static), text: String) -> String {
+    let advice = match TrustError::of(error) {
+        None => return text,
+        Some(TrustError::CertificateRequired) => {
+            "it requires a client certificate: set --peer-cert-file and --peer-key-file"
+        }
+        Some(TrustError::UntrustedByPeer) => {
+            "it does not trust this member's certificate: both need the same CA (--peer-trusted-ca-file)"
+        }
+        Some(TrustError::UntrustedPeer) => {
+            "its certificate was issued by another CA than --peer-trusted-ca-file"
+        }
+    };
+    format!("{advice} ({text})")
 }
 
 #[cfg(test)]
