@@ -23,7 +23,7 @@ impl AllowedClients {
             AllowedClients::CommonNames(names) => names.contains(&certificate.subject().common_name),
             AllowedClients::Hosts(hosts) => {
                 let names = certificate.parsed.extensions.names.as_ref();
-                hosts.iter().any(|host| names::check_server(names, "", host).is_ok())
+                hosts.iter().any(|host| names::verify_hostname(names, "", host).is_ok())
             }
         }
     }

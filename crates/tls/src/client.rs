@@ -1,6 +1,6 @@
 //! TLS for clients. Changed files apply to new connections.
 
-use crate::error_text::tls_error_text;
+use crate::error_text::with_go_text;
 use crate::first_bytes::FirstBytes;
 use crate::handshake::{PeerRules, verify_signature};
 use crate::key_pair::load_key_pair;
@@ -107,38 +107,45 @@ impl ClientTls {
             (None, None) => None,
             _ => return Err(TlsError::Config("certificate and key must be given together".to_owned())),
         };
-        let sources =
-            ca.iter().chain(pair.iter().flat_map(|(certificate, key)| [certificate, key])).cloned().collect();
-        let make = move |contents: &[Vec<u8>]| {
-            let (of_ca, of_pair) = contents.split_at(usize::from(ca.is_some()));
+
+        let pair_sources = pair.iter().flat_map(|(certificate, key)| [certificate, key]);
+        let sources = ca.iter().chain(pair_sources).cloned().collect();
+        let parse = move |contents: &[Vec<u8>]| {
+            let (ca_text, pair_text) = contents.split_at(usize::from(ca.is_some()));
             let provider = Arc::new(aws_lc_rs::default_provider());
-            let authorities = match (&ca, of_ca, default_trust) {
+            let authorities = match (&ca, ca_text, default_trust) {
                 (Some(source), [text], _) => Some(Arc::new(authorities(source, text)?)),
-                (_, _, DefaultTrust::SystemRoots) => Some(system()?),
+                (_, _, DefaultTrust::SystemRoots) => Some(system_roots()?),
                 (_, _, DefaultTrust::SkipVerify) => None,
             };
             let schemes = provider.signature_verification_algorithms.supported_schemes();
             let verifier = Arc::new(ServerVerifier { authorities, rules, schemes, name: None });
+
             let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
                 .with_safe_default_protocol_versions()
                 .map_err(|error| TlsError::Config(error.to_string()))?
                 .dangerous()
                 .with_custom_certificate_verifier(Arc::<ServerVerifier>::clone(&verifier));
-            let mut config = match (&pair, of_pair) {
-                (Some((certificate, key)), [of_certificate, of_key]) => {
-                    let own =
-                        load_key_pair((certificate.path(), of_certificate), (key.path(), of_key), &provider)?;
-                    builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own)))
+            let mut config = match (&pair, pair_text) {
+                (Some((certificate, key)), [certificate_text, key_text]) => {
+                    let key_pair = load_key_pair(
+                        (certificate.path(), certificate_text),
+                        (key.path(), key_text),
+                        &provider,
+                    )?;
+                    builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key_pair)))
                 }
                 _ => builder.with_no_client_auth(),
             };
+
             config.alpn_protocols = vec![protocol.as_bytes().to_vec()];
             // As in Go. A resumed session has the certificates of the first connection, and some servers that
             // verify clients with OpenSSL abort the handshake.
             config.resumption = Resumption::disabled();
             Ok(Loaded { config, verifier })
         };
-        Ok(ClientTls { config: Reloaded::load(sources, make)?, protocols: None, identity: None })
+
+        Ok(ClientTls { config: Reloaded::load(sources, parse)?, protocols: None, identity: None })
     }
 
     /// Offers these ALPN names, the preferred one first.
@@ -160,6 +167,7 @@ impl ClientTls {
     pub fn set_identity(&self, pair: Option<(&[u8], &[u8])>) -> Result<(), TlsError> {
         let fixed = || TlsError::Config("the client certificate can't be replaced".to_owned());
         let identity = self.identity.as_ref().ok_or_else(fixed)?;
+
         let load = |(certificate, key)| {
             let certificate = (Path::new("client certificate"), certificate);
             load_key_pair(certificate, (Path::new("client key"), key), &aws_lc_rs::default_provider())
@@ -217,10 +225,7 @@ impl ClientTls {
             Err((_, stream)) if stream.is_http() => {
                 Err(io::Error::other("http: server gave HTTP response to HTTPS client"))
             }
-            Err((error, _)) => Err(match tls_error_text(&error) {
-                Some(words) => io::Error::new(error.kind(), words),
-                None => error,
-            }),
+            Err((error, _)) => Err(with_go_text(error)),
         }
     }
 }
@@ -249,7 +254,7 @@ fn authorities(source: &Pem, text: &[u8]) -> Result<CaBundle, TlsError> {
 
 /// Root certificates of the operating system. Those that cannot be parsed are skipped, as in other clients.
 /// As in Go, they are read once: requests make the clients of webhooks, and there are hundreds of files.
-fn system() -> Result<Arc<CaBundle>, TlsError> {
+fn system_roots() -> Result<Arc<CaBundle>, TlsError> {
     static ROOTS: OnceLock<Arc<CaBundle>> = OnceLock::new();
     if let Some(roots) = ROOTS.get() {
         return Ok(Arc::clone(roots));

@@ -18,8 +18,8 @@ pub enum ClientAuth {
     /// It may have the flaws that are accepted in files.
     #[default]
     Handshake,
-    /// With each request, by [`ServerTls::authorities`](crate::ServerTls::authorities), as in kube-apiserver. The handshake only verifies that the
-    /// client has the private key of its certificate.
+    /// With each request, by [`ServerTls::authorities`](crate::ServerTls::authorities), as in kube-apiserver. The
+    /// handshake only verifies that the client has the private key of its certificate.
     Request,
 }
 
@@ -33,8 +33,8 @@ pub(crate) struct Authorities {
 impl Authorities {
     /// Whether no file was loaded again since `other`.
     pub(crate) fn are_same(&self, other: &Authorities) -> bool {
-        let is_same = |one: &Option<Arc<CaBundle>>, other: &Option<Arc<CaBundle>>| {
-            one.as_ref().map(Arc::as_ptr) == other.as_ref().map(Arc::as_ptr)
+        let is_same = |first: &Option<Arc<CaBundle>>, other: &Option<Arc<CaBundle>>| {
+            first.as_ref().map(Arc::as_ptr) == other.as_ref().map(Arc::as_ptr)
         };
         is_same(&self.clients, &other.clients) && is_same(&self.proxies, &other.proxies)
     }
@@ -89,10 +89,12 @@ impl ClientCertVerifier for ClientVerifier {
         if self.client_auth == ClientAuth::Request {
             return Ok(ClientCertVerified::assertion());
         }
+
         let certificate = self.rules().parse(certificate)?;
         let intermediates = self.rules().parse_all(intermediates)?;
         let now = Duration::from_secs(now.as_secs());
         self.authorities.verify(&certificate, &intermediates, Purpose::ClientAuth, now)?;
+
         if !self.allowed.allows(&certificate) {
             return Err(CertificateError::ApplicationVerificationFailure.into());
         }

@@ -115,6 +115,7 @@ impl From<InvalidCertificate> for rustls::Error {
         let at = |seconds: i64| {
             UnixTime::since_unix_epoch(Duration::from_secs(seconds.try_into().unwrap_or_default()))
         };
+
         rustls::Error::InvalidCertificate(match invalid {
             InvalidCertificate::Expired { now, not_after } => {
                 Error::ExpiredContext { time: at(now), not_after: at(not_after) }

@@ -24,6 +24,7 @@ pub(crate) fn load_key_pair(
         let reason = format!("private key does not match the public key of {}", certificate_path.display());
         return Err(TlsError::file(key_path, &reason));
     };
+
     let unusable = "the RSA key is damaged, or has more than two primes or more than 8192 bits";
     let key = signing_key(key, provider).ok_or_else(|| TlsError::file(key_path, &unusable))?;
 
@@ -34,6 +35,7 @@ fn signing_key(key: PrivateKey, provider: &CryptoProvider) -> Option<Arc<dyn Sig
     if let Some(key) = SmallRsaKey::of(&key) {
         return Some(Arc::new(SmallRsaSigningKey(key)));
     }
+
     let der = match key.encoding {
         KeyEncoding::Pkcs1(der) => PrivateKeyDer::Pkcs1(der.into()),
         KeyEncoding::Pkcs8(der) => PrivateKeyDer::Pkcs8(der.into()),

@@ -13,7 +13,7 @@ const COMPARISONS_MAX: usize = 250_000;
 /// Verifies that a certificate is valid for the server. Its common name is ignored.
 ///
 /// Upstream: x509.Certificate.VerifyHostname
-pub(crate) fn check_server(
+pub(crate) fn verify_hostname(
     names: Option<&AltNames>,
     common_name: &str,
     server: &str,
@@ -29,13 +29,15 @@ pub(crate) fn check_server(
         let listed: Vec<String> = addresses.iter().map(ToString::to_string).collect();
         (address.to_string(), addresses.contains(&address), listed)
     } else {
-        (server.to_owned(), names.dns.iter().any(|pattern| matches(pattern, server)), names.dns.clone())
+        let is_listed = names.dns.iter().any(|pattern| match_hostname(pattern, server));
+        (server.to_owned(), is_listed, names.dns.clone())
     };
     if is_listed {
         return Ok(());
     }
+
     let is_address = server.parse::<IpAddr>().is_ok();
-    Err(InvalidCertificate::Name(if !has_names && matches(common_name, &server) {
+    let message = if !has_names && match_hostname(common_name, &server) {
         "x509: certificate relies on legacy Common Name field, use SANs instead".to_owned()
     } else if listed.is_empty() && is_address {
         format!("x509: cannot validate certificate for {server} because it doesn't contain any IP SANs")
@@ -46,12 +48,13 @@ pub(crate) fn check_server(
         format!("x509: certificate is valid for {} {kind}, but none matched {server}", listed.len())
     } else {
         format!("x509: certificate is valid for {}, not {server}", listed.join(", "))
-    }))
+    };
+    Err(InvalidCertificate::Name(message))
 }
 
 /// Whether the name of a certificate matches `host`. `*` matches exactly the first label. What is no DNS
 /// name, such as one with a port, only matches itself.
-fn matches(pattern: &str, host: &str) -> bool {
+fn match_hostname(pattern: &str, host: &str) -> bool {
     if DnsName::try_from(host).is_err() {
         return !matches!(host, "" | ".") && pattern.eq_ignore_ascii_case(host);
     }
@@ -76,6 +79,7 @@ pub(crate) fn check_constraints(
 ) -> Result<(), InvalidCertificate> {
     let constrained = |why: String| Err(InvalidCertificate::Constrained(why));
     let NameConstraints { permitted, excluded } = constraints;
+
     let count: usize = [permitted, excluded].map(|trees| trees.dns.len() + trees.networks.len()).iter().sum();
     if count.saturating_mul(names.dns.len() + names.addresses.len()) > COMPARISONS_MAX {
         return constrained("too many names and constraints".to_owned());
@@ -85,7 +89,7 @@ pub(crate) fn check_constraints(
     }
 
     for address in &names.addresses {
-        let is_in = |trees: &Subtrees| trees.networks.iter().any(|network| is_in(*address, *network));
+        let is_in = |trees: &Subtrees| trees.networks.iter().any(|network| is_in_network(*address, *network));
         let is_mapped = address.to_canonical() != *address;
         if is_mapped || (!permitted.networks.is_empty() && !is_in(permitted)) {
             return constrained(format!("IP address {address} is not permitted by any constraint"));
@@ -109,7 +113,7 @@ pub(crate) fn check_constraints(
     Ok(())
 }
 
-fn is_in(address: IpAddr, network: Network) -> bool {
+fn is_in_network(address: IpAddr, network: Network) -> bool {
     match (address, network.address, network.mask) {
         (IpAddr::V4(address), IpAddr::V4(network), IpAddr::V4(mask)) => address & mask == network & mask,
         (IpAddr::V6(address), IpAddr::V6(network), IpAddr::V6(mask)) => address & mask == network & mask,

@@ -62,13 +62,14 @@ impl TlsProtocol {
         if self.cipher_suites.is_empty() {
             return Ok(provider);
         }
-        let (always, choice): (Vec<_>, Vec<_>) =
+
+        let (tls13, tls12): (Vec<_>, Vec<_>) =
             provider.cipher_suites.into_iter().partition(|suite| suite.tls13().is_some());
-        provider.cipher_suites = always;
+        provider.cipher_suites = tls13;
         for name in &self.cipher_suites {
-            let suite = choice.iter().find(|suite| suite.suite().as_str() == Some(name));
+            let suite = tls12.iter().find(|suite| suite.suite().as_str() == Some(name));
             let suite = suite.ok_or_else(|| {
-                let known: Vec<_> = choice.iter().filter_map(|suite| suite.suite().as_str()).collect();
+                let known: Vec<_> = tls12.iter().filter_map(|suite| suite.suite().as_str()).collect();
                 TlsError::Config(format!(
                     "cipher suite {name} is not supported; supported are {}",
                     known.join(", ")
@@ -99,10 +100,12 @@ mod tests {
                 old.filter_map(|suite| suite.suite().as_str()).collect::<Vec<_>>()
             })
         };
-        let one = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256";
+
+        let name = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256";
         assert!(offered(&[]).unwrap().len() > 1);
-        assert_eq!(offered(&[one]).unwrap(), [one]);
-        let error = offered(&[one, "TLS_RSA_WITH_RC4_128_SHA"]).unwrap_err().to_string();
+        assert_eq!(offered(&[name]).unwrap(), [name]);
+
+        let error = offered(&[name, "TLS_RSA_WITH_RC4_128_SHA"]).unwrap_err().to_string();
         assert!(error.contains("TLS_RSA_WITH_RC4_128_SHA is not supported"), "{error}");
     }
 }

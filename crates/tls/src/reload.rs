@@ -14,12 +14,12 @@ const READ_EVERY: Duration = Duration::from_secs(1);
 const READ_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Parses the texts, which are in the order of their sources.
-type Make<T> = Box<dyn Fn(&[Vec<u8>]) -> Result<T, TlsError> + Send + Sync>;
+type Parse<T> = Box<dyn Fn(&[Vec<u8>]) -> Result<T, TlsError> + Send + Sync>;
 
 /// Value that is parsed from files.
 pub(crate) struct Reloaded<T> {
     sources: Vec<Pem>,
-    make: Make<T>,
+    parse: Parse<T>,
     state: Mutex<State<T>>,
     /// Held by the thread that reads, so that a hanging disk takes only one.
     reading: Arc<Semaphore>,
@@ -39,14 +39,14 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
     /// Loads the files, which must be valid.
     pub(crate) fn load(
         sources: Vec<Pem>,
-        make: impl Fn(&[Vec<u8>]) -> Result<T, TlsError> + Send + Sync + 'static,
+        parse: impl Fn(&[Vec<u8>]) -> Result<T, TlsError> + Send + Sync + 'static,
     ) -> Result<Arc<Reloaded<T>>, TlsError> {
         let contents = read(&sources)?;
-        let value = Arc::new(make(&contents)?);
+        let value = Arc::new(parse(&contents)?);
         let state = State { contents, value, generation: 0, read: Instant::now(), failure: None };
         Ok(Arc::new(Reloaded {
             sources,
-            make: Box::new(make),
+            parse: Box::new(parse),
             state: Mutex::new(state),
             reading: Arc::new(Semaphore::new(1)),
         }))
@@ -91,21 +91,25 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
         self.last()
     }
 
+    /// Reads the files, and parses them if they have changed. No lock is held meanwhile.
     fn reload(&self) {
         let loaded = read(&self.sources).and_then(|contents| {
-            let is_new = contents != self.state.lock().contents;
-            let value = is_new.then(|| (self.make)(&contents)).transpose()?;
-            Ok(value.map(|value| (contents, Arc::new(value))))
+            if contents == self.state.lock().contents {
+                return Ok(None);
+            }
+            let value = Arc::new((self.parse)(&contents)?);
+            Ok(Some((contents, value)))
         });
+
         let mut state = self.state.lock();
         match loaded {
-            Ok(new) => {
+            Ok(None) => state.failure = None,
+            Ok(Some((contents, value))) => {
                 state.failure = None;
-                if let Some((contents, value)) = new {
-                    (state.contents, state.value) = (contents, value);
-                    state.generation += 1;
-                    tracing::info!(files = ?self.sources, "TLS files reloaded");
-                }
+                state.contents = contents;
+                state.value = value;
+                state.generation += 1;
+                tracing::info!(files = ?self.sources, "TLS files reloaded");
             }
             Err(error) if state.failure.as_ref() == Some(&error) => {}
             Err(error) => {

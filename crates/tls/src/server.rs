@@ -81,6 +81,7 @@ impl ServerTls {
             let why = "certificates of authenticating proxies can't be verified during the handshake";
             return Err(TlsError::Config(why.to_owned()));
         }
+
         let provider = Arc::new(protocol.provider()?);
         let load_pair = |certificate: PathBuf, key: PathBuf| {
             let provider = Arc::clone(&provider);
@@ -95,10 +96,12 @@ impl ServerTls {
                 certificate_file::client_authorities(&path, &pem[0]).map(CaBundle::new)
             })
         };
+
         let key_pair = load_pair(certificate, key)?;
         let named = named.into_iter().map(load_named).collect::<Result<Vec<_>, _>>()?;
         let authorities = client_ca.map(load_bundle).transpose()?;
         let proxy_authorities = proxy_ca.map(load_bundle).transpose()?;
+
         let files = LoadedFiles {
             key_pair: key_pair.last(),
             named: named.iter().map(|(_, pair)| pair.last()).collect(),
@@ -118,7 +121,8 @@ impl ServerTls {
         Arc::clone(&self.0.loaded.lock().config)
     }
 
-    /// Like [`current`](Self::current), for a connection to this address of the server, which may have its own certificate.
+    /// Like [`current`](Self::current), for a connection to this address of the server, which may have its own
+    /// certificate.
     pub async fn current_at(&self, address: IpAddr) -> Arc<ServerConfig> {
         self.reload().await;
         let loaded = self.0.loaded.lock();
@@ -137,6 +141,7 @@ impl ServerTls {
             proxies: current(source.proxy_authorities.as_ref()).await,
         };
         let files = LoadedFiles { key_pair, named, authorities };
+
         let mut loaded = source.loaded.lock();
         if !loaded.files.are_same(&files) {
             match source.options.load(files, &source.named) {
@@ -153,7 +158,8 @@ impl ServerTls {
         self.0.authorities.as_ref().map(|authorities| authorities.last())
     }
 
-    /// CA bundle for authenticating proxies; `None` if there is none. Does not reload it, unlike [`ServerTls::current`].
+    /// CA bundle for authenticating proxies; `None` if there is none. Does not reload it, unlike
+    /// [`ServerTls::current`].
     pub fn proxy_authorities(&self) -> Option<Arc<CaBundle>> {
         self.0.proxy_authorities.as_ref().map(|authorities| authorities.last())
     }

@@ -45,7 +45,7 @@ impl LoadedFiles {
     /// Whether no file was loaded again since `other`.
     pub(crate) fn are_same(&self, other: &LoadedFiles) -> bool {
         Arc::ptr_eq(&self.key_pair, &other.key_pair)
-            && self.named.iter().zip(&other.named).all(|(one, other)| Arc::ptr_eq(one, other))
+            && self.named.iter().zip(&other.named).all(|(first, other)| Arc::ptr_eq(first, other))
             && self.authorities.are_same(&other.authorities)
     }
 }
@@ -60,12 +60,13 @@ impl ServerOptions {
         let named: Vec<_> = names.zip(files.named.iter().cloned()).collect();
         let certificates = Certificates::new(&files.key_pair, &named)?;
         let config = self.config(&files.authorities, certificates.clone())?;
-        let at = |(address, certificates): (IpAddr, Certificates)| {
+
+        let config_at = |(address, certificates): (IpAddr, Certificates)| {
             let mut config = config.clone();
             config.cert_resolver = Arc::new(certificates);
             (address, Arc::new(config))
         };
-        let by_address = certificates.by_address().map(at).collect();
+        let by_address = certificates.by_address().map(config_at).collect();
         Ok(Loaded { files, by_address, config: Arc::new(config) })
     }
 
@@ -88,6 +89,7 @@ impl ServerOptions {
                 schemes: self.provider.signature_verification_algorithms.supported_schemes(),
             }))
         };
+
         let mut config = builder.with_cert_resolver(Arc::new(certificates));
         config.alpn_protocols = self.protocol.application_protocols();
         // No session resumption, because it would accept a client certificate without verifying it again.

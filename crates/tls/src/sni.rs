@@ -2,7 +2,7 @@
 
 use crate::TlsError;
 use crate::certificate::Certificate;
-use crate::names::check_server;
+use crate::names::verify_hostname;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use std::collections::HashMap;
@@ -45,10 +45,11 @@ impl Certificates {
         let mut explicit = HashMap::new();
         let mut implicit = HashMap::new();
         let mut all = vec![(leaf(default)?, Arc::clone(default))];
+
         for (names, pair) in named {
             let leaf = leaf(pair)?;
             let (map, names) = if names.is_empty() {
-                (&mut implicit, own_names(&leaf))
+                (&mut implicit, get_certificate_names(&leaf))
             } else {
                 (&mut explicit, names.to_vec())
             };
@@ -57,6 +58,8 @@ impl Certificates {
             }
             all.push((leaf, Arc::clone(pair)));
         }
+
+        // A name that the operator has given wins over one that a certificate has.
         implicit.extend(explicit);
         Ok(Certificates { default: Arc::clone(default), all, by_name: implicit })
     }
@@ -79,8 +82,9 @@ impl Certificates {
         if let Some(pair) = self.by_name.get(&name).or_else(|| self.by_name.get(&wildcard?)) {
             return pair;
         }
+
         let is_valid = |leaf: &Certificate| {
-            check_server(leaf.parsed.extensions.names.as_ref(), &leaf.subject().common_name, &name).is_ok()
+            verify_hostname(leaf.parsed.extensions.names.as_ref(), &leaf.subject().common_name, &name).is_ok()
         };
         self.all.iter().find(|(leaf, _)| is_valid(leaf)).map_or(&self.default, |(_, pair)| pair)
     }
@@ -101,15 +105,18 @@ fn leaf(pair: &CertifiedKey) -> Result<Certificate, TlsError> {
 /// DNS names of a certificate, and its common name if that is one.
 ///
 /// Upstream: dynamiccertificates.getCertificateNames
-fn own_names(leaf: &Certificate) -> Vec<String> {
+fn get_certificate_names(leaf: &Certificate) -> Vec<String> {
     let common_name = &leaf.subject().common_name;
     let is_name = common_name == "*" || is_domain(common_name.strip_prefix("*.").unwrap_or(common_name));
-    let listed = leaf.parsed.extensions.names.iter().flat_map(|names| names.dns.iter().cloned());
-    Some(common_name.clone())
-        .filter(|name| is_name && name.parse::<IpAddr>().is_err())
-        .into_iter()
-        .chain(listed)
-        .collect()
+
+    let mut names = Vec::new();
+    if is_name && common_name.parse::<IpAddr>().is_err() {
+        names.push(common_name.clone());
+    }
+    if let Some(alt_names) = &leaf.parsed.extensions.names {
+        names.extend_from_slice(&alt_names.dns);
+    }
+    names
 }
 
 /// Whether the text is a DNS subdomain (RFC 1123) in lower case.

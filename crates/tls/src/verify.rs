@@ -29,7 +29,7 @@ impl CaBundle {
 
     /// Whether both bundles have a certificate in common.
     pub fn overlaps(&self, other: &CaBundle) -> bool {
-        self.0.iter().any(|one| other.0.iter().any(|other| one.der == other.der))
+        self.0.iter().any(|first| other.0.iter().any(|other| first.der == other.der))
     }
 
     /// Subjects of the CAs, for the certificate request in a handshake.
@@ -48,13 +48,14 @@ impl CaBundle {
         purpose: Purpose,
         now: Duration,
     ) -> Result<u64, InvalidCertificate> {
-        check_part(leaf, now)?;
+        check_certificate(leaf, now)?;
+
         let mut search =
             Search { roots: &self.0, intermediates, purpose, now, signatures: 0, root_error: None };
         if self.0.iter().any(|root| root.der == leaf.der) {
             return search.accept(&[leaf]);
         }
-        search.extend(&[leaf])
+        search.build_chains(&[leaf])
     }
 
     /// Verifies a server certificate, which must be valid for this name or IP address.
@@ -68,14 +69,14 @@ impl CaBundle {
         name: &str,
         now: Duration,
     ) -> Result<(), InvalidCertificate> {
-        check_part(leaf, now)?;
-        names::check_server(leaf.parsed.extensions.names.as_ref(), &leaf.subject().common_name, name)?;
+        check_certificate(leaf, now)?;
+        names::verify_hostname(leaf.parsed.extensions.names.as_ref(), &leaf.subject().common_name, name)?;
         self.verify(leaf, intermediates, Purpose::ServerAuth, now).map(|_until| ())
     }
 }
 
 /// Checks that apply to every certificate in a chain.
-fn check_part(certificate: &Certificate, now: Duration) -> Result<(), InvalidCertificate> {
+fn check_certificate(certificate: &Certificate, now: Duration) -> Result<(), InvalidCertificate> {
     if certificate.parsed.extensions.has_unhandled_critical {
         return Err(InvalidCertificate::UnhandledCriticalExtension);
     }
@@ -97,42 +98,47 @@ impl<'a> Search<'a> {
     /// Extends `chain` until it ends with a trusted CA.
     ///
     /// Upstream: x509.Certificate.buildChains
-    fn extend(&mut self, chain: &[&'a Certificate]) -> Result<u64, InvalidCertificate> {
+    fn build_chains(&mut self, chain: &[&'a Certificate]) -> Result<u64, InvalidCertificate> {
         let child = chain[chain.len() - 1];
         let mut hint = None;
-        let mut last = None;
+        let mut last_error = None;
+
         let roots = self.roots.iter().map(|root| (true, root));
         for (is_root, parent) in roots.chain(self.intermediates.iter().map(|parent| (false, parent))) {
             if parent.parsed.subject_der != child.parsed.issuer_der {
                 continue;
             }
+
             self.signatures += 1;
             if self.signatures > SIGNATURES_MAX {
                 return Err(InvalidCertificate::SignatureLimit);
             }
+
             if parent.parsed.key == PublicKey::Unsupported
-                || chain.iter().any(|part| is_same_holder(part, parent))
+                || chain.iter().any(|certificate| is_same_holder(certificate, parent))
             {
                 continue;
             }
-            if let Err(reason) = check_signed(child, parent) {
+            if let Err(reason) = check_signature_from(child, parent) {
                 hint.get_or_insert_with(|| (Box::new(reason), parent.subject().common_name.clone()));
                 continue;
             }
             if let Err(reason) = self.check_parent(parent, is_root, chain) {
-                last = Some(reason);
+                last_error = Some(reason);
                 continue;
             }
+
             let longer = [chain, &[parent]].concat();
-            let found = if is_root { self.accept(&longer) } else { self.extend(&longer) };
+            let found = if is_root { self.accept(&longer) } else { self.build_chains(&longer) };
             match found {
                 Ok(until) => return Ok(until),
                 Err(InvalidCertificate::SignatureLimit) => return Err(InvalidCertificate::SignatureLimit),
                 Err(reason) if is_root => self.root_error = self.root_error.take().or(Some(reason)),
-                Err(reason) => last = Some(reason),
+                Err(reason) => last_error = Some(reason),
             }
         }
-        Err(self.root_error.clone().or(last).unwrap_or(InvalidCertificate::UnknownAuthority { hint }))
+
+        Err(self.root_error.clone().or(last_error).unwrap_or(InvalidCertificate::UnknownAuthority { hint }))
     }
 
     /// Upstream: x509.Certificate.isValid
@@ -142,14 +148,16 @@ impl<'a> Search<'a> {
         is_root: bool,
         chain: &[&Certificate],
     ) -> Result<(), InvalidCertificate> {
-        check_part(parent, self.now)?;
+        check_certificate(parent, self.now)?;
+
         let constraints = parent.parsed.extensions.basic_constraints.as_ref();
         if !is_root && !constraints.is_some_and(|constraints| constraints.is_ca) {
             return Err(InvalidCertificate::NotAuthorizedToSign);
         }
-        let most = constraints.and_then(|constraints| constraints.max_path_length);
+
+        let max_path_length = constraints.and_then(|constraints| constraints.max_path_length);
         // The leaf is not an intermediate.
-        if most.is_some_and(|most| chain.len() as u64 - 1 > most) {
+        if max_path_length.is_some_and(|max_path_length| chain.len() as u64 - 1 > max_path_length) {
             return Err(InvalidCertificate::TooManyIntermediates);
         }
         Ok(())
@@ -157,32 +165,35 @@ impl<'a> Search<'a> {
 
     /// Verifies a complete chain. Returns the time until which it is valid.
     fn accept(&self, chain: &[&Certificate]) -> Result<u64, InvalidCertificate> {
-        if chain[..chain.len() - 1].iter().any(|part| part.parsed.extensions.requires_policies) {
+        if chain[..chain.len() - 1].iter().any(|certificate| certificate.parsed.extensions.requires_policies)
+        {
             return Err(InvalidCertificate::Policies);
         }
-        if !chain.iter().all(|part| part.allows(self.purpose)) {
+        if !chain.iter().all(|certificate| certificate.allows(self.purpose)) {
             return Err(InvalidCertificate::IncompatibleUsage);
         }
-        for (at, part) in chain.iter().enumerate() {
-            let Some(names) = &part.parsed.extensions.names else { continue };
+
+        for (at, certificate) in chain.iter().enumerate() {
+            let Some(names) = &certificate.parsed.extensions.names else { continue };
             let mut above =
                 chain[at + 1..].iter().filter_map(|parent| parent.parsed.extensions.constraints.as_ref());
             above.try_for_each(|constraints| names::check_constraints(constraints, names))?;
         }
-        let until = chain.iter().map(|part| part.not_after()).min().unwrap_or_default();
+
+        let until = chain.iter().map(|certificate| certificate.not_after()).min().unwrap_or_default();
         Ok(until.try_into().unwrap_or_default())
     }
 }
 
 /// Whether two certificates have the same subject, key and names, so that a chain needs only one of them.
-fn is_same_holder(one: &Certificate, other: &Certificate) -> bool {
-    one.parsed.subject_der == other.parsed.subject_der
-        && one.parsed.key == other.parsed.key
-        && one.parsed.extensions.names == other.parsed.extensions.names
+fn is_same_holder(first: &Certificate, other: &Certificate) -> bool {
+    first.parsed.subject_der == other.parsed.subject_der
+        && first.parsed.key == other.parsed.key
+        && first.parsed.extensions.names == other.parsed.extensions.names
 }
 
 /// Upstream: x509.Certificate.CheckSignatureFrom
-fn check_signed(child: &Certificate, parent: &Certificate) -> Result<(), InvalidCertificate> {
+fn check_signature_from(child: &Certificate, parent: &Certificate) -> Result<(), InvalidCertificate> {
     let is_authority = match &parent.parsed.extensions.basic_constraints {
         Some(constraints) => constraints.is_ca,
         // Before version 3 there was no extension for it.

@@ -85,13 +85,10 @@ impl Template {
 
     fn extensions(&self) -> Vec<u8> {
         let mut all = Vec::new();
-        if let Some((is_authority, most)) = self.authority {
+        if let Some((is_authority, max_path_length)) = self.authority {
             let flag = if is_authority { tlv(1, &[0xff]) } else { Vec::new() };
-            all.push((
-                19,
-                true,
-                tlv(SEQUENCE, &[flag, most.map_or(Vec::new(), |most| tlv(2, &[most]))].concat()),
-            ));
+            let path_length = max_path_length.map_or(Vec::new(), |length| tlv(2, &[length]));
+            all.push((19, true, tlv(SEQUENCE, &[flag, path_length].concat())));
         }
         if let Some(bits) = self.key_usage {
             all.push((15, true, tlv(3, &[bits.trailing_zeros().min(7) as u8, bits])));
@@ -100,12 +97,14 @@ impl Template {
             let usages: Vec<u8> = self.usages.iter().flat_map(|usage| tlv(6, usage)).collect();
             all.push((37, false, tlv(SEQUENCE, &usages)));
         }
+
         let names = self.names.iter().map(|name| tlv(0x82, name.as_bytes()));
         let names: Vec<u8> =
             names.chain(self.addresses.iter().map(|address| tlv(0x87, address))).flatten().collect();
         if !names.is_empty() {
             all.push((17, false, tlv(SEQUENCE, &names)));
         }
+
         let subtrees = |tag: u8, domains: &[&str]| {
             let trees: Vec<u8> =
                 domains.iter().flat_map(|domain| tlv(SEQUENCE, &tlv(0x82, domain.as_bytes()))).collect();
@@ -115,6 +114,7 @@ impl Template {
         if !constraints.is_empty() {
             all.push((30, true, tlv(SEQUENCE, &constraints)));
         }
+
         all.extend(self.others.iter().cloned());
         let all = all.into_iter().flat_map(|(id, is_critical, content)| {
             let critical = if is_critical { tlv(1, &[0xff]) } else { Vec::new() };
@@ -156,6 +156,7 @@ impl Identity {
         let version =
             if template.version == 1 { Vec::new() } else { tlv(0xa0, &tlv(2, &[template.version - 1])) };
         let valid = [time(NOW + template.valid.0), time(NOW + template.valid.1)].concat();
+
         let signed = [
             version,
             tlv(2, &[7]),
@@ -167,6 +168,7 @@ impl Identity {
             template.extensions(),
         ];
         let signed = tlv(SEQUENCE, &signed.concat());
+
         let signature = match &issuer.key {
             Key::Ec(key) => key.sign(&SystemRandom::new(), &signed).unwrap().as_ref().to_vec(),
             Key::SmallRsa(key) => {

@@ -24,6 +24,7 @@ fn server_must_match_subject_alternative_names() {
     let only_names = Template { addresses: &[], ..named.clone() };
     let with_port = Template { names: &["node-1:443", "*.b:443"], ..named.clone() };
     let nameless = Template { names: &[], ..only_names.clone() };
+
     for (template, name, expected) in [
         (&named, "node-1", ""),
         (&named, "NODE-1", ""),
@@ -60,6 +61,7 @@ fn server_must_match_subject_alternative_names() {
 fn name_constraints_of_a_ca_are_enforced() {
     let ca = Identity::new("ca");
     let server = Identity::new("server");
+
     for (permitted, excluded, name, is_allowed) in [
         (&["example"][..], &[][..], "example", true),
         (&["example"], &[], "a.example", true),
@@ -76,10 +78,12 @@ fn name_constraints_of_a_ca_are_enforced() {
             ca.certificate(&ca, &Template { constraints: (permitted, excluded), ..Template::authority() });
         let names: &'static [&'static str] = vec![name].leak();
         let leaf = server.certificate(&ca, &Template { usages: &[SERVER], names, ..Template::client() });
+
         let outcome = verify(vec![root], &leaf, name);
         assert_eq!(outcome.is_empty(), is_allowed, "{permitted:?} {excluded:?} {name}: {outcome}");
         assert!(is_allowed || outcome.contains("is not authorized to sign for this name"), "{outcome}");
     }
+
     let root =
         ca.certificate(&ca, &Template { constraints: (&[], &["bad.example"]), ..Template::authority() });
     let wildcard =

@@ -29,6 +29,7 @@ fn leaf_certificates() {
     let ca = Identity::new("ca");
     let client = Identity::new("client");
     let ordinary = Template::client();
+
     let cases = [
         ("an ordinary client", ordinary.clone(), OK),
         ("X.509 v1, as `openssl x509 -req` makes it by default", Template::version_1(), OK),
@@ -60,6 +61,7 @@ fn leaf_certificates() {
             "insecure or unsupported algorithm",
         ),
     ];
+
     for (case, template, expected) in cases {
         let root = ca.certificate(&ca, &Template::authority());
         expect(case, &verify(vec![root], &[], &client.certificate(&ca, &template)), expected);
@@ -75,6 +77,7 @@ fn root_certificates() {
     let ca = Identity::new("ca");
     let client = Identity::new("client");
     let ordinary = Template::authority();
+
     let cases = [
         ("an ordinary authority", ordinary.clone(), OK),
         ("an authority of X.509 v1", Template::version_1(), OK),
@@ -96,6 +99,7 @@ fn root_certificates() {
             "unhandled critical extension",
         ),
     ];
+
     for (case, template, expected) in cases {
         let leaf = client.certificate(&ca, &Template::client());
         let outcome = verify(vec![ca.certificate(&ca, &template)], &[], &leaf);
@@ -107,11 +111,12 @@ fn root_certificates() {
 #[test]
 fn intermediate_certificates() {
     let ca = Identity::new("ca");
-    let middle = Identity::new("middle");
+    let intermediate = Identity::new("middle");
     let client = Identity::new("client");
     let ordinary = Template::authority();
     let root = |template: &Template| ca.certificate(&ca, template);
-    let leaf = client.certificate(&middle, &Template::client());
+    let leaf = client.certificate(&intermediate, &Template::client());
+
     let cases = [
         ("an ordinary intermediate", ordinary.clone(), OK),
         ("X.509 v1", Template::version_1(), "not authorized to sign other certificates"),
@@ -120,19 +125,22 @@ fn intermediate_certificates() {
         ("for servers only", Template { usages: &[SERVER], ..ordinary.clone() }, USAGE),
         ("expired", Template { valid: (-DAY, -1), ..ordinary.clone() }, EXPIRED),
     ];
+
     for (case, template, expected) in cases {
-        let middle = middle.certificate(&ca, &template);
-        expect(case, &verify(vec![root(&ordinary)], &[middle], &leaf), expected);
+        let intermediate = intermediate.certificate(&ca, &template);
+        expect(case, &verify(vec![root(&ordinary)], &[intermediate], &leaf), expected);
     }
-    let middle = middle.certificate(&ca, &ordinary);
+
+    let intermediate = intermediate.certificate(&ca, &ordinary);
     let short = Template { authority: Some((true, Some(0))), ..ordinary.clone() };
     expect(
         "a root that allows no intermediates",
-        &verify(vec![root(&short)], std::slice::from_ref(&middle), &leaf),
+        &verify(vec![root(&short)], std::slice::from_ref(&intermediate), &leaf),
         "too many intermediates",
     );
     expect("no intermediate was sent", &verify(vec![root(&ordinary)], &[], &leaf), UNKNOWN);
-    expect("the intermediate is trusted", &verify(vec![middle], &[], &leaf), OK);
+    expect("the intermediate is trusted", &verify(vec![intermediate], &[], &leaf), OK);
+
     let policies = Template { others: vec![(36, true, tlv(0x30, &[0x80, 1, 0]))], ..ordinary.clone() };
     let strict = Identity::new("middle");
     let leaf = client.certificate(&strict, &Template::client());
@@ -147,6 +155,7 @@ fn untrusted_certificates() {
     let client = Identity::new("client");
     let leaf = client.certificate(&ca, &Template::client());
     let same_name = other.certificate(&other, &Template::authority());
+
     expect("no trusted certificates", &verify(vec![], &[], &leaf), UNKNOWN);
     let outcome = verify(vec![same_name.clone()], &[], &leaf);
     expect("an authority of the same name", &outcome, UNKNOWN);
@@ -160,13 +169,18 @@ fn untrusted_certificates() {
         &verify(vec![same_name], &[ca.certificate(&ca, &Template::authority())], &leaf),
         UNKNOWN,
     );
-    let alone = client.certificate(&client, &Template::client());
-    expect("self-signed", &verify(vec![ca.certificate(&ca, &Template::authority())], &[], &alone), UNKNOWN);
-    expect("self-signed and trusted", &verify(vec![alone.clone()], &[], &alone), OK);
+
+    let self_signed = client.certificate(&client, &Template::client());
+    expect(
+        "self-signed",
+        &verify(vec![ca.certificate(&ca, &Template::authority())], &[], &self_signed),
+        UNKNOWN,
+    );
+    expect("self-signed and trusted", &verify(vec![self_signed.clone()], &[], &self_signed), OK);
     let server = client.certificate(&client, &Template { usages: &[SERVER], ..Template::client() });
     expect("trusted, but for servers", &verify(vec![server.clone()], &[], &server), USAGE);
-    let late = client.certificate(&client, &Template { valid: (-DAY, -1), ..Template::client() });
-    expect("trusted and expired", &verify(vec![late.clone()], &[], &late), EXPIRED);
+    let expired = client.certificate(&client, &Template { valid: (-DAY, -1), ..Template::client() });
+    expect("trusted and expired", &verify(vec![expired.clone()], &[], &expired), EXPIRED);
 }
 
 #[test]
@@ -175,6 +189,7 @@ fn rsa_keys_of_1024_bits() {
     let client = Identity::with_small_rsa("client");
     let root = ca.certificate(&ca, &Template::authority());
     expect("RSA 1024", &verify(vec![root], &[], &client.certificate(&ca, &Template::client())), OK);
+
     let same_name = Identity::with_small_rsa("ca");
     let root = same_name.certificate(&same_name, &Template::authority());
     expect(
@@ -192,6 +207,7 @@ fn number_of_verified_signatures_is_limited() {
     let all = holders.iter().flat_map(|one| holders.iter().map(|other| one.certificate(other, &template)));
     let all: Vec<Certificate> = all.collect();
     let leaf = Identity::new("client").certificate(&holders[0], &Template::client());
+
     expect("a web of authorities", &verify(vec![], &all, &leaf), "attempts limit reached");
 }
 
@@ -202,6 +218,7 @@ fn chain_is_valid_until_first_expiry() {
     let root = ca.certificate(&ca, &Template { valid: (-DAY, 60), ..Template::authority() });
     let leaf = client.certificate(&ca, &Template::client());
     let now = Duration::from_secs(NOW as u64);
+
     let until = CaBundle::new(vec![root]).verify(&leaf, &[], Purpose::ClientAuth, now);
     assert_eq!(until, Ok(NOW as u64 + 60));
 }
@@ -213,6 +230,7 @@ fn malformed_certificates_are_rejected() {
     let good = client.signed_by(&ca, &Template::client()).to_vec();
     let twice = vec![(99, false, vec![5, 0]), (99, false, vec![5, 0])];
     let constraints = vec![(19, true, vec![0x30, 5])];
+
     for (case, der) in [
         ("nothing", Vec::new()),
         ("cut short", good[..good.len() - 1].to_vec()),
@@ -235,6 +253,7 @@ fn malformed_certificates_are_rejected() {
 fn subject_has_common_name_and_organizations() {
     let identity = Identity::new("admin");
     let template = Template { organizations: &["dev", "system:masters"], ..Template::client() };
+
     let Subject { common_name, organizations, attributes } =
         identity.certificate(&identity, &template).subject().clone();
     assert_eq!(
