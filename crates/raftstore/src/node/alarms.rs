@@ -189,19 +189,14 @@ impl Inner {
         }
 
         let purged = self.consensus.progress().purged;
-        let candidates = self.consensus.members().into_iter().filter(|member| {
-            !member.is_learner
-                && member.id != self.identity.member
-                && self.disk_quota.has_space(member.id) == Some(true)
-                // One that needs a snapshot can't win, and each attempt interrupts the deletes that free space.
-                && self.consensus.match_index(member.id) >= Some(purged)
-        });
-        let Some(successor) = candidates.max_by_key(|member| self.consensus.match_index(member.id)) else {
-            return false;
-        };
+        // One that needs a snapshot can't win, and each attempt interrupts the deletes that free space.
+        let needs_no_snapshot = |id| self.consensus.match_index(id) >= Some(purged);
+        let successor =
+            self.successor(|id| self.disk_quota.has_space(id) == Some(true) && needs_no_snapshot(id));
+        let Some(successor) = successor else { return false };
 
-        tracing::info!(to = format!("{:x}", successor.id), "disk space is low; transferring leadership");
-        if let Err(error) = self.consensus.transfer_leader(successor.id).await {
+        tracing::info!(to = format!("{successor:x}"), "disk space is low; transferring leadership");
+        if let Err(error) = self.consensus.transfer_leader(successor).await {
             tracing::debug!(%error, "leadership transfer failed; this member stays the leader and tries again later");
         }
         true

@@ -69,7 +69,8 @@ pub(super) async fn watch(inner: Arc<Inner>) {
         if let Some(stall) = stall
             && leadership.is_leader
             && resigned_term != Some(leadership.term)
-            && let Some(successor) = inner.successor(stall)
+            && inner.can_elect_another(stall)
+            && let Some(successor) = inner.successor(|id| inner.responds(id))
         {
             resigned_term = Some(leadership.term);
             inner.resign_to(successor).await;
@@ -87,23 +88,16 @@ impl Inner {
         Some(self.store.counters().written_batches.load(Ordering::Relaxed))
     }
 
-    /// The voter that should take over. `None` if it could not be elected: this leader then still serves
-    /// reads.
-    fn successor(&self, stall: DiskStall) -> Option<u64> {
-        let members = self.consensus.members();
-        let voters: Vec<u64> =
-            members.iter().filter(|member| !member.is_learner).map(|member| member.id).collect();
-
-        let others: Vec<u64> =
-            voters.iter().copied().filter(|id| *id != self.identity.member && self.responds(*id)).collect();
+    /// Whether a majority could vote for another member. If not, this leader stays, and still serves reads.
+    fn can_elect_another(&self, stall: DiskStall) -> bool {
+        let mut voters = self.consensus.members();
+        voters.retain(|member| !member.is_learner);
+        let others =
+            voters.iter().filter(|voter| voter.id != self.identity.member && self.responds(voter.id));
 
         // A vote has to be durable in the log, so this member can't vote while that is stalled.
-        let votes = others.len() + usize::from(stall != DiskStall::Log);
-        if 2 * votes <= voters.len() {
-            return None;
-        }
-        // Only a candidate whose log is as up to date as that of a majority can win (Raft, section 5.4.1).
-        others.into_iter().max_by_key(|id| self.consensus.match_index(*id))
+        let votes = others.count() + usize::from(stall != DiskStall::Log);
+        2 * votes > voters.len()
     }
 
     /// Whether another member has lately acknowledged a message of this leader.

@@ -214,6 +214,14 @@ impl Inner {
         }
     }
 
+    /// The eligible voter that should take over from this leader: the one with the longest log, because only a
+    /// candidate whose log is as up to date as that of a majority can win (Raft, section 5.4.1).
+    pub(super) fn successor(&self, is_eligible: impl Fn(u64) -> bool) -> Option<u64> {
+        let voters = self.consensus.members().into_iter().filter(|member| !member.is_learner);
+        let candidates = voters.map(|member| member.id).filter(|id| *id != self.identity.member);
+        candidates.filter(|id| is_eligible(*id)).max_by_key(|id| self.consensus.match_index(*id))
+    }
+
     /// Transfers leadership if this member is the leader, otherwise asks the leader to do so.
     pub(super) async fn transfer_leadership(&self, to: u64) -> Result<()> {
         if self.member(to).is_none_or(|member| member.is_learner) {

@@ -353,14 +353,11 @@ impl Node {
             return;
         }
 
-        let own_id = self.inner.identity.member;
         // In an idle cluster, a member that is down has all entries, too.
-        let rank = |id: u64| (self.inner.responds(id), self.inner.consensus.match_index(id));
-        let members = self.inner.consensus.members();
-        let others = members.iter().filter(|other| other.id != own_id && !other.is_learner);
-        let Some(successor) = others.max_by_key(|other| rank(other.id)) else { return };
+        let responding = self.inner.successor(|id| self.inner.responds(id));
+        let Some(successor) = responding.or_else(|| self.inner.successor(|_| true)) else { return };
 
-        if let Err(error) = self.move_leader(successor.id).await {
+        if let Err(error) = self.move_leader(successor).await {
             tracing::info!(%error, "leadership transfer failed; the other members will elect a leader");
             return;
         }
