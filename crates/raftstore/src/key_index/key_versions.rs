@@ -122,11 +122,6 @@ impl KeyVersions {
     }
 
     /// The versions that a read or watch at `compacted` or later can see: those that [`KeyVersions::compact`] keeps.
-    pub fn visible(&self, compacted: u64) -> impl Iterator<Item = &Version> {
-        self.iter().skip(self.compacted_count(compacted))
-    }
-
-    /// As [`KeyVersions::visible`], with the lengths of their records.
     pub fn visible_changes(&self, compacted: u64) -> impl Iterator<Item = SizedChange> {
         self.sized().skip(self.compacted_count(compacted)).map(SizedVersion::change)
     }
@@ -217,7 +212,8 @@ mod tests {
 
             let kept: Vec<Version> = if is_empty { Vec::new() } else { compacted.iter().copied().collect() };
             assert_eq!(removed.len() + kept.len(), 5);
-            assert!(whole.visible(revision).eq(&kept), "{revision}");
+            let visible = whole.visible_changes(revision).map(|change| change.at);
+            assert!(visible.eq(kept.iter().map(|version| version.at)), "{revision}");
 
             // A change at the compacted revision itself can still be watched.
             let changed = whole.iter().find(|version| version.at.revision == revision);

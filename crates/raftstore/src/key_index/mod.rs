@@ -37,8 +37,8 @@ pub struct ChangeId {
     pub sub: u32,
 }
 
-/// A change, and the length of its encoded record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// A change, and the length of its encoded record. Ordered like its ID.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SizedChange {
     /// The change.
     pub at: ChangeId,

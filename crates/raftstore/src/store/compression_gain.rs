@@ -1,11 +1,11 @@
 //! Estimates how much smaller a copy of the state is because it compresses the records that were written before
 //! compression began. Without it, an upgraded member would ask for the space of a plain copy, and might never make one.
 
+use super::read::visible;
 use super::shared::Shared;
 use crate::compression::Compressor;
 use crate::key_index::{Damaged, SizedChange};
 use crate::records::Records;
-use bytes::Bytes;
 use parking_lot::Mutex;
 use std::sync::{Arc, Weak};
 
@@ -15,8 +15,6 @@ const STORED_MIN: u64 = 1 << 20;
 const SAMPLES: u64 = 256;
 /// Bytes of a sample, unless one record is longer. Not more than in a block, so that it does not compress better.
 const SAMPLE_BYTES: u64 = 15 << 10;
-/// Keys visited per step, while the index is locked.
-const STEP: usize = 1024;
 
 /// The last estimate in bytes, and the state database that it is for. Later databases are written with compression.
 #[derive(Debug, Default)]
@@ -55,7 +53,9 @@ fn estimate(shared: &Shared, records: &Records) -> Result<u64, Damaged> {
         return Ok(0);
     }
 
-    let changes = visible_changes(shared);
+    // In the order in which a copy writes them. A database that a snapshot has replaced is never copied.
+    let compacted = shared.state.read().state.compacted;
+    let Ok(changes) = visible(shared, records, compacted, u64::MAX, |change| change) else { return Ok(0) };
     let stretch_bytes = (bytes_of(&changes) / SAMPLES).max(SAMPLE_BYTES);
 
     let mut gain = 0;
@@ -96,22 +96,6 @@ fn gain_of(records: &Records, stretch: &[SizedChange]) -> Result<u64, Damaged> {
     let saved = (plain.len() - compressed.len()) as u64;
     let stored = bytes_of(stretch).min(records.stored_size_of(stretch));
     Ok(stored * saved / plain.len() as u64)
-}
-
-/// In the order in which a copy writes them.
-fn visible_changes(shared: &Shared) -> Vec<SizedChange> {
-    let mut changes = Vec::new();
-    let mut from = Some(Bytes::new());
-    while let Some(key) = from {
-        let inner = shared.state.read();
-        let state = &inner.state;
-        from = state
-            .index
-            .walk(&key, STEP, |versions| changes.extend(versions.visible_changes(state.compacted)));
-    }
-
-    changes.sort_unstable_by_key(|change| change.at);
-    changes
 }
 
 fn bytes_of(changes: &[SizedChange]) -> u64 {

@@ -3,7 +3,7 @@
 use super::pacer::Pacer;
 use super::shared::Shared;
 use super::{HashKv, ReadError, Store};
-use crate::key_index::{ChangeId, Checkpoint, Damaged, LeaseRecord, Record, Span};
+use crate::key_index::{ChangeId, Checkpoint, Damaged, LeaseRecord, Record, SizedChange, Span};
 use crate::records::{Records, missing_record, mix};
 use crate::state_machine::{ReadTxn, Selection, select, select_read_txn};
 use bytes::Bytes;
@@ -196,7 +196,7 @@ pub(super) fn for_each_visible<E: From<Damaged>>(
     revision: u64,
     visit: &mut dyn FnMut(&Record) -> Result<(), E>,
 ) -> Result<(), E> {
-    let ids = visible(shared, records, compacted, revision)?;
+    let ids = visible(shared, records, compacted, revision, |change| change.at)?;
     let mut remaining = ids.as_slice();
     let mut at_once = 1;
     let mut pacer = Pacer::begin(&shared.counters);
@@ -218,14 +218,18 @@ pub(super) fn for_each_visible<E: From<Damaged>>(
     Ok(())
 }
 
-/// Change IDs of all visible records, in order.
-fn visible(
+/// What `project` returns for each change that is visible at `compacted` or later, up to `revision`, sorted.
+///
+/// # Errors
+/// Only if a snapshot has replaced `records`.
+pub(super) fn visible<T: Ord>(
     shared: &Shared,
     records: &Records,
     compacted: u64,
     revision: u64,
-) -> Result<Vec<ChangeId>, Damaged> {
-    let mut change_ids = Vec::new();
+    project: impl Fn(SizedChange) -> T,
+) -> Result<Vec<T>, Damaged> {
+    let mut selected = Vec::new();
     let mut from = Some(Bytes::new());
     while let Some(key) = from {
         let inner = shared.state.read();
@@ -236,13 +240,13 @@ fn visible(
         }
 
         from = inner.state.index.walk(&key, STEP, |versions| {
-            let visible = versions.visible(compacted).map(|version| version.at);
-            change_ids.extend(visible.filter(|at| at.revision <= revision));
+            let changes = versions.visible_changes(compacted).filter(|change| change.at.revision <= revision);
+            selected.extend(changes.map(&project));
         });
     }
 
-    change_ids.sort_unstable();
-    Ok(change_ids)
+    selected.sort_unstable();
+    Ok(selected)
 }
 
 fn fold(sum: u128) -> u32 {
