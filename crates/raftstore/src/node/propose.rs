@@ -220,7 +220,8 @@ impl Inner {
             .await
             .map_err(|why| PeerError::Rejected(Rejection::Invalid(why)))?;
 
-        // Consensus would return the same error, but once it has stopped it reports an unknown outcome instead.
+        // Consensus would return the same error, but too late: a former leader may first reject the command for lack
+        // of space, or stop while the command waits for its batch, which makes the outcome unknown.
         let leader = self.consensus.leadership().leader;
         if leader != Some(self.identity.member) {
             return Err(PeerError::Rejected(Rejection::NotLeader(leader)));
@@ -302,7 +303,7 @@ fn has_put(txn: &TxnRequest) -> bool {
     })
 }
 
-/// Converts the reason why a leader did not propose a command.
+/// Converts the reason why a leader did not propose a command. The protocol between members has only its text.
 fn rejection_reason(rejection: &Rejection) -> Reason {
     let message = rejection.to_string();
     [Reason::TooManyRequests, Reason::Corrupt]
