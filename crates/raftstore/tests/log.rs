@@ -1,31 +1,20 @@
 //! The log with power loss, I/O errors and damaged files: acknowledged entries must survive, and damaged ones must be
 //! detected.
-#![allow(clippy::unwrap_used, clippy::disallowed_types, reason = "test helpers panic on errors")]
 
 use bytes::Bytes;
 use pintle_raftstore::compression::{CLUSTER_VERSION, Compression};
 use pintle_raftstore::files::{Files, MemoryFiles, SystemFiles};
 use pintle_raftstore::log::{Entry, Log, LogError, OpenError, Options, Purged};
+use pintle_testkit::random::Rng;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::sync_channel;
-use std::sync::{Arc, Mutex};
+use tempfile::TempDir;
 
 const SMALL: Options = Options { segment_bytes: 8192, cached_bytes: 2048, batch_bytes: 4096, queue: 16 };
 
-/// A random number generator with a fixed seed.
-struct Rng(u64);
-
-impl Rng {
-    fn next(&mut self) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0
-    }
-
-    fn below(&mut self, bound: u64) -> u64 {
-        self.next() % bound
-    }
+fn open(files: &MemoryFiles) -> Result<Log, OpenError> {
+    Log::open(Arc::new(files.clone()), SMALL)
 }
 
 /// Expected content of a log.
@@ -45,10 +34,10 @@ impl Model {
     fn of(log: &Log) -> Model {
         let state = log.state();
         let purged = state.purged.map(|purged| purged.index);
-        let (first, end) = match log.range() {
-            Some((first, last)) => (first, last + 1),
-            None => (purged.map_or(0, |purged| purged + 1), purged.map_or(0, |purged| purged + 1)),
-        };
+        let after_purged = purged.map_or(0, |purged| purged + 1);
+        let (first, end) =
+            log.range().map_or((after_purged, after_purged), |(first, last)| (first, last + 1));
+
         let mut entries = Vec::new();
         while first + (entries.len() as u64) < end {
             let from = first + entries.len() as u64;
@@ -56,6 +45,7 @@ impl Model {
             assert!(!read.is_empty() && read[0].index == from);
             entries.extend(read.into_iter().map(|entry| entry.payload));
         }
+
         Model { first, entries, vote: state.vote, purged }
     }
 }
@@ -69,10 +59,11 @@ fn step(log: &mut Log, model: &mut Model, rng: &mut Rng, acknowledged: &Arc<Atom
             acknowledged.fetch_add(1, Ordering::SeqCst);
         }
     });
-    let mut moments = Vec::new();
+
+    let mut states = Vec::new();
     match rng.below(10) {
         0 => {
-            let vote = Bytes::from(format!("vote {}", rng.next()));
+            let vote = Bytes::from(format!("vote {}", rng.next_u64()));
             model.vote = Some(vote.clone());
             log.save_vote(vote, done);
         }
@@ -93,29 +84,31 @@ fn step(log: &mut Log, model: &mut Model, rng: &mut Rng, acknowledged: &Arc<Atom
             let entries: Vec<Entry> = (0..count)
                 .map(|n| {
                     let length = if kind == 3 { rng.below(20_000) } else { rng.below(600) };
-                    let payload = Bytes::from(vec![(rng.next() % 255) as u8; length as usize]);
+                    let payload = Bytes::from(vec![rng.below(255) as u8; length as usize]);
                     Entry { index: model.next() + n, payload }
                 })
                 .collect();
             for entry in &entries {
                 model.entries.push(entry.payload.clone());
-                moments.push(model.clone());
+                states.push(model.clone());
             }
             log.append(entries, done);
         }
     }
-    if rng.below(4) == 0 {
+
+    if rng.one_in(4) {
         log.save_committed(Bytes::from(model.next().to_string()));
     }
-    if moments.is_empty() { vec![model.clone()] } else { moments }
+    if states.is_empty() { vec![model.clone()] } else { states }
 }
 
 #[test]
 fn a_log_has_all_acknowledged_operations_after_power_loss() {
     for seed in crate::seeds(400) {
-        let mut rng = Rng(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1);
+        let mut rng = Rng::new(seed);
         let files = MemoryFiles::new();
         let mut model = Model::default();
+
         for life in 0..4 {
             // Compression begins in one of the lives, or never.
             let compression = Compression::default();
@@ -125,6 +118,7 @@ fn a_log_has_all_acknowledged_operations_after_power_loss() {
             let mut log = Log::open_with(Arc::new(files.clone()), SMALL, compression)
                 .unwrap_or_else(|error| panic!("seed {seed}: {error}"));
             assert_eq!(Model::of(&log), model, "seed {seed}");
+
             let acknowledged = Arc::new(AtomicUsize::new(0));
             files.fail_after(rng.below(60));
             let mut history = vec![vec![model.clone()]];
@@ -132,17 +126,20 @@ fn a_log_has_all_acknowledged_operations_after_power_loss() {
                 history.push(step(&mut log, &mut model, &mut rng, &acknowledged));
             }
             drop(log);
-            let at_least = acknowledged.load(Ordering::SeqCst);
-            let luck = rng.below(3);
-            files.lose_power(|| luck == 0 || (luck == 1 && rng.below(2) == 0));
-            let log = Log::open(Arc::new(files.clone()), SMALL)
-                .unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+
+            let acknowledged_count = acknowledged.load(Ordering::SeqCst);
+            let loss = rng.below(3);
+            files.lose_power(|| loss == 0 || (loss == 1 && rng.one_in(2)));
+            let log = open(&files).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
             let found = Model::of(&log);
-            let promised = history[at_least].last();
+
+            // Operations that were not acknowledged may have become durable, too.
+            let promised = history[acknowledged_count].last();
+            let later = history[acknowledged_count + 1..].iter().flatten();
             assert!(
-                promised.into_iter().chain(history[at_least + 1..].iter().flatten()).any(|m| *m == found),
-                "seed {seed}: {at_least} of {} operations were acknowledged, but the log has none of the allowed \
-                 states",
+                promised.into_iter().chain(later).any(|state| *state == found),
+                "seed {seed}: {acknowledged_count} of {} operations were acknowledged, but the log has none of the \
+                 allowed states",
                 history.len() - 1
             );
             model = found;
@@ -152,13 +149,12 @@ fn a_log_has_all_acknowledged_operations_after_power_loss() {
 
 fn filled() -> (MemoryFiles, Model) {
     let files = MemoryFiles::new();
-    let mut log = Log::open(Arc::new(files.clone()), SMALL).unwrap();
+    let mut log = open(&files).unwrap();
     let mut model = Model::default();
-    let entries: Vec<Entry> =
-        (0..40u8).map(|n| Entry { index: n.into(), payload: Bytes::from(vec![n; 700]) }).collect();
-    for entry in entries {
-        model.entries.push(entry.payload.clone());
-        append(&mut log, entry).unwrap();
+    for index in 0..40u8 {
+        let payload = Bytes::from(vec![index; 700]);
+        model.entries.push(payload.clone());
+        append(&mut log, Entry { index: index.into(), payload }).unwrap();
     }
     (files, model)
 }
@@ -175,7 +171,7 @@ fn a_flipped_byte_in_an_acknowledged_record_is_detected() {
     let mut names = files.list().unwrap();
     names.sort();
     assert!(names.len() > 3, "{names:?}");
-    let open = |files: &MemoryFiles| Log::open(Arc::new(files.clone()), SMALL);
+
     for name in &names[..names.len() - 1] {
         for offset in (0..6000).step_by(97) {
             files.flip(name, offset);
@@ -186,11 +182,13 @@ fn a_flipped_byte_in_an_acknowledged_record_is_detected() {
             files.flip(name, offset);
         }
     }
+
     // In the newest segment, only damage of the last record looks like an incomplete write.
     let newest = names.last().unwrap();
     files.flip(newest, 40);
     assert!(matches!(open(&files), Err(OpenError::Damaged { .. })));
     files.flip(newest, 40);
+
     assert_eq!(Model::of(&open(&files).unwrap()), model);
 }
 
@@ -217,7 +215,7 @@ fn compressed() -> (MemoryFiles, Log, Vec<Entry>) {
 fn compressed_entries_are_read_alone_and_together() {
     let (files, log, entries) = compressed();
     assert_eq!(log.size(), SMALL.segment_bytes, "all fit into one segment");
-    let reopened = Log::open(Arc::new(files.after_exit()), SMALL).unwrap();
+    let reopened = open(&files.after_exit()).unwrap();
 
     for reader in [log.reader(), reopened.reader()] {
         assert!(reader.needs_disk(89));
@@ -238,8 +236,7 @@ fn a_flipped_byte_in_a_compressed_record_is_detected() {
     for offset in (lengths[0] + 9..lengths[0] + lengths[1]).step_by(7) {
         files.flip(&name, offset);
         assert!(log.reader().read(0..30, usize::MAX).is_err(), "byte {offset}");
-        let opened = Log::open(Arc::new(files.clone()), SMALL);
-        assert!(matches!(opened, Err(OpenError::Damaged { .. })), "byte {offset}");
+        assert!(matches!(open(&files), Err(OpenError::Damaged { .. })), "byte {offset}");
         files.flip(&name, offset);
     }
 }
@@ -250,12 +247,13 @@ fn record_lengths(files: &MemoryFiles) -> Vec<usize> {
     for name in files.list().unwrap() {
         let bytes = files.bytes(&name);
         let mut at = 0;
-        while let Some(length) =
-            bytes.get(at..at + 4).map(|bytes| u32::from_le_bytes(bytes.try_into().unwrap()))
-            && length > 0
+        while let Some(prefix) = bytes.get(at..at + 4)
+            && prefix != [0; 4]
         {
-            lengths.push(8 + length as usize);
-            at += 8 + length as usize;
+            // The prefix counts neither itself nor the checksum.
+            let length = 8 + u32::from_le_bytes(prefix.try_into().unwrap()) as usize;
+            lengths.push(length);
+            at += length;
         }
     }
     lengths
@@ -264,10 +262,11 @@ fn record_lengths(files: &MemoryFiles) -> Vec<usize> {
 #[test]
 fn many_entries_share_records_of_limited_length() {
     let files = MemoryFiles::new();
-    let mut log = Log::open(Arc::new(files.clone()), SMALL).unwrap();
+    let mut log = open(&files).unwrap();
     let entries: Vec<Entry> = (0..200u8)
         .map(|n| Entry { index: n.into(), payload: Bytes::from(vec![n; if n == 7 { 9000 } else { 700 }]) })
         .collect();
+
     let (sender, receiver) = sync_channel(2);
     for part in entries.chunks(150) {
         let sender = sender.clone();
@@ -275,12 +274,13 @@ fn many_entries_share_records_of_limited_length() {
         let last = part.last().unwrap().index;
         let done = move |outcome: Result<(), LogError>| {
             outcome.unwrap();
-            let durable = Log::open(Arc::new(files.after_power_loss(|| false)), SMALL).unwrap();
+            let durable = open(&files.after_power_loss(|| false)).unwrap();
             sender.send(durable.range().unwrap().1 >= last).unwrap();
         };
         log.append(part.to_vec(), Box::new(done));
     }
     assert!(receiver.recv().unwrap() && receiver.recv().unwrap(), "acknowledged before it was durable");
+
     drop(log);
     let mut lengths = record_lengths(&files);
     lengths.sort_unstable();
@@ -290,7 +290,8 @@ fn many_entries_share_records_of_limited_length() {
         "{largest}: an entry that is too long for a shared record has its own"
     );
     assert!(lengths.pop().unwrap() <= SMALL.batch_bytes, "{lengths:?}");
-    let log = Log::open(Arc::new(files), SMALL).unwrap();
+
+    let log = open(&files).unwrap();
     assert_eq!(log.reader().read(0..1000, usize::MAX).unwrap(), entries);
 }
 
@@ -298,19 +299,18 @@ fn many_entries_share_records_of_limited_length() {
 fn a_record_of_any_length_can_be_read() {
     // Earlier versions could write such a record. It contains one entry of zeros, so the file can be sparse.
     const PAYLOAD: usize = 257 << 20;
-    let directory = std::env::temp_dir().join(format!("pintle-long-record-{}", std::process::id()));
-    let files = SystemFiles::open(&directory).unwrap();
+    let directory = TempDir::new().unwrap();
+    let files = SystemFiles::open(directory.path()).unwrap();
     let file = files.create("0000000000000001.log", 0).unwrap();
+
     let crc_of_part = crc32c::crc32c(&vec![0; 1 << 20]);
     let crc_of_zeros =
         |before| (0..PAYLOAD >> 20).fold(before, |crc, _| crc32c::crc32c_combine(crc, crc_of_part, 1 << 20));
     let mut at = 0;
     let mut write = |start: &[u8], zeros: usize| {
         let length = start.len() + zeros;
-        let mut case = [1u64.to_le_bytes(), [0; 8], [0; 8]].concat();
-        case[8..16].copy_from_slice(&(at as u64).to_le_bytes());
-        case[16..].copy_from_slice(&(length as u64).to_le_bytes());
-        let crc = crc32c::crc32c_append(crc32c::crc32c(&case), start);
+        let position = [1, at as u64, length as u64].map(u64::to_le_bytes).concat();
+        let crc = crc32c::crc32c_append(crc32c::crc32c(&position), start);
         let crc = if zeros > 0 { crc_of_zeros(crc) } else { crc };
         let record = [&(length as u32).to_le_bytes(), &crc.to_le_bytes(), start].concat();
         file.write_at(&record, at as u64).unwrap();
@@ -318,18 +318,19 @@ fn a_record_of_any_length_can_be_read() {
         // More data follows the record.
         file.write_at(&[0; 100], at as u64).unwrap();
     };
+
     write(&[b"\x01PNTLLOG1".as_slice(), &1u64.to_le_bytes()].concat(), 0);
     let length = (PAYLOAD as u32).to_le_bytes();
     write(
         &[b"\x02\x01".as_slice(), &1u64.to_le_bytes(), &crc_of_zeros(0).to_le_bytes(), &length].concat(),
         PAYLOAD,
     );
+
     // Opening the log rewrites its last record, which is this one.
     write(b"\x02", 0);
-    let log = Log::open(Arc::new(files), SMALL);
-    let entry = log.map(|log| log.reader().read(0..9, 1).unwrap().remove(0));
-    std::fs::remove_dir_all(&directory).unwrap();
-    let entry = entry.unwrap();
+
+    let log = Log::open(Arc::new(files), SMALL).unwrap();
+    let entry = log.reader().read(0..9, 1).unwrap().remove(0);
     assert_eq!((entry.index, entry.payload.len()), (1, PAYLOAD));
 }
 
@@ -353,9 +354,11 @@ fn an_incomplete_record_is_dropped_regardless_of_its_value() {
         append(&mut log, Entry { index: 0, payload: Bytes::from_static(b"first") }).unwrap();
         append(&mut log, Entry { index: 1, payload: value.into() }).unwrap();
         drop(log);
+
         let name = &files.list().unwrap()[0];
         let end: usize = record_lengths(&files).iter().sum();
         files.open(name).unwrap().write_at(&[0; 4096], end as u64 - 4096).unwrap();
+
         let mut log = Log::open(Arc::new(files.clone()), options).unwrap();
         assert_eq!(log.range(), Some((0, 0)), "value {case}");
         append(&mut log, Entry { index: 1, payload: Bytes::from_static(b"second") }).unwrap();
@@ -374,13 +377,14 @@ fn a_damaged_record_is_detected_regardless_of_its_value() {
         append(&mut log, Entry { index: 0, payload: value.into() }).unwrap();
         append(&mut log, Entry { index: 1, payload: Bytes::from_static(b"acknowledged") }).unwrap();
         drop(log);
+
         let name = files.list().unwrap().remove(0);
-        let bad = record_lengths(&files)[0];
+        let record_start = record_lengths(&files)[0];
         // Damage its length, then its value.
-        for flipped in [bad + 1, bad + middle] {
+        for flipped in [record_start + 1, record_start + middle] {
             files.flip(&name, flipped);
             match Log::open(Arc::new(files.clone()), options).map(|log| log.range()) {
-                Err(OpenError::Damaged { offset, .. }) => assert_eq!(offset, bad as u64),
+                Err(OpenError::Damaged { offset, .. }) => assert_eq!(offset, record_start as u64),
                 other => panic!("value {case}, byte {flipped}: {other:?}"),
             }
             files.flip(&name, flipped);
@@ -394,19 +398,20 @@ fn everything_readable_after_opening_is_durable() {
     for before in [0, 1, 13, 30] {
         for operation in 0..8 {
             let files = MemoryFiles::new();
-            let mut log = Log::open(Arc::new(files.clone()), SMALL).unwrap();
+            let mut log = open(&files).unwrap();
             let entry = |index| Entry { index, payload: Bytes::from(vec![b'x'; 600]) };
             (0..before).for_each(|index| append(&mut log, entry(index)).unwrap());
+
             files.fail_once_after(operation);
             let failed = append(&mut log, entry(before)).is_err();
             drop(log);
             assert_eq!(failed, files.failures() > 0);
 
             let files = files.after_exit();
-            let found = Model::of(&Log::open(Arc::new(files.clone()), SMALL).unwrap());
+            let found = Model::of(&open(&files).unwrap());
             assert!(found.entries.len() as u64 >= before);
-            let after = files.after_power_loss(|| false);
-            let mut log = Log::open(Arc::new(after), SMALL).unwrap();
+
+            let mut log = open(&files.after_power_loss(|| false)).unwrap();
             assert_eq!(Model::of(&log), found, "{before} entries, operation {operation} failed");
             append(&mut log, entry(found.next())).unwrap();
         }
@@ -418,22 +423,26 @@ fn a_missing_segment_is_detected() {
     let (files, _) = filled();
     let mut names = files.list().unwrap();
     names.sort();
+
     files.remove(&names[1]).unwrap();
-    let error = Log::open(Arc::new(files.clone()), SMALL).unwrap_err();
+    let error = open(&files).unwrap_err();
     assert!(error.to_string().contains(&names[1]), "{error}");
+
     files.remove(&names[0]).unwrap();
-    let error = Log::open(Arc::new(files), SMALL).unwrap_err();
+    let error = open(&files).unwrap_err();
     assert!(error.to_string().contains("missing"), "{error}");
 }
 
 #[test]
 fn nothing_is_acknowledged_after_an_io_error() {
     let (files, _) = filled();
-    let mut log = Log::open(Arc::new(files.clone()), SMALL).unwrap();
+    let mut log = open(&files).unwrap();
     let next = log.range().unwrap().1 + 1;
+
     files.fail_after(0);
     let entry = |index| Entry { index, payload: Bytes::from_static(b"x") };
     assert!(matches!(append(&mut log, entry(next)), Err(LogError::Failed(_))));
+
     files.fail_after(1000);
     assert!(matches!(append(&mut log, entry(next + 1)), Err(LogError::Failed(_))));
 }
@@ -441,14 +450,16 @@ fn nothing_is_acknowledged_after_an_io_error() {
 #[test]
 fn purging_removes_segments() {
     let (files, model) = filled();
-    let mut log = Log::open(Arc::new(files.clone()), SMALL).unwrap();
+    let mut log = open(&files).unwrap();
     let before = (files.list().unwrap().len(), log.size());
+
     let (sender, receiver) = sync_channel(1);
     let purged = Purged { index: 30, id: Bytes::from_static(b"30") };
     log.purge(purged.clone(), Box::new(move |outcome| sender.send(outcome.is_ok()).unwrap()));
     assert!(receiver.recv().unwrap());
     drop(log);
-    let log = Log::open(Arc::new(files.clone()), SMALL).unwrap();
+
+    let log = open(&files).unwrap();
     assert!(files.list().unwrap().len() < before.0 && log.size() < before.1);
     assert_eq!((log.state().purged, log.range()), (Some(purged), Some((31, 39))));
     assert_eq!(Model::of(&log).entries, model.entries[31..]);
@@ -456,28 +467,25 @@ fn purging_removes_segments() {
 
 #[test]
 fn a_log_works_on_a_real_disk() {
-    let directory = std::env::temp_dir().join(format!("pintle-log-{}", std::process::id()));
-    let open = || Log::open(Arc::new(SystemFiles::open(&directory).unwrap()), SMALL).unwrap();
-    let finished = Arc::new(Mutex::new(0));
-    {
-        let mut log = open();
-        for index in 0..100u64 {
-            let finished = Arc::clone(&finished);
-            let entry = Entry { index, payload: Bytes::from(index.to_string().repeat(100)) };
-            log.append(
-                vec![entry],
-                Box::new(move |outcome| {
-                    outcome.unwrap();
-                    *finished.lock().unwrap() += 1;
-                }),
-            );
-            assert_eq!(log.range(), Some((0, index)));
-        }
+    let directory = TempDir::new().unwrap();
+    let open = || Log::open(Arc::new(SystemFiles::open(directory.path()).unwrap()), SMALL).unwrap();
+    let acknowledged = Arc::new(AtomicUsize::new(0));
+
+    let mut log = open();
+    for index in 0..100u64 {
+        let acknowledged = Arc::clone(&acknowledged);
+        let done = move |outcome: Result<(), LogError>| {
+            outcome.unwrap();
+            acknowledged.fetch_add(1, Ordering::SeqCst);
+        };
+        let entry = Entry { index, payload: Bytes::from(index.to_string().repeat(100)) };
+        log.append(vec![entry], Box::new(done));
+        assert_eq!(log.range(), Some((0, index)));
     }
-    assert_eq!(*finished.lock().unwrap(), 100);
+    drop(log);
+    assert_eq!(acknowledged.load(Ordering::SeqCst), 100);
+
     let log = open();
     let all = log.reader().read(0..1000, usize::MAX).unwrap();
     assert!(all.len() == 100 && all[42].payload.starts_with(b"4242"));
-    drop(log);
-    std::fs::remove_dir_all(&directory).unwrap();
 }

@@ -1,19 +1,16 @@
 //! Members whose disks have lost data: they recover everything that they acknowledged, fetch it from others,
 //! or fail to start and name the damaged file.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
+use crate::fixtures::{in_process_options, put, snapshot};
 use pintle_fakedisk::Disk;
 use pintle_raftstore::disk::MemoryVolume;
 use pintle_raftstore::files::Files;
-use pintle_raftstore::node::{Node, Options, ResourceLimits, StartError};
+use pintle_raftstore::node::{Node, StartError};
 use pintle_raftstore::peers::InProcessTransport;
 use pintle_testkit::eventually;
-use pintle_wire::etcdserverpb::PutRequest;
-use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::time::Duration;
 
 /// Returns the names of the snapshots, oldest first.
 fn snapshot_names(disk: &Disk) -> Vec<String> {
@@ -24,62 +21,43 @@ fn damage_snapshot(disk: &Disk, name: &str) {
     disk.snapshots.flip(name, disk.snapshots.bytes(name).len() / 2);
 }
 
-fn options(index: usize, members: usize) -> Options {
-    let member = |index: usize| (index.to_string(), vec![format!("http://member-{index}:2380")]);
-    Options {
-        directory: PathBuf::new(),
-        name: index.to_string(),
-        members: (0..members).map(member).collect::<BTreeMap<_, _>>(),
-        existing: false,
-        token: "test".to_owned(),
-        timeouts: crate::in_process_timeouts(members),
-        limits: pintle_storage::Limits::default(),
-        bounds: ResourceLimits { reserve_bytes: 0, ..ResourceLimits::default() },
-        since_epoch: || Duration::from_secs(1_000_000_000),
-    }
-}
-
 async fn start(
     disk: &Disk,
     index: usize,
     members: usize,
     transport: &InProcessTransport,
 ) -> Result<Node, StartError> {
-    let node = Node::start_at(Arc::new(disk.clone()), options(index, members), transport).await?;
+    let options = in_process_options(Path::new(""), index, members);
+    let node = Node::start_at(Arc::new(disk.clone()), options, transport).await?;
     transport.join(node.clone());
     Ok(node)
 }
 
-async fn put(node: &Node, count: usize) {
-    for number in 0..count {
-        let request = PutRequest {
-            key: format!("k{number}").into(),
-            value: vec![b'v'; 500].into(),
-            ..PutRequest::default()
-        };
-        node.put(request).await.unwrap();
-    }
-}
-
-/// Writes a snapshot of the current state.
-async fn snapshot(node: &Node) {
-    let applied = node.progress().applied;
-    node.snapshot_now().await.unwrap();
-    eventually!(node.progress().snapshot >= applied).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_single_member_uses_the_older_snapshot_or_names_the_damaged_one() {
+/// Starts the only member of a new cluster, and waits until it is the leader.
+async fn start_single() -> (Disk, InProcessTransport, Node) {
     let disk = Disk::default();
     let transport = InProcessTransport::default();
     let node = start(&disk, 0, 1, &transport).await.unwrap();
     eventually!(node.leadership().is_leader).await;
+    (disk, transport, node)
+}
+
+async fn put_keys(node: &Node, count: usize) {
+    for number in 0..count {
+        node.put(put(&format!("k{number}"), vec![b'v'; 500])).await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_single_member_uses_the_older_snapshot_or_names_the_damaged_one() {
+    let (disk, transport, node) = start_single().await;
     for _ in 0..3 {
-        put(&node, 20).await;
+        put_keys(&node, 20).await;
         snapshot(&node).await;
     }
     eventually!(node.progress().purged > 0).await;
-    put(&node, 5).await;
+    put_keys(&node, 5).await;
+
     let revision = node.revision();
     let hash = node.hash_kv(0).unwrap();
     node.stop().await;
@@ -112,22 +90,25 @@ async fn a_member_with_a_damaged_installed_snapshot_fetches_another() {
     for (index, disk) in disks.iter().enumerate() {
         nodes.push(start(disk, index, 3, &transport).await.unwrap());
     }
+
     eventually!(nodes.iter().any(|node| node.leadership().is_leader)).await;
-    put(&nodes[0], 5).await;
+    put_keys(&nodes[0], 5).await;
     let leader = nodes.iter().position(|node| node.leadership().is_leader).unwrap();
     let victim = (leader + 1) % 3;
     snapshot(&nodes[victim]).await;
     let ids: Vec<u64> = nodes.iter().map(|node| node.identity().member).collect();
     let before = disks[victim].volume.after_crash(None);
+
     // While it is down, the others purge the log entries that it would need.
     for other in (0..3).filter(|other| *other != victim) {
         transport.cut(ids[victim], ids[other]);
     }
     for _ in 0..3 {
-        put(&nodes[leader], 20).await;
+        put_keys(&nodes[leader], 20).await;
         snapshot(&nodes[leader]).await;
     }
     eventually!(nodes[leader].progress().purged > nodes[victim].progress().last).await;
+
     transport.heal();
     eventually!(nodes[victim].progress().purged > 0 && nodes[victim].revision() == nodes[leader].revision())
         .await;
@@ -137,6 +118,7 @@ async fn a_member_with_a_damaged_installed_snapshot_fetches_another() {
     transport.leave(ids[victim]);
     let names = snapshot_names(&disks[victim]);
     damage_snapshot(&disks[victim], names.last().unwrap());
+
     // Its state database is the one from before the snapshot was installed: like sled, it guarantees no durability.
     let lost = Disk { volume: before, ..disks[victim].clone() };
     let node = start(&lost, victim, 3, &transport).await.unwrap();
@@ -145,50 +127,47 @@ async fn a_member_with_a_damaged_installed_snapshot_fetches_another() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_snapshot_stops_no_member() {
-    let disk = Disk::default();
-    let transport = InProcessTransport::default();
-    let node = start(&disk, 0, 1, &transport).await.unwrap();
-    eventually!(node.leadership().is_leader).await;
-    put(&node, 5).await;
+    let (disk, _transport, node) = start_single().await;
+    put_keys(&node, 5).await;
+
     disk.snapshots.fail_once_after(1);
     let error = node.snapshot_now().await.unwrap_err().to_string();
     assert!(error.contains("the disk failed"), "{error}");
-    put(&node, 5).await;
+
+    put_keys(&node, 5).await;
     snapshot(&node).await;
-    put(&node, 5).await;
+    put_keys(&node, 5).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_state_ahead_of_its_log_has_a_snapshot_at_the_beginning_of_the_log() {
-    let disk = Disk::default();
-    let transport = InProcessTransport::default();
-    let node = start(&disk, 0, 1, &transport).await.unwrap();
-    eventually!(node.leadership().is_leader).await;
-    put(&node, 10).await;
+    let (disk, transport, node) = start_single().await;
+    put_keys(&node, 10).await;
     // Entries that its own disk lost, but the other members had.
     let shorter = disk.log.after_exit();
-    put(&node, 10).await;
+    put_keys(&node, 10).await;
+
     let revision = node.revision();
     let applied = node.progress().applied;
     node.stop().await;
     transport.leave(node.identity().member);
+
     let lost = Disk { log: shorter, ..disk.clone() };
     let node = start(&lost, 0, 1, &transport).await.unwrap();
     assert_eq!(node.revision(), revision);
     let progress = node.progress();
     assert!(progress.snapshot >= applied && progress.snapshot >= progress.purged, "{progress:?}");
+
     eventually!(node.leadership().is_leader).await;
-    put(&node, 1).await;
+    put_keys(&node, 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_without_its_log_does_not_start() {
-    let disk = Disk::default();
-    let transport = InProcessTransport::default();
-    let node = start(&disk, 0, 1, &transport).await.unwrap();
-    eventually!(node.leadership().is_leader).await;
-    put(&node, 10).await;
+    let (disk, transport, node) = start_single().await;
+    put_keys(&node, 10).await;
     snapshot(&node).await;
+
     let revision = node.revision();
     let member = node.identity().member;
     node.stop().await;
@@ -203,6 +182,7 @@ async fn a_member_without_its_log_does_not_start() {
         has_log: Arc::new(AtomicBool::new(has_log)),
         ..disk.clone()
     };
+
     // The data directory of earlier versions, which did not record that there is a log, and that of this
     // version.
     let cases = [
@@ -218,6 +198,7 @@ async fn a_member_without_its_log_does_not_start() {
         }
         assert!(lost.log.list().unwrap().is_empty(), "case {index}");
     }
+
     // It starts when the log's disk is mounted again.
     let node = start(&without(false, false, false, true), 0, 1, &transport).await.unwrap();
     eventually!(node.revision() == revision).await;

@@ -1,15 +1,12 @@
 //! Compression of the state database and of snapshots, which begins with its cluster version.
 
-use super::model::{Model, key};
-use super::rng::Rng;
-use super::world::World;
+use super::model::{key, raise_version};
+use super::world::{World, open_store};
 use bytes::Bytes;
 use pintle_raftstore::compression::{CLUSTER_VERSION, Compression};
 use pintle_raftstore::disk::{Disk, DiskError, MemoryVolume, Volume};
-use pintle_raftstore::store::{OpenError, Options, Store};
-use pintle_wire::pintle::command::command::Command as Body;
-use pintle_wire::pintle::command::{ClusterVersion, Command};
-use prost::Message;
+use pintle_raftstore::store::{Options, Store};
+use pintle_testkit::random::Rng;
 use std::io;
 use std::sync::Arc;
 
@@ -19,13 +16,9 @@ const VALUE_BYTES: u64 = 50_000;
 /// A log that raises the cluster version, and then writes `value` to several keys.
 fn world(version: u32, value: &Bytes) -> World {
     let mut world = World::new();
-    let raise = Command { command: Some(Body::ClusterVersion(ClusterVersion { version })) };
-    world.log(Model::new(), raise.encode_to_vec().into());
-
+    world.log(|_| raise_version(version));
     for number in 0..VALUES {
-        let mut model = world.model();
-        let put = model.put(key(number), value.clone());
-        world.log(model, put);
+        world.log(|model| model.put(key(number), value.clone()));
     }
     world
 }
@@ -92,7 +85,7 @@ fn a_database_that_is_built_from_a_snapshot_is_compressed() {
 fn the_database_is_plain_until_the_format_is_recorded_and_a_defragmentation_converts_it() {
     let world = world(CLUSTER_VERSION, &text());
     let compression = Compression::new(|| Err(io::ErrorKind::StorageFull.into()));
-    let store = Store::open(Options { compression, ..world.options() }, || Ok::<_, OpenError>(None)).unwrap();
+    let store = open_store(Options { compression, ..world.options() });
     apply(&world, &store);
     assert_eq!(store.stored_size(), store.size_in_use());
     drop(store);
@@ -141,17 +134,16 @@ fn a_defragmentation_of_plain_data_needs_space_only_for_what_it_writes() {
     // 1.5 MB that shrink, and 0.5 MB that don't.
     let mut world = world(CLUSTER_VERSION, &Rng::new(1).bytes(VALUE_BYTES as usize));
     for number in 0..3 * VALUES {
-        let mut model = world.model();
-        let put = model.put(key(number), text());
-        world.log(model, put);
+        world.log(|model| model.put(key(number), text()));
     }
+
     let compression = Compression::new(|| Err(io::ErrorKind::StorageFull.into()));
-    let store = Store::open(Options { compression, ..world.options() }, || Ok::<_, OpenError>(None)).unwrap();
+    let store = open_store(Options { compression, ..world.options() });
     apply(&world, &store);
     drop(store);
 
     let volume = Arc::new(Limited(world.volume.clone(), FREE_MIN + 1_000_000));
-    let store = Store::open(Options { volume, ..world.options() }, || Ok::<_, OpenError>(None)).unwrap();
+    let store = open_store(Options { volume, ..world.options() });
     store.wait_for_compaction_gc();
     let estimate = store.stored_size();
     store.defragment().unwrap();

@@ -1,25 +1,26 @@
 //! Damaged disks: single keys in memory, and bytes of sled's files.
 
-use super::rng::Rng;
-use super::world::{SMALL, World};
+use super::world::{SMALL, World, open_store};
 use pintle_raftstore::compression::Compression;
 use pintle_raftstore::disk::SledVolume;
 use pintle_raftstore::files::SystemFiles;
-use pintle_raftstore::store::{OpenError, Options, Store};
+use pintle_raftstore::store::{Options, Store};
+use pintle_testkit::random::Rng;
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use tempfile::TempDir;
 
 #[test]
 fn every_lost_changed_or_added_key_is_detected() {
     // Threads decide when data is written, so try several seeds until the disk has all kinds of keys.
-    let made = (1..50).map(everything_on_disk);
-    let (world, hash, whole) = made
-        .into_iter()
+    let (world, hash, whole) = (1..50)
+        .map(everything_on_disk)
         .find(|(_, _, whole)| b"bdlm".iter().all(|kind| whole.keys().any(|key| key[0] == *kind)))
         .unwrap();
+
     let mut rng = Rng::new(11);
     for key in whole.keys() {
         for kind in 0..4 {
@@ -43,6 +44,7 @@ fn every_lost_changed_or_added_key_is_detected() {
                 }
                 map.insert(key.clone(), value);
             });
+
             let store = world.open().unwrap();
             let aside = store.counters().disks_set_aside.load(Ordering::Relaxed);
             assert_eq!(aside, 1, "{key:?} was damaged (kind {kind}), but not detected");
@@ -58,61 +60,42 @@ fn everything_on_disk(seed: u64) -> (World, u32, BTreeMap<Vec<u8>, Vec<u8>>) {
     let mut rng = Rng::new(seed);
     let mut world = World::new();
     world.grow(&mut rng, 400);
+
     let store = world.open().unwrap();
     world.catch_up(&store, &mut rng).unwrap();
     store.wait_for_compaction_gc();
     store.snapshot().unwrap();
     let hash = store.hash().unwrap();
     drop(store);
+
     let mut whole = BTreeMap::new();
     world.volume.newest().unwrap().damage(|map| whole.clone_from(map));
     (world, hash, whole)
 }
 
-/// A directory that is removed at the end of the test.
-struct Directory(PathBuf);
-
-impl Directory {
-    fn new(name: &str) -> Directory {
-        let path = std::env::temp_dir().join(format!("pintle-machine-{name}-{}", std::process::id()));
-        let _ = fs::remove_dir_all(&path);
-        fs::create_dir_all(&path).unwrap();
-        Directory(path)
-    }
-
-    fn options(&self) -> Options {
-        Options {
-            volume: Arc::new(SledVolume::open_in(&self.0.join("state"), 1 << 20).unwrap()),
-            snapshots: Arc::new(SystemFiles::open(&self.0.join("snapshots")).unwrap()),
-            bounds: SMALL,
-            compression: Compression::default(),
-        }
-    }
-
-    fn open(&self) -> Store {
-        Store::open(self.options(), || Ok::<_, OpenError>(None)).unwrap()
-    }
-}
-
-impl Drop for Directory {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
+fn open(directory: &Path) -> Store {
+    open_store(Options {
+        volume: Arc::new(SledVolume::open_in(&directory.join("state"), 1 << 20).unwrap()),
+        snapshots: Arc::new(SystemFiles::open(&directory.join("snapshots")).unwrap()),
+        bounds: SMALL,
+        compression: Compression::default(),
+    })
 }
 
 #[test]
 fn a_store_works_on_a_real_disk() {
-    let directory = Directory::new("real");
+    let directory = TempDir::new().unwrap();
     let mut rng = Rng::new(12);
     let mut world = World::new();
+
     for life in 0..4 {
-        let store = directory.open();
+        let store = open(directory.path());
         assert_eq!(store.counters().disks_set_aside.load(Ordering::Relaxed), 0);
         let applied = store.applied().map_or(0, |applied| applied.index + 1);
         assert_eq!(applied, world.log.len() as u64, "dropping the store writes all applied entries");
         world.check(&store, "opened");
-        world.grow(&mut rng, 300);
-        world.catch_up(&store, &mut rng).unwrap();
+
+        world.advance(&store, &mut rng, 300);
         world.check(&store, "applied");
         if life % 2 == 1 {
             store.snapshot().unwrap();
@@ -123,26 +106,28 @@ fn a_store_works_on_a_real_disk() {
 
 #[test]
 fn damage_in_sleds_files_is_detected_and_repaired() {
-    let original = Directory::new("original");
+    let original = TempDir::new().unwrap();
     let mut rng = Rng::new(13);
     let mut world = World::new();
     world.grow(&mut rng, 500);
-    let store = original.open();
+
+    let store = open(original.path());
     world.catch_up(&store, &mut rng).unwrap();
     store.wait_for_compaction_gc();
     store.snapshot().unwrap();
-    world.grow(&mut rng, 100);
-    world.catch_up(&store, &mut rng).unwrap();
+    world.advance(&store, &mut rng, 100);
     drop(store);
+
     let mut found = 0;
     let mut harmless = 0;
-    for file in files(&original.0.join("state")) {
-        let length = fs::metadata(original.0.join(&file)).unwrap().len();
-        for region in regions(length) {
-            let directory = Directory::new("damaged");
-            crate::copy_directory(&original.0, &directory.0);
-            damage(&directory.0.join(&file), region, &mut rng);
-            let store = directory.open();
+    for path in crate::files_below(&original.path().join("state")) {
+        let file = path.strip_prefix(original.path()).unwrap();
+        for region in regions(fs::metadata(&path).unwrap().len()) {
+            let directory = TempDir::new().unwrap();
+            crate::copy_directory(original.path(), directory.path());
+            damage(&directory.path().join(file), region, &mut rng);
+
+            let store = open(directory.path());
             match store.counters().disks_set_aside.load(Ordering::Relaxed) {
                 0 => harmless += 1,
                 _ => found += 1,
@@ -152,25 +137,8 @@ fn damage_in_sleds_files_is_detected_and_repaired() {
             world.check(&store, "caught up");
         }
     }
-    assert!(found > 0, "{harmless} regions had no effect");
-}
 
-/// Returns the paths of all files, relative to the state directory.
-fn files(state: &Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(state).unwrap() {
-        let path = entry.unwrap().path();
-        if path.is_dir() {
-            found.extend(files(&path));
-        } else {
-            found.push(path);
-        }
-    }
-    let root = |path: PathBuf| {
-        let names: Vec<_> = path.iter().skip_while(|name| *name != "state").map(PathBuf::from).collect();
-        if names.is_empty() { path } else { names.iter().collect() }
-    };
-    found.into_iter().map(root).collect()
+    assert!(found > 0, "{harmless} regions had no effect");
 }
 
 /// Returns offsets and lengths of regions to damage.

@@ -1,47 +1,28 @@
 //! Defragmentation after compactions, while the store is used.
 
-use super::model::{Model, key};
-use super::rng::Rng;
-use super::world::{World, everything};
+use super::model::{Model, key, raise_version};
+use super::world::{World, everything, open_store};
 use bytes::Bytes;
 use pintle_raftstore::compression::{self, Compression};
 use pintle_raftstore::disk::{Disk, SledVolume};
 use pintle_raftstore::files::MemoryFiles;
 use pintle_raftstore::log::EntryId;
-use pintle_raftstore::store::{EntryContent, MemoryLimits, OpenError, Options, Store};
-use pintle_wire::pintle::command::command::Command as Body;
-use pintle_wire::pintle::command::{ClusterVersion, Command};
-use prost::Message;
-use std::path::{Path, PathBuf};
+use pintle_raftstore::store::{EntryContent, MemoryLimits, Options, Store};
+use pintle_testkit::random::Rng;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use tempfile::TempDir;
 
 const MEBIBYTE: u64 = 1 << 20;
 
-/// A directory that is removed at the end of the test.
-struct Directory(PathBuf);
-
-impl Directory {
-    fn new(name: &str) -> Directory {
-        Directory(std::env::temp_dir().join(format!("pintle-machine-{name}-{}", std::process::id())))
-    }
-}
-
-impl Drop for Directory {
-    fn drop(&mut self) {
-        // A panic here would hide the panic of a failed test.
-        let _ = std::fs::remove_dir_all(&self.0);
-    }
-}
-
 fn open(directory: &Path) -> Store {
-    let options = Options {
+    open_store(Options {
         volume: Arc::new(SledVolume::open_in(directory, 16 * MEBIBYTE).unwrap()),
         snapshots: Arc::new(MemoryFiles::new()),
         bounds: MemoryLimits::default(),
         compression: Compression::default(),
-    };
-    Store::open(options, || Ok::<_, OpenError>(None)).unwrap()
+    })
 }
 
 /// Applies a command with the next log index.
@@ -53,22 +34,24 @@ fn apply(store: &Store, command: Bytes) {
 #[test]
 fn compacting_most_revisions_frees_disk_space() {
     for (kept, size_max) in [(1, 20 * MEBIBYTE), (41, 80 * MEBIBYTE)] {
-        let directory = Directory::new(&format!("compaction-{kept}"));
-        let store = open(&directory.0);
+        let directory = TempDir::new().unwrap();
+        let store = open(directory.path());
         let mut model = Model::new();
         for number in 0..100 {
             apply(&store, model.put(key(0), vec![number; MEBIBYTE as usize].into()));
         }
         store.flush().unwrap();
         assert!(store.size().unwrap() > 100 * MEBIBYTE);
+
         let revision = model.revision() + 1 - kept;
         apply(&store, model.compact_at(revision));
         store.wait_for_compaction_gc();
         let size = store.size().unwrap();
         assert!(size < size_max, "{size} bytes for {kept} MiB");
+
         apply(&store, model.put(key(1), Bytes::from_static(b"after")));
         drop(store);
-        let store = open(&directory.0);
+        let store = open(directory.path());
         assert_eq!(store.revision(), model.revision());
         assert_eq!(everything(&store, 0).unwrap(), *model.now());
         assert_eq!(everything(&store, revision).unwrap(), *model.revisions[revision as usize]);
@@ -79,11 +62,10 @@ fn compacting_most_revisions_frees_disk_space() {
 fn value_files_are_removed_or_copied_after_a_compaction() {
     // The second case is large enough for a defragmentation.
     for (count, lasting_one_in, copies) in [(40, u64::MAX, 0), (80, 4, 1)] {
-        let directory = Directory::new(&format!("value-files-{count}"));
-        let store = open(&directory.0);
+        let directory = TempDir::new().unwrap();
+        let store = open(directory.path());
         let mut model = Model::new();
-        let raise = Body::ClusterVersion(ClusterVersion { version: compression::CLUSTER_VERSION });
-        apply(&store, Command { command: Some(raise) }.encode_to_vec().into());
+        apply(&store, raise_version(compression::CLUSTER_VERSION));
         store.flush().unwrap();
 
         let value = Rng::new(1).bytes(MEBIBYTE as usize);
@@ -100,10 +82,10 @@ fn value_files_are_removed_or_copied_after_a_compaction() {
 
         let size = store.size().unwrap();
         assert!(size < size_before / 2, "{size} of {size_before} bytes");
-        assert!(directory.0.join(format!("state-{}", 1 + copies)).is_dir());
+        assert!(directory.path().join(format!("state-{}", 1 + copies)).is_dir());
 
         drop(store);
-        assert!(everything(&open(&directory.0), 0).unwrap() == *model.now());
+        assert!(everything(&open(directory.path()), 0).unwrap() == *model.now());
     }
 }
 
@@ -113,6 +95,7 @@ fn many_small_compacted_versions_are_no_reason_to_copy_large_ones() {
     world.bounds = MemoryLimits::default();
     let store = world.open().unwrap();
     let mut model = Model::new();
+
     let large = Rng::new(1).bytes(8 * MEBIBYTE as usize);
     for number in 1..10 {
         apply(&store, model.put(key(number), large.clone()));
@@ -142,6 +125,7 @@ fn defragmentation_keeps_the_state_while_entries_are_applied() {
         let mut world = World::new();
         world.grow(&mut rng, 800);
         let store = world.open().unwrap();
+
         let is_applied = AtomicBool::new(false);
         std::thread::scope(|scope| {
             scope.spawn(|| {
@@ -159,10 +143,12 @@ fn defragmentation_keeps_the_state_while_entries_are_applied() {
                 store.defragment().unwrap();
             }
         });
+
         world.check(&store, &format!("seed {seed}"));
         let fresh = World::new().open().unwrap();
         world.catch_up(&fresh, &mut rng).unwrap();
         assert_eq!(store.hash().unwrap(), fresh.hash().unwrap(), "seed {seed}");
+
         store.defragment().unwrap();
         store.wait_for_compaction_gc();
         drop(store);

@@ -1,9 +1,9 @@
 //! Model of the store: the whole content at every revision, and random commands.
 
-use super::rng::Rng;
 use bytes::Bytes;
 use pintle_raftstore::compression;
 use pintle_raftstore::key_index::{Checkpoint, LeaseRecord, Span};
+use pintle_testkit::random::Rng;
 use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::etcdserverpb::{
     CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, PutRequest, RequestOp, TxnRequest,
@@ -68,7 +68,7 @@ impl Model {
     }
 
     /// Applies a random command to the model and returns its encoding for the store.
-    pub(crate) fn any(&mut self, rng: &mut Rng) -> Bytes {
+    pub(crate) fn random_command(&mut self, rng: &mut Rng) -> Bytes {
         match rng.below(40) {
             0 => self.compact(rng),
             1 | 2 => self.grant(rng.below(6) as i64 + 1, rng.below(100) as i64 + 1),
@@ -79,16 +79,16 @@ impl Model {
     }
 
     pub(crate) fn put(&mut self, key: Bytes, value: Bytes) -> Bytes {
-        self.carry_out(vec![Step::Put(key, value, 0)])
+        self.txn(vec![Step::Put(key, value, 0)])
     }
 
     pub(crate) fn put_all(&mut self) -> Bytes {
         let steps = (0..KEYS).map(|n| Step::Put(key(n), Bytes::from_static(b"end"), 0));
-        self.carry_out(steps.collect())
+        self.txn(steps.collect())
     }
 
     pub(crate) fn delete_all(&mut self) -> Bytes {
-        self.carry_out(vec![Step::Delete(Bytes::from_static(b"k"), Bytes::from_static(b"l"))])
+        self.txn(vec![Step::Delete(Bytes::from_static(b"k"), Bytes::from_static(b"l"))])
     }
 
     pub(crate) fn compact_at(&mut self, revision: u64) -> Bytes {
@@ -113,14 +113,13 @@ impl Model {
         self.checkpoints += 1;
         if self.checkpoints == 1 {
             // Earlier versions have formats without checkpoints.
-            let version = Checkpoint::CLUSTER_VERSION;
-            return encode(Body::ClusterVersion(ClusterVersion { version }));
+            return raise_version(Checkpoint::CLUSTER_VERSION);
         }
         if self.checkpoints == 3 {
             // From here on, plain and compressed data are mixed.
-            let version = compression::CLUSTER_VERSION;
-            return encode(Body::ClusterVersion(ClusterVersion { version }));
+            return raise_version(compression::CLUSTER_VERSION);
         }
+
         let number = self.checkpoints;
         let mut leases = Vec::new();
         for (id, lease) in &mut self.leases {
@@ -133,18 +132,15 @@ impl Model {
                 lease.checkpoint = Some(Checkpoint { number, remaining_millis });
             }
         }
+
         encode(Body::LeaseCheckpoint(LeaseCheckpoint { number, leases }))
     }
 
     fn revoke(&mut self, id: i64) -> Bytes {
-        if self.leases.remove(&id).is_some() {
-            let gone: Vec<Bytes> =
-                self.now().values().filter(|kv| kv.lease == id).map(|kv| kv.key.clone()).collect();
-            if !gone.is_empty() {
-                let mut keys = Keys::clone(self.now());
-                gone.iter().for_each(|key| drop(keys.remove(key)));
-                self.revisions.push(Arc::new(keys));
-            }
+        if self.leases.remove(&id).is_some() && self.now().values().any(|kv| kv.lease == id) {
+            let mut keys = Keys::clone(self.now());
+            keys.retain(|_, kv| kv.lease != id);
+            self.revisions.push(Arc::new(keys));
         }
         encode(Body::LeaseRevoke(LeaseRevoke { id }))
     }
@@ -157,28 +153,29 @@ impl Model {
             if !taken.insert(name.clone()) {
                 continue;
             }
+
             if rng.one_in(3) {
-                let end =
-                    if rng.one_in(8) && taken.len() == 1 { Bytes::from_static(b"k07") } else { Bytes::new() };
-                let is_range = !end.is_empty();
-                steps.push(Step::Delete(name, end));
-                if is_range {
+                if rng.one_in(8) && taken.len() == 1 {
+                    // A further step could change a key of this range again, which a transaction must not.
+                    steps.push(Step::Delete(name, Bytes::from_static(b"k07")));
                     break;
                 }
+                steps.push(Step::Delete(name, Bytes::new()));
             } else {
                 let lease = self.leases.keys().nth(rng.below(8) as usize).copied().unwrap_or_default();
                 let length = if rng.one_in(60) { 120_000 } else { rng.below(900) };
-                steps.push(Step::Put(name, value(rng.next(), length as usize), lease));
+                steps.push(Step::Put(name, value(rng.next_u64(), length as usize), lease));
             }
         }
-        self.carry_out(steps)
+        self.txn(steps)
     }
 
-    fn carry_out(&mut self, steps: Vec<Step>) -> Bytes {
+    fn txn(&mut self, steps: Vec<Step>) -> Bytes {
         let revision = self.revision() + 1;
         let mut keys = Keys::clone(self.now());
         let mut changed = false;
         let mut operations = Vec::new();
+
         for step in steps {
             let request = match step {
                 Step::Put(key, value, lease) => {
@@ -205,6 +202,7 @@ impl Model {
             };
             operations.push(RequestOp { request: Some(request) });
         }
+
         if changed {
             self.revisions.push(Arc::new(keys));
         }
@@ -238,6 +236,11 @@ impl Model {
 
 pub(crate) fn key(number: u64) -> Bytes {
     Bytes::from(format!("k{number:02}"))
+}
+
+/// Command that raises the cluster version.
+pub(crate) fn raise_version(version: u32) -> Bytes {
+    encode(Body::ClusterVersion(ClusterVersion { version }))
 }
 
 fn encode(body: Body) -> Bytes {

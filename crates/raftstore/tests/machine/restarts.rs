@@ -2,9 +2,9 @@
 //! which the log can continue.
 
 use super::model::key;
-use super::rng::Rng;
 use super::world::World;
 use bytes::Bytes;
+use pintle_testkit::random::Rng;
 
 #[test]
 fn the_log_restores_the_state_after_power_loss() {
@@ -12,16 +12,17 @@ fn the_log_restores_the_state_after_power_loss() {
         let mut rng = Rng::new(seed);
         let mut world = World::new();
         let mut snapshots: Vec<u64> = Vec::new();
+
         for life in 0..5 {
             let context = format!("seed {seed}, life {life}");
             let store = world.open().unwrap_or_else(|error| panic!("{context}: {error}"));
             let applied = store.applied().map(|applied| applied.index);
             assert!(applied >= world.needed, "{context}: {applied:?}");
             world.check(&store, &context);
+
             for _ in 0..rng.below(4) {
                 let entries = rng.below(60);
-                world.grow(&mut rng, entries);
-                world.catch_up(&store, &mut rng).unwrap();
+                world.advance(&store, &mut rng, entries);
                 match rng.below(3) {
                     0 => store.flush().unwrap(),
                     1 if store.applied().is_some() => {
@@ -33,9 +34,11 @@ fn the_log_restores_the_state_after_power_loss() {
                     _ => {}
                 }
             }
+
             world.check(&store, &context);
             lose_power(&world, &mut rng, store);
         }
+
         let store = world.open().unwrap();
         world.catch_up(&store, &mut rng).unwrap();
         let fresh = World::new().open().unwrap();
@@ -48,10 +51,11 @@ fn lose_power(world: &World, rng: &mut Rng, store: pintle_raftstore::store::Stor
     let disk = world.volume.newest().unwrap();
     disk.fail_after(rng.below(3));
     drop(store);
+
     // Keep nothing, everything, a prefix, or a random part.
-    let luck = rng.below(4);
+    let loss = rng.below(4);
     let mut left = rng.below(20);
-    disk.lose_power(|| match luck {
+    disk.lose_power(|| match loss {
         0 => false,
         1 => true,
         2 => {
@@ -70,18 +74,19 @@ fn removal_of_compacted_revisions_continues_after_a_restart() {
     world.grow(&mut rng, 400);
     let store = world.open().unwrap();
     world.catch_up(&store, &mut rng).unwrap();
-    let mut model = world.model();
-    let compact = model.compact_at(model.revision());
-    world.log(model, compact);
+
+    world.log(|model| model.compact_at(model.revision()));
     world.catch_up(&store, &mut rng).unwrap();
     // The store is dropped before or during the removal.
     drop(store);
+
     let store = world.open().unwrap();
     store.wait_for_compaction_gc();
     store.flush().unwrap();
     let in_use = store.size_in_use();
     let stored = store.stored_size();
     world.check(&store, "after a restart");
+
     let live: usize = world.model().now().values().map(|kv| kv.key.len() + kv.value.len() + 60).sum();
     assert!(in_use <= 2 * live as u64 + 200, "{in_use} bytes are in use for {live}");
 
@@ -98,19 +103,13 @@ fn an_interrupted_removal_brings_no_deleted_key_back() {
     let mut world = World::new();
     // More versions than one batch removes.
     for _ in 0..1500 {
-        let mut model = world.model();
-        let put = model.put(key(1), Bytes::new());
-        world.log(model, put);
+        world.log(|model| model.put(key(1), Bytes::new()));
     }
-    let mut model = world.model();
-    let delete = model.delete_all();
-    world.log(model.clone(), delete);
-    let put = model.put(key(2), Bytes::new());
-    world.log(model.clone(), put);
+    world.log(|model| model.delete_all());
+    world.log(|model| model.put(key(2), Bytes::new()));
     world.catch_up(&world.open().unwrap(), &mut Rng::new(1)).unwrap();
 
-    let compact = model.compact_at(model.revision());
-    world.log(model, compact);
+    world.log(|model| model.compact_at(model.revision()));
     let before_compaction = world.volume.clone();
     for batches in 1..4 {
         world.volume = before_compaction.after_crash(None);
@@ -131,13 +130,16 @@ fn a_state_behind_the_beginning_of_the_log_needs_a_snapshot() {
     let mut rng = Rng::new(5);
     let mut world = World::new();
     world.grow(&mut rng, 50);
+
     world.needed = Some(20);
     let error = world.open().unwrap_err();
     assert!(error.to_string().contains("needs a snapshot"), "{error}");
+
     world.needed = None;
     let store = world.open().unwrap();
     world.catch_up(&store, &mut rng).unwrap();
     drop(store);
+
     world.needed = Some(49);
     world.check(&world.open().unwrap(), "the needed entry exists");
     world.needed = Some(50);

@@ -1,11 +1,11 @@
 //! A store that keeps current values in memory: it responds like one that does not, and holds no second copy.
 
 use super::model::{Keys, key};
-use super::rng::Rng;
 use super::world::{World, everything};
 use bytes::Bytes;
 use pintle_raftstore::key_index::Span;
 use pintle_raftstore::store::{Scan, Store};
+use pintle_testkit::random::Rng;
 use pintle_wire::mvccpb::KeyValue;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -73,9 +73,7 @@ fn values_are_read_once_at_a_start_and_kept_only_while_they_are_shared() {
     let mut world = sharing_world();
     // More than one part of a scan.
     for number in (0..6).rev() {
-        let mut model = world.model();
-        let command = model.put(key(number), Bytes::from(vec![number as u8; 400_000]));
-        world.log(model, command);
+        world.log(|model| model.put(key(number), Bytes::from(vec![number as u8; 400_000])));
     }
     world.catch_up(&world.open().unwrap(), &mut Rng::new(1)).unwrap();
 

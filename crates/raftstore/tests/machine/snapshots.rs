@@ -1,6 +1,5 @@
 //! Snapshot files: verification, retention, transfer and installation.
 
-use super::rng::Rng;
 use super::world::World;
 use pintle_raftstore::disk::MemoryVolume;
 use pintle_raftstore::files::{Files, MemoryFiles};
@@ -8,30 +7,33 @@ use pintle_raftstore::key_index::Span;
 use pintle_raftstore::snapshots::{IncomingSnapshot, SnapshotError, SnapshotFile};
 use pintle_raftstore::store::Store;
 use pintle_raftstore::watch::{WatchError, WatchOptions};
+use pintle_testkit::random::Rng;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 /// Returns a world with two snapshots and without its state database.
 fn snapshots(seed: u64) -> (World, SnapshotFile, SnapshotFile, Rng) {
     let mut rng = Rng::new(seed);
     let mut world = World::new();
     let store = world.open().unwrap();
-    let mut made = Vec::new();
+    let mut written = Vec::new();
     for _ in 0..4 {
-        world.grow(&mut rng, 60);
-        world.catch_up(&store, &mut rng).unwrap();
-        made.push(store.snapshot().unwrap());
+        world.advance(&store, &mut rng, 60);
+        written.push(store.snapshot().unwrap());
     }
-    let again = store.snapshot().unwrap();
-    assert_eq!(again.name, made[3].name, "nothing has changed since");
-    assert_eq!(store.newest_snapshot().unwrap().entry_id, made[3].entry_id);
+    let newest = written.pop().unwrap();
+    let older = written.pop().unwrap();
+
+    assert_eq!(store.snapshot().unwrap().name, newest.name, "nothing has changed since");
+    assert_eq!(store.newest_snapshot().unwrap().entry_id, newest.entry_id);
     let mut names = world.files.list().unwrap();
     names.sort();
-    assert_eq!(names, [made[2].name.clone(), made[3].name.clone()], "the last two are kept");
-    world.needed = Some(made[2].entry_id.index);
+    assert_eq!(names, [older.name.clone(), newest.name.clone()], "the last two are kept");
+
+    world.needed = Some(older.entry_id.index);
     drop(store);
     world.volume = MemoryVolume::new();
-    let newest = made.pop().unwrap();
-    (world, made.pop().unwrap(), newest, rng)
+    (world, older, newest, rng)
 }
 
 #[test]
@@ -41,15 +43,17 @@ fn a_store_without_its_database_starts_from_the_newest_intact_snapshot() {
     assert_eq!(store.applied(), Some(newest.entry_id));
     world.check(&store, "from the newest one");
     drop(store);
+
     for offset in (0..newest.size as usize).step_by(newest.size as usize / 97) {
         let world = World { volume: MemoryVolume::new(), ..copy(&world) };
         world.files.flip(&newest.name, offset);
         let store = world.open().unwrap();
         assert_eq!(store.applied(), Some(older.entry_id), "byte {offset} is damaged");
-        assert!(store.counters().snapshots_damaged.load(std::sync::atomic::Ordering::Relaxed) > 0);
+        assert!(store.counters().snapshots_damaged.load(Ordering::Relaxed) > 0);
         world.catch_up(&store, &mut rng).unwrap();
         world.check(&store, "from the older one");
     }
+
     // If all snapshots are damaged, the start fails and names them.
     world.files.flip(&newest.name, 100);
     world.files.flip(&older.name, 100);
@@ -63,24 +67,27 @@ fn a_snapshot_damaged_later_is_replaced() {
     let mut rng = Rng::new(7);
     let mut world = World::new();
     let store = world.open().unwrap();
-    world.grow(&mut rng, 60);
-    world.catch_up(&store, &mut rng).unwrap();
+    world.advance(&store, &mut rng, 60);
+
     for more in [0, 40] {
         let good = store.snapshot().unwrap();
         assert!(!store.replace_if_damaged(&good).unwrap(), "it is not damaged");
         assert_eq!(store.newest_snapshot().unwrap().name, good.name);
+
         world.files.flip(&good.name, 100);
         // First at the same entry, then at a later one.
-        world.grow(&mut rng, more);
-        world.catch_up(&store, &mut rng).unwrap();
+        world.advance(&store, &mut rng, more);
         assert!(store.replace_if_damaged(&good).unwrap());
+
         let renewed = store.newest_snapshot().unwrap();
         renewed.verify().unwrap();
         assert_eq!(Some(renewed.entry_id), store.applied());
+
         assert!(store.replace_if_damaged(&good).unwrap(), "it is still damaged, and there is a newer one");
         assert_eq!(store.newest_snapshot().unwrap().name, renewed.name);
-        assert_eq!(store.counters().snapshots_damaged.swap(0, std::sync::atomic::Ordering::Relaxed), 1);
+        assert_eq!(store.counters().snapshots_damaged.swap(0, Ordering::Relaxed), 1);
     }
+
     let names = world.files.list().unwrap();
     assert_eq!(names.iter().filter(|name| name.contains("damaged")).count(), 1, "{names:?}");
 }
@@ -90,8 +97,7 @@ fn a_damaged_snapshot_is_not_kept_at_the_cost_of_a_new_one() {
     let mut rng = Rng::new(7);
     let mut world = World::new();
     let store = world.open().unwrap();
-    world.grow(&mut rng, 60);
-    world.catch_up(&store, &mut rng).unwrap();
+    world.advance(&store, &mut rng, 60);
     let only = store.snapshot().unwrap();
     world.files.flip(&only.name, 100);
 
@@ -104,7 +110,7 @@ fn a_damaged_snapshot_is_not_kept_at_the_cost_of_a_new_one() {
     store.newest_snapshot().unwrap().verify().unwrap();
 }
 
-/// Returns an independent copy of the world.
+/// Returns a world with an independent copy of the snapshot files.
 fn copy(world: &World) -> World {
     let files = MemoryFiles::new();
     for name in world.files.list().unwrap() {
@@ -114,14 +120,8 @@ fn copy(world: &World) -> World {
         file.sync().unwrap();
     }
     files.sync().unwrap();
-    World {
-        volume: world.volume.clone(),
-        files,
-        log: world.log.clone(),
-        models: world.models.clone(),
-        needed: world.needed,
-        bounds: world.bounds,
-    }
+
+    World { files, ..world.clone() }
 }
 
 fn receive(bytes: &[u8]) -> Result<(Arc<MemoryFiles>, SnapshotFile), SnapshotError> {
@@ -131,6 +131,7 @@ fn receive(bytes: &[u8]) -> Result<(Arc<MemoryFiles>, SnapshotFile), SnapshotErr
         assert_eq!(receiving.received() % 1000, 0);
         receiving.write_chunk(chunk).unwrap();
     }
+
     let received = receiving.finish();
     assert_eq!(
         files.list().unwrap().len(),
@@ -148,6 +149,7 @@ fn a_truncated_or_changed_snapshot_is_rejected() {
     assert_eq!(newest.read(newest.size - 3, 100).unwrap().len(), 3);
     assert_eq!(newest.read(newest.size + 1, 100).unwrap().len(), 0);
     receive(&bytes).unwrap();
+
     for end in (0..bytes.len()).step_by(bytes.len() / 83) {
         assert!(matches!(receive(&bytes[..end]), Err(SnapshotError::Damaged { .. })), "truncated at {end}");
         let mut other = bytes.to_vec();
@@ -157,6 +159,7 @@ fn a_truncated_or_changed_snapshot_is_rejected() {
         other.push(0);
         assert!(receive(&other).is_err(), "it has extra bytes");
     }
+
     let mut newer = bytes.to_vec();
     newer[8] = 3;
     let error = receive(&newer).unwrap_err();
@@ -168,47 +171,51 @@ fn installing_a_snapshot_replaces_the_whole_state() {
     for seed in crate::seeds(10) {
         let (world, _, newest, mut rng) = snapshots(seed);
         let bytes = newest.read(0, usize::MAX).unwrap();
+
         // A member that is far behind and has a watch.
-        let mut behind = World { log: world.log[..30].to_vec(), ..World::new() };
-        behind.models = world.models[..30].to_vec();
+        let mut behind =
+            World { log: world.log[..30].to_vec(), models: world.models[..30].to_vec(), ..World::new() };
         let store = behind.open().unwrap();
         behind.catch_up(&store, &mut rng).unwrap();
         store.snapshot().unwrap();
+
         let everything = || Span::From(bytes::Bytes::from_static(b"\0"));
         let mut watcher = store.watch(WatchOptions::of(everything()));
         let from = watcher.position();
+
         let mut receiving = store.receive().unwrap();
         receiving.write_chunk(&bytes).unwrap();
         let received = receiving.finish().unwrap();
         store.install(&received).unwrap();
+
         behind.log = world.log.clone();
         behind.models = world.models.clone();
         assert_eq!(store.applied(), Some(newest.entry_id));
         behind.check(&store, "installed");
         assert_eq!(behind.files.list().unwrap().len(), 1, "the earlier snapshot has made room");
         store.install(&received).unwrap();
+
         // The watch gets all later events, or an error.
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         let model = &world.models[newest.entry_id.index as usize];
-        let wanted = model.observed(&everything(), from, model.revision());
+        let expected = model.observed(&everything(), from, model.revision());
         let mut observed = 0;
-        while observed < wanted.len() {
+        while observed < expected.len() {
             match runtime.block_on(watcher.next(5000)) {
                 Ok(batch) => {
                     for event in &batch.events {
-                        assert_eq!(event.revision(), wanted[observed].revision);
+                        assert_eq!(event.revision(), expected[observed].revision);
                         observed += 1;
                     }
                 }
-                Err(ended) => {
-                    assert!(
-                        from < model.compacted
-                            && ended == WatchError::Compacted { revision: model.compacted }
-                    );
+                Err(error) => {
+                    assert!(from < model.compacted);
+                    assert_eq!(error, WatchError::Compacted { revision: model.compacted });
                     break;
                 }
             }
         }
+
         // The member continues from the snapshot, also after power loss.
         behind.catch_up(&store, &mut rng).unwrap();
         behind.volume.newest().unwrap().fail_after(0);
@@ -227,14 +234,15 @@ fn members_create_identical_snapshots_regardless_of_removals() {
     let mut rng = Rng::new(4);
     let mut world = World::new();
     world.grow(&mut rng, 400);
-    let one = world.open().unwrap();
-    let other = World::new();
-    world.catch_up(&one, &mut rng).unwrap();
-    one.wait_for_compaction_gc();
-    let store = other.open().unwrap();
-    world.catch_up(&store, &mut rng).unwrap();
+    let first = world.open().unwrap();
+    let second = World::new().open().unwrap();
+
+    world.catch_up(&first, &mut rng).unwrap();
+    first.wait_for_compaction_gc();
+    world.catch_up(&second, &mut rng).unwrap();
+
     let read = |store: &Store| store.snapshot().unwrap().read(0, usize::MAX).unwrap();
-    assert_eq!(read(&one), read(&store));
+    assert_eq!(read(&first), read(&second));
 }
 
 #[test]
@@ -243,21 +251,21 @@ fn a_snapshot_created_during_a_compaction_is_complete() {
         let mut rng = Rng::new(seed);
         let mut world = World::new();
         let store = world.open().unwrap();
-        world.grow(&mut rng, 100);
-        world.catch_up(&store, &mut rng).unwrap();
+        world.advance(&store, &mut rng, 100);
         world.grow(&mut rng, 600);
-        let mut made: Vec<SnapshotFile> = Vec::new();
+
+        let mut written: Vec<SnapshotFile> = Vec::new();
         std::thread::scope(|scope| {
-            let feeding = scope.spawn(|| world.catch_up(&store, &mut rng).unwrap());
-            while !feeding.is_finished() {
-                made.push(store.snapshot().unwrap());
+            let applying = scope.spawn(|| world.catch_up(&store, &mut rng).unwrap());
+            while !applying.is_finished() {
+                written.push(store.snapshot().unwrap());
             }
         });
-        for snapshot in made.iter().step_by(1 + made.len() / 8) {
+
+        for snapshot in written.iter().step_by(1 + written.len() / 8) {
             let (files, received) = receive(&snapshot.read(0, usize::MAX).unwrap()).unwrap();
             let files = (*files).clone();
-            let restored = World { files, ..copy(&world) };
-            let restored = World { volume: MemoryVolume::new(), needed: Some(0), ..restored };
+            let restored = World { files, volume: MemoryVolume::new(), needed: Some(0), ..world.clone() };
             let store = restored.open().unwrap();
             assert_eq!(store.applied(), Some(received.entry_id));
             restored.check(&store, &format!("seed {seed}, from {}", snapshot.name));
@@ -272,14 +280,16 @@ fn a_full_disk_is_reported_and_existing_snapshots_stay() {
     world.grow(&mut rng, 50);
     let store = world.open().unwrap();
     assert!(matches!(store.snapshot(), Err(SnapshotError::Empty)));
+
     world.catch_up(&store, &mut rng).unwrap();
     let first = store.snapshot().unwrap();
-    world.grow(&mut rng, 50);
-    world.catch_up(&store, &mut rng).unwrap();
+    world.advance(&store, &mut rng, 50);
+
     world.files.set_full(true);
     let error = store.snapshot().unwrap_err();
     assert!(matches!(error, SnapshotError::Io { .. }), "{error}");
     world.files.set_full(false);
+
     for operations in 0..8 {
         world.files.fail_after(operations);
         assert!(store.snapshot().is_err(), "{operations}");
@@ -287,6 +297,7 @@ fn a_full_disk_is_reported_and_existing_snapshots_stay() {
         assert_eq!(store.newest_snapshot().unwrap().name, first.name);
         assert!(world.files.list().unwrap().contains(&first.name));
     }
+
     world.files.fail_after(1_000_000);
     store.snapshot().unwrap();
 }

@@ -1,12 +1,12 @@
 //! Watches from every revision, slow and fast, of one key and of ranges, during writes and compactions.
 
 use super::model::{KEYS, Model, ObservedEvent, key};
-use super::rng::Rng;
 use super::world::World;
 use bytes::Bytes;
 use pintle_raftstore::key_index::{Record, Span};
 use pintle_raftstore::store::Store;
 use pintle_raftstore::watch::{Event, WatchError, WatchOptions, Watcher};
+use pintle_testkit::random::Rng;
 use pintle_wire::mvccpb::KeyValue;
 use std::mem::discriminant;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ fn key_value(record: &Record) -> KeyValue {
 
 fn observed(event: &Event) -> ObservedEvent {
     let record = event.record();
-    let kv = (!record.version.is_deletion()).then(|| key_value(record));
+    let kv = if record.version.is_deletion() { None } else { Some(key_value(record)) };
     ObservedEvent {
         revision: event.revision(),
         key: record.key.clone(),
@@ -44,41 +44,41 @@ struct WatchResult {
     ended: Option<WatchError>,
 }
 
-/// Reads a watch until `last` is delivered or the watch ends. A slow one yields to other tasks between
-/// batches.
+/// Reads a watch until `last` is delivered or the watch ends. It yields to other tasks `yields` times between batches.
 async fn collect_events(
     mut watcher: Watcher,
     request: WatchOptions,
     last: u64,
     max_bytes: usize,
-    slow: u64,
+    yields: u64,
 ) -> WatchResult {
     let from = watcher.position();
-    let mut seen = WatchResult { request, from, observed: Vec::new(), through: 0, ended: None };
-    while seen.through < last {
+    let mut result = WatchResult { request, from, observed: Vec::new(), through: 0, ended: None };
+
+    while result.through < last {
         match watcher.next(max_bytes).await {
             // The watch has caught up without events.
-            Ok(batch) if batch.events.is_empty() => seen.through = seen.through.max(batch.through),
+            Ok(batch) if batch.events.is_empty() => result.through = result.through.max(batch.through),
             Ok(batch) => {
                 assert!(batch.events.last().unwrap().revision() <= batch.through);
-                assert!(batch.events[0].revision() > seen.through);
+                assert!(batch.events[0].revision() > result.through);
                 let indexes = batch.events.iter().map(|event| event.record().version.at);
                 assert!(indexes.is_sorted(), "events must be in order");
-                seen.through = batch.through;
-                seen.observed.extend(batch.events.iter().map(observed));
+                result.through = batch.through;
+                result.observed.extend(batch.events.iter().map(observed));
             }
             Err(ended) => {
                 let again = watcher.next(1).await.unwrap_err();
                 assert_eq!(discriminant(&again), discriminant(&ended), "the error must be permanent");
-                seen.ended = Some(ended);
+                result.ended = Some(ended);
                 break;
             }
         }
-        for _ in 0..slow {
+        for _ in 0..yields {
             tokio::task::yield_now().await;
         }
     }
-    seen
+    result
 }
 
 fn spans() -> Vec<Span> {
@@ -90,8 +90,8 @@ fn spans() -> Vec<Span> {
     spans
 }
 
-fn check(seen: &WatchResult, model: &Model, seed: u64) {
-    let WatchResult { request, from, observed, through, ended } = seen;
+fn check(result: &WatchResult, model: &Model, seed: u64) {
+    let WatchResult { request, from, observed, through, ended } = result;
     let last = model.revision();
     let up_to = match ended {
         None => last,
@@ -101,30 +101,32 @@ fn check(seen: &WatchResult, model: &Model, seed: u64) {
         }
         Some(other) => panic!("seed {seed}: {other}"),
     };
-    let mut wanted = model.observed(&request.span, *from, up_to);
-    wanted.retain(|observed| if observed.kv.is_some() { request.puts } else { request.deletions });
+
+    let mut expected = model.observed(&request.span, *from, up_to);
+    expected.retain(|observed| if observed.kv.is_some() { request.puts } else { request.deletions });
     let mut observed = observed.clone();
     observed.sort_by(|a, b| (a.revision, &a.key).cmp(&(b.revision, &b.key)));
+
     assert_eq!(
         observed.len(),
-        wanted.len(),
+        expected.len(),
         "seed {seed}: {request:?} from {from} through {through}, {ended:?}"
     );
-    for (observed, wanted) in observed.iter().zip(&wanted) {
+    for (observed, expected) in observed.iter().zip(&expected) {
         assert_eq!(
             (observed.revision, &observed.key, &observed.kv),
-            (wanted.revision, &wanted.key, &wanted.kv)
+            (expected.revision, &expected.key, &expected.kv)
         );
         if !request.prev {
             assert_eq!(observed.prev, None);
         } else if observed.prev.is_none() {
             // The previous version may have been compacted before it was read.
             assert!(
-                wanted.prev.is_none() || observed.revision <= model.compacted,
+                expected.prev.is_none() || observed.revision <= model.compacted,
                 "seed {seed}: {observed:?}"
             );
         } else {
-            assert_eq!(observed.prev, wanted.prev);
+            assert_eq!(observed.prev, expected.prev);
         }
     }
 }
@@ -138,22 +140,22 @@ fn every_watch_gets_each_change_once_or_a_compaction_error() {
         world.grow(&mut rng, 150);
         let store = Arc::new(world.open().unwrap());
         world.catch_up(&store, &mut rng).unwrap();
+
         let began = store.revision();
         world.grow(&mut rng, 300);
-        let mut model = world.model();
         for _ in 0..2 {
-            let command = model.put_all();
-            world.log(model.clone(), command);
-            let command = model.delete_all();
-            world.log(model.clone(), command);
+            world.log(Model::put_all);
+            world.log(Model::delete_all);
         }
+        let model = world.model();
         let last = model.revision();
+
         runtime.block_on(async {
             let mut watchers = JoinSet::new();
             for span in spans() {
                 for _ in 0..4 {
                     let request = WatchOptions {
-                        from: (!rng.one_in(4)).then(|| 1 + rng.below(began + 20)),
+                        from: if rng.one_in(4) { None } else { Some(1 + rng.below(began + 20)) },
                         prev: rng.one_in(2),
                         puts: !rng.one_in(5),
                         ..WatchOptions::of(span.clone())
@@ -163,17 +165,17 @@ fn every_watch_gets_each_change_once_or_a_compaction_error() {
                     watchers.spawn(collect_events(watcher, request, last, max_bytes, rng.below(40)));
                 }
             }
-            let feeding = Arc::clone(&store);
-            let mut feeder = Rng::new(seed + 1000);
-            let log = world;
-            let fed = tokio::task::spawn_blocking(move || {
-                log.catch_up(&feeding, &mut feeder).unwrap();
-                log
+
+            let writer = Arc::clone(&store);
+            let applying = tokio::task::spawn_blocking(move || {
+                world.catch_up(&writer, &mut Rng::new(seed + 1000)).unwrap();
+                world
             });
-            while let Some(seen) = watchers.join_next().await {
-                check(&seen.unwrap(), &model, seed);
+
+            while let Some(result) = watchers.join_next().await {
+                check(&result.unwrap(), &model, seed);
             }
-            fed.await.unwrap().check(&store, "after watching");
+            applying.await.unwrap().check(&store, "after watching");
         });
         assert_eq!(store.watchers(), 0);
     }
@@ -210,16 +212,12 @@ fn world_of(revisions: u64) -> (World, Store, Rng) {
 }
 
 fn put(world: &mut World, store: &Store, rng: &mut Rng, number: u64) {
-    let mut model = world.model();
-    let command = model.put(key(number), Bytes::from(vec![7; 300]));
-    world.log(model, command);
+    world.log(|model| model.put(key(number), Bytes::from(vec![7; 300])));
     world.catch_up(store, rng).unwrap();
 }
 
 fn compact(world: &mut World, store: &Store, rng: &mut Rng, revision: u64) {
-    let mut model = world.model();
-    let command = model.compact_at(revision);
-    world.log(model, command);
+    world.log(|model| model.compact_at(revision));
     world.catch_up(store, rng).unwrap();
     store.wait_for_compaction_gc();
     store.flush().unwrap();
@@ -230,25 +228,29 @@ fn progress_is_reported_only_without_pending_events() {
     let (mut world, store, mut rng) = world_of(5);
     let mut watcher = store.watch(WatchOptions::of(Span::Key(key(1))));
     assert_eq!(watcher.progress(), Some(6));
+
     put(&mut world, &store, &mut rng, 2);
     assert_eq!(watcher.progress(), Some(7), "changes of other keys are irrelevant");
+
     put(&mut world, &store, &mut rng, 1);
     assert_eq!(watcher.progress(), None);
     let batch = wait(watcher.next(1000)).unwrap();
     assert_eq!((batch.events.len(), batch.through), (1, 8));
     assert_eq!(watcher.progress(), Some(8));
+
     // A watch that starts in the future reports no progress, or its client would resume it too early.
     let mut future = store.watch(WatchOptions { from: Some(11), ..WatchOptions::of(Span::Key(key(1))) });
     assert_eq!(future.progress(), None);
-    (0..2).for_each(|_| put(&mut world, &store, &mut rng, 1));
+    for _ in 0..2 {
+        put(&mut world, &store, &mut rng, 1);
+    }
     assert!(is_quiet(future.next(1000)));
     put(&mut world, &store, &mut rng, 1);
     assert_eq!(wait(future.next(1000)).unwrap().events[0].revision(), 11);
+
     // For a watch from the past, nothing is known before the history is read.
-    assert_eq!(
-        store.watch(WatchOptions { from: Some(2), ..WatchOptions::of(Span::Key(key(9))) }).progress(),
-        None
-    );
+    let past = store.watch(WatchOptions { from: Some(2), ..WatchOptions::of(Span::Key(key(9))) });
+    assert_eq!(past.progress(), None);
 }
 
 #[test]
@@ -256,11 +258,13 @@ fn a_watch_without_events_survives_compactions() {
     let (mut world, store, mut rng) = world_of(20);
     let mut quiet = store.watch(WatchOptions { prev: true, ..WatchOptions::of(Span::Key(key(3))) });
     let mut behind = store.watch(WatchOptions { from: Some(4), ..WatchOptions::of(Span::Key(key(3))) });
+
     for _ in 0..100 {
         put(&mut world, &store, &mut rng, 5);
     }
     compact(&mut world, &store, &mut rng, 110);
     put(&mut world, &store, &mut rng, 3);
+
     let batch = wait(quiet.next(1000)).unwrap();
     assert_eq!(batch.events.len(), 1);
     assert_eq!(batch.events[0].prev.as_ref().unwrap().version.at.revision, 17);
@@ -270,16 +274,16 @@ fn a_watch_without_events_survives_compactions() {
 #[test]
 fn a_watch_can_start_at_the_compact_revision_and_gets_its_deletion() {
     let (mut world, store, mut rng) = world_of(10);
-    let mut model = world.model();
-    let command = model.delete_all();
-    world.log(model.clone(), command);
+    world.log(Model::delete_all);
     world.catch_up(&store, &mut rng).unwrap();
-    let deleted = model.revision();
+    let deleted = world.model().revision();
     put(&mut world, &store, &mut rng, 0);
     compact(&mut world, &store, &mut rng, deleted);
+
     drop(store);
     let store = world.open().unwrap();
     store.wait_for_compaction_gc();
+
     let all = || Span::From(Bytes::from_static(b"\0"));
     let mut watcher =
         store.watch(WatchOptions { from: Some(deleted), prev: true, ..WatchOptions::of(all()) });
@@ -288,6 +292,7 @@ fn a_watch_can_start_at_the_compact_revision_and_gets_its_deletion() {
     assert!(
         batch.events[..10].iter().all(|event| event.record().version.is_deletion() && event.prev.is_none())
     );
+
     let mut early = store.watch(WatchOptions { from: Some(deleted - 1), ..WatchOptions::of(all()) });
     assert_eq!(wait(early.next(1000)).unwrap_err(), WatchError::Compacted { revision: deleted });
 }
@@ -306,6 +311,7 @@ fn a_thousand_watchers_of_a_key_share_its_records() {
     let (mut world, store, mut rng) = world_of(3);
     let request = WatchOptions { prev: true, ..WatchOptions::of(Span::Key(key(1))) };
     let mut watchers: Vec<Watcher> = (0..1000).map(|_| store.watch(request.clone())).collect();
+
     put(&mut world, &store, &mut rng, 1);
     let mut values = std::collections::BTreeSet::new();
     for watcher in &mut watchers {

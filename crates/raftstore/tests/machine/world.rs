@@ -1,7 +1,7 @@
 //! A store with its disks and the log to apply.
 
 use super::model::{Keys, Model};
-use super::rng::Rng;
+use crate::fixtures::get_all;
 use bytes::Bytes;
 use pintle_raftstore::compression::Compression;
 use pintle_raftstore::disk::MemoryVolume;
@@ -9,6 +9,7 @@ use pintle_raftstore::files::MemoryFiles;
 use pintle_raftstore::log::EntryId;
 use pintle_raftstore::state_machine::{ApplyError, CommandError};
 use pintle_raftstore::store::{EntryContent, MemoryLimits, OpenError, Options, ReadError, Store};
+use pintle_testkit::random::Rng;
 use pintle_wire::etcdserverpb::RangeRequest;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +25,7 @@ pub(crate) const SMALL: MemoryLimits = MemoryLimits {
 };
 
 /// A store without consensus.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct World {
     pub(crate) volume: MemoryVolume,
     pub(crate) files: MemoryFiles,
@@ -64,8 +65,10 @@ impl World {
         self.models.last().cloned().unwrap_or_else(Model::new)
     }
 
-    /// Adds a command to the log.
-    pub(crate) fn log(&mut self, model: Model, command: Bytes) {
+    /// Adds a command to the log. `change` applies it to the model, and returns its encoding.
+    pub(crate) fn log(&mut self, change: impl FnOnce(&mut Model) -> Bytes) {
+        let mut model = self.model();
+        let command = change(&mut model);
         self.push(model, EntryContent::Command(command));
     }
 
@@ -78,19 +81,21 @@ impl World {
     /// Adds random entries.
     pub(crate) fn grow(&mut self, rng: &mut Rng, entries: u64) {
         for _ in 0..entries {
-            let mut model = self.model();
             match rng.below(20) {
-                0 => self.push(model, EntryContent::Blank),
+                0 => self.push(self.model(), EntryContent::Blank),
                 1 => {
-                    let membership = Bytes::from(format!("members {}", rng.next()));
-                    self.push(model, EntryContent::Membership(membership));
+                    let membership = Bytes::from(format!("members {}", rng.next_u64()));
+                    self.push(self.model(), EntryContent::Membership(membership));
                 }
-                _ => {
-                    let command = model.any(rng);
-                    self.push(model, EntryContent::Command(command));
-                }
+                _ => self.log(|model| model.random_command(rng)),
             }
         }
+    }
+
+    /// Adds random entries, and applies them.
+    pub(crate) fn advance(&mut self, store: &Store, rng: &mut Rng, entries: u64) {
+        self.grow(rng, entries);
+        self.catch_up(store, rng).unwrap();
     }
 
     /// Applies all entries that the store has not applied.
@@ -111,15 +116,18 @@ impl World {
             assert_eq!(store.revision(), 1, "{context}");
             return;
         };
+
         let model = &self.models[applied.index as usize];
         assert_eq!(store.revision(), model.revision(), "{context}");
         assert_eq!(store.compacted(), model.compacted, "{context}");
+
         assert_eq!(store.leases(), model.leases.values().copied().collect::<Vec<_>>(), "{context}");
         for id in model.leases.keys() {
             let keys: Vec<Bytes> =
                 model.now().values().filter(|kv| kv.lease == *id).map(|kv| kv.key.clone()).collect();
             assert_eq!(store.lease(*id).unwrap().attached(), keys, "{context}");
         }
+
         let membership = self.log[..=applied.index as usize].iter().rev().find_map(|(entry_id, content)| {
             if let EntryContent::Membership(bytes) = content {
                 Some((*entry_id, bytes.clone()))
@@ -128,6 +136,7 @@ impl World {
             }
         });
         assert_eq!(store.membership(), membership, "{context}");
+
         for revision in 1..=model.revision() {
             match everything(store, revision) {
                 Ok(keys) => {
@@ -143,14 +152,13 @@ impl World {
     }
 }
 
+/// Opens a store whose log has all entries.
+pub(crate) fn open_store(options: Options) -> Store {
+    Store::open(options, || Ok::<_, OpenError>(None)).unwrap()
+}
+
 /// Returns all keys at a revision. 0 is the current one.
 pub(crate) fn everything(store: &Store, revision: u64) -> Result<Keys, ReadError> {
-    let zero = Bytes::from_static(&[0]);
-    let request = RangeRequest {
-        key: zero.clone(),
-        range_end: zero,
-        revision: revision as i64,
-        ..RangeRequest::default()
-    };
+    let request = RangeRequest { revision: revision as i64, ..get_all() };
     Ok(store.range(&request)?.kvs.into_iter().map(|kv| (kv.key.clone(), kv)).collect())
 }

@@ -1,6 +1,7 @@
 //! Backups of running members, clusters restored from them, and checks of stopped members.
 
-use super::members::{Directory, Members, options};
+use super::members::Members;
+use crate::fixtures::{delete, get_all, options, put};
 use futures_util::StreamExt;
 use pintle_raftstore::backup::{
     self, BackupError, CheckReport, ExpectedStart, FileCondition, RestoreOptions, Restored,
@@ -12,24 +13,17 @@ use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::{Error, KeyRange, Storage, WatchRequest, WatchUpdate};
 use pintle_wire::etcdserverpb::maintenance_client::MaintenanceClient;
 use pintle_wire::etcdserverpb::{
-    CompactionRequest, DeleteRangeRequest, PutRequest, RangeRequest, RangeResponse, SnapshotRequest,
+    CompactionRequest, PutRequest, RangeRequest, RangeResponse, SnapshotRequest,
 };
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use tempfile::TempDir;
 
 const BUMP: u64 = 1_000_000;
 
-pub(crate) fn put(key: &str, value: impl Into<Vec<u8>>) -> PutRequest {
-    PutRequest { key: key.to_owned().into(), value: value.into().into(), ..PutRequest::default() }
-}
-
-fn all() -> RangeRequest {
-    RangeRequest { key: vec![0].into(), range_end: vec![0].into(), ..RangeRequest::default() }
-}
-
 async fn everything(node: &Node) -> RangeResponse {
-    node.range(&all()).await.unwrap()
+    node.range(&get_all()).await.unwrap()
 }
 
 /// Writes keys with several versions, a deletion, large and empty values, a lease and a compaction.
@@ -41,8 +35,7 @@ async fn fill(node: &Node) {
     node.put(put("large", vec![7; 200 << 10])).await.unwrap();
     node.put(put("empty", "")).await.unwrap();
     node.put(PutRequest { lease, ..put("leased", "here") }).await.unwrap();
-    let delete = DeleteRangeRequest { key: "key-03".into(), ..DeleteRangeRequest::default() };
-    node.delete_range(delete).await.unwrap();
+    node.delete_range(delete("key-03")).await.unwrap();
     node.compact(CompactionRequest { revision: 20, physical: true }).await.unwrap();
 }
 
@@ -50,7 +43,8 @@ async fn fill(node: &Node) {
 pub(crate) async fn backup_of(url: &str) -> Vec<u8> {
     let address = Endpoint::parse(url).unwrap();
     let (transport, driver) = dial(&address, None).await.unwrap();
-    let taken = async {
+
+    let download = async {
         let mut client = MaintenanceClient::with_origin(transport, address.origin.clone());
         let mut stream = client.snapshot(SnapshotRequest {}).await.unwrap().into_inner();
         let mut bytes = Vec::new();
@@ -59,66 +53,73 @@ pub(crate) async fn backup_of(url: &str) -> Vec<u8> {
         }
         bytes
     };
+
     tokio::select! {
-        bytes = taken => bytes,
+        bytes = download => bytes,
         ended = driver => panic!("{ended:?}"),
     }
 }
 
 /// Returns restore options for the member at `index`, with the name and URLs used by these tests.
-pub(crate) fn order(backup: &Path, directory: PathBuf, index: usize, peer_urls: &[String]) -> RestoreOptions {
-    let members = options(Path::new(""), index, peer_urls).members;
-    let backup = backup.to_owned();
-    let name = index.to_string();
-    let token = Some("test".to_owned());
+pub(crate) fn restore_options(
+    backup: &Path,
+    directory: PathBuf,
+    index: usize,
+    peer_urls: &[String],
+) -> RestoreOptions {
+    let member = options(&directory, index, peer_urls);
     RestoreOptions {
-        backup,
+        backup: backup.to_owned(),
         directory,
-        name,
-        members,
-        token,
+        name: member.name,
+        members: member.members,
+        token: Some(member.token),
         bump: BUMP,
         mark_compacted: true,
         discard_auth: false,
     }
 }
 
-pub(crate) fn restore(order: &RestoreOptions) -> Result<Restored, BackupError> {
-    backup::restore(order, &mut |_, _, _| {})
+pub(crate) fn restore(options: &RestoreOptions) -> Result<Restored, BackupError> {
+    backup::restore(options, &mut |_, _, _| {})
 }
 
 fn check(directory: &Path, scratch: &Path) -> CheckReport {
     backup::check(directory, scratch, &mut |_, _, _| {}).unwrap()
 }
 
-/// Writes data to a node and returns a backup of it with all keys.
-async fn backed_up(directory: &Directory) -> (PathBuf, RangeResponse) {
+/// Writes data to a node. Returns a temporary directory, the node's backup in it, and all keys.
+async fn backed_up() -> (TempDir, PathBuf, RangeResponse) {
     let members = Members::start(1).await;
     fill(members.node(0)).await;
     let before = everything(members.node(0)).await;
-    let file = directory.0.join("backup");
+
+    let directory = TempDir::new().unwrap();
+    let file = directory.path().join("backup");
     fs::write(&file, backup_of(&members.client_urls()[0]).await).unwrap();
-    (file, before)
+    (directory, file, before)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_restored_members_have_the_same_state_and_no_history() {
-    let directory = Directory::new();
-    let (file, before) = backed_up(&directory).await;
+    let (_directory, file, before) = backed_up().await;
     let revision = before.header.unwrap().revision.cast_unsigned();
+
     let mut restored = Vec::new();
     let mut members = Members::start_on(3, |urls, directories| {
         for index in 0..3 {
-            let order = order(&file, directories.join(index.to_string()), index, urls);
-            restored.push(restore(&order).unwrap());
+            let options = restore_options(&file, directories.join(index.to_string()), index, urls);
+            restored.push(restore(&options).unwrap());
         }
     })
     .await;
+
     let raised = revision + BUMP;
-    for (index, made) in restored.iter().enumerate() {
-        assert_eq!((made.revision, made.compacted, made.backed_up), (raised, raised, revision));
-        assert_eq!(&made.identity, members.node(index).identity());
-        assert_eq!(made.records, before.kvs.len() as u64);
+    for (index, result) in restored.iter().enumerate() {
+        assert_eq!((result.revision, result.compacted, result.backed_up), (raised, raised, revision));
+        assert_eq!(&result.identity, members.node(index).identity());
+        assert_eq!(result.records, before.kvs.len() as u64);
+
         let node = members.node(index);
         node.linearize().await.unwrap();
         assert_eq!((node.revision(), node.compacted()), (raised, raised));
@@ -126,14 +127,16 @@ async fn three_restored_members_have_the_same_state_and_no_history() {
         assert_eq!(after.kvs, before.kvs, "values, versions, leases and revisions of keys are kept");
         assert_eq!(node.hash_kv(0).unwrap(), members.node(0).hash_kv(0).unwrap());
         assert_eq!(node.store().lease_ttl(77), Some(3600));
+
         for old in [1, 20, revision, raised - 1] {
-            let range = RangeRequest { revision: old.cast_signed(), ..all() };
+            let range = RangeRequest { revision: old.cast_signed(), ..get_all() };
             let error = node.range(&range).await.unwrap_err();
             assert_eq!(error.to_string(), "etcdserver: mvcc: required revision has been compacted");
         }
-        let now = RangeRequest { revision: raised.cast_signed(), ..all() };
+        let now = RangeRequest { revision: raised.cast_signed(), ..get_all() };
         assert_eq!(node.range(&now).await.unwrap().kvs, before.kvs);
     }
+
     let written = members.node(0).put(put("after", "restore")).await.unwrap();
     assert_eq!(written.header.unwrap().revision.cast_unsigned(), raised + 1);
 
@@ -149,26 +152,27 @@ async fn three_restored_members_have_the_same_state_and_no_history() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_restored_with_different_options_reject_each_other() {
-    let directory = Directory::new();
-    let (file, _) = backed_up(&directory).await;
+    let (directory, file, _) = backed_up().await;
     let urls = ["http://127.0.0.1:1".to_owned(), "http://127.0.0.1:2".to_owned()];
-    let order = |index: usize, name: &str| order(&file, directory.0.join(name), index, &urls);
-    let cluster = |order: &RestoreOptions| restore(order).unwrap().identity.cluster;
-    let first = cluster(&order(0, "first"));
-    assert_eq!(cluster(&order(1, "same")), first);
-    assert_ne!(cluster(&RestoreOptions { bump: BUMP + 1, ..order(1, "bump") }), first);
-    assert_ne!(cluster(&RestoreOptions { bump: 0, mark_compacted: false, ..order(1, "mark") }), first);
+    let options =
+        |index: usize, name: &str| restore_options(&file, directory.path().join(name), index, &urls);
+    let cluster = |options: &RestoreOptions| restore(options).unwrap().identity.cluster;
+
+    let first = cluster(&options(0, "first"));
+    assert_eq!(cluster(&options(1, "same")), first);
+    assert_ne!(cluster(&RestoreOptions { bump: BUMP + 1, ..options(1, "bump") }), first);
+    assert_ne!(cluster(&RestoreOptions { bump: 0, mark_compacted: false, ..options(1, "mark") }), first);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn old_watches_are_compacted_and_new_ones_continue() {
-    let directory = Directory::new();
-    let (file, before) = backed_up(&directory).await;
+    let (_directory, file, before) = backed_up().await;
     let revision = before.header.unwrap().revision.cast_unsigned();
     let members = Members::start_on(1, |urls, directories| {
-        restore(&order(&file, directories.join("0"), 0, urls)).unwrap();
+        restore(&restore_options(&file, directories.join("0"), 0, urls)).unwrap();
     })
     .await;
+
     let storage = Etcd::new(Options::new(members.client_urls())).unwrap();
     let raised = revision + BUMP;
     for old in [revision, revision + 1, raised - 1] {
@@ -179,6 +183,7 @@ async fn old_watches_are_compacted_and_new_ones_continue() {
             other => panic!("from {old}: {other:?}"),
         }
     }
+
     let request = WatchRequest::new(KeyRange::all()).from(pintle_storage::Revision::new(raised + 1));
     let mut watch = storage.watch(request).await.unwrap();
     members.node(0).put(put("new", "one")).await.unwrap();
@@ -196,42 +201,43 @@ async fn old_watches_are_compacted_and_new_ones_continue() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn history_is_kept_without_a_revision_bump() {
-    let directory = Directory::new();
-    let (file, before) = backed_up(&directory).await;
+    let (_directory, file, before) = backed_up().await;
     let members = Members::start_on(1, |urls, directories| {
-        let order = order(&file, directories.join("0"), 0, urls);
-        restore(&RestoreOptions { bump: 0, mark_compacted: false, ..order }).unwrap();
+        let options = restore_options(&file, directories.join("0"), 0, urls);
+        restore(&RestoreOptions { bump: 0, mark_compacted: false, ..options }).unwrap();
     })
     .await;
+
     let node = members.node(0);
     let after = everything(node).await;
     assert_eq!((after.kvs, node.compacted()), (before.kvs, 20));
     assert_eq!(after.header.unwrap().revision, before.header.unwrap().revision);
-    assert!(node.range(&RangeRequest { revision: 30, ..all() }).await.is_ok());
+    assert!(node.range(&RangeRequest { revision: 30, ..get_all() }).await.is_ok());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_damaged_backup_is_rejected_and_leaves_no_files() {
-    let directory = Directory::new();
-    let (file, _) = backed_up(&directory).await;
+    let (directory, file, _) = backed_up().await;
     let good = fs::read(&file).unwrap();
-    let bad = directory.0.join("bad");
-    let target = directory.0.join("member");
+    let bad = directory.path().join("bad");
+    let target = directory.path().join("member");
     let urls = ["http://127.0.0.1:1".to_owned()];
-    let order = order(&bad, target.clone(), 0, &urls);
+    let options = restore_options(&bad, target.clone(), 0, &urls);
+
     let step = good.len() / 41;
     for at in (0..good.len()).step_by(step).chain(good.len() - 34..good.len()) {
         let mut flipped = good.clone();
         flipped[at] ^= 0x10;
         fs::write(&bad, &flipped).unwrap();
-        restore(&order).unwrap_err();
+        restore(&options).unwrap_err();
         assert!(backup::status(&bad, &mut |_, _, _| {}).is_err(), "byte {at}");
         assert!(!target.exists());
     }
+
     for length in (0..good.len()).step_by(step).chain(good.len() - 34..good.len()) {
         fs::write(&bad, &good[..length]).unwrap();
         // A file truncated after the snapshot is a valid snapshot file without a hash.
-        if restore(&order).is_ok() {
+        if restore(&options).is_ok() {
             assert!(!backup::status(&bad, &mut |_, _, _| {}).unwrap().hashed, "{length} of {}", good.len());
             fs::remove_dir_all(&target).unwrap();
         }
@@ -241,37 +247,39 @@ async fn a_damaged_backup_is_rejected_and_leaves_no_files() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn options_that_would_confuse_two_clusters_are_rejected() {
-    let directory = Directory::new();
+    let directory = TempDir::new().unwrap();
     let members = Members::start(1).await;
     fill(members.node(0)).await;
-    let file = directory.0.join("backup");
+    let file = directory.path().join("backup");
     fs::write(&file, backup_of(&members.client_urls()[0]).await).unwrap();
+
     let status = backup::status(&file, &mut |_, _, _| {}).unwrap();
     let urls = status.members.values().next().unwrap().peer_urls.clone();
-    let order = order(&file, directory.0.join("member"), 0, &urls);
-    assert!(matches!(restore(&order), Err(BackupError::SameIds { .. })), "old URLs and the old token");
-    let unmarked = RestoreOptions { mark_compacted: false, token: None, ..order.clone() };
+    let options = restore_options(&file, directory.path().join("member"), 0, &urls);
+    assert!(matches!(restore(&options), Err(BackupError::SameIds { .. })), "old URLs and the old token");
+    let unmarked = RestoreOptions { mark_compacted: false, token: None, ..options.clone() };
     assert!(matches!(restore(&unmarked), Err(BackupError::BumpWithoutMark)));
-    let huge = RestoreOptions { bump: u64::MAX, token: None, ..order.clone() };
+    let huge = RestoreOptions { bump: u64::MAX, token: None, ..options.clone() };
     assert!(matches!(restore(&huge), Err(BackupError::RevisionTooHigh { .. })));
-    let nobody = RestoreOptions { name: "nobody".to_owned(), token: None, ..order.clone() };
+    let nobody = RestoreOptions { name: "nobody".to_owned(), token: None, ..options.clone() };
     assert!(matches!(restore(&nobody), Err(BackupError::NotAMember(_))));
-    let fresh = RestoreOptions { token: None, ..order };
-    let made = restore(&fresh).unwrap();
-    assert!(made.identity.token.starts_with("restored-"));
-    assert_ne!(made.identity.cluster, members.node(0).identity().cluster);
+
+    let fresh = RestoreOptions { token: None, ..options };
+    let restored = restore(&fresh).unwrap();
+    assert!(restored.identity.token.starts_with("restored-"));
+    assert_ne!(restored.identity.cluster, members.node(0).identity().cluster);
     assert!(matches!(restore(&fresh), Err(BackupError::NotEmpty(_))), "the directory is not empty");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn status_describes_the_content() {
-    let directory = Directory::new();
-    let (file, before) = backed_up(&directory).await;
+    let (_directory, file, before) = backed_up().await;
     let status = backup::status(&file, &mut |_, _, _| {}).unwrap();
     assert_eq!(status.revision, before.header.unwrap().revision.cast_unsigned());
     assert_eq!((status.keys, status.compacted, status.leases), (before.kvs.len() as u64, 20, 1));
     assert!(status.records > status.keys && status.hashed && status.size % 512 == 32);
     assert_eq!(status.members.len(), 1);
+
     fs::write(&file, [7; 4096]).unwrap();
     let error = backup::status(&file, &mut |_, _, _| {}).unwrap_err();
     assert!(matches!(error, BackupError::NotABackup(_)), "{error}");
@@ -279,17 +287,8 @@ async fn status_describes_the_content() {
 
 /// Returns all files below a directory with their content.
 fn contents(directory: &Path) -> Vec<(PathBuf, Vec<u8>)> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(directory).unwrap() {
-        let path = entry.unwrap().path();
-        if path.is_dir() {
-            found.extend(contents(&path));
-        } else {
-            found.push((path.clone(), fs::read(&path).unwrap()));
-        }
-    }
-    found.sort();
-    found
+    let with_content = |path: PathBuf| (path.clone(), fs::read(path).unwrap());
+    crate::files_below(directory).into_iter().map(with_content).collect()
 }
 
 /// Returns the largest file below a directory.
@@ -316,29 +315,34 @@ fn damaged(report: &CheckReport, prefix: &str) -> bool {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_check_detects_a_flipped_byte_in_each_kind_of_file_and_changes_nothing() {
-    let scratch = Directory::new();
+    let temporary = TempDir::new().unwrap();
+    let scratch = temporary.path();
     let mut members = Members::start(1).await;
     fill(members.node(0)).await;
-    let in_use = backup::check(&members.path(0), &scratch.0, &mut |_, _, _| {});
+
+    let in_use = backup::check(&members.path(0), scratch, &mut |_, _, _| {});
     assert!(in_use.unwrap_err().to_string().contains("in use"));
+
     let store = Arc::clone(members.node(0).store());
     tokio::task::spawn_blocking(move || store.snapshot().unwrap()).await.unwrap();
     members.stop(0).await;
+
     let path = members.path(0);
     let before = contents(&path);
-    let report = check(&path, &scratch.0);
+    let report = check(&path, scratch);
     assert!(report.is_good(), "{report:#?}");
     assert_eq!(report.files.len(), 4, "{report:#?}");
     assert!(contents(&path) == before, "nothing is changed");
-    assert_eq!(fs::read_dir(&scratch.0).unwrap().count(), 0);
+    assert_eq!(fs::read_dir(scratch).unwrap().count(), 0);
 
     for kind in ["log", "snapshots", "state", "member.json"] {
         let target = path.join(kind);
         let file = if target.is_dir() { largest(&target) } else { target };
         let good = fs::read(&file).unwrap();
+
         flip(&file);
         let before = contents(&path);
-        let report = check(&path, &scratch.0);
+        let report = check(&path, scratch);
         assert!(damaged(&report, kind), "{kind}: {report:#?}");
         assert!(!report.is_good());
         assert!(contents(&path) == before, "nothing is changed");
@@ -348,6 +352,7 @@ async fn a_check_detects_a_flipped_byte_in_each_kind_of_file_and_changes_nothing
             let ExpectedStart::Starts(how) = &report.expected_start else { panic!("{report:#?}") };
             assert!(how.contains("built from snapshots/"), "{how}");
         }
+
         fs::write(&file, good).unwrap();
     }
 
@@ -357,24 +362,25 @@ async fn a_check_detects_a_flipped_byte_in_each_kind_of_file_and_changes_nothing
     members.leader().await;
     assert_eq!(everything(members.node(0)).await.kvs.len(), 22);
     members.stop(0).await;
-    assert!(check(&path, &scratch.0).is_good());
+    assert!(check(&path, scratch).is_good());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_does_not_start_with_an_incomplete_restore() {
-    let directory = Directory::new();
-    let (file, _) = backed_up(&directory).await;
+    let (directory, file, _) = backed_up().await;
+    let member = directory.path().join("member");
     let urls = ["http://127.0.0.1:1".to_owned()];
-    let order = order(&file, directory.0.join("member"), 0, &urls);
-    restore(&order).unwrap();
-    assert!(check(&order.directory, &directory.0).is_good());
-    fs::remove_dir_all(order.directory.join("snapshots")).unwrap();
-    let report = check(&order.directory, &directory.0);
+    restore(&restore_options(&file, member.clone(), 0, &urls)).unwrap();
+    assert!(check(&member, directory.path()).is_good());
+
+    fs::remove_dir_all(member.join("snapshots")).unwrap();
+    let report = check(&member, directory.path());
     assert!(
         matches!(&report.expected_start, ExpectedStart::NeedsSnapshot(why) if why.contains("up to entry 1")),
         "{report:?}"
     );
+
     let remote = GrpcTransport::new(PeerTls::default()).unwrap();
-    let started = Node::start(options(&order.directory, 0, &urls), &remote).await;
+    let started = Node::start(options(&member, 0, &urls), &remote).await;
     assert!(started.unwrap_err().to_string().contains("up to entry 1,"));
 }

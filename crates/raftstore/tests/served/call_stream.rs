@@ -1,6 +1,7 @@
 //! The stream that carries many calls: the same results as unary calls, and a last message that can be trusted.
 
-use super::members::{Members, socket, taken};
+use super::members::{Members, socket, wait_listening};
+use crate::fixtures::{self, get, get_all};
 use futures_util::{Stream, StreamExt, stream};
 use pintle_flowcontrol::memory::MemoryBudget;
 use pintle_raftstore::etcd_api;
@@ -8,7 +9,7 @@ use pintle_raftstore::serve::serve;
 use pintle_storage::dial::{Endpoint, Transport, dial};
 use pintle_testkit::eventually;
 use pintle_wire::etcdserverpb::kv_client::KvClient;
-use pintle_wire::etcdserverpb::{PutRequest, RangeRequest, RequestOp, TxnRequest, request_op};
+use pintle_wire::etcdserverpb::{PutRequest, RangeRequest, request_op};
 use pintle_wire::pintle::batch::batch_client::BatchClient;
 use pintle_wire::pintle::batch::call_request::Request;
 use pintle_wire::pintle::batch::call_response::Response;
@@ -72,15 +73,11 @@ async fn next(responses: &mut Streaming<CallResponse>) -> (u64, Response) {
 }
 
 fn txn(request: request_op::Request) -> Request {
-    Request::Txn(TxnRequest { success: vec![RequestOp { request: Some(request) }], ..TxnRequest::default() })
+    Request::Txn(fixtures::txn([request]))
 }
 
 fn put(key: String, lease: i64) -> Request {
     txn(request_op::Request::RequestPut(PutRequest { key: key.into(), lease, ..PutRequest::default() }))
-}
-
-fn get(key: &'static str, revision: i64) -> RangeRequest {
-    RangeRequest { key: key.into(), revision, ..RangeRequest::default() }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -91,11 +88,11 @@ async fn calls_have_the_results_of_unary_calls() {
 
     // None of them changes anything.
     let requests = [
-        Request::Range(get("k", 0)),
-        Request::Range(get("k", 99)),
-        Request::Range(get("", 0)),
-        Request::Range(RangeRequest { serializable: true, ..get("k", 0) }),
-        txn(request_op::Request::RequestRange(get("k", 0))),
+        Request::Range(get("k")),
+        Request::Range(RangeRequest { revision: 99, ..get("k") }),
+        Request::Range(get("")),
+        Request::Range(RangeRequest { serializable: true, ..get("k") }),
+        txn(request_op::Request::RequestRange(get("k"))),
         put(String::new(), 0),
         put("k".to_owned(), 7),
     ];
@@ -130,8 +127,7 @@ async fn responses_that_wait_for_the_client_count_against_the_memory_budget() {
     const CALLS: usize = 256;
 
     let members = Members::start_single().await;
-    let large = PutRequest { key: "k".into(), value: vec![0; VALUE_BYTES].into(), ..PutRequest::default() };
-    members.node(0).put(large).await.unwrap();
+    members.node(0).put(fixtures::put("k", vec![0; VALUE_BYTES])).await.unwrap();
 
     let budget = Arc::new(MemoryBudget::default());
     let listener = socket("http").await.with_memory_budget(Arc::clone(&budget));
@@ -140,10 +136,10 @@ async fn responses_that_wait_for_the_client_count_against_the_memory_budget() {
     let routes = etcd_api::routes(members.node(0).clone(), options);
     let mut serving = JoinSet::new();
     serving.spawn(serve(listener, None, routes, CancellationToken::new()));
-    taken(&url).await;
+    wait_listening(&url).await;
 
     let mut connection = Connection::open_at(&url).await;
-    let read = txn(request_op::Request::RequestRange(get("k", 0)));
+    let read = txn(request_op::Request::RequestRange(get("k")));
     let calls = (0..).map(move |id| CallRequest { id, request: Some(read.clone()) }).take(CALLS);
     let _unread = connection.stream(stream::iter(calls)).await;
 
@@ -165,15 +161,16 @@ async fn a_member_that_stops_responds_to_every_call_that_it_has_started() {
         members.node(0).end_streams();
         match response {
             Response::Closed(_) => break,
-            Response::Txn(_) => acknowledged.insert(id.to_string()),
+            Response::Txn(_) => {
+                acknowledged.insert(id.to_string());
+            }
             // A slow machine may let a write time out.
-            _ => false,
-        };
+            _ => {}
+        }
         assert!(responded.insert(id.to_string()));
     }
 
-    let all = RangeRequest { range_end: "\0".into(), ..get("\0", 0) };
-    let stored = members.node(0).range(&all).await.unwrap().kvs;
+    let stored = members.node(0).range(&get_all()).await.unwrap().kvs;
     let stored: BTreeSet<String> =
         stored.iter().map(|kv| String::from_utf8_lossy(&kv.key).into_owned()).collect();
     assert!(acknowledged.is_subset(&stored) && stored.is_subset(&responded));

@@ -36,6 +36,7 @@ async fn many_cancelled_requests_leave_the_connection_open() {
     for url in [&members.client_urls()[0], &members.peer_urls()[0]] {
         let mut connection = TcpStream::connect(url.trim_start_matches("http://")).await.unwrap();
         connection.write_all(&requests).await.unwrap();
+
         loop {
             let mut head = [0; 9];
             connection.read_exact(&mut head).await.unwrap();

@@ -1,18 +1,10 @@
 //! Clusters of several nodes.
 
 use super::members::Members;
+use crate::fixtures::{count_keys, get, get_all, put};
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::{KeyRange, Op, RangeRequest, Storage, Txn};
-use pintle_wire::etcdserverpb::{PutRequest, RangeRequest as WireRange};
-
-fn put(key: &str, value: &str) -> Txn {
-    let op = Op::Put { key: key.to_owned().into(), value: value.to_owned().into(), lease: None };
-    Txn { compares: Vec::new(), success: vec![op], failure: Vec::new() }
-}
-
-fn wire_put(key: &str) -> PutRequest {
-    PutRequest { key: key.to_owned().into(), value: "v".into(), ..PutRequest::default() }
-}
+use pintle_wire::etcdserverpb as wire;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn any_member_accepts_writes_and_all_others_read_them_immediately() {
@@ -21,9 +13,8 @@ async fn any_member_accepts_writes_and_all_others_read_them_immediately() {
         let writer = round % 3;
         let reader = (round + 1) % 3;
         let key = format!("key-{round}");
-        let written = members.node(writer).put(wire_put(&key)).await.unwrap();
-        let range = WireRange { key: key.into(), ..WireRange::default() };
-        let read = members.node(reader).range(&range).await.unwrap();
+        let written = members.node(writer).put(put(&key, "v")).await.unwrap();
+        let read = members.node(reader).range(&get(&key)).await.unwrap();
         assert_eq!(read.kvs.len(), 1, "round {round}");
         assert!(read.header.unwrap().revision >= written.header.unwrap().revision);
     }
@@ -34,20 +25,21 @@ async fn writes_continue_while_any_one_member_is_down() {
     let mut members = Members::start(3).await;
     let storage = Etcd::new(Options::new(members.client_urls())).unwrap();
     let mut expected = Vec::new();
+
     for round in 0..3 {
         let leaving = if round == 0 { members.leader().await } else { round };
         members.stop(leaving).await;
         members.leader().await;
+
         for number in 0..10 {
             let key = format!("{round}-{number}");
-            storage.txn(put(&key, "value")).await.unwrap();
+            storage.txn(Txn::new().then(Op::put(key.clone(), "value"))).await.unwrap();
             expected.push(key);
         }
+
         members.restart(leaving).await;
         members.leader().await;
-        let node = members.node(leaving);
-        let all = WireRange { key: vec![0].into(), range_end: vec![0].into(), ..WireRange::default() };
-        let found = node.range(&all).await.unwrap();
+        let found = members.node(leaving).range(&get_all()).await.unwrap();
         let keys: Vec<_> = found.kvs.iter().map(|kv| String::from_utf8(kv.key.to_vec()).unwrap()).collect();
         expected.sort();
         assert_eq!(keys, expected, "round {round}");
@@ -59,24 +51,23 @@ async fn leadership_can_be_transferred() {
     let members = Members::start(3).await;
     let leader = members.leader().await;
     let next = (leader + 1) % 3;
-    let id = members.node(next).identity().member;
     // A member refuses the leadership while it lacks entries.
-    members.node(leader).put(wire_put("before")).await.unwrap();
+    members.node(leader).put(put("before", "v")).await.unwrap();
     members.node(next).linearize().await.unwrap();
 
-    members.node((leader + 2) % 3).move_leader(id).await.unwrap();
+    members.node((leader + 2) % 3).move_leader(members.id(next)).await.unwrap();
     assert_eq!(members.leader().await, next);
-    members.node(leader).put(wire_put("after")).await.unwrap();
+    members.node(leader).put(put("after", "v")).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_return_the_same_hash_for_a_revision() {
     let members = Members::start(3).await;
     for number in 0..50 {
-        members.node(number % 3).put(wire_put(&format!("key-{}", number % 7))).await.unwrap();
+        members.node(number % 3).put(put(&format!("key-{}", number % 7), "v")).await.unwrap();
     }
-    let compaction = pintle_wire::etcdserverpb::CompactionRequest { revision: 30, physical: true };
-    members.node(0).compact(compaction).await.unwrap();
+    members.node(0).compact(wire::CompactionRequest { revision: 30, physical: true }).await.unwrap();
+
     let mut hashes = Vec::new();
     for index in 0..3 {
         members.node(index).linearize().await.unwrap();
@@ -89,19 +80,21 @@ async fn members_return_the_same_hash_for_a_revision() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn without_a_quorum_only_serializable_reads_succeed() {
     let mut members = Members::start(3).await;
-    members.node(0).put(wire_put("before")).await.unwrap();
+    members.node(0).put(put("before", "v")).await.unwrap();
     let leader = members.leader().await;
-    let stays = (leader + 1) % 3;
-    members.node(stays).linearize().await.unwrap();
-    for index in (0..3).filter(|index| *index != stays) {
+    let survivor = (leader + 1) % 3;
+    members.node(survivor).linearize().await.unwrap();
+
+    for index in (0..3).filter(|index| *index != survivor) {
         members.stop(index).await;
     }
-    let range = |serializable| WireRange { key: "before".into(), serializable, ..WireRange::default() };
-    let node = members.node(stays);
-    assert_eq!(node.range(&range(true)).await.unwrap().kvs.len(), 1);
-    let linearizable = range(false);
-    let (read, written) = tokio::join!(node.range(&linearizable), node.put(wire_put("after")));
+
+    let node = members.node(survivor);
+    assert_eq!(count_keys(node, wire::RangeRequest { serializable: true, ..get("before") }).await, 1);
+    let linearizable = get("before");
+    let (read, written) = tokio::join!(node.range(&linearizable), node.put(put("after", "v")));
     assert!(read.is_err() && written.is_err(), "{read:?} {written:?}");
+
     members.restart(leader).await;
     members.leader().await;
     let storage = Etcd::new(Options::new(members.client_urls())).unwrap();

@@ -1,8 +1,8 @@
 //! Members that come back without their data directory, or with an older copy of it.
 
-use super::backups::put;
-use super::members::{self, Members, options};
+use super::members::{self, Members};
 use crate::copy_directory;
+use crate::fixtures::{TIMEOUT, failure, options, put};
 use pintle_raftstore::node::{Node, NodeError, Options, StartError};
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_raftstore::serve::Listener;
@@ -10,33 +10,21 @@ use pintle_testkit::eventually;
 use pintle_wire::pintle::peer::VoteRequest;
 use std::fs;
 use std::time::Duration;
-use tokio::time::timeout;
-
-const FAILURE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Sets the flags with which member 0 has founded its cluster.
 fn as_founder(options: &mut Options) {
     options.members.retain(|name, _| name == "0");
 }
 
-async fn announce(members: &Members, index: usize) {
-    let urls = vec!["http://client".to_owned()];
-    eventually!(
-        members.node(index).announce(&index.to_string(), urls.clone()).await.is_ok(),
-        "the member has announced itself"
-    )
-    .await;
-}
-
 /// Starts one member, and adds others until there are `count` voters.
 async fn grown(count: usize) -> Members {
     let mut members = Members::start(1).await;
-    announce(&members, 0).await;
+    members.announce_until_done(0).await;
     for _ in 1..count {
         let socket = members::socket("http").await;
         add_member(&members, &socket, false).await;
         let index = members.join(socket).await;
-        announce(&members, index).await;
+        members.announce_until_done(index).await;
         let all_vote =
             async || members.node(0).members(true).await.unwrap().iter().all(|member| !member.is_learner);
         eventually!(all_vote().await, "the new member votes").await;
@@ -54,15 +42,6 @@ async fn add_member(members: &Members, socket: &Listener, is_learner: bool) {
     eventually!(is_added().await, "the member is added").await;
 }
 
-async fn wipe(members: &mut Members, index: usize) {
-    members.stop(index).await;
-    fs::remove_dir_all(members.path(index)).unwrap();
-}
-
-async fn failure(members: &Members, index: usize) -> String {
-    timeout(FAILURE_TIMEOUT, members.node(index).failure()).await.expect("the member stops")
-}
-
 async fn start_error(members: &Members, index: usize, change: impl FnOnce(&mut Options)) -> StartError {
     let mut options = options(&members.path(index), index, members.peer_urls());
     change(&mut options);
@@ -72,22 +51,20 @@ async fn start_error(members: &Members, index: usize, change: impl FnOnce(&mut O
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_wiped_founder_does_not_found_a_second_cluster() {
     let mut members = grown(3).await;
-    wipe(&mut members, 0).await;
+    members.wipe(0).await;
     members.leader().await;
 
     let with_long_delay = |options: &mut Options| {
         as_founder(options);
-        options.timeouts.election = FAILURE_TIMEOUT;
+        options.timeouts.election = TIMEOUT;
     };
     members.restart_with(0, with_long_delay).await;
-    assert!(failure(&members, 0).await.contains("has been in this cluster before"));
+    assert!(failure(members.node(0)).await.contains("has been in this cluster before"));
     assert_eq!(members.node(0).leadership().leader, None);
     assert_eq!(members.node(0).progress().last, 0);
 
     // It remembers that when nobody contacts it.
-    for index in 0..3 {
-        members.stop(index).await;
-    }
+    members.stop_all().await;
     assert!(matches!(start_error(&members, 0, as_founder).await, StartError::LostDataDir { .. }));
 }
 
@@ -99,7 +76,8 @@ async fn a_wiped_founder_is_contacted_before_any_election() {
     let socket = members::socket("http").await;
     members.node(0).add_member(vec![socket.url.clone()], true).await.unwrap();
     let learner = members.join(socket).await;
-    announce(&members, learner).await;
+    members.announce_until_done(learner).await;
+
     members.stop(learner).await;
     let with_long_timeout = |options: &mut Options| {
         options.existing = true;
@@ -108,14 +86,14 @@ async fn a_wiped_founder_is_contacted_before_any_election() {
     members.restart_with(learner, with_long_timeout).await;
     members.node(learner).linearize().await.unwrap();
 
-    wipe(&mut members, 0).await;
+    members.wipe(0).await;
     let with_same_timeout = |options: &mut Options| {
         as_founder(options);
         options.timeouts.election = ELECTION;
     };
     members.restart_with(0, with_same_timeout).await;
 
-    assert!(failure(&members, 0).await.contains("has been in this cluster before"));
+    assert!(failure(members.node(0)).await.contains("has been in this cluster before"));
     assert_eq!(members.node(0).progress().last, 0);
 }
 
@@ -123,13 +101,13 @@ async fn a_wiped_founder_is_contacted_before_any_election() {
 async fn a_second_cluster_stops_when_the_first_one_contacts_it() {
     let mut members = grown(2).await;
     members.stop(1).await;
-    wipe(&mut members, 0).await;
+    members.wipe(0).await;
     members.restart_with(0, as_founder).await;
     members.node(0).put(put("key", "new")).await.unwrap();
     let revision = members.node(0).revision();
 
     members.restart(1).await;
-    assert!(failure(&members, 0).await.contains("has founded a cluster of its own"));
+    assert!(failure(members.node(0)).await.contains("has founded a cluster of its own"));
 
     // An operator can decide for its data.
     members.stop(1).await;
@@ -155,10 +133,8 @@ async fn a_founder_of_an_earlier_release_starts_with_the_flags_of_its_grown_clus
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_unproven_member_does_not_vote_when_its_flags_say_that_it_was_added() {
     let mut members = Members::start(3).await;
-    for index in 0..3 {
-        members.stop(index).await;
-    }
-    wipe(&mut members, 0).await;
+    members.stop_all().await;
+    members.wipe(0).await;
     members.restart(0).await;
     members.stop(0).await;
 
@@ -175,8 +151,9 @@ async fn a_wiped_member_does_not_take_its_old_id_from_a_member_that_is_behind() 
     members.node(2).linearize().await.unwrap();
     members.stop(2).await;
     let added = members.join(socket).await;
-    announce(&members, added).await;
-    wipe(&mut members, added).await;
+    members.announce_until_done(added).await;
+
+    members.wipe(added).await;
     members.stop(1).await;
     members.stop(0).await;
 
@@ -189,7 +166,7 @@ async fn a_wiped_member_does_not_take_its_old_id_from_a_member_that_is_behind() 
 async fn a_member_with_an_older_copy_of_its_data_stops() {
     let mut members = Members::start(3).await;
     for index in 0..3 {
-        announce(&members, index).await;
+        members.announce_until_done(index).await;
     }
     let leader = members.leader().await;
     let follower = (leader + 1) % 3;
@@ -203,11 +180,11 @@ async fn a_member_with_an_older_copy_of_its_data_stops() {
     members.node(follower).linearize().await.unwrap();
     members.stop((leader + 2) % 3).await;
     members.node(leader).put(put("key", "acknowledged")).await.unwrap();
-    wipe(&mut members, follower).await;
+    members.wipe(follower).await;
     fs::rename(&copy, &path).unwrap();
 
     members.restart(follower).await;
-    assert!(failure(&members, follower).await.contains("empty or outdated"));
+    assert!(failure(members.node(follower)).await.contains("empty or outdated"));
     members.stop(follower).await;
     assert!(matches!(start_error(&members, follower, |_| {}).await, StartError::LostDataDir { .. }));
 

@@ -2,6 +2,7 @@
 
 mod recovery;
 
+use crate::fixtures::{self, count_keys, delete, get, in_process_options, operation, txn};
 use futures_util::future::join_all;
 use pintle_fakedisk::{Disk, LogWrites, PLENTY, Space};
 use pintle_raftstore::log;
@@ -10,11 +11,8 @@ use pintle_raftstore::peers::InProcessTransport;
 use pintle_storage::Error;
 use pintle_testkit::eventually;
 use pintle_wire::etcdserverpb::request_op::Request;
-use pintle_wire::etcdserverpb::{
-    CompactionRequest, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
-};
-use std::collections::BTreeMap;
-use std::path::PathBuf;
+use pintle_wire::etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest, TxnRequest};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -53,6 +51,7 @@ impl Cluster {
             let node = cluster.start_member(index, bounds).await;
             cluster.nodes.push(node);
         }
+
         for node in &cluster.nodes {
             eventually!(node.put(put("first", 1)).await.is_ok(), "a first write").await;
         }
@@ -60,20 +59,7 @@ impl Cluster {
     }
 
     async fn start_member(&self, index: usize, bounds: ResourceLimits) -> Node {
-        let count = self.disks.len();
-        let member = |index: usize| (index.to_string(), vec![format!("http://member-{index}:2380")]);
-        let options = Options {
-            directory: PathBuf::new(),
-            name: index.to_string(),
-            members: (0..count).map(member).collect::<BTreeMap<_, _>>(),
-            existing: false,
-            token: "test".to_owned(),
-            timeouts: crate::in_process_timeouts(count),
-            limits: pintle_storage::Limits::default(),
-            bounds,
-            since_epoch: || Duration::from_secs(1_000_000_000),
-        };
-
+        let options = Options { bounds, ..in_process_options(Path::new(""), index, self.disks.len()) };
         let disk = Arc::clone(&self.disks[index]);
         let node = Node::start_at(disk, options, &self.transport).await.unwrap();
         self.transport.join(node.clone());
@@ -91,9 +77,7 @@ impl Cluster {
     }
 
     pub(crate) async fn leader(&self) -> usize {
-        let leads = || self.nodes.iter().position(|node| node.leadership().is_leader);
-        eventually!(leads().is_some(), "a leader").await;
-        leads().unwrap()
+        eventually!(self.nodes.iter().position(|node| node.leadership().is_leader), "a leader").await
     }
 
     /// Waits until every member knows that exactly these members lack space.
@@ -115,11 +99,7 @@ pub(crate) fn bounds() -> ResourceLimits {
 }
 
 pub(crate) fn put(key: &str, bytes: usize) -> PutRequest {
-    PutRequest { key: key.to_owned().into(), value: vec![b'v'; bytes].into(), ..PutRequest::default() }
-}
-
-fn delete(key: &str) -> DeleteRangeRequest {
-    DeleteRangeRequest { key: key.to_owned().into(), ..DeleteRangeRequest::default() }
+    fixtures::put(key, vec![b'v'; bytes])
 }
 
 fn compaction(node: &Node) -> CompactionRequest {
@@ -137,38 +117,33 @@ async fn a_full_disk_rejects_only_writes_that_grow_the_data() {
     for key in ["a", "b", "c"] {
         node.put(put(key, 10)).await.unwrap();
     }
+
     let (short, ..) = node.lease_grant(4, 0).await.unwrap();
     let (long, ..) = node.lease_grant(3600, 0).await.unwrap();
     for (key, lease) in [("short", short), ("long", long)] {
         node.put(PutRequest { lease, ..put(key, 10) }).await.unwrap();
     }
+
     cluster.disks[0].set_free(RESERVE / 2);
     eventually!(is_no_space(node.put(put("d", 10)).await), "growth is rejected").await;
     cluster.until_known_full(&[0]).await;
-    let operation = |request| RequestOp { request: Some(request) };
+
     let nested =
         TxnRequest { failure: vec![operation(Request::RequestPut(put("d", 10)))], ..TxnRequest::default() };
-    let grows = TxnRequest {
-        success: vec![operation(Request::RequestDeleteRange(delete("a")))],
-        failure: vec![operation(Request::RequestTxn(nested))],
-        ..TxnRequest::default()
-    };
+    let frees = |key| txn([Request::RequestDeleteRange(delete(key))]);
+    let grows = TxnRequest { failure: vec![operation(Request::RequestTxn(nested))], ..frees("a") };
     assert!(is_no_space(node.txn(grows).await), "one branch has a put");
     assert!(is_no_space(node.lease_grant(60, 0).await));
+
     assert_eq!(node.delete_range(delete("a")).await.unwrap().deleted, 1);
-    let frees = TxnRequest {
-        success: vec![operation(Request::RequestDeleteRange(delete("b")))],
-        ..TxnRequest::default()
-    };
-    assert!(node.txn(frees).await.unwrap().succeeded);
+    assert!(node.txn(frees("b")).await.unwrap().succeeded);
     node.lease_revoke(long).await.unwrap();
     node.compact(compaction(node)).await.unwrap();
-    let found = async |key: &str| {
-        let range = RangeRequest { key: key.to_owned().into(), ..RangeRequest::default() };
-        node.range(&range).await.unwrap().kvs.len()
-    };
+
+    let found = async |key: &str| count_keys(node, get(key)).await;
     assert_eq!((found("long").await, found("c").await), (0, 1));
     eventually!(found("short").await == 0, "the lease expires").await;
+
     cluster.disks[0].set_free(PLENTY);
     eventually!(node.put(put("d", 10)).await.is_ok(), "growth is accepted again").await;
     cluster.until_known_full(&[]).await;
@@ -180,6 +155,7 @@ async fn deletes_continue_when_other_programs_use_all_free_space() {
     let node = &cluster.nodes[0];
     let disk = &cluster.disks[0];
     eventually!(disk.space.reserved.load(Ordering::Relaxed) > 0, "space is reserved").await;
+
     disk.set_free(disk.space.reserved.load(Ordering::Relaxed));
     cluster.until_known_full(&[0]).await;
     assert!(is_no_space(node.put(put("more", 10)).await));
@@ -236,15 +212,21 @@ async fn a_full_disk_is_freed_without_free_space() {
     eventually!(disk.files_bytes() + 3_000_000 < used, "the log after it is purged").await;
 }
 
+/// Starts a single member, and makes it write two snapshots.
+async fn with_two_snapshots() -> Cluster {
+    let cluster = Cluster::start(1, bounds(), None).await;
+    for key in ["a", "b"] {
+        cluster.nodes[0].put(put(key, 1000)).await.unwrap();
+        cluster.nodes[0].snapshot_now().await.unwrap();
+    }
+    cluster
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_older_snapshot_stays_until_a_damaged_newest_one_is_replaced() {
-    let cluster = Cluster::start(1, bounds(), None).await;
+    let cluster = with_two_snapshots().await;
     let node = &cluster.nodes[0];
     let disk = &cluster.disks[0];
-    for key in ["a", "b"] {
-        node.put(put(key, 1000)).await.unwrap();
-        node.snapshot_now().await.unwrap();
-    }
     let newest = node.store().newest_snapshot().unwrap();
     disk.snapshots.flip(&newest.name, 200);
 
@@ -257,13 +239,9 @@ async fn the_older_snapshot_stays_until_a_damaged_newest_one_is_replaced() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_log_stays_after_a_damaged_snapshot_could_not_be_replaced() {
-    let cluster = Cluster::start(1, bounds(), None).await;
+    let cluster = with_two_snapshots().await;
     let node = &cluster.nodes[0];
     let disk = &cluster.disks[0];
-    for key in ["a", "b"] {
-        node.put(put(key, 1000)).await.unwrap();
-        node.snapshot_now().await.unwrap();
-    }
     eventually!(node.progress().purged > 0, "the log is purged up to the older snapshot").await;
 
     let newest = node.store().newest_snapshot().unwrap();
@@ -301,24 +279,27 @@ async fn a_large_state_has_one_snapshot_and_keeps_entries_for_followers() {
 async fn all_members_know_which_disks_are_full_and_a_majority_decides() {
     let cluster = Cluster::start(3, bounds(), None).await;
     let leader = cluster.leader().await;
-    let one = (leader + 1) % 3;
-    let other = (leader + 2) % 3;
+    let exhausted = (leader + 1) % 3;
+    let low = (leader + 2) % 3;
+
     // It accepts no more entries; the others are a majority.
-    cluster.disks[one].set_free(0);
-    cluster.until_known_full(&[one]).await;
+    cluster.disks[exhausted].set_free(0);
+    cluster.until_known_full(&[exhausted]).await;
     for (index, node) in cluster.nodes.iter().enumerate() {
         node.put(put(&format!("by-{index}"), 10)).await.unwrap();
         assert_eq!(node.delete_range(delete(&format!("by-{index}"))).await.unwrap().deleted, 1);
     }
-    let behind = cluster.nodes[one].range(&RangeRequest { key: "x".into(), ..RangeRequest::default() }).await;
+    let behind = cluster.nodes[exhausted].range(&get("x")).await;
     assert!(is_no_space(behind), "it lacks the last writes");
+
     // This one still accepts writes that free space.
-    cluster.disks[other].set_free(RESERVE / 2);
-    cluster.until_known_full(&[one, other]).await;
+    cluster.disks[low].set_free(RESERVE / 2);
+    cluster.until_known_full(&[exhausted, low]).await;
     for node in &cluster.nodes {
         eventually!(is_no_space(node.put(put("more", 10)).await), "growth is rejected").await;
         node.delete_range(delete("first")).await.unwrap();
     }
+
     for disk in &cluster.disks {
         disk.set_free(PLENTY);
     }
@@ -332,6 +313,7 @@ async fn all_members_know_which_disks_are_full_and_a_majority_decides() {
 async fn a_leader_with_a_full_disk_transfers_leadership() {
     let cluster = Cluster::start(3, bounds(), None).await;
     let leader = cluster.leader().await;
+
     cluster.disks[leader].set_free(RESERVE / 2);
     cluster.until_known_full(&[leader]).await;
     eventually!(!cluster.nodes[leader].leadership().is_leader, "another member is the leader").await;
@@ -345,17 +327,20 @@ async fn the_quota_rejects_growth_until_data_is_deleted() {
     const QUOTA: u64 = 4 << 20;
     let cluster = Cluster::start(1, ResourceLimits { quota_bytes: QUOTA, ..bounds() }, None).await;
     let node = &cluster.nodes[0];
+
     let mut written = 0;
     while node.put(put(&format!("key-{written}"), 100_000)).await.is_ok() {
         written += 1;
         assert!(written < 1000, "the quota has no effect");
     }
     assert!(written * 100_000 > QUOTA / 2, "only {written} writes succeeded");
+
     assert!(
         is_no_space(node.put(put("small", 1)).await),
         "the alarm applies to all writes that grow the data"
     );
     cluster.until_known_full(&[0]).await;
+
     let all = DeleteRangeRequest { range_end: "l".into(), ..delete("k") };
     assert_eq!(u64::try_from(node.delete_range(all).await.unwrap().deleted).unwrap(), written);
     node.compact(compaction(node)).await.unwrap();
@@ -404,13 +389,15 @@ async fn clients_faster_than_the_disk_leave_no_backlog() {
     const SPEED: u64 = 32 << 20;
     /// Maximum bytes waiting for the disk: what it writes in slightly more than a second.
     const BACKLOG_MAX: u64 = 48 << 20;
+
     let cluster = Cluster::start(1, bounds(), Some(SPEED)).await;
     let node = &cluster.nodes[0];
     let written = &cluster.disks[0].log_writes.written;
-    let mut done = 0;
+
+    let mut acknowledged = 0;
     for round in 0..60 {
         // A busy machine may need more rounds for its first acknowledgement.
-        if round >= 4 && done > 0 {
+        if round >= 4 && acknowledged > 0 {
             break;
         }
         // Each client gives up soon and retries.
@@ -418,9 +405,11 @@ async fn clients_faster_than_the_disk_leave_no_backlog() {
             let request = put(&format!("{round}-{client}"), VALUE);
             tokio::time::timeout(Duration::from_secs(1), node.put(request))
         });
-        done += join_all(puts).await.into_iter().filter(|outcome| matches!(outcome, Ok(Ok(_)))).count();
+        acknowledged +=
+            join_all(puts).await.into_iter().filter(|outcome| matches!(outcome, Ok(Ok(_)))).count();
     }
-    assert!(done > 0, "nothing was acknowledged");
+
+    assert!(acknowledged > 0, "nothing was acknowledged");
     let before = written.load(Ordering::Relaxed);
     node.put(put("small", 1)).await.unwrap();
     let backlog = written.load(Ordering::Relaxed) - before;

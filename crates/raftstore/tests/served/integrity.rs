@@ -1,32 +1,30 @@
 //! Members with different states, because each was restored from another backup.
 
-use super::backups::{backup_of, order, put, restore};
-use super::members::{Directory, Members, Setup};
+use super::backups::{backup_of, restore, restore_options};
+use super::members::{Members, Setup};
+use crate::fixtures::{count_keys, failure, get, put};
 use pintle_raftstore::node::{Alarm, AlarmKind, Node};
 use pintle_testkit::eventually;
-use std::path::PathBuf;
+use pintle_wire::etcdserverpb::CompactionRequest;
 use std::time::Duration;
+use tempfile::TempDir;
 
-/// Returns backups of two nodes with the same revision and one different value.
-async fn two_backups(directory: &Directory) -> [PathBuf; 2] {
-    let mut files = Vec::new();
+/// Starts members from two backups with the same revision and one different value. `backups` names that of each
+/// member: "right" or "wrong".
+async fn restored(backups: &[&str], compare_interval: Option<Duration>) -> Members {
+    let directory = TempDir::new().unwrap();
     for value in ["right", "wrong"] {
         let members = Members::start(1).await;
         members.node(0).put(put("same", "in both")).await.unwrap();
         members.node(0).put(put("key", value)).await.unwrap();
-        let file = directory.0.join(value);
-        std::fs::write(&file, backup_of(&members.client_urls()[0]).await).unwrap();
-        files.push(file);
+        std::fs::write(directory.path().join(value), backup_of(&members.client_urls()[0]).await).unwrap();
     }
-    files.try_into().unwrap()
-}
 
-/// Starts members that are each restored from one of the backups.
-async fn restored(backups: &[&PathBuf], compare_interval: Option<Duration>) -> Members {
     let setup = Setup { compare_interval, ..Setup::default() };
     Members::start_as(backups.len(), setup, |urls, directories| {
-        for (index, backup) in backups.iter().enumerate() {
-            restore(&order(backup, directories.join(index.to_string()), index, urls)).unwrap();
+        for (index, name) in backups.iter().enumerate() {
+            let backup = directory.path().join(name);
+            restore(&restore_options(&backup, directories.join(index.to_string()), index, urls)).unwrap();
         }
     })
     .await
@@ -48,11 +46,10 @@ async fn write_error(node: &Node) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_that_contradicts_a_majority_stops() {
-    let directory = Directory::new();
-    let [right, wrong] = two_backups(&directory).await;
-    let mut members = restored(&[&right, &wrong, &right], None).await;
-    let why = tokio::time::timeout(Duration::from_secs(30), members.node(1).failure()).await.unwrap();
+    let mut members = restored(&["right", "wrong", "right"], None).await;
+    let why = failure(members.node(1)).await;
     assert!(why.contains("differs from that of the majority"), "{why}");
+
     members.stop(1).await;
     members.leader().await;
     members.node(0).put(put("key", "more")).await.unwrap();
@@ -61,19 +58,18 @@ async fn a_member_that_contradicts_a_majority_stops() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn without_a_majority_all_members_are_corrupt_and_writes_stop_until_the_alarms_are_disarmed() {
-    let directory = Directory::new();
-    let [right, wrong] = two_backups(&directory).await;
-    let members = restored(&[&right, &wrong], None).await;
-    let ids = [0, 1].map(|index| members.node(index).identity().member);
+    let members = restored(&["right", "wrong"], None).await;
+    let ids = [members.id(0), members.id(1)];
     let mut sorted = ids;
     sorted.sort_unstable();
     alarmed(&members, &sorted).await;
+
     assert_eq!(write_error(members.node(0)).await, "etcdserver: corrupt cluster");
     assert_eq!(write_error(members.node(1)).await, "etcdserver: corrupt cluster");
     assert!(members.node(1).lease_grant(60, 0).await.is_err());
     // As in etcd, reads are still served.
-    let range = pintle_wire::etcdserverpb::RangeRequest { key: "same".into(), ..Default::default() };
-    assert_eq!(members.node(0).range(&range).await.unwrap().kvs.len(), 1);
+    assert_eq!(count_keys(members.node(0), get("same")).await, 1);
+
     for member in ids {
         let alarm = Alarm { member, kind: AlarmKind::Corrupt };
         assert!(members.node(0).disarm(alarm).await.unwrap());
@@ -85,12 +81,11 @@ async fn without_a_majority_all_members_are_corrupt_and_writes_stop_until_the_al
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_leader_compares_states_periodically() {
-    let directory = Directory::new();
-    let [right, wrong] = two_backups(&directory).await;
-    let members = restored(&[&right, &wrong], Some(Duration::from_millis(200))).await;
-    let mut ids = [0, 1].map(|index| members.node(index).identity().member);
+    let members = restored(&["right", "wrong"], Some(Duration::from_millis(200))).await;
+    let mut ids = [members.id(0), members.id(1)];
     ids.sort_unstable();
     alarmed(&members, &ids).await;
+
     for member in ids {
         members.node(0).disarm(Alarm { member, kind: AlarmKind::Corrupt }).await.unwrap();
     }
@@ -102,16 +97,17 @@ async fn identical_members_raise_no_alarm() {
     let compare_interval = Some(Duration::from_millis(50));
     let setup = Setup { compare_interval, ..Setup::default() };
     let mut members = Members::start_as(3, setup, |_, _| {}).await;
+
     let writes = if pintle_skip::is_long_run() { 200 } else { 100 };
     for number in 0..writes {
         members.node(number % 3).put(put(&format!("key-{}", number % 7), number.to_string())).await.unwrap();
         if number % 50 == 49 {
             let revision = members.node(0).revision().cast_signed() - 5;
-            let compaction =
-                pintle_wire::etcdserverpb::CompactionRequest { revision, physical: number % 100 == 49 };
+            let compaction = CompactionRequest { revision, physical: number % 100 == 49 };
             members.node(0).compact(compaction).await.unwrap();
         }
     }
+
     for index in 0..3 {
         members.stop(index).await;
         members.restart(index).await;

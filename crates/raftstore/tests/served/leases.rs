@@ -1,7 +1,8 @@
 //! Leases across elections.
 
-use super::members::{Members, QUICK, Setup};
-use super::versions::{announce, rises};
+use super::members::{Members, Setup};
+use super::versions::wait_for_newest_version;
+use crate::fixtures::QUICK;
 use pintle_raftstore::key_index::LeaseRecord;
 use pintle_testkit::eventually;
 use pintle_wire::etcdserverpb::PutRequest;
@@ -24,7 +25,7 @@ async fn lease(members: &Members) -> Option<LeaseRecord> {
 
 async fn elect_another_leader(members: &Members) {
     let leader = members.leader().await;
-    let next = members.node((leader + 1) % 3).identity().member;
+    let next = members.id((leader + 1) % 3);
     // The next leader may not have caught up yet. Then this one stays for another round.
     let _ = members.node(leader).move_leader(next).await;
 }
@@ -36,12 +37,14 @@ async fn frequent_elections_do_not_keep_a_lease() {
     let setup = Setup { lease_checkpoint_interval, timeouts: Some(QUICK), ..Setup::default() };
     let members = Members::start_as(3, setup, |_, _| {}).await;
     for index in 0..3 {
-        announce(&members, index).await;
+        members.announce(index).await;
     }
-    rises(&members).await;
+    wait_for_newest_version(&members).await;
+
     members.node(0).lease_grant(4, LEASE).await.unwrap();
     let put = PutRequest { key: "key".into(), lease: LEASE, ..PutRequest::default() };
     members.node(0).put(put).await.unwrap();
+
     for _ in 0..60 {
         elect_another_leader(&members).await;
         tokio::time::sleep(Duration::from_secs(1)).await;
@@ -56,14 +59,17 @@ async fn frequent_elections_do_not_keep_a_lease() {
 async fn a_keep_alive_replaces_the_checkpoint_before_it_is_acknowledged() {
     let members = start(Duration::from_secs(5)).await;
     for index in 0..3 {
-        announce(&members, index).await;
+        members.announce(index).await;
     }
-    rises(&members).await;
+    wait_for_newest_version(&members).await;
+
     members.node(0).lease_grant(600, LEASE).await.unwrap();
     let ttl = Duration::from_secs(600);
     eventually!(lease(&members).await.unwrap().remaining() != ttl).await;
+
     assert_eq!(members.node(1).lease_keep_alive(LEASE).await, Ok(600));
     assert_eq!(lease(&members).await.unwrap().remaining(), ttl, "a new leader gives it the whole TTL");
+
     elect_another_leader(&members).await;
     let left = members.node(0).lease_time_to_live(LEASE).await.unwrap();
     assert!(left.ttl > 590, "{left:?}");
@@ -73,13 +79,15 @@ async fn a_keep_alive_replaces_the_checkpoint_before_it_is_acknowledged() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn there_are_no_checkpoints_before_all_members_support_them() {
     let members = start(Duration::from_millis(100)).await;
-    announce(&members, 0).await;
-    announce(&members, 1).await;
+    members.announce(0).await;
+    members.announce(1).await;
+
     members.node(0).lease_grant(600, LEASE).await.unwrap();
     tokio::time::sleep(Duration::from_secs(2)).await;
     assert_eq!(members.node(2).lease_keep_alive(LEASE).await, Ok(600));
     assert_eq!(lease(&members).await, Some(LeaseRecord::new(LEASE, 600)));
-    announce(&members, 2).await;
-    rises(&members).await;
+
+    members.announce(2).await;
+    wait_for_newest_version(&members).await;
     eventually!(lease(&members).await.unwrap().checkpoint.is_some()).await;
 }

@@ -1,40 +1,20 @@
 //! Members in one process, each with a data directory and sockets on the loopback interface.
 
 use super::pki::Pki;
+use crate::fixtures::options;
 use futures_util::future::join_all;
 use pintle_raftstore::etcd_api;
-use pintle_raftstore::log;
-use pintle_raftstore::node::{DataDirError, Node, Options, ResourceLimits, StartError};
+use pintle_raftstore::node::{DataDirError, Node, Options, StartError};
 use pintle_raftstore::peers::{self, GrpcTransport, PeerTls};
 use pintle_raftstore::raft::RaftTimeouts;
 use pintle_raftstore::serve::{AllowedClients, Listener, ServerTls, serve};
 use pintle_storage::suite::free_ports;
 use pintle_testkit::eventually;
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
+use tempfile::TempDir;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-
-/// A directory that is removed at the end of the test.
-pub(crate) struct Directory(pub(crate) PathBuf);
-
-impl Directory {
-    pub(crate) fn new() -> Directory {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
-        let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let path = std::env::temp_dir().join(format!("pintle-served-{}-{number}", std::process::id()));
-        std::fs::create_dir_all(&path).unwrap();
-        Directory(path)
-    }
-}
-
-impl Drop for Directory {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
-    }
-}
 
 /// A running member. Dropping it stops the member abruptly, like a kill.
 pub(crate) struct Running {
@@ -48,7 +28,7 @@ pub(crate) struct Members {
     pub(crate) running: Vec<Option<Running>>,
     peer_urls: Vec<String>,
     client_urls: Vec<String>,
-    directory: Directory,
+    directory: TempDir,
     setup: Setup,
 }
 
@@ -56,7 +36,7 @@ pub(crate) struct Members {
 #[derive(Default)]
 pub(crate) struct Setup {
     pub(crate) tls: Option<Tls>,
-    /// By default [`STABLE`] for a cluster that starts with several members, and [`QUICK`] otherwise.
+    /// By default [`STABLE`] for a cluster that starts with several members, and `QUICK` otherwise.
     pub(crate) timeouts: Option<RaftTimeouts>,
     pub(crate) compare_interval: Option<Duration>,
     pub(crate) lease_checkpoint_interval: Option<Duration>,
@@ -77,20 +57,15 @@ pub(crate) const STABLE: RaftTimeouts =
 const SINGLE: RaftTimeouts =
     RaftTimeouts { heartbeat: Duration::from_millis(100), election: Duration::from_millis(200) };
 
-/// Timeouts for quick elections. The heartbeat interval is also the timeout of a heartbeat: with a shorter
-/// one, a busy machine spends its time on heartbeats that come too late.
-pub(crate) const QUICK: RaftTimeouts =
-    RaftTimeouts { heartbeat: Duration::from_millis(100), election: Duration::from_millis(750) };
-
 impl Members {
     /// Starts a new cluster and waits until it has a leader.
     pub(crate) async fn start(count: usize) -> Members {
         Members::start_on(count, |_, _| {}).await
     }
 
-    /// Like [`start`](Self::start), with data directories prepared by `ready` for members with these URLs.
-    pub(crate) async fn start_on(count: usize, ready: impl FnOnce(&[String], &Path)) -> Members {
-        Members::start_as(count, Setup::default(), ready).await
+    /// Like [`start`](Self::start), with data directories that `prepare` fills for members with these URLs.
+    pub(crate) async fn start_on(count: usize, prepare: impl FnOnce(&[String], &Path)) -> Members {
+        Members::start_as(count, Setup::default(), prepare).await
     }
 
     /// Starts a member to which no other is added.
@@ -108,7 +83,7 @@ impl Members {
     pub(crate) async fn start_as(
         count: usize,
         mut setup: Setup,
-        ready: impl FnOnce(&[String], &Path),
+        prepare: impl FnOnce(&[String], &Path),
     ) -> Members {
         if count > 1 {
             setup.timeouts.get_or_insert(STABLE);
@@ -118,18 +93,23 @@ impl Members {
         // Bind the sockets first: member IDs depend on the URLs.
         let peers = sockets(count, scheme).await;
         let clients = sockets(count, scheme).await;
-        let urls = |sockets: &[Listener]| sockets.iter().map(|socket| socket.url.clone()).collect();
+        let urls = |sockets: &[Listener]| -> Vec<String> {
+            sockets.iter().map(|socket| socket.url.clone()).collect()
+        };
         let peer_urls = urls(&peers);
         let client_urls = urls(&clients);
-        let mut members =
-            Members { running: Vec::new(), peer_urls, client_urls, directory: Directory::new(), setup };
-        ready(&members.peer_urls, &members.directory.0);
+
+        let directory = TempDir::new().unwrap();
+        prepare(&peer_urls, directory.path());
+        let mut members = Members { running: Vec::new(), peer_urls, client_urls, directory, setup };
+
         // Start all members together. A single one would fail its first election and wait for the next.
         let starting = peers.into_iter().zip(clients).enumerate();
         let starting = starting.map(|(index, (peer, client))| members.run(index, peer, client));
         let running = join_all(starting).await;
         members.running = running.into_iter().map(Some).collect();
-        join_all(members.client_urls.iter().map(|url| taken(url))).await;
+
+        join_all(members.client_urls.iter().map(|url| wait_listening(url))).await;
         members.leader().await;
         members
     }
@@ -144,7 +124,7 @@ impl Members {
     }
 
     pub(crate) fn path(&self, index: usize) -> PathBuf {
-        self.directory.0.join(index.to_string())
+        self.directory.path().join(index.to_string())
     }
 
     /// Stops a member properly.
@@ -156,12 +136,22 @@ impl Members {
         }
     }
 
+    /// Stops all members, one after the other.
+    pub(crate) async fn stop_all(&mut self) {
+        for index in 0..self.running.len() {
+            self.stop(index).await;
+        }
+    }
+
+    /// Stops a member, and removes its data directory.
+    pub(crate) async fn wipe(&mut self, index: usize) {
+        self.stop(index).await;
+        std::fs::remove_dir_all(self.path(index)).unwrap();
+    }
+
     /// Restarts a stopped member with the same URLs.
     pub(crate) async fn restart(&mut self, index: usize) {
-        let peer = Listener::bind(&self.peer_urls[index]).await.unwrap();
-        let client = Listener::bind(&self.client_urls[index]).await.unwrap();
-        let member = self.run(index, peer, client).await;
-        self.running[index] = Some(member);
+        self.restart_with(index, |_| {}).await;
     }
 
     /// Restarts a stopped member with the same URLs and other flags.
@@ -190,6 +180,7 @@ impl Members {
         let client = socket("http").await;
         self.peer_urls.push(peer.url.clone());
         self.client_urls.push(client.url.clone());
+
         let index = self.running.len();
         let mut options = options(&self.path(index), index, &self.peer_urls);
         options.existing = true;
@@ -215,6 +206,21 @@ impl Members {
         eventually!(agreed(), "no leader").await
     }
 
+    /// Makes a member publish its name and its client URL, and with them the cluster version that it supports.
+    pub(crate) async fn announce(&self, index: usize) {
+        self.node(index).announce(&index.to_string(), vec![self.client_urls[index].clone()]).await.unwrap();
+    }
+
+    /// Like [`announce`](Self::announce), and again if an election fails it.
+    pub(crate) async fn announce_until_done(&self, index: usize) {
+        let urls = vec![self.client_urls[index].clone()];
+        eventually!(self.node(index).announce(&index.to_string(), urls.clone()).await).await;
+    }
+
+    pub(crate) fn id(&self, index: usize) -> u64 {
+        self.node(index).identity().member
+    }
+
     pub(crate) fn node(&self, index: usize) -> &Node {
         &self.running[index].as_ref().expect("the member runs").node
     }
@@ -229,27 +235,30 @@ impl Members {
         peer_socket: Listener,
         client_socket: Listener,
     ) -> Running {
-        let (shown, asked) = match &self.setup.tls {
+        let (peer_tls, listener_tls) = match &self.setup.tls {
             None => (PeerTls::default(), [None, None]),
             Some(Tls { pki, members }) => {
                 let load = |allowed| ServerTls::load(pki.server(allowed)).unwrap();
                 (pki.client(Some("member")), [Some(load(AllowedClients::Any)), Some(load(members.clone()))])
             }
         };
+
         options.timeouts = self.setup.timeouts.unwrap_or(options.timeouts);
         options.bounds.compare_interval = self.setup.compare_interval;
         if let Some(interval) = self.setup.lease_checkpoint_interval {
             options.bounds.lease_checkpoint_interval = interval;
         }
-        let others = GrpcTransport::new(shown).unwrap();
-        let node = start_when_unlocked(options, &others).await;
+
+        let transport = GrpcTransport::new(peer_tls).unwrap();
+        let node = start_when_unlocked(options, &transport).await;
+
         let mut serving = JoinSet::new();
         let closing = CancellationToken::new();
         let options = etcd_api::Options { progress_interval: Duration::from_millis(100) };
         let clients = etcd_api::routes(node.clone(), options);
         let members = peers::routes(node.clone());
         let served = [(client_socket, clients), (peer_socket, members)];
-        for ((socket, routes), tls) in served.into_iter().zip(asked) {
+        for ((socket, routes), tls) in served.into_iter().zip(listener_tls) {
             let stop = closing.clone();
             serving.spawn(async move { serve(socket, tls, routes, stop).await.unwrap() });
         }
@@ -267,7 +276,7 @@ async fn start_when_unlocked(options: Options, transport: &GrpcTransport) -> Nod
 }
 
 /// Waits until the socket is listened on.
-pub(crate) async fn taken(url: &str) {
+pub(crate) async fn wait_listening(url: &str) {
     let (_, address) = url.split_once("://").unwrap();
     eventually!(tokio::net::TcpStream::connect(address).await.is_ok(), "nobody listens on {url}").await;
 }
@@ -290,23 +299,5 @@ impl Drop for Running {
     fn drop(&mut self) {
         self.closing.cancel();
         self.serving.abort_all();
-    }
-}
-
-pub(crate) fn options(directory: &Path, index: usize, peer_urls: &[String]) -> Options {
-    let members: BTreeMap<_, _> =
-        peer_urls.iter().enumerate().map(|(index, url)| (index.to_string(), vec![url.clone()])).collect();
-    // Small segments, because a start reads all of the last one.
-    let log = log::Options { segment_bytes: 1 << 20, ..log::Options::default() };
-    Options {
-        directory: directory.to_owned(),
-        name: index.to_string(),
-        members,
-        existing: false,
-        token: "test".to_owned(),
-        timeouts: QUICK,
-        limits: pintle_storage::Limits::default(),
-        bounds: ResourceLimits { reserve_bytes: 0, log, ..ResourceLimits::default() },
-        since_epoch: || Duration::from_secs(1_000_000_000),
     }
 }

@@ -1,6 +1,5 @@
 //! Runs the common storage test suite over etcd's API, on one node and on three that communicate over gRPC, and tests
 //! clusters.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 mod backups;
 mod bootstrap;
@@ -23,37 +22,16 @@ mod tls;
 mod versions;
 mod watch_streams;
 
+use crate::fixtures::suite_subject;
 use members::Members;
-use pintle_storage::Storage;
 use pintle_storage::etcd::{Etcd, Options};
-use pintle_storage::suite::{Running, Subject, run};
+use pintle_storage::suite::{Subject, run};
 use std::sync::Arc;
-use std::time::Duration;
-
-/// A client that keeps its members running.
-struct ClusterClient {
-    storage: Arc<Etcd>,
-    _members: Members,
-}
-
-impl Subject for ClusterClient {
-    fn storage(&self) -> Arc<dyn Storage> {
-        Arc::clone(&self.storage) as Arc<dyn Storage>
-    }
-
-    fn advance(&self, time: Duration) -> Running<'_> {
-        Box::pin(tokio::time::sleep(time))
-    }
-
-    fn uses_short_form(&self) -> bool {
-        !pintle_skip::is_long_run()
-    }
-}
 
 async fn served(count: usize) -> Arc<dyn Subject> {
     let members = if count == 1 { Members::start_single().await } else { Members::start(count).await };
     let storage = Arc::new(Etcd::new(Options::new(members.client_urls())).unwrap());
-    Arc::new(ClusterClient { storage, _members: members })
+    suite_subject(storage, members)
 }
 
 macro_rules! a_test_each {

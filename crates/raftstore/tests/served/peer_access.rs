@@ -22,7 +22,8 @@ fn connect(members: &Members, from: u64, index: usize) -> Arc<dyn Peer> {
 }
 
 fn is_rejected_as_non_member<T>(result: Result<T, PeerError>) -> bool {
-    matches!(result, Err(PeerError::Rejected(Rejection::PermissionDenied(why))) if why.contains("is not in this cluster"))
+    let Err(PeerError::Rejected(Rejection::PermissionDenied(why))) = result else { return false };
+    why.contains("is not in this cluster")
 }
 
 async fn assert_rejected(peer: &dyn Peer, from: u64) {
@@ -32,8 +33,10 @@ async fn assert_rejected(peer: &dyn Peer, from: u64) {
     ));
     assert!(is_rejected_as_non_member(peer.read_index(ReadIndexRequest {}).await));
     assert!(is_rejected_as_non_member(peer.hash(HashRequest { revision: 0 }).await));
+
     let change = ChangeMembershipRequest { change: Some(Change::Remove(1)), ..Default::default() };
     assert!(is_rejected_as_non_member(peer.change_membership(change).await));
+
     let vote = Some(Vote { term: 1 << 40, node: from, committed: false });
     let last = Some(LogId { term: 1 << 40, index: 1 << 40 });
     assert!(is_rejected_as_non_member(peer.vote(VoteRequest { vote, last, ..VoteRequest::default() }).await));
@@ -44,9 +47,10 @@ async fn removed_and_unknown_members_are_rejected_with_a_reason() {
     let mut members = Members::start(3).await;
     let leader = members.leader().await;
     let gone = (leader + 1) % 3;
-    let removed = members.node(gone).identity().member;
+    let removed = members.id(gone);
     members.stop(gone).await;
     assert!(connect(&members, removed, leader).read_index(ReadIndexRequest {}).await.is_ok());
+
     members.node(leader).remove_member(removed).await.unwrap();
     for index in [leader, (leader + 2) % 3] {
         let term = members.node(index).leadership().term;
@@ -63,12 +67,11 @@ async fn removed_and_unknown_members_are_rejected_with_a_reason() {
 async fn no_member_can_vote_for_another() {
     let members = Members::start(3).await;
     let leader = members.leader().await;
-    let one = (leader + 1) % 3;
-    let other = (leader + 2) % 3;
-    let one = members.node(one).identity().member;
-    let other = members.node(other).identity().member;
-    let vote = Some(Vote { term: 1 << 40, node: other, committed: false });
-    let result = connect(&members, one, leader).vote(VoteRequest { vote, ..VoteRequest::default() }).await;
+    let sender = members.id((leader + 1) % 3);
+    let candidate = members.id((leader + 2) % 3);
+
+    let vote = Some(Vote { term: 1 << 40, node: candidate, committed: false });
+    let result = connect(&members, sender, leader).vote(VoteRequest { vote, ..VoteRequest::default() }).await;
     assert!(matches!(result, Err(PeerError::Rejected(Rejection::Invalid(_)))), "{result:?}");
 }
 
@@ -79,6 +82,7 @@ async fn a_member_without_a_certificate_logs_the_missing_flags() {
     let remote = GrpcTransport::new(members.pki().client(None)).unwrap();
     let member = Member { peer_urls: members.peer_urls().to_vec(), ..Member::default() };
     let known = remote.peers(1, 2).peer(3, &member);
+
     for result in [remote.introduce(members.peer_urls()).await, known.introduce().await] {
         let error = result.unwrap_err().to_string();
         assert!(error.contains("--peer-cert-file"), "{error}");

@@ -1,10 +1,10 @@
 //! Certificates for tests.
 
-use super::members::Directory;
 use pintle_raftstore::peers::PeerTls;
 use pintle_raftstore::serve::{AllowedClients, TlsFiles};
 use pintle_testkit::pki::{Authority, Subject, replace_file};
 use std::path::PathBuf;
+use tempfile::TempDir;
 
 /// Subject of a member or a client: `NAME`, for 127.0.0.1 and `NAME.local`.
 pub(crate) fn subject(name: &str) -> Subject {
@@ -12,12 +12,12 @@ pub(crate) fn subject(name: &str) -> Subject {
 }
 
 /// A directory with `ca.crt` and certificates for servers and clients.
-pub(crate) struct Pki(Directory);
+pub(crate) struct Pki(TempDir);
 
 impl Pki {
     /// Creates all files for members and clients with one authority.
     pub(crate) fn new(authority: &Authority) -> Pki {
-        let pki = Pki(Directory::new());
+        let pki = Pki(TempDir::new().unwrap());
         pki.trust(&[authority]);
         pki.issue(authority, "member", subject("member"));
         pki.issue(authority, "client", subject("client"));
@@ -31,7 +31,7 @@ impl Pki {
     }
 
     pub(crate) fn issue(&self, authority: &Authority, name: &str, subject: Subject) {
-        authority.issue(subject).write(&self.0.0, name);
+        authority.issue(subject).write(self.0.path(), name);
     }
 
     /// Returns the files of a server and the clients that it allows.
@@ -53,6 +53,6 @@ impl Pki {
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
-        self.0.0.join(name)
+        self.0.path().join(name)
     }
 }

@@ -1,23 +1,16 @@
 //! Membership changes that could lose the quorum, and members with new URLs.
 
 use super::members::{self, Members};
+use crate::fixtures::{self, TIMEOUT};
 use pintle_raftstore::node::{Node, NodeError};
 use pintle_testkit::eventually;
-use pintle_wire::etcdserverpb::PutRequest;
-use std::time::Duration;
 use tokio::time::timeout;
 
 /// A URL on which nobody listens.
 const NOWHERE: &str = "http://127.0.0.1:1";
-const SOON: Duration = Duration::from_secs(60);
 
-async fn put(node: &Node, key: &'static str) {
-    let request = PutRequest { key: key.into(), value: "v".into(), ..PutRequest::default() };
-    timeout(SOON, node.put(request)).await.unwrap().unwrap();
-}
-
-fn id(members: &Members, index: usize) -> u64 {
-    members.node(index).identity().member
+async fn put(node: &Node, key: &str) {
+    timeout(TIMEOUT, node.put(fixtures::put(key, "v"))).await.unwrap().unwrap();
 }
 
 /// Whether a member votes, according to `node`.
@@ -32,13 +25,14 @@ async fn a_change_that_would_lose_the_quorum_is_rejected() {
     let leader = members.leader().await;
     let down = (leader + 1) % 3;
     let healthy = (leader + 2) % 3;
-    let down_id = id(&members, down);
-    let healthy_id = id(&members, healthy);
-    let leader_id = id(&members, leader);
+    let down_id = members.id(down);
+    let healthy_id = members.id(healthy);
+    let leader_id = members.id(leader);
     members.stop(down).await;
+
     let before = members.node(leader).members(true).await.unwrap();
-    for asked in [leader, healthy] {
-        let node = members.node(asked);
+    for index in [leader, healthy] {
+        let node = members.node(index);
         for gone in [healthy_id, leader_id] {
             assert_eq!(node.remove_member(gone).await, Err(NodeError::Unhealthy));
         }
@@ -49,6 +43,7 @@ async fn a_change_that_would_lose_the_quorum_is_rejected() {
     }
     assert_eq!(members.node(leader).members(true).await.unwrap(), before);
     put(members.node(healthy), "after").await;
+
     // The unreachable member can be removed, and then another can be added.
     members.node(healthy).remove_member(down_id).await.unwrap();
     let added = members.node(healthy).add_member(vec![NOWHERE.to_owned()], false).await.unwrap();
@@ -62,8 +57,9 @@ async fn without_the_strict_check_only_impossible_changes_are_rejected() {
     let leader = members.leader().await;
     let down = (leader + 1) % 3;
     let healthy = (leader + 2) % 3;
-    let healthy_id = id(&members, healthy);
+    let healthy_id = members.id(healthy);
     members.stop(down).await;
+
     members.node(leader).set_strict_reconfig_check(false).await;
     assert_eq!(members.node(leader).remove_member(healthy_id).await, Err(NodeError::Unhealthy));
     members.node(leader).add_member(vec![NOWHERE.to_owned()], false).await.unwrap();
@@ -74,12 +70,14 @@ async fn without_the_strict_check_only_impossible_changes_are_rejected() {
 async fn a_single_member_keeps_its_quorum_until_the_second_one_has_joined() {
     let mut members = Members::start(1).await;
     let own = members.peer_urls()[0].clone();
+
     for bad in ["http://127.0.0.1", "http://127.0.0.1:2380/", "127.0.0.1:2380", "", "ftp://127.0.0.1:1"] {
         let result = members.node(0).add_member(vec![bad.to_owned()], false).await;
         assert_eq!(result, Err(NodeError::BadUrls), "{bad}");
     }
     let itself = members.node(0).add_member(vec![own.replace("http://", "HTTP://")], false).await;
     assert_eq!(itself, Err(NodeError::PeerUrlExists));
+
     let typo = members.node(0).add_member(vec![NOWHERE.to_owned()], false).await.unwrap();
     put(members.node(0), "with an unreachable second member").await;
     let second = members.node(0).add_member(vec!["http://127.0.0.1:2".to_owned()], false).await;
@@ -106,6 +104,7 @@ async fn a_member_added_again_gets_a_new_id() {
         node.remove_member(added).await.unwrap();
         ids.push(added);
     }
+
     ids.sort_unstable();
     ids.dedup();
     assert_eq!(ids.len(), 3, "{ids:x?}");
@@ -115,25 +114,29 @@ async fn a_member_added_again_gets_a_new_id() {
 async fn a_member_can_move_to_a_new_url_without_an_election() {
     let mut members = Members::start(3).await;
     for index in 0..3 {
-        members.node(index).announce(&index.to_string(), vec!["http://client".to_owned()]).await.unwrap();
+        members.announce(index).await;
     }
+
     let leader = members.leader().await;
     let moving = (leader + 1) % 3;
-    let id = id(&members, moving);
+    let id = members.id(moving);
     let taken = members.peer_urls()[leader].clone();
     assert_eq!(members.node(leader).update_member(id, vec![taken]).await, Err(NodeError::PeerUrlExists));
+
     members.stop(moving).await;
     let socket = members::socket("http").await;
     let url = vec![socket.url.clone()];
     members.node(leader).update_member(id, url.clone()).await.unwrap();
     put(members.node(leader), "meanwhile").await;
     let term = members.node(leader).leadership().term;
+
     // Its stored membership is older than the update.
     members.restart_at(moving, socket).await;
     members.node(moving).announce("moved", vec!["http://other-client".to_owned()]).await.unwrap();
-    timeout(SOON, members.node(moving).linearize()).await.unwrap().unwrap();
+    timeout(TIMEOUT, members.node(moving).linearize()).await.unwrap().unwrap();
     assert_eq!(members.node(moving).revision(), members.node(leader).revision());
     assert_eq!(members.node(leader).leadership().term, term, "there was no election");
+
     let known = members.node(leader).members(true).await.unwrap();
     let member = &known.iter().find(|member| member.id == id).unwrap().member;
     assert_eq!((&member.peer_urls, member.name.as_str()), (&url, "moved"));

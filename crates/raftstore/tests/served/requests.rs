@@ -1,43 +1,37 @@
 //! Validation of requests, long requests, and leases.
 
 use super::members::Members;
-use bytes::Bytes;
+use crate::fixtures::{self, delete, get, txn};
 use futures_util::future::join_all;
 use pintle_raftstore::node::{Node, NodeError};
 use pintle_raftstore::raft::{PeerError, Rejection};
 use pintle_storage::Error;
 use pintle_testkit::eventually;
 use pintle_wire::etcdserverpb::request_op::Request;
-use pintle_wire::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest};
+use pintle_wire::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest};
 use pintle_wire::pintle::command::{Command, command};
 use pintle_wire::pintle::peer::ProposeRequest;
 use prost::Message;
 use std::time::Duration;
 
 fn put(key: &str, lease: i64) -> PutRequest {
-    PutRequest { key: key.to_owned().into(), value: "v".into(), lease, ..PutRequest::default() }
+    PutRequest { lease, ..fixtures::put(key, "v") }
 }
 
-fn txn(request: Request) -> TxnRequest {
-    TxnRequest { success: vec![RequestOp { request: Some(request) }], ..TxnRequest::default() }
-}
-
-async fn count(node: &Node, key: &str, range_end: &str) -> i64 {
-    let key = Bytes::from(key.to_owned());
-    let range_end = Bytes::from(range_end.to_owned());
-    let range = RangeRequest { key, range_end, count_only: true, ..RangeRequest::default() };
+async fn count(node: &Node, key: &str, range_end: &'static str) -> i64 {
+    let range = RangeRequest { range_end: range_end.into(), count_only: true, ..get(key) };
     node.range(&range).await.unwrap().count
 }
 
 /// Waits without keep-alives until a lease can't be renewed any more.
-async fn is_over(node: &Node, id: i64, ttl: i64) {
+async fn wait_for_expiry(node: &Node, id: i64, ttl: i64) {
     // Each attempt that succeeds renews the lease, so a pause must be longer than the TTL.
     let pause = Duration::from_secs(ttl.unsigned_abs()) + Duration::from_millis(500);
     loop {
         tokio::time::sleep(pause).await;
-        match node.lease_keep_alive(id).await {
-            Ok(_) => {}
-            Err(error) => return assert_eq!(error, NodeError::Storage(Error::LeaseNotFound)),
+        if let Err(error) = node.lease_keep_alive(id).await {
+            assert_eq!(error, NodeError::Storage(Error::LeaseNotFound));
+            return;
         }
     }
 }
@@ -47,15 +41,17 @@ async fn a_nested_transaction_is_rejected_or_applied_by_every_member() {
     let members = Members::start(3).await;
     let mut accepted = 0;
     let mut rejected = 0;
+
     for levels in 40..60 {
         let key = format!("nested-{levels}");
-        let inner = txn(Request::RequestPut(put(&key, 0)));
-        let nested = (0..levels).fold(inner, |inner, _| txn(Request::RequestTxn(inner)));
+        let inner = txn([Request::RequestPut(put(&key, 0))]);
+        let nested = (0..levels).fold(inner, |inner, _| txn([Request::RequestTxn(inner)]));
         match members.node(levels % 3).txn(nested).await {
             Ok(_) => accepted += 1,
             Err(NodeError::Storage(Error::TooManyOps)) => rejected += 1,
             Err(error) => panic!("{levels} levels: {error}"),
         }
+
         for index in 0..3 {
             assert_eq!(
                 count(members.node(index), &key, "").await,
@@ -77,6 +73,7 @@ async fn a_lease_granted_again_starts_with_its_full_ttl() {
         node.lease_grant(2, id).await.unwrap();
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
+
     for id in ids.clone() {
         // On a slow machine the lease may have expired.
         let revoked = node.lease_revoke(id).await;
@@ -84,6 +81,7 @@ async fn a_lease_granted_again_starts_with_its_full_ttl() {
         node.lease_grant(1000, id).await.unwrap();
         node.put(put(&format!("lease-{id:02}"), id)).await.unwrap();
     }
+
     // This lease expires later than the old ones would have.
     node.lease_grant(3, 100).await.unwrap();
     node.put(put("last", 100)).await.unwrap();
@@ -95,8 +93,9 @@ async fn a_lease_granted_again_starts_with_its_full_ttl() {
 async fn an_expired_lease_has_no_keys() {
     let members = &Members::start(3).await;
     let leader = members.leader().await;
-    let asked = (leader + 1) % 3;
+    let follower = (leader + 1) % 3;
     let ids: Vec<i64> = (1..=300).collect();
+
     let granted = ids.iter().map(|id| async move {
         let node = members.node(leader);
         // The member raises the TTL to its minimum.
@@ -109,26 +108,23 @@ async fn an_expired_lease_has_no_keys() {
     let ttls = join_all(granted).await;
 
     let ends = ids.iter().zip(ttls).map(|(id, ttl)| async move {
-        let node = members.node(asked);
-        is_over(node, *id, ttl).await;
+        let node = members.node(follower);
+        wait_for_expiry(node, *id, ttl).await;
         // A client that is notified of the expiry may rely on it.
         assert_eq!(count(node, &format!("lease-{id}"), "").await, 0, "lease {id}");
     });
     join_all(ends).await;
 }
 
-/// Writes the keys, and deletes them in one request. Returns how many reads ended meanwhile; each sees all keys or none.
+/// Writes the keys, and deletes them in one request. Returns how many reads ended meanwhile; each sees all keys or
+/// none.
 async fn reads_during_deletion(node: &Node, keys: usize) -> usize {
     for first in (0..keys).step_by(100) {
-        let puts = (first..first + 100).map(|number| RequestOp {
-            request: Some(Request::RequestPut(put(&format!("many/{number:08}"), 0))),
-        });
-        node.txn(TxnRequest { success: puts.collect(), ..TxnRequest::default() }).await.unwrap();
+        let puts = (first..first + 100).map(|number| put(&format!("many/{number:08}"), 0));
+        node.txn(txn(puts.map(Request::RequestPut))).await.unwrap();
     }
 
-    let key = Bytes::from_static(b"many/");
-    let range_end = Bytes::from_static(b"many0");
-    let deletion = node.delete_range(DeleteRangeRequest { key, range_end, prev_kv: false });
+    let deletion = node.delete_range(DeleteRangeRequest { range_end: "many0".into(), ..delete("many/") });
     tokio::pin!(deletion);
     let mut reads = 0;
     let deleted = loop {
@@ -174,7 +170,7 @@ async fn a_leader_that_has_resigned_and_stopped_lets_forwarded_writes_be_repeate
     }
     former.stop().await;
 
-    let write = command::Command::Txn(txn(Request::RequestPut(put("key", 0))));
+    let write = command::Command::Txn(txn([Request::RequestPut(put("key", 0))]));
     let command = Command { command: Some(write) }.encode_to_vec().into();
     let error = former.propose_for_peer(ProposeRequest { command }).await.unwrap_err();
 

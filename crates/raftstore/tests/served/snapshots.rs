@@ -1,24 +1,22 @@
 //! Snapshots streamed to clients, and snapshots received by members with a conflicting log.
 
-use super::backups::{backup_of, put};
+use super::backups::backup_of;
 use super::members::Members;
+use crate::fixtures::{get, put, txn};
 use futures_util::{StreamExt, stream};
 use pintle_testkit::eventually;
 use pintle_wire::etcdserverpb::request_op::Request;
-use pintle_wire::etcdserverpb::{RangeRequest, RequestOp, TxnRequest};
 use pintle_wire::pintle::peer::{InstallSnapshotRequest, SnapshotHead, SnapshotPart};
 use pintle_wire::pintle::raft::{LogId, Vote};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// Returns the snapshot files of a member, oldest first.
-fn snapshots(member: &Path) -> Vec<std::path::PathBuf> {
-    let entries = fs::read_dir(member.join("snapshots")).unwrap().map(|entry| entry.unwrap().path());
-    let mut found: Vec<_> =
-        entries.filter(|path| path.extension().is_some_and(|end| end == "snapshot")).collect();
-    found.sort();
-    found
+fn snapshots(member: &Path) -> Vec<PathBuf> {
+    let mut files = crate::files_below(&member.join("snapshots"));
+    files.retain(|path| path.extension().is_some_and(|end| end == "snapshot"));
+    files
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -27,9 +25,10 @@ async fn a_backup_writes_nothing_to_the_members_disk() {
     for number in 0..40 {
         members.node(0).put(put(&format!("key-{number}"), vec![number; 100_000])).await.unwrap();
     }
+
     let backup = backup_of(&members.client_urls()[0]).await;
     assert!(backup.len() > 40 * 100_000 && backup.len() % 512 == 32, "{} bytes", backup.len());
-    assert_eq!(snapshots(&members.path(0)), Vec::<std::path::PathBuf>::new());
+    assert_eq!(snapshots(&members.path(0)), Vec::<PathBuf>::new());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -60,10 +59,12 @@ async fn a_former_leader_starts_with_a_newer_snapshot_and_a_longer_log() {
     let mut members = Members::start(3).await;
     let former = members.leader().await;
     members.node(former).put(put("before", "1")).await.unwrap();
+
     let others: Vec<usize> = (0..3).filter(|index| *index != former).collect();
     for index in &others {
         members.stop(*index).await;
     }
+
     let node = members.node(former).clone();
     let last = node.progress().last;
     let mut pending = tokio::task::JoinSet::new();
@@ -72,9 +73,11 @@ async fn a_former_leader_starts_with_a_newer_snapshot_and_a_longer_log() {
         pending.spawn(async move { drop(node.put(put(&format!("lost-{number}"), "1")).await) });
     }
     eventually!(node.progress().last >= last + 50, "entries that no other member has").await;
+
     pending.shutdown().await;
     drop(node);
     members.stop(former).await;
+
     for index in &others {
         members.restart(*index).await;
     }
@@ -99,10 +102,8 @@ async fn a_snapshot_is_due_only_for_the_entries_after_the_last_one() {
     members.restart_with(0, |options| options.bounds.log_bytes = 1 << 20).await;
     let node = members.node(0);
     // Reads in a transaction make the log grow, and not the state.
-    let read = RangeRequest { key: vec![b'k'; 600_000].into(), ..RangeRequest::default() };
-    let success = [Request::RequestRange(read), Request::RequestPut(put("key", "1"))];
-    let success = success.map(|request| RequestOp { request: Some(request) }).to_vec();
-    let large = TxnRequest { success, ..TxnRequest::default() };
+    let read = get(&"k".repeat(600_000));
+    let large = txn([Request::RequestRange(read), Request::RequestPut(put("key", "1"))]);
 
     for round in 1..=2 {
         let before = node.progress().snapshot;
@@ -114,6 +115,7 @@ async fn a_snapshot_is_due_only_for_the_entries_after_the_last_one() {
         node.txn(large.clone()).await.unwrap();
         eventually!(node.progress().snapshot > before, "a snapshot").await;
     }
+
     eventually!(node.progress().purged > 0, "the log is purged").await;
     assert!(
         node.progress().purged + 2 <= node.progress().snapshot,

@@ -1,8 +1,8 @@
 //! TLS authentication of members and clients, reloaded certificates, and requests of web pages.
 
-use super::ClusterClient;
 use super::members::{Members, Tls};
 use super::pki::{Pki, subject};
+use crate::fixtures::{TIMEOUT, count_keys, get, put, suite_subject};
 use futures_util::future::join_all;
 use pintle_raftstore::etcd_api;
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
@@ -14,7 +14,6 @@ use pintle_storage::suite::{Subject as Suite, run};
 use pintle_storage::{Op, Storage, Txn};
 use pintle_testkit::eventually;
 use pintle_testkit::pki::Authority;
-use pintle_wire::etcdserverpb::{PutRequest, RangeRequest};
 use prost::Message;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +23,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-async fn three(authority: &Authority, allowed: AllowedClients) -> Members {
+async fn start_three(authority: &Authority, allowed: AllowedClients) -> Members {
     Members::start_with_tls(3, Tls { pki: Pki::new(authority), members: allowed }).await
 }
 
@@ -33,9 +32,9 @@ fn client(members: &Members, tls: PeerTls) -> Etcd {
 }
 
 async fn served() -> Arc<dyn Suite> {
-    let members = three(&Authority::generate(), AllowedClients::Any).await;
+    let members = start_three(&Authority::generate(), AllowedClients::Any).await;
     let storage = Arc::new(client(&members, members.pki().client(Some("client"))));
-    Arc::new(ClusterClient { storage, _members: members })
+    suite_subject(storage, members)
 }
 
 macro_rules! some_cases {
@@ -68,7 +67,7 @@ some_cases! {
 }
 
 /// Whether a member responds to an introduction request sent with these TLS files.
-async fn introduced(members: &Members, tls: PeerTls) -> bool {
+async fn is_introduced(members: &Members, tls: PeerTls) -> bool {
     let transport = GrpcTransport::new(tls).unwrap();
     transport.introduce(&members.peer_urls()[..1]).await.is_ok()
 }
@@ -77,10 +76,12 @@ async fn introduced(members: &Members, tls: PeerTls) -> bool {
 async fn only_clients_with_a_certificate_of_the_authority_are_accepted() {
     let ours = Authority::generate();
     let theirs = Authority::generate();
-    let members = three(&ours, AllowedClients::Any).await;
+    let members = start_three(&ours, AllowedClients::Any).await;
     let pki = members.pki();
+
     assert!(client(&members, pki.client(Some("client"))).revision().await.is_ok());
-    assert!(introduced(&members, pki.client(Some("member"))).await);
+    assert!(is_introduced(&members, pki.client(Some("member"))).await);
+
     pki.issue(&theirs, "stranger", subject("member"));
     pki.issue(&ours, "late", subject("member").not_after(2020, 1, 1));
     // A client that trusts another authority rejects the members, too.
@@ -91,7 +92,7 @@ async fn only_clients_with_a_certificate_of_the_authority_are_accepted() {
     // Concurrently, because each client retries until its timeout.
     let is_rejected = async |tls: PeerTls| {
         assert!(client(&members, tls.clone()).revision().await.is_err(), "a client with {tls:?}");
-        assert!(!introduced(&members, tls.clone()).await, "a member with {tls:?}");
+        assert!(!is_introduced(&members, tls.clone()).await, "a member with {tls:?}");
     };
     join_all(rejected.map(is_rejected)).await;
 }
@@ -104,11 +105,12 @@ async fn members_can_be_restricted_by_name_or_host() {
     ] {
         let ours = Authority::generate();
         // There is a leader only if the members accept each other.
-        let members = three(&ours, allowed).await;
-        members.node(0).put(PutRequest { key: "k".into(), ..PutRequest::default() }).await.unwrap();
+        let members = start_three(&ours, allowed).await;
+        members.node(0).put(put("k", "")).await.unwrap();
+
         let pki = members.pki();
-        assert!(introduced(&members, pki.client(Some("member"))).await);
-        assert!(!introduced(&members, pki.client(Some("client"))).await);
+        assert!(is_introduced(&members, pki.client(Some("member"))).await);
+        assert!(!is_introduced(&members, pki.client(Some("client"))).await);
         assert!(client(&members, pki.client(Some("client"))).revision().await.is_ok());
     }
 }
@@ -117,13 +119,14 @@ async fn members_can_be_restricted_by_name_or_host() {
 async fn certificates_are_reloaded_while_members_serve() {
     let old = Authority::generate();
     let new = Authority::generate();
-    let mut members = three(&old, AllowedClients::Any).await;
+    let mut members = start_three(&old, AllowedClients::Any).await;
     let pki = members.pki();
     let storage = Arc::new(client(&members, pki.client(Some("client"))));
+
     let writing = Arc::clone(&storage);
     let written = watch::Sender::new(0u32);
     let mut seen = written.subscribe();
-    let mut traffic = tokio::task::JoinSet::new();
+    let mut traffic = JoinSet::new();
     traffic.spawn(async move {
         loop {
             let op = Op::put("counter", written.borrow().to_string());
@@ -135,13 +138,15 @@ async fn certificates_are_reloaded_while_members_serve() {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     });
-    more(&mut seen).await;
+    wait_for_write(&mut seen).await;
+
     // The usual order: trust both authorities, replace the certificates, then remove the old authority.
     pki.trust(&[&old, &new]);
     for name in ["member", "client"] {
         pki.issue(&new, name, subject("member"));
     }
     pki.trust(&[&new]);
+
     // Members check the files for each new connection and reject the old certificates from then on.
     let only_new = Pki::new(&new);
     for url in members.client_urls() {
@@ -149,23 +154,25 @@ async fn certificates_are_reloaded_while_members_serve() {
         let tls = Arc::new(MemberTls::load(only_new.client(Some("client"))).unwrap());
         eventually!(dial(&address, Some(&tls)).await.is_ok(), "the new files are accepted in time").await;
     }
+
     let only_old = Pki::new(&old);
     let mixed = PeerTls { ca: only_new.client(None).ca, ..only_old.client(Some("client")) };
     assert!(client(&members, mixed).revision().await.is_err(), "the old authority is no longer trusted");
+
     // A restarted member has only the new files. The others were not restarted and must accept it.
     let index = (members.leader().await + 1) % 3;
     members.stop(index).await;
     members.restart(index).await;
     members.leader().await;
     members.node(index).linearize().await.unwrap();
-    more(&mut seen).await;
+    wait_for_write(&mut seen).await;
     assert!(traffic.try_join_next().is_none(), "no write failed permanently");
 }
 
 /// Waits until more keys are written.
-async fn more(written: &mut watch::Receiver<u32>) {
+async fn wait_for_write(written: &mut watch::Receiver<u32>) {
     written.mark_unchanged();
-    tokio::time::timeout(Duration::from_secs(60), written.changed()).await.expect("writes continue").unwrap();
+    tokio::time::timeout(TIMEOUT, written.changed()).await.expect("writes continue").unwrap();
 }
 
 /// Serves the first member's API on another listener while the returned value exists.
@@ -178,15 +185,17 @@ fn serve_on(members: &Members, listener: Listener, tls: Option<ServerTls>) -> Jo
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_client_ca_makes_client_certificates_mandatory() {
-    let members = three(&Authority::generate(), AllowedClients::Any).await;
+    let members = start_three(&Authority::generate(), AllowedClients::Any).await;
     let pki = members.pki();
     // Like `--trusted-ca-file` without `--client-cert-auth`.
     let files = TlsFiles { require_client: false, ..pki.server(AllowedClients::Any) };
     let listener = Listener::bind("https://127.0.0.1:0").await.unwrap();
     let url = listener.url.clone();
     let _serving = serve_on(&members, listener, Some(ServerTls::load(files).unwrap()));
-    let client =
-        |shown| Etcd::new(Options { tls: pki.client(shown), ..Options::new(vec![url.clone()]) }).unwrap();
+
+    let client = |certificate| {
+        Etcd::new(Options { tls: pki.client(certificate), ..Options::new(vec![url.clone()]) }).unwrap()
+    };
     assert!(client(Some("client")).revision().await.is_ok());
     assert!(client(None).revision().await.is_err());
 }
@@ -211,8 +220,9 @@ async fn http1(url: &str, request: &str, host: &str, content: &str, body: &[u8])
 async fn a_web_page_cannot_call_grpc_methods() {
     let members = Members::start(1).await;
     let url = members.client_urls().remove(0);
-    let put = PutRequest { key: "k".into(), value: "v".into(), ..PutRequest::default() }.encode_to_vec();
-    let frame = [&[0, 0, 0, 0, put.len() as u8], &put[..]].concat();
+    let message = put("k", "v").encode_to_vec();
+    let frame = [&[0, 0, 0, 0, message.len() as u8], &message[..]].concat();
+
     for content in ["text/plain", "application/grpc", "application/grpc-web+proto"] {
         for path in ["/etcdserverpb.KV/Put", "//etcdserverpb.KV/Put"] {
             let request = format!("POST {path}");
@@ -220,15 +230,13 @@ async fn a_web_page_cannot_call_grpc_methods() {
             assert_eq!(status, 415, "{request} {content}: {response}");
         }
     }
-    let range = RangeRequest { key: "k".into(), ..RangeRequest::default() };
-    assert_eq!(members.node(0).range(&range).await.unwrap().kvs, []);
+
+    assert_eq!(count_keys(members.node(0), get("k")).await, 0);
+
     // Requests for unknown paths must not succeed.
     for path in ["/", "/nothing", "/health"] {
-        assert_eq!(
-            http1(&url, &format!("GET {path}"), "localhost", "text/plain", b"").await.0,
-            404,
-            "{path}"
-        );
+        let (status, _) = http1(&url, &format!("GET {path}"), "localhost", "text/plain", b"").await;
+        assert_eq!(status, 404, "{path}");
     }
 }
 
@@ -239,6 +247,7 @@ async fn plain_requests_without_tls_need_an_allowed_host() {
     let listener = listener.with_host_whitelist(HostWhitelist::new(["localhost".to_owned()]));
     let url = listener.url.clone();
     let _serving = serve_on(&members, listener, None);
+
     // gRPC clients are not browsers and are allowed.
     assert!(Etcd::new(Options::new(vec![url.clone()])).unwrap().revision().await.is_ok());
     for (host, status) in [("localhost:2379", 404), ("evil.example:2379", 421)] {

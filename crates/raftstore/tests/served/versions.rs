@@ -6,29 +6,27 @@ use pintle_testkit::eventually;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-pub(crate) async fn rises(members: &Members) {
+pub(crate) async fn wait_for_newest_version(members: &Members) {
     for index in 0..3 {
         eventually!(members.node(index).store().cluster_version() >= CLUSTER_VERSION_MAX).await;
     }
 }
 
-pub(crate) async fn announce(members: &Members, index: usize) {
-    let url = members.client_urls()[index].clone();
-    members.node(index).announce(&index.to_string(), vec![url]).await.unwrap();
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_version_rises_when_all_members_have_reported_their_support() {
     let mut members = Members::start(3).await;
-    announce(&members, 0).await;
-    announce(&members, 1).await;
+    members.announce(0).await;
+    members.announce(1).await;
+
     // Wait longer than the leader's check interval of one second.
     tokio::time::sleep(Duration::from_millis(1500)).await;
     for index in 0..3 {
         assert_eq!(members.node(index).store().cluster_version(), 0, "one member has not reported yet");
     }
-    announce(&members, 2).await;
-    rises(&members).await;
+
+    members.announce(2).await;
+    wait_for_newest_version(&members).await;
+
     // The version is part of the persistent state.
     let index = (members.leader().await + 1) % 3;
     members.stop(index).await;
@@ -45,7 +43,7 @@ async fn one_member_holds_the_version_back() {
     members.stop(2).await;
     members.restart_with(2, |options| options.bounds.max_cluster_version = NonZeroU32::new(1)).await;
     for index in 0..3 {
-        announce_until_done(&members, index).await;
+        members.announce_until_done(index).await;
     }
 
     // The leader raises the version in one step, to what all members have announced.
@@ -54,12 +52,6 @@ async fn one_member_holds_the_version_back() {
 
     members.stop(2).await;
     members.restart(2).await;
-    announce_until_done(&members, 2).await;
-    rises(&members).await;
-}
-
-/// An election may fail an announcement.
-async fn announce_until_done(members: &Members, index: usize) {
-    let urls = vec![members.client_urls()[index].clone()];
-    eventually!(members.node(index).announce(&index.to_string(), urls.clone()).await.is_ok()).await;
+    members.announce_until_done(2).await;
+    wait_for_newest_version(&members).await;
 }

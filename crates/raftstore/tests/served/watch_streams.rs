@@ -1,6 +1,7 @@
 //! Watch streams as seen by clients of etcd's API: the meaning of each response, and how watches end.
 
 use super::members::Members;
+use crate::fixtures;
 use futures_util::{StreamExt, stream};
 use pintle_raftstore::log::EntryId;
 use pintle_raftstore::node::Node;
@@ -8,8 +9,8 @@ use pintle_raftstore::store::EntryContent;
 use pintle_wire::etcdserverpb::watch_client::WatchClient;
 use pintle_wire::etcdserverpb::watch_request::RequestUnion;
 use pintle_wire::etcdserverpb::{
-    CompactionRequest, PutRequest, WatchCancelRequest, WatchCreateRequest, WatchProgressRequest,
-    WatchRequest, WatchResponse,
+    CompactionRequest, WatchCancelRequest, WatchCreateRequest, WatchProgressRequest, WatchRequest,
+    WatchResponse,
 };
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -86,8 +87,7 @@ fn create(id: i64, prefix: &str) -> WatchCreateRequest {
 async fn put(node: &Node, key: &str, bytes: usize) -> i64 {
     // Incompressible values.
     let value: Vec<u8> = (0..bytes).map(|n| (n * n / 7) as u8).collect();
-    let request = PutRequest { key: key.to_owned().into(), value: value.into(), ..PutRequest::default() };
-    node.put(request).await.unwrap().header.unwrap().revision
+    node.put(fixtures::put(key, value)).await.unwrap().header.unwrap().revision
 }
 
 fn revisions(response: &WatchResponse) -> Vec<i64> {
@@ -106,6 +106,7 @@ fn is_progress(response: &WatchResponse) -> bool {
 async fn progress_covers_watches_created_while_the_request_is_pending() {
     let members = Members::start(1).await;
     let node = members.node(0);
+
     let mut long = Vec::new();
     for _ in 0..24 {
         long.push(put(node, "long/a", 256 << 10).await);
@@ -142,24 +143,28 @@ async fn there_is_no_progress_while_a_watch_starts_in_the_future() {
     let members = Members::start(1).await;
     let node = members.node(0);
     let at = put(node, "now/a", 1).await;
+
     let mut watch = WatchStream::open(&members).await;
     watch.create(1, "now/", 0).await;
     assert_eq!(header(&watch.created(1).await), at);
     watch.create(2, "later/", at + 4).await;
     watch.created(2).await;
     watch.request_progress().await;
+
     let notify = WatchCreateRequest { start_revision: at + 4, progress_notify: true, ..create(3, "later/") };
     watch.send(RequestUnion::CreateRequest(notify)).await;
     watch.created(3).await;
     let notify = WatchCreateRequest { progress_notify: true, ..create(4, "other/") };
     watch.send(RequestUnion::CreateRequest(notify)).await;
     watch.created(4).await;
+
     // Several notification intervals pass.
     for _ in 0..3 {
         let response = watch.next().await.unwrap();
         assert_eq!((response.watch_id, header(&response)), (4, at), "{response:?}");
         assert!(is_progress(&response));
     }
+
     for _ in 0..4 {
         put(node, "now/a", 1).await;
     }
@@ -179,12 +184,15 @@ async fn a_stream_without_watches_has_no_progress() {
     let members = Members::start(1).await;
     put(members.node(0), "a", 1).await;
     let mut watch = WatchStream::open(&members).await;
+
     watch.request_progress().await;
     watch.create(5, "a", 0).await;
     watch.created(5).await;
+
     watch.send(RequestUnion::CancelRequest(WatchCancelRequest { watch_id: 5 })).await;
     let cancelled = watch.next().await.unwrap();
     assert_eq!((cancelled.watch_id, cancelled.canceled, header(&cancelled)), (5, true, 2));
+
     watch.request_progress().await;
     watch.create(6, "a", 0).await;
     watch.created(6).await;
@@ -203,6 +211,7 @@ async fn clients_resume_after_any_response_without_missing_events() {
         }
         written
     }]);
+
     // Indexed by watch ID.
     let mut seen = [Vec::new(), Vec::new()];
     let mut next = [2, 2];
@@ -211,6 +220,7 @@ async fn clients_resume_after_any_response_without_missing_events() {
         watch.create(1, "even/", next[0]).await;
         watch.request_progress().await;
         watch.create(2, "odd/", next[1]).await;
+
         let mut responses = 0;
         let mut is_created = [false; 2];
         while responses < round % 7 + 2 {
@@ -220,6 +230,7 @@ async fn clients_resume_after_any_response_without_missing_events() {
                 is_created[response.watch_id as usize - 1] = true;
                 continue;
             }
+
             responses += 1;
             for index in 0..2 {
                 if response.watch_id == index as i64 + 1 {
@@ -235,6 +246,7 @@ async fn clients_resume_after_any_response_without_missing_events() {
             break;
         }
     }
+
     let written = writing.join_all().await.remove(0);
     let of = |index: usize| written.iter().skip(index).step_by(2).copied().collect::<Vec<_>>();
     assert_eq!(seen, [of(0), of(1)]);
@@ -246,6 +258,7 @@ async fn a_watch_survives_a_half_closed_stream() {
     let mut watch = WatchStream::open(&members).await;
     watch.create(1, "a", 0).await;
     watch.created(1).await;
+
     // The client half-closes the stream.
     watch.requests = None;
     for _ in 0..3 {
@@ -261,11 +274,13 @@ async fn a_watch_from_before_the_compaction_is_cancelled_despite_other_watches()
     let mut watch = WatchStream::open(&members).await;
     watch.create(1, "a/", 0).await;
     watch.created(1).await;
+
     let mut last = 0;
     for _ in 0..5 {
         last = put(node, "a/b", 1).await;
         assert_eq!(revisions(&watch.next().await.unwrap()), [last]);
     }
+
     let compaction = CompactionRequest { revision: last - 1, physical: true };
     node.compact(compaction).await.unwrap();
     // The older watch remembers all these events, but the new ones must not use that.
@@ -277,9 +292,11 @@ async fn a_watch_from_before_the_compaction_is_cancelled_despite_other_watches()
         assert_eq!(response.compact_revision, last - 1);
         assert_eq!(response.events, []);
     }
+
     watch.create(4, "a/", last - 1).await;
     watch.created(4).await;
     assert_eq!(revisions(&watch.next().await.unwrap()), [last - 1, last]);
+
     let next = put(node, "a/b", 1).await;
     let mut both = [watch.next().await.unwrap(), watch.next().await.unwrap()];
     both.sort_by_key(|response| response.watch_id);
@@ -298,11 +315,13 @@ async fn a_failed_member_closes_the_whole_stream() {
         watch.create(id, "a", 0).await;
         watch.created(id).await;
     }
+
     let store = members.node(0).store();
     let applied = store.applied().unwrap();
     let next = EntryId { index: applied.index + 1000, ..applied };
     let unknown = EntryContent::Command(bytes::Bytes::from_static(&[0xff; 8]));
     store.apply(vec![(next, unknown)]).unwrap_err();
+
     // After this status etcd's clients connect again, if possible to another member. If only a watch were cancelled,
     // they would report its end to the caller.
     let status = watch.responses.next().await.unwrap().unwrap_err();

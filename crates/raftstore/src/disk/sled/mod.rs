@@ -358,19 +358,12 @@ fn failed(doing: &'static str, error: &io::Error) -> DiskError {
 mod tests {
     use super::*;
     use std::ops::ControlFlow;
+    use tempfile::TempDir;
 
-    struct Directory(PathBuf);
-
-    impl Drop for Directory {
-        fn drop(&mut self) {
-            let _ = fs::remove_dir_all(&self.0);
-        }
-    }
-
-    fn disk(name: &str, cache_bytes: u64) -> (Arc<SledDisk>, Directory) {
-        let directory = std::env::temp_dir().join(format!("pintle-sled-{name}-{}", std::process::id()));
-        let config = sled::Config::new().path(&directory).segment_size(SEGMENT);
-        (Arc::new(SledDisk::open(&config, cache_bytes).unwrap()), Directory(directory))
+    fn disk(cache_bytes: u64) -> (Arc<SledDisk>, TempDir) {
+        let directory = TempDir::new().unwrap();
+        let config = sled::Config::new().path(directory.path()).segment_size(SEGMENT);
+        (Arc::new(SledDisk::open(&config, cache_bytes).unwrap()), directory)
     }
 
     fn keys(disk: &SledDisk) -> Vec<Vec<u8>> {
@@ -385,7 +378,7 @@ mod tests {
 
     #[test]
     fn placeholders_are_ignored_and_replace_no_value() {
-        let (disk, _directory) = disk("places", 1 << 30);
+        let (disk, _directory) = disk(1 << 30);
         let mut first = Batch::default();
         first.put(b"b1".to_vec(), vec![1; LARGE]);
         disk.write(first).unwrap();
@@ -407,9 +400,8 @@ mod tests {
 
     #[test]
     fn a_disk_opens_right_after_it_was_closed() {
-        let name = format!("pintle-sled-reopen-{}", std::process::id());
-        let directory = Directory(std::env::temp_dir().join(name));
-        let volume = SledVolume::open_in(&directory.0, CACHE_MIN).unwrap();
+        let directory = TempDir::new().unwrap();
+        let volume = SledVolume::open_in(directory.path(), CACHE_MIN).unwrap();
         drop(volume.create().unwrap());
 
         // Like a thread of sled that has not been scheduled yet, and still holds the lock.
@@ -425,7 +417,7 @@ mod tests {
 
     #[test]
     fn all_values_are_readable_with_a_small_cache() {
-        let (disk, _directory) = disk("cache", 256 << 10);
+        let (disk, _directory) = disk(256 << 10);
         for number in 0..400u32 {
             let mut batch = Batch::default();
             batch.put([b"b".as_slice(), &number.to_be_bytes()].concat(), vec![number as u8; 10_000]);

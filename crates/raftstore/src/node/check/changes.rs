@@ -172,6 +172,7 @@ mod tests {
     use super::*;
     use crate::key_index::Span;
     use bytes::Bytes;
+    use pintle_testkit::random::Rng;
     use pintle_wire::etcdserverpb::{DeleteRangeRequest, PutRequest, TxnRequest};
 
     /// A change and the branches that lead to it: the number of each nested transaction, and which of its branches.
@@ -218,41 +219,30 @@ mod tests {
         })
     }
 
-    struct Random(u64);
+    fn random_key(rng: &mut Rng) -> Bytes {
+        (0..rng.range(1..3)).map(|_| rng.choose(b"abcdefgh")).collect()
+    }
 
-    impl Random {
-        fn below(&mut self, end: u64) -> u64 {
-            self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-            (self.0 >> 33) % end
-        }
+    fn random_operations(rng: &mut Rng, depth: u64) -> Vec<RequestOp> {
+        (0..rng.below(4)).map(|_| RequestOp { request: Some(random_request(rng, depth)) }).collect()
+    }
 
-        fn key(&mut self) -> Bytes {
-            let letters = b"abcdefgh";
-            let length = 1 + self.below(2);
-            (0..length).map(|_| letters[self.below(8) as usize]).collect()
-        }
-
-        fn operations(&mut self, depth: u64) -> Vec<RequestOp> {
-            (0..self.below(4)).map(|_| RequestOp { request: Some(self.operation(depth)) }).collect()
-        }
-
-        fn operation(&mut self, depth: u64) -> Request {
-            match self.below(if depth == 0 { 4 } else { 7 }) {
-                0..=2 => Request::RequestPut(PutRequest { key: self.key(), ..PutRequest::default() }),
-                3 => {
-                    let range_end = match self.below(8) {
-                        0 => Bytes::from_static(b"\0"),
-                        1..=3 => self.key(),
-                        _ => Bytes::new(),
-                    };
-                    let key = self.key();
-                    Request::RequestDeleteRange(DeleteRangeRequest { key, range_end, prev_kv: false })
-                }
-                _ => {
-                    let success = self.operations(depth - 1);
-                    let failure = self.operations(depth - 1);
-                    Request::RequestTxn(TxnRequest { compare: Vec::new(), success, failure })
-                }
+    fn random_request(rng: &mut Rng, depth: u64) -> Request {
+        match rng.below(if depth == 0 { 4 } else { 7 }) {
+            0..=2 => Request::RequestPut(PutRequest { key: random_key(rng), ..PutRequest::default() }),
+            3 => {
+                let range_end = match rng.below(8) {
+                    0 => Bytes::from_static(b"\0"),
+                    1..=3 => random_key(rng),
+                    _ => Bytes::new(),
+                };
+                let key = random_key(rng);
+                Request::RequestDeleteRange(DeleteRangeRequest { key, range_end, prev_kv: false })
+            }
+            _ => {
+                let success = random_operations(rng, depth - 1);
+                let failure = random_operations(rng, depth - 1);
+                Request::RequestTxn(TxnRequest { compare: Vec::new(), success, failure })
             }
         }
     }
@@ -287,11 +277,11 @@ mod tests {
 
     #[test]
     fn finds_the_same_conflicts_as_comparing_each_pair() {
-        let mut random = Random(7);
+        let mut rng = Rng::new(7);
         let mut conflict_count = 0;
 
         for number in 0..20_000 {
-            let operations = random.operations(3);
+            let operations = random_operations(&mut rng, 3);
             let expected = conflicts(&operations);
             conflict_count += u32::from(expected);
             assert_eq!(check_changed_once(&operations).is_err(), expected, "{number}: {operations:?}");
