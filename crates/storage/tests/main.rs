@@ -5,3 +5,9 @@ mod etcd_scripted;
 mod memory;
 mod memory_bounds;
 mod memory_model;
+
+use pintle_storage::etcd::{Etcd, Options};
+
+fn new_client(options: Options) -> Etcd {
+    Etcd::new(options).expect("the options are valid")
+}

@@ -3,14 +3,14 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use std::collections::BTreeMap;
-use std::ops::Range;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::StreamExt;
 use pintle_storage::memory::{Memory, Options};
 use pintle_storage::{
     Error, Event, KeyRange, Op, RangeRequest, Revision, Storage, Txn, WatchRequest, WatchUpdate,
 };
+use pintle_testkit::random::Rng;
 
 /// Key to value, create revision, mod revision and version.
 type Map = BTreeMap<String, (String, u64, u64, u64)>;
@@ -21,66 +21,56 @@ struct Model {
     compacted: u64,
 }
 
-/// Random numbers (xorshift), so that a seed can be replayed.
-struct Dice(u64);
-
-impl Dice {
-    fn roll(&mut self, range: Range<u64>) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        range.start + self.0 % (range.end - range.start)
-    }
-
-    fn key(&mut self) -> String {
-        format!("/{:02}", self.roll(0..24))
-    }
+fn random_key(rng: &mut Rng) -> String {
+    format!("/{:02}", rng.below(24))
 }
 
 #[tokio::test]
 async fn random_writes_match_the_model() {
     for seed in 1..=40 {
-        play(seed, Options::default()).await;
+        run(seed, Options::default()).await;
     }
 }
 
 #[tokio::test]
 async fn random_writes_match_the_model_with_limited_history() {
     for seed in 100..=130 {
-        play(seed, Options { history_bytes: 20_000, ..Options::default() }).await;
+        run(seed, Options { history_bytes: 20_000, ..Options::default() }).await;
     }
 }
 
-async fn play(seed: u64, options: Options) {
-    let mut dice = Dice(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
+async fn run(seed: u64, options: Options) {
+    let mut rng = Rng::new(seed);
     let storage = Memory::with_options(options);
     let mut model = Model { maps: vec![Map::new()], compacted: 0 };
+
     for step in 0..400 {
         let context = format!("seed {seed}, step {step}");
-        match dice.roll(0..20) {
-            0..=12 => write(&storage, &mut model, &mut dice, &context).await,
-            13..=16 => read(&storage, &mut model, &mut dice, &context).await,
-            17 | 18 => replay(&storage, &mut model, &mut dice, &context).await,
-            _ => compact(&storage, &mut model, &mut dice, &context).await,
+        match rng.below(20) {
+            0..=12 => write(&storage, &mut model, &mut rng, &context).await,
+            13..=16 => read(&storage, &mut model, &mut rng, &context).await,
+            17 | 18 => replay(&storage, &mut model, &mut rng, &context).await,
+            _ => compact(&storage, &mut model, &mut rng, &context).await,
         }
     }
 }
 
-async fn write(storage: &Memory, model: &mut Model, dice: &mut Dice, context: &str) {
+async fn write(storage: &Memory, model: &mut Model, rng: &mut Rng, context: &str) {
     let next = model.maps.len() as u64 + 1;
     let mut map = model.maps.last().unwrap().clone();
     let mut txn = Txn::new();
     let mut changed = false;
-    if dice.roll(0..8) == 0 {
-        let start = dice.key();
-        let end = dice.key();
+
+    if rng.one_in(8) {
+        let start = random_key(rng);
+        let end = random_key(rng);
         map.retain(|key, _| !(start <= *key && *key < end));
         changed |= map.len() != model.maps.last().unwrap().len();
         txn = txn.then(Op::delete_range(KeyRange::between(start, end)));
     } else {
-        let keys: std::collections::BTreeSet<_> = (0..dice.roll(1..5)).map(|_| dice.key()).collect();
+        let keys: BTreeSet<_> = (0..rng.range(1..5)).map(|_| random_key(rng)).collect();
         for key in keys {
-            if dice.roll(0..3) == 0 {
+            if rng.one_in(3) {
                 changed |= map.remove(&key).is_some();
                 txn = txn.then(Op::delete(key));
             } else {
@@ -92,6 +82,7 @@ async fn write(storage: &Memory, model: &mut Model, dice: &mut Dice, context: &s
             }
         }
     }
+
     if changed {
         model.maps.push(map);
     }
@@ -99,11 +90,12 @@ async fn write(storage: &Memory, model: &mut Model, dice: &mut Dice, context: &s
     assert_eq!(revision.get(), model.maps.len() as u64, "{context}");
 }
 
-async fn read(storage: &Memory, model: &mut Model, dice: &mut Dice, context: &str) {
-    let at = dice.roll(1..model.maps.len() as u64 + 2);
-    let limit = dice.roll(0..12);
-    let range = KeyRange::starting_at(dice.key());
+async fn read(storage: &Memory, model: &mut Model, rng: &mut Rng, context: &str) {
+    let at = rng.range(1..model.maps.len() as u64 + 2);
+    let limit = rng.below(12);
+    let range = KeyRange::starting_at(random_key(rng));
     let request = RangeRequest::new(range.clone()).at(Revision::new(at)).limit(limit);
+
     match storage.range(request).await {
         Err(Error::FutureRevision) => assert_eq!(at, model.maps.len() as u64 + 1, "{context}"),
         Err(Error::Compacted { revision }) => {
@@ -115,23 +107,24 @@ async fn read(storage: &Memory, model: &mut Model, dice: &mut Dice, context: &st
             assert!(at >= model.compacted, "{context}");
             let map = &model.maps[at as usize - 1];
             let expected: Vec<_> = map.iter().filter(|(key, _)| range.contains(key.as_bytes())).collect();
-            let shown = if limit == 0 { expected.len() } else { expected.len().min(limit as usize) };
+            let returned = if limit == 0 { expected.len() } else { expected.len().min(limit as usize) };
             assert_eq!(response.count, expected.len() as u64, "{context}");
-            assert_eq!(response.more, shown < expected.len(), "{context}");
+            assert_eq!(response.more, returned < expected.len(), "{context}");
             let found: Map = response.kvs.iter().map(entry).collect();
-            assert_eq!(found.iter().collect::<Vec<_>>(), expected[..shown], "{context} at {at}");
+            assert_eq!(found.iter().collect::<Vec<_>>(), expected[..returned], "{context} at {at}");
         }
     }
 }
 
 /// Applies a watch's events to the map before its first revision. The result must match the map after each revision.
-async fn replay(storage: &Memory, model: &mut Model, dice: &mut Dice, context: &str) {
-    let from = dice.roll(2..model.maps.len() as u64 + 2);
+async fn replay(storage: &Memory, model: &mut Model, rng: &mut Rng, context: &str) {
+    let from = rng.range(2..model.maps.len() as u64 + 2);
     let request = WatchRequest::new(KeyRange::all()).from(Revision::new(from)).with_prev();
     let mut watch = storage.watch(request).await.unwrap();
     let mut map = model.maps[from as usize - 2].clone();
     let mut reached = from - 1;
     storage.request_progress().await.unwrap();
+
     loop {
         let events = match watch.next().await.unwrap() {
             Ok(WatchUpdate::Events(events)) => events,
@@ -151,6 +144,7 @@ async fn replay(storage: &Memory, model: &mut Model, dice: &mut Dice, context: &
             apply(&mut map, event, context);
         }
     }
+
     assert_eq!(reached, model.maps.len() as u64, "{context}: all events");
     assert_eq!(map, model.maps[reached as usize - 1], "{context}");
 }
@@ -170,8 +164,8 @@ fn apply(map: &mut Map, event: Event, context: &str) {
     }
 }
 
-async fn compact(storage: &Memory, model: &mut Model, dice: &mut Dice, context: &str) {
-    let at = dice.roll(1..model.maps.len() as u64 + 2);
+async fn compact(storage: &Memory, model: &mut Model, rng: &mut Rng, context: &str) {
+    let at = rng.range(1..model.maps.len() as u64 + 2);
     match storage.compact(Revision::new(at)).await {
         Ok(_) => model.compacted = at,
         Err(Error::FutureRevision) => assert_eq!(at, model.maps.len() as u64 + 1, "{context}"),

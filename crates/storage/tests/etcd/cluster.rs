@@ -11,28 +11,28 @@ use pintle_storage::{
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::server::{Server, TIMEOUT, version};
+use super::server::{Server, TIMEOUT, version_or_skip};
+use crate::new_client;
 
 const KEY: &str = "/counter";
 const WRITES: u64 = 600;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn killed_leader_loses_no_writes_or_events() {
-    if let Err(reason) = version() {
-        return pintle_skip::skip(reason);
-    }
+    let Some(_) = version_or_skip() else { return };
     let mut servers = Server::start_cluster(3);
     let options = Options {
         call_timeout: Duration::from_secs(3),
         ..Options::new(servers.iter().map(|server| server.endpoint().to_owned()))
     };
-    let client = Arc::new(Etcd::new(options).expect("the options are valid"));
+    let client = Arc::new(new_client(options));
     let start = timeout(TIMEOUT, first_write(&client)).await.expect("the cluster serves");
 
     let mut watching = JoinSet::new();
     let mut writing = JoinSet::new();
     watching.spawn(watch_to_the_end(Arc::clone(&client), start));
     writing.spawn(count_up(Arc::clone(&client)));
+
     while value(&read(&client).await) < WRITES / 3 {
         tokio::task::yield_now().await;
     }
@@ -91,6 +91,7 @@ async fn watch_to_the_end(client: Arc<Etcd>, start: Revision) -> Vec<u64> {
                 continue;
             }
         };
+
         while seen.last() != Some(&WRITES) {
             match watch.next().await.expect("a watch ends with an error") {
                 Ok(update) => {
@@ -130,8 +131,8 @@ fn value(kv: &KeyValue) -> u64 {
 async fn leader(client: &Etcd, servers: &[Server]) -> usize {
     let leader = client.status().await.expect("the member responds").leader.expect("there is a leader");
     for (index, server) in servers.iter().enumerate() {
-        let one = Etcd::new(Options::new([server.endpoint()])).expect("the options are valid");
-        if one.status().await.expect("the member responds").member == leader {
+        let client = new_client(Options::new([server.endpoint()]));
+        if client.status().await.expect("the member responds").member == leader {
             return index;
         }
     }

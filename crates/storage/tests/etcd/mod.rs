@@ -16,7 +16,7 @@ use pintle_storage::Storage;
 use pintle_storage::etcd::Etcd;
 use pintle_storage::suite::{Running, Subject, run};
 
-use self::server::{Server, version};
+use self::server::{Server, version_or_skip};
 
 struct RealEtcd {
     client: Arc<Etcd>,
@@ -40,7 +40,7 @@ async fn new_etcd() -> Arc<dyn Subject> {
 }
 
 /// Cases that a version of etcd cannot pass, with the reason.
-fn can_not_pass(case: &str, version: &str) -> Option<&'static str> {
+fn exemption(case: &str, version: &str) -> Option<&'static str> {
     match case {
         "limits::status_describes_the_member" if !version.starts_with("3.6.") => {
             Some("it expects the version that our own storage reports")
@@ -50,11 +50,8 @@ fn can_not_pass(case: &str, version: &str) -> Option<&'static str> {
 }
 
 async fn try_case(case: &str) {
-    let version = match version() {
-        Ok(version) => version,
-        Err(reason) => return pintle_skip::skip(reason),
-    };
-    match can_not_pass(case, &version) {
+    let Some(version) = version_or_skip() else { return };
+    match exemption(case, version) {
         Some(reason) => log(&format!("{case} does not apply to etcd {version}: {reason}")),
         None => run(case, new_etcd).await,
     }

@@ -1,9 +1,8 @@
 //! Runs etcd: a single member on a unix socket or on loopback, with a temporary data directory.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 use std::sync::LazyLock;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use pintle_storage::Storage;
@@ -11,6 +10,9 @@ use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::suite::free_ports;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
+use tempfile::TempDir;
+
+use crate::new_client;
 
 /// Path of the etcd binary, instead of the one in PATH.
 const BINARY: &str = "PINTLE_TEST_ETCD";
@@ -18,21 +20,25 @@ const BINARY: &str = "PINTLE_TEST_ETCD";
 /// Startup timeout on a busy machine.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
+/// Version of the etcd binary, or the reason why it cannot be run.
+static VERSION: LazyLock<Result<String, String>> = LazyLock::new(read_version);
+
+/// The process is dropped before its directory, from which it prints its log after a failure.
 pub(crate) struct Server {
-    process: Process,
-    directory: PathBuf,
+    _process: Process,
+    _directory: TempDir,
     endpoint: String,
 }
 
-/// Version of the etcd binary, or the reason why it cannot be run.
-pub(crate) fn version() -> Result<String, String> {
-    static VERSION: LazyLock<Result<String, String>> = LazyLock::new(read_version);
-    VERSION.clone()
+/// Version of the etcd binary. If it cannot be run, reports a skip and returns `None`.
+pub(crate) fn version_or_skip() -> Option<&'static str> {
+    VERSION.as_deref().inspect_err(|reason| pintle_skip::skip(reason)).ok()
 }
 
 fn read_version() -> Result<String, String> {
     let output = Command::new(binary()).arg("--version").output();
     let output = output.map_err(|error| format!("install etcd, or set {BINARY} ({error})"))?;
+
     let text = String::from_utf8_lossy(&output.stdout);
     let version = text.lines().find_map(|line| line.strip_prefix("etcd Version: "));
     version.map(|version| version.trim().to_owned()).ok_or_else(|| format!("etcd has no version: {text}"))
@@ -43,13 +49,13 @@ impl Server {
     pub(crate) fn start() -> Server {
         let directory = new_directory();
         // etcd only accepts a file name with a port, and creates the socket in its working directory.
-        let endpoint = format!("unix://{}", directory.join("etcd:1").display());
+        let endpoint = format!("unix://{}", directory.path().join("etcd:1").display());
         Server::start_in(directory, "unix://etcd:1", &endpoint, &[])
     }
 
     /// Starts a single member in an existing directory. It listens on `url`, which clients reach as
     /// `endpoint`.
-    pub(crate) fn start_in(directory: PathBuf, url: &str, endpoint: &str, more: &[&str]) -> Server {
+    pub(crate) fn start_in(directory: TempDir, url: &str, endpoint: &str, more: &[&str]) -> Server {
         let alone = [
             "--listen-peer-urls=http://127.0.0.1:0",
             "--initial-advertise-peer-urls=http://127.0.0.1:1",
@@ -62,6 +68,7 @@ impl Server {
     pub(crate) fn start_cluster(size: usize) -> Vec<Server> {
         let urls: Vec<_> = (0..size).map(|_| (free_url("http"), free_url("http"))).collect();
         let cluster: Vec<_> = urls.iter().enumerate().map(|(i, (peer, _))| format!("m{i}={peer}")).collect();
+
         let member = |(i, (peer, url)): (usize, &(String, String))| {
             let flags = [
                 format!("--name=m{i}"),
@@ -74,18 +81,18 @@ impl Server {
         urls.iter().enumerate().map(member).collect()
     }
 
-    fn run(directory: PathBuf, url: &str, endpoint: &str, more: &[&str]) -> Server {
+    fn run(directory: TempDir, url: &str, endpoint: &str, more: &[&str]) -> Server {
         let mut command = Command::new(binary());
         command
-            .current_dir(&directory)
+            .current_dir(directory.path())
             .args(["--data-dir", "data", "--logger", "zap"])
             .args(["--listen-client-urls", url, "--advertise-client-urls", url])
             .args(["--heartbeat-interval", "50", "--election-timeout", "500"])
             .arg(progress_flag())
             .args(more);
 
-        let process = Process::spawn(command, directory.join("log"));
-        Server { process, directory, endpoint: endpoint.to_owned() }
+        let process = Process::spawn(command, directory.path().join("log"));
+        Server { _process: process, _directory: directory, endpoint: endpoint.to_owned() }
     }
 
     pub(crate) fn endpoint(&self) -> &str {
@@ -98,22 +105,9 @@ impl Server {
 
     /// Returns a client after the member has started to serve.
     pub(crate) async fn client(&self, options: Options) -> Etcd {
-        let client = Etcd::new(options).expect("the options are valid");
+        let client = new_client(options);
         eventually!(client.revision().await, "etcd does not serve").await;
         client
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        self.process.kill();
-
-        // After a failure, the process prints its log from there.
-        if !std::thread::panicking()
-            && let Err(error) = std::fs::remove_dir_all(&self.directory)
-        {
-            super::log(&format!("etcd in {} was not cleared away: {error}", self.directory.display()));
-        }
     }
 }
 
@@ -123,18 +117,13 @@ pub(crate) fn free_url(scheme: &str) -> String {
     format!("{scheme}://127.0.0.1:{}", ports[0])
 }
 
-/// Creates an unused directory.
-pub(crate) fn new_directory() -> PathBuf {
-    static LAST: AtomicUsize = AtomicUsize::new(0);
-    let number = LAST.fetch_add(1, Ordering::Relaxed);
-    let directory = std::env::temp_dir().join(format!("pintle-etcd-{}-{number}", std::process::id()));
-    std::fs::create_dir_all(&directory).expect("the temporary directory can be written");
-    directory
+pub(crate) fn new_directory() -> TempDir {
+    TempDir::new().expect("the temporary directory can be written")
 }
 
 /// Versions with unreliable progress responses still send periodic notifications.
 fn progress_flag() -> &'static str {
-    match version() {
+    match &*VERSION {
         Ok(version) if version.starts_with("3.4.") || version.starts_with("3.5.") => {
             "--experimental-watch-progress-notify-interval=100ms"
         }
@@ -143,5 +132,5 @@ fn progress_flag() -> &'static str {
 }
 
 fn binary() -> PathBuf {
-    std::env::var_os(BINARY).map_or_else(|| Path::new("etcd").to_owned(), PathBuf::from)
+    std::env::var_os(BINARY).map_or_else(|| PathBuf::from("etcd"), PathBuf::from)
 }

@@ -49,6 +49,7 @@ async fn opened() -> (Fake, Etcd, Stream) {
 async fn the_stream_is_not_opened_unless_it_is_offered() {
     let fake = Fake::start();
     let client = fake.client();
+
     client.txn(write()).await.expect("it is a unary call");
     assert!(fake.batches.is_empty());
 }

@@ -4,12 +4,14 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::{FutureExt, StreamExt};
-use pintle_storage::etcd::{Etcd, Features, Options};
-use pintle_storage::{Error, KeyRange, Op, RangeRequest, Reason, Revision, Storage, Txn, WatchRequest};
-use pintle_wire::etcdserverpb::TxnResponse;
+use pintle_storage::etcd::{Features, Options};
+use pintle_storage::{Error, KeyRange, Op, RangeRequest, Reason, Revision, Storage, Txn};
+use pintle_wire::etcdserverpb::{RangeResponse, TxnResponse};
 use tonic::Status;
 
 use super::fake::{Fake, SHORT_TIMEOUT, header, two, until};
+use super::watches::{accept, accept_stream, everything};
+use crate::new_client;
 
 fn write() -> Txn {
     Txn::new().then(Op::put("/a", "1"))
@@ -23,32 +25,34 @@ fn fail_all(fake: &Fake, text: &'static str) {
 #[tokio::test]
 async fn request_rejected_without_leader_is_retried_on_other_member() {
     for error in ["etcdserver: no leader", "etcdserver: rpc not supported for learner"] {
-        let (one, other, client) = two(|options| options).await;
+        let (first, second, client) = two(|options| options).await;
         // Both members are tried, whichever is preferred.
-        fail_all(&one, error);
+        fail_all(&first, error);
         client.txn(write()).await.expect("the other member applies it");
         assert_eq!(client.revision().await, Ok(Revision::new(7)));
-        drop(one);
+
+        drop(first);
         client.txn(write()).await.expect("the other member applies it");
-        assert_eq!(other.txns(), 2);
+        assert_eq!(second.txns(), 2);
     }
 }
 
 #[tokio::test]
 async fn unknown_write_is_not_retried_on_other_member() {
-    let (one, other, client) = two(|options| options).await;
+    let (first, second, client) = two(|options| options).await;
     for error_text in [
         "etcdserver: request timed out",
         "etcdserver: leader changed",
         "etcdserver: server stopped",
         "unknown",
     ] {
-        fail_all(&one, error_text);
-        fail_all(&other, error_text);
-        let before = one.txns() + other.txns();
+        fail_all(&first, error_text);
+        fail_all(&second, error_text);
+
+        let before = first.txns() + second.txns();
         let error = client.txn(write()).await.expect_err("both members fail");
         assert!(error.may_have_applied(), "{error:?}");
-        assert_eq!(one.txns() + other.txns(), before + 1, "{error_text}");
+        assert_eq!(first.txns() + second.txns(), before + 1, "{error_text}");
     }
 }
 
@@ -57,53 +61,54 @@ async fn read_is_retried_on_all_members_until_timeout() {
     // The timeout may interrupt the last round, or on a stalled machine the first. Such a run shows nothing.
     let mut runs = Vec::new();
     for _ in 0..50 {
-        let (one, other, client) =
+        let (first, second, client) =
             two(|options| Options { range_timeout: Duration::from_millis(400), ..options }).await;
-        fail_all(&one, "etcdserver: leader changed");
-        fail_all(&other, "etcdserver: leader changed");
+        fail_all(&first, "etcdserver: leader changed");
+        fail_all(&second, "etcdserver: leader changed");
 
         let outcome = client.range(RangeRequest::new(KeyRange::all())).await;
         let has_last_error = outcome == Err(Error::NotApplied(Reason::LeaderChanged));
-        if has_last_error && one.ranges() == other.ranges() && one.ranges() > 1 {
+        if has_last_error && first.ranges() == second.ranges() && first.ranges() > 1 {
             return;
         }
         assert!(has_last_error || outcome == Err(Error::NotApplied(Reason::TimedOut)), "{outcome:?}");
-        runs.push((outcome, one.ranges(), other.ranges()));
+        runs.push((outcome, first.ranges(), second.ranges()));
     }
     panic!("no run has asked both members repeatedly, and returned their error: {runs:?}");
 }
 
 #[tokio::test]
 async fn rejected_request_is_not_retried() {
-    let (one, other, client) = two(|options| options).await;
-    for fake in [&one, &other] {
+    let (first, second, client) = two(|options| options).await;
+    for fake in [&first, &second] {
         fake.on_range(|_| {
             Some(Err(Status::out_of_range("etcdserver: mvcc: required revision is a future revision")))
         });
     }
+
     let read = RangeRequest::new(KeyRange::key("/a")).at(Revision::new(100));
     assert_eq!(client.range(read).await, Err(Error::FutureRevision));
-    assert_eq!(one.ranges() + other.ranges(), 1);
+    assert_eq!(first.ranges() + second.ranges(), 1);
 }
 
 #[tokio::test]
 async fn read_is_retried_before_timeout_of_silent_member() {
-    let (one, other, client) = two(|options| Options { call_timeout: SHORT_TIMEOUT, ..options }).await;
-    one.on_range(|_| None);
+    let (first, second, client) = two(|options| Options { call_timeout: SHORT_TIMEOUT, ..options }).await;
+    first.on_range(|_| None);
     assert_eq!(client.revision().await, Ok(Revision::new(7)));
-    assert_eq!(other.ranges(), 1);
+    assert_eq!(second.ranges(), 1);
 }
 
 /// As when its machine has lost power: the connection stays open.
 #[tokio::test]
 async fn new_writes_avoid_a_silent_member() {
-    let (one, other, client) = two(|options| options).await;
-    one.on_txn(|_| None);
-    other.on_txn(|_| None);
+    let (first, second, client) = two(|options| options).await;
+    first.on_txn(|_| None);
+    second.on_txn(|_| None);
 
     let next_write = async {
-        until(|| one.txns() + other.txns() == 1).await;
-        let (silent, idle) = if one.txns() == 1 { (&one, &other) } else { (&other, &one) };
+        until(|| first.txns() + second.txns() == 1).await;
+        let (silent, idle) = if first.txns() == 1 { (&first, &second) } else { (&second, &first) };
         idle.on_txn(|_| {
             Some(Ok(TxnResponse { header: header(9), succeeded: true, ..TxnResponse::default() }))
         });
@@ -120,20 +125,19 @@ async fn new_writes_avoid_a_silent_member() {
 
 #[tokio::test]
 async fn read_is_retried_on_other_member_after_connection_loss() {
-    let (one, other, client) = two(|options| options).await;
-    one.on_range(|_| None);
-    other.on_range(|_| None);
+    let (first, second, client) = two(|options| options).await;
+    first.on_range(|_| None);
+    second.on_range(|_| None);
+
     let call = client.revision();
     let kill = async {
-        until(|| one.ranges() + other.ranges() == 1).await;
-        let (asked, idle) = if one.ranges() == 1 { (one, other) } else { (other, one) };
-        idle.on_range(|_| {
-            let header = header(9);
-            Some(Ok(pintle_wire::etcdserverpb::RangeResponse { header, ..Default::default() }))
-        });
-        drop(asked);
+        until(|| first.ranges() + second.ranges() == 1).await;
+        let (busy, idle) = if first.ranges() == 1 { (first, second) } else { (second, first) };
+        idle.on_range(|_| Some(Ok(RangeResponse { header: header(9), ..RangeResponse::default() })));
+        drop(busy);
         idle
     };
+
     let (result, _idle) = tokio::join!(call, kill);
     assert_eq!(result, Ok(Revision::new(9)));
 }
@@ -141,29 +145,31 @@ async fn read_is_retried_on_other_member_after_connection_loss() {
 #[tokio::test]
 async fn unreachable_member_is_skipped() {
     let gone = Fake::start();
-    let there = Fake::start();
-    let options = Options::new([gone.endpoint(), there.endpoint()]);
+    let running = Fake::start();
+    let options = Options::new([gone.endpoint(), running.endpoint()]);
     drop(gone);
-    let client = Etcd::new(options).expect("the options are valid");
+    let client = new_client(options);
+
     for _ in 0..3 {
         client.txn(write()).await.expect("the one that is there takes it");
     }
-    assert_eq!((there.txns(), client.connected()), (3, 1));
+    assert_eq!((running.txns(), client.connected()), (3, 1));
 }
 
 #[tokio::test]
 async fn concurrent_calls_are_spread_over_members() {
-    let (one, other, client) = two(|options| options).await;
-    one.on_range(|_| None);
-    other.on_range(|_| None);
+    let (first, second, client) = two(|options| options).await;
+    first.on_range(|_| None);
+    second.on_range(|_| None);
+
     let calls = (0..100).map(|_| client.revision());
     let waiting = futures_util::future::join_all(calls);
-    let counted = until(|| one.ranges() + other.ranges() == 100);
+    let counted = until(|| first.ranges() + second.ranges() == 100);
     tokio::select! {
         _ = waiting => panic!("the member does not respond"),
         () = counted => {}
     }
-    assert!(one.ranges() >= 30 && other.ranges() >= 30, "{} and {}", one.ranges(), other.ranges());
+    assert!(first.ranges() >= 30 && second.ranges() >= 30, "{} and {}", first.ranges(), second.ranges());
 }
 
 #[tokio::test]
@@ -171,11 +177,13 @@ async fn progress_requires_reliable_versions_on_all_members() {
     let new = Fake::start();
     let old = Fake::start();
     *old.script.version.lock() = "3.5.12";
-    let client = Etcd::new(new.options()).expect("the options are valid");
+
+    let client = new_client(new.options());
     assert_eq!(client.features(), Features { progress: false }, "no member has responded yet");
     until(|| client.connected() == 1).await;
     assert_eq!(client.features(), Features { progress: true });
-    let both = Etcd::new(Options::new([new.endpoint(), old.endpoint()])).expect("the options are valid");
+
+    let both = new_client(Options::new([new.endpoint(), old.endpoint()]));
     until(|| both.connected() == 2).await;
     assert_eq!(both.features(), Features { progress: false });
 }
@@ -183,67 +191,65 @@ async fn progress_requires_reliable_versions_on_all_members() {
 /// The member responds, but does not apply new entries.
 #[tokio::test]
 async fn watches_move_from_lagging_member() {
-    let (mut one, mut other, client) =
+    let (mut first, mut second, client) =
         two(|options| Options { lag_timeout: Duration::from_millis(300), ..options }).await;
-    let play = async {
+
+    let member = async {
         let (mut call, index) = tokio::select! {
-            call = one.watches.next() => (call, 0),
-            call = other.watches.next() => (call, 1),
+            call = first.watches.next() => (call, 0),
+            call = second.watches.next() => (call, 1),
         };
-        super::watches::accept(&mut call, 7).await;
+        accept(&mut call, 7).await;
         (call, index)
     };
-    let from = || WatchRequest::new(KeyRange::all()).from(Revision::new(8));
-    let (watch, (mut call, index)) = tokio::join!(client.watch(from()), play);
+
+    let from = || everything().from(Revision::new(8));
+    let (watch, (mut call, index)) = tokio::join!(client.watch(from()), member);
     let mut watch = watch.expect("it is opened");
-    let (hung, mut going) = if index == 0 { (one, other) } else { (other, one) };
+    let (lagging, mut current) = if index == 0 { (first, second) } else { (second, first) };
+
     // Both members have the same revision while nothing is written.
     tokio::time::sleep(Duration::from_millis(600)).await;
     assert!(watch.next().now_or_never().is_none());
-    going.script.revision.store(8, Ordering::SeqCst);
+
+    current.script.revision.store(8, Ordering::SeqCst);
     assert_eq!(watch.next().await, Some(Err(Error::LeaderLost)));
     call.closed_by_client().await;
-    let play = async {
-        let mut call = going.watches.next().await;
-        super::watches::accept(&mut call, 8).await;
-        call
-    };
-    let (watch, _call) = tokio::join!(client.watch(from()), play);
+
+    let (watch, _stream) = tokio::join!(client.watch(from()), accept_stream(&mut current, 8));
     assert!(watch.is_ok());
-    assert!(hung.watches.is_empty());
+    assert!(lagging.watches.is_empty());
 }
 
 #[tokio::test]
 async fn watch_is_opened_after_an_election() {
     let mut fake = Fake::start();
     let client = fake.client();
-    let open = client.watch(WatchRequest::new(KeyRange::all()));
-    let play = async {
+    let open = client.watch(everything());
+    let member = async {
         for _ in 0..3 {
             fake.watches.next().await.fail(Status::unavailable("etcdserver: no leader")).await;
         }
-        let mut call = fake.watches.next().await;
-        super::watches::accept(&mut call, 7).await;
-        call
+        accept_stream(&mut fake, 7).await
     };
-    let (opened, _call) = tokio::join!(open, play);
+    let (opened, _call) = tokio::join!(open, member);
     assert!(opened.is_ok());
 }
 
 #[tokio::test]
 async fn watch_rejected_by_a_member_is_opened_on_other() {
-    let (mut one, mut other, client) = two(|options| options).await;
-    let open = client.watch(WatchRequest::new(KeyRange::all()));
-    let play = async {
-        let (failing, taker) = tokio::select! {
-            call = one.watches.next() => (call, &mut other),
-            call = other.watches.next() => (call, &mut one),
+    let (mut first, mut second, client) = two(|options| options).await;
+    let open = client.watch(everything());
+
+    let member = async {
+        let (failing, healthy) = tokio::select! {
+            call = first.watches.next() => (call, &mut second),
+            call = second.watches.next() => (call, &mut first),
         };
         failing.fail(Status::unavailable("etcdserver: no leader")).await;
-        let mut call = taker.watches.next().await;
-        super::watches::accept(&mut call, 7).await;
-        call
+        accept_stream(healthy, 7).await
     };
-    let (opened, _call) = tokio::join!(open, play);
+
+    let (opened, _call) = tokio::join!(open, member);
     assert!(opened.is_ok());
 }

@@ -23,6 +23,8 @@ use tonic::metadata::MetadataValue;
 use tonic::transport::Server;
 use tonic::{Request, Response, Status, Streaming};
 
+use crate::new_client;
+
 /// Timeout for calls that a test lets expire. On a busy machine, it still lets them reach the member first.
 pub(crate) const SHORT_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -113,23 +115,21 @@ impl Fake {
     }
 
     fn start_with(address: SocketAddr, age: Option<Duration>) -> Fake {
-        let free = (0..1000).find_map(|_| {
-            TcpListener::bind(address).map_err(|_| std::thread::sleep(Duration::from_millis(5))).ok()
-        });
-        let listener = free.expect("the address is free");
+        let listener = bind_when_free(address);
         listener.set_nonblocking(true).expect("the listener works");
-        let address = listener.local_addr().expect("it is bound");
         let runtime = Builder::new_multi_thread()
             .worker_threads(1)
             .enable_all()
             .build()
             .expect("a runtime can be created");
+
         let (watching, watches) = mpsc::channel(64);
         let (keeping, keep_alives) = mpsc::channel(64);
         let (batching, batches) = mpsc::channel(64);
         let script = Arc::new(Scripts::default());
         let member = Member { script: Arc::clone(&script), watching, keeping, batching };
         runtime.spawn(serve(listener, member, age));
+
         Fake {
             script,
             address,
@@ -149,7 +149,7 @@ impl Fake {
     }
 
     pub(crate) fn client(&self) -> Etcd {
-        Etcd::new(self.options()).expect("the options are valid")
+        new_client(self.options())
     }
 
     pub(crate) fn options(&self) -> Options {
@@ -187,14 +187,24 @@ impl Drop for Fake {
     }
 }
 
+/// Retries for five seconds.
+fn bind_when_free(address: SocketAddr) -> TcpListener {
+    for _ in 0..1000 {
+        if let Ok(listener) = TcpListener::bind(address) {
+            return listener;
+        }
+        std::thread::sleep(Duration::from_millis(5));
+    }
+    panic!("{address} is in use");
+}
+
 /// Two members, and a client that is connected to both.
 pub(crate) async fn two(options: impl FnOnce(Options) -> Options) -> (Fake, Fake, Etcd) {
-    let one = Fake::start();
-    let other = Fake::start();
-    let options = options(Options::new([one.endpoint(), other.endpoint()]));
-    let client = Etcd::new(options).expect("the options are valid");
+    let first = Fake::start();
+    let second = Fake::start();
+    let client = new_client(options(Options::new([first.endpoint(), second.endpoint()])));
     until(|| client.connected() == 2).await;
-    (one, other, client)
+    (first, second, client)
 }
 
 /// Address that no other socket takes while its member is down.
@@ -205,8 +215,8 @@ pub(crate) fn free_address() -> SocketAddr {
 
 /// Waits until the condition is true. It may hold only until the next retry of the client, which the growing pauses of
 /// `eventually!` could miss.
-pub(crate) async fn until(is_so: impl Fn() -> bool) {
-    while !is_so() {
+pub(crate) async fn until(condition: impl Fn() -> bool) {
+    while !condition() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
 }
@@ -269,6 +279,19 @@ async fn respond<A>(response: ScriptedResponse<A>) -> Result<Response<A>, Status
     }
 }
 
+/// Passes the server side of a new stream to the test.
+async fn pass_stream<Q, A>(
+    request: Request<Streaming<Q>>,
+    calls: &mpsc::Sender<Call<Q, A>>,
+) -> Result<Response<ReceiverStream<Result<A, Status>>>, Status> {
+    let (responses, response_stream) = mpsc::channel(64);
+    let wants_leader = wants_leader(&request);
+    let call = Call { requests: request.into_inner(), responses, wants_leader };
+
+    calls.send(call).await.map_err(|_| Status::unavailable("the test does not accept streams"))?;
+    Ok(Response::new(ReceiverStream::new(response_stream)))
+}
+
 fn unscripted<A>() -> Result<Response<A>, Status> {
     Err(Status::unimplemented("not in the script"))
 }
@@ -319,14 +342,7 @@ impl Watch for Member {
         &self,
         request: Request<Streaming<wire::WatchRequest>>,
     ) -> Result<Response<Self::WatchStream>, Status> {
-        let (responses, response_stream) = mpsc::channel(64);
-        let wants_leader = wants_leader(&request);
-        let call = Call { requests: request.into_inner(), responses, wants_leader };
-        self.watching
-            .send(call)
-            .await
-            .map_err(|_| Status::unavailable("the test does not accept streams"))?;
-        Ok(Response::new(ReceiverStream::new(response_stream)))
+        pass_stream(request, &self.watching).await
     }
 }
 
@@ -338,14 +354,7 @@ impl Batch for Member {
         &self,
         request: Request<Streaming<CallRequest>>,
     ) -> Result<Response<Self::CallsStream>, Status> {
-        let (responses, response_stream) = mpsc::channel(64);
-        let wants_leader = wants_leader(&request);
-        let call = Call { requests: request.into_inner(), responses, wants_leader };
-        self.batching
-            .send(call)
-            .await
-            .map_err(|_| Status::unavailable("the test does not accept streams"))?;
-        Ok(Response::new(ReceiverStream::new(response_stream)))
+        pass_stream(request, &self.batching).await
     }
 }
 
@@ -357,11 +366,7 @@ impl Lease for Member {
         &self,
         request: Request<Streaming<wire::LeaseKeepAliveRequest>>,
     ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
-        let (responses, response_stream) = mpsc::channel(64);
-        let wants_leader = wants_leader(&request);
-        let call = Call { requests: request.into_inner(), responses, wants_leader };
-        self.keeping.send(call).await.map_err(|_| Status::unavailable("the test does not accept streams"))?;
-        Ok(Response::new(ReceiverStream::new(response_stream)))
+        pass_stream(request, &self.keeping).await
     }
 
     async fn lease_grant(
@@ -407,6 +412,7 @@ impl Maintenance for Member {
             leader: 1,
             ..wire::StatusResponse::default()
         });
+
         if self.script.offers_batch.load(Ordering::SeqCst) {
             response.metadata_mut().insert(OFFERED, MetadataValue::from_static("true"));
         }

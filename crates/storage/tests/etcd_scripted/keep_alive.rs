@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use pintle_storage::etcd::Options;
 use pintle_storage::{Error, Lease, LeaseId, Reason, Storage};
 use pintle_wire::etcdserverpb as wire;
 use tonic::Status;
 
-use super::fake::{Fake, SHORT_TIMEOUT, two};
+use super::fake::{Call, Fake, SHORT_TIMEOUT, two};
+use crate::new_client;
 
 fn id(number: i64) -> LeaseId {
     LeaseId::new(number).expect("it is not zero")
@@ -18,6 +20,14 @@ fn lease(number: i64, seconds: u64) -> Lease {
 
 fn alive(id: i64, ttl: i64) -> wire::LeaseKeepAliveResponse {
     wire::LeaseKeepAliveResponse { header: None, id, ttl }
+}
+
+/// Accepts the next stream, and renews the lease of its first request for five seconds.
+async fn renew(fake: &mut Fake) -> Call<wire::LeaseKeepAliveRequest, wire::LeaseKeepAliveResponse> {
+    let mut call = fake.keep_alives.next().await;
+    let id = call.request().await.id;
+    call.send(alive(id, 5)).await;
+    call
 }
 
 #[tokio::test]
@@ -32,22 +42,27 @@ async fn keep_alives_share_a_stream() {
             client.lease_keep_alive(id(3)),
         )
     };
-    let play = async {
+
+    let member = async {
         let mut call = fake.keep_alives.next().await;
         assert!(call.wants_leader);
-        let mut asked = Vec::new();
+
+        let mut requested = Vec::new();
         for _ in 0..4 {
-            asked.push(call.request().await.id);
+            requested.push(call.request().await.id);
         }
-        asked.sort_unstable();
-        assert_eq!(asked, [1, 1, 2, 3]);
+        requested.sort_unstable();
+        assert_eq!(requested, [1, 1, 2, 3]);
+
         for (number, ttl) in [(3, 0), (1, 10), (2, 20), (1, 11)] {
             call.send(alive(number, ttl)).await;
         }
         call
     };
-    let ((one, two, one_again, three), _call) = tokio::join!(callers, play);
+
+    let ((one, two, one_again, three), _call) = tokio::join!(callers, member);
     assert_eq!((two, three), (Ok(lease(2, 20)), Err(Error::LeaseNotFound)));
+
     // Either of the two calls may have been sent first.
     let mut ones = [one, one_again].map(|result| result.map(|lease| lease.ttl.as_secs()));
     ones.sort_by_key(|ttl| ttl.clone().unwrap_or(0));
@@ -59,38 +74,31 @@ async fn keep_alives_share_a_stream() {
 async fn keep_alive_is_unknown_after_broken_stream() {
     let mut fake = Fake::start();
     let client = fake.client();
-    let play = async {
+    let member = async {
         let mut call = fake.keep_alives.next().await;
         call.request().await;
         call.fail(Status::unavailable("etcdserver: server stopped")).await;
     };
-    let (result, ()) = tokio::join!(client.lease_keep_alive(id(1)), play);
+    let (result, ()) = tokio::join!(client.lease_keep_alive(id(1)), member);
     assert_eq!(result, Err(Error::Unknown(Reason::Stopped)));
-    let play = async {
-        let mut call = fake.keep_alives.next().await;
-        let asked = call.request().await.id;
-        call.send(alive(asked, 5)).await;
-        call
-    };
-    let (result, _call) = tokio::join!(client.lease_keep_alive(id(1)), play);
+
+    let (result, _call) = tokio::join!(client.lease_keep_alive(id(1)), renew(&mut fake));
     assert_eq!(result, Ok(lease(1, 5)));
 }
 
 #[tokio::test]
 async fn request_rejected_without_leader_is_retried_on_other_member() {
-    let (mut one, mut other, client) = two(|options| options).await;
-    let play = async {
-        let (failing, taker) = tokio::select! {
-            call = one.keep_alives.next() => (call, &mut other),
-            call = other.keep_alives.next() => (call, &mut one),
+    let (mut first, mut second, client) = two(|options| options).await;
+    let member = async {
+        let (failing, healthy) = tokio::select! {
+            call = first.keep_alives.next() => (call, &mut second),
+            call = second.keep_alives.next() => (call, &mut first),
         };
         failing.fail(Status::unavailable("etcdserver: no leader")).await;
-        let mut call = taker.keep_alives.next().await;
-        let asked = call.request().await.id;
-        call.send(alive(asked, 5)).await;
-        call
+        renew(healthy).await
     };
-    let (result, _call) = tokio::join!(client.lease_keep_alive(id(1)), play);
+
+    let (result, _call) = tokio::join!(client.lease_keep_alive(id(1)), member);
     assert_eq!(result, Ok(lease(1, 5)));
 }
 
@@ -98,28 +106,23 @@ async fn request_rejected_without_leader_is_retried_on_other_member() {
 async fn keep_alive_waits_for_an_election() {
     let mut fake = Fake::start();
     let client = fake.client();
-    let play = async {
+    let member = async {
         for _ in 0..3 {
             fake.keep_alives.next().await.fail(Status::unavailable("etcdserver: no leader")).await;
         }
-        let mut call = fake.keep_alives.next().await;
-        let asked = call.request().await.id;
-        call.send(alive(asked, 5)).await;
-        call
+        renew(&mut fake).await
     };
-    let (result, _call) = tokio::join!(client.lease_keep_alive(id(1)), play);
+
+    let (result, _call) = tokio::join!(client.lease_keep_alive(id(1)), member);
     assert_eq!(result, Ok(lease(1, 5)));
 }
 
 #[tokio::test]
 async fn silent_keep_alive_stream_is_closed_after_timeout() {
     let mut fake = Fake::start();
-    let options = pintle_storage::etcd::Options { call_timeout: SHORT_TIMEOUT, ..fake.options() };
-    let client = pintle_storage::etcd::Etcd::new(options).expect("the options are valid");
-    let play = async {
-        let mut call = fake.keep_alives.next().await;
-        call.closed_by_client().await;
-    };
-    let (result, ()) = tokio::join!(client.lease_keep_alive(id(1)), play);
+    let client = new_client(Options { call_timeout: SHORT_TIMEOUT, ..fake.options() });
+    let member = async { fake.keep_alives.next().await.closed_by_client().await };
+
+    let (result, ()) = tokio::join!(client.lease_keep_alive(id(1)), member);
     assert_eq!(result, Err(Error::Unknown(Reason::TimedOut)));
 }

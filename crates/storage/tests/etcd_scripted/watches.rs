@@ -10,6 +10,7 @@ use pintle_wire::etcdserverpb::watch_request::RequestUnion;
 use pintle_wire::mvccpb;
 
 use super::fake::{Call, Fake, header};
+use crate::new_client;
 
 pub(crate) type WatchCall = Call<wire::WatchRequest, wire::WatchResponse>;
 
@@ -44,13 +45,14 @@ pub(crate) async fn accept(call: &mut WatchCall, revision: i64) -> i64 {
     watch_id
 }
 
+/// Accepts the next stream, and its first watch at `revision`. Returns the watch ID and the stream.
+pub(crate) async fn accept_stream(fake: &mut Fake, revision: i64) -> (i64, WatchCall) {
+    let mut call = fake.watches.next().await;
+    (accept(&mut call, revision).await, call)
+}
+
 pub(crate) fn created(watch_id: i64, revision: i64) -> wire::WatchResponse {
-    wire::WatchResponse {
-        header: header(revision),
-        watch_id,
-        created: true,
-        ..wire::WatchResponse::default()
-    }
+    wire::WatchResponse { created: true, ..progress(watch_id, revision) }
 }
 
 /// One event per revision, with a value of `bytes` bytes.
@@ -65,12 +67,7 @@ pub(crate) fn events(watch_id: i64, revisions: &[i64], bytes: usize) -> wire::Wa
         ..mvccpb::Event::default()
     };
     let at = revisions.last().copied().unwrap_or_default();
-    wire::WatchResponse {
-        header: header(at),
-        watch_id,
-        events: revisions.iter().map(event).collect(),
-        ..wire::WatchResponse::default()
-    }
+    wire::WatchResponse { events: revisions.iter().map(event).collect(), ..progress(watch_id, at) }
 }
 
 fn fragment(watch_id: i64, revisions: &[i64]) -> wire::WatchResponse {
@@ -82,32 +79,44 @@ fn progress(watch_id: i64, revision: i64) -> wire::WatchResponse {
 }
 
 fn cancelled(watch_id: i64, reason: &str, compact_revision: i64) -> wire::WatchResponse {
-    wire::WatchResponse {
-        header: header(9),
-        watch_id,
-        canceled: true,
-        compact_revision,
-        cancel_reason: reason.to_owned(),
-        ..wire::WatchResponse::default()
-    }
+    let cancel_reason = reason.to_owned();
+    wire::WatchResponse { canceled: true, compact_revision, cancel_reason, ..progress(watch_id, 9) }
 }
 
-/// Opens a watch that the member accepts at revision 7, on the given stream or a new one.
-pub(crate) async fn open(
+/// Opens a watch on a new stream. The member accepts it at revision 7.
+pub(crate) async fn open_stream(
     fake: &mut Fake,
     client: &Etcd,
-    call: &mut Option<WatchCall>,
     request: WatchRequest,
-) -> (WatchStream, i64) {
-    let play = async {
-        let call = match call {
-            Some(call) => call,
-            None => call.insert(fake.watches.next().await),
-        };
-        accept(call, 7).await
-    };
-    let (watch, id) = tokio::join!(client.watch(request), play);
+) -> (WatchStream, i64, WatchCall) {
+    let (watch, (id, call)) = tokio::join!(client.watch(request), accept_stream(fake, 7));
+    (watch.expect("it is accepted"), id, call)
+}
+
+/// Opens a further watch on a stream. The member accepts it at revision 7.
+pub(crate) async fn open(client: &Etcd, call: &mut WatchCall, request: WatchRequest) -> (WatchStream, i64) {
+    let (watch, id) = tokio::join!(client.watch(request), accept(call, 7));
     (watch.expect("it is accepted"), id)
+}
+
+/// Opens `count` watches of a client that has two for each stream.
+async fn open_in_pairs(
+    fake: &mut Fake,
+    client: &Etcd,
+    count: usize,
+) -> (Vec<(WatchStream, i64)>, Vec<WatchCall>) {
+    let mut watches = Vec::new();
+    let mut calls = Vec::new();
+    for index in 0..count {
+        if index.is_multiple_of(2) {
+            let (watch, id, call) = open_stream(fake, client, everything()).await;
+            watches.push((watch, id));
+            calls.push(call);
+        } else {
+            watches.push(open(client, &mut calls[index / 2], everything()).await);
+        }
+    }
+    (watches, calls)
 }
 
 pub(crate) fn everything() -> WatchRequest {
@@ -133,15 +142,17 @@ async fn reached(watch: &mut WatchStream) -> u64 {
 async fn watch_request_has_all_fields() {
     let mut fake = Fake::start();
     let client = fake.client();
-    let play = async {
+    let member = async {
         let mut call = fake.watches.next().await;
         assert!(call.wants_leader);
         let create = create(&mut call).await;
         call.send(created(create.watch_id, 7)).await;
         (create, call)
     };
+
     let request = WatchRequest::new(KeyRange::prefix("/a/")).from(Revision::new(5)).with_prev();
-    let (watch, (create, _call)) = tokio::join!(client.watch(request), play);
+    let (watch, (create, _call)) = tokio::join!(client.watch(request), member);
+
     assert!(watch.is_ok());
     assert_eq!(
         (&create.key[..], &create.range_end[..], create.start_revision),
@@ -154,15 +165,15 @@ async fn watch_request_has_all_fields() {
 async fn progress_during_fragments_is_ignored() {
     let mut fake = Fake::start();
     let client = fake.client();
-    let mut call = None;
-    let (mut watch, id) = open(&mut fake, &client, &mut call, everything()).await;
-    let call = call.expect("there is a stream");
+    let (mut watch, id, call) = open_stream(&mut fake, &client, everything()).await;
+
     call.send(fragment(id, &[8, 9, 10])).await;
     call.send(fragment(id, &[10, 10])).await;
     call.send(progress(ALL, 12)).await;
     call.send(progress(id, 12)).await;
     call.send(events(id, &[10, 11], 1)).await;
     call.send(progress(ALL, 12)).await;
+
     assert_eq!(revisions(&mut watch).await, [8, 9]);
     assert_eq!(revisions(&mut watch).await, [10, 10, 10, 10, 11]);
     assert_eq!(reached(&mut watch).await, 12);
@@ -172,12 +183,13 @@ async fn progress_during_fragments_is_ignored() {
 async fn events_include_previous_values() {
     let mut fake = Fake::start();
     let client = fake.client();
-    let mut call = None;
-    let (mut watch, id) = open(&mut fake, &client, &mut call, everything().with_prev()).await;
+    let (mut watch, id, call) = open_stream(&mut fake, &client, everything().with_prev()).await;
+
     let mut response = events(id, &[8, 9], 3);
     response.events[1].r#type = mvccpb::event::EventType::Delete.into();
     response.events[1].prev_kv = response.events[0].kv.clone();
-    call.expect("there is a stream").send(response).await;
+    call.send(response).await;
+
     let Some(Ok(WatchUpdate::Events(events))) = watch.next().await else { panic!("no events") };
     assert!(
         matches!(&events[0], Event::Put { kv, prev: None } if kv.bytes().is_ok_and(|bytes| bytes == "xxx"))
@@ -199,11 +211,10 @@ async fn cancelled_watch_ends_with_the_reason() {
     ];
     let mut fake = Fake::start();
     let client = fake.client();
+
     for (mut response, expected) in cases {
-        let mut call = None;
-        let (mut watch, id) = open(&mut fake, &client, &mut call, everything()).await;
+        let (mut watch, id, mut call) = open_stream(&mut fake, &client, everything()).await;
         response.watch_id = id;
-        let mut call = call.expect("there is a stream");
         call.send(response).await;
         assert_eq!(watch.next().await, Some(Err(expected)));
         assert_eq!(watch.next().await, None);
@@ -216,40 +227,36 @@ async fn cancelled_watch_ends_with_the_reason() {
 async fn rejected_watch_does_not_affect_others() {
     let mut fake = Fake::start();
     let client = fake.client();
-    let mut call = None;
-    let (mut stays, stays_id) = open(&mut fake, &client, &mut call, everything()).await;
-    let mut call = call.expect("there is a stream");
+    let (mut other, other_id, mut call) = open_stream(&mut fake, &client, everything()).await;
+
     let reject = async {
         create(&mut call).await;
-        let mut response = cancelled(ALL, "etcdserver: permission denied", 0);
-        response.created = true;
-        call.send(response).await;
+        let rejection = cancelled(ALL, "etcdserver: permission denied", 0);
+        call.send(wire::WatchResponse { created: true, ..rejection }).await;
     };
     let (result, ()) = tokio::join!(client.watch(everything()), reject);
     let expected = Error::NotApplied(Reason::Unavailable("etcdserver: permission denied".into()));
     assert_eq!(result.err(), Some(expected));
-    call.send(events(stays_id, &[8], 1)).await;
-    assert_eq!(revisions(&mut stays).await, [8]);
+
+    call.send(events(other_id, &[8], 1)).await;
+    assert_eq!(revisions(&mut other).await, [8]);
 }
 
 #[tokio::test]
 async fn watches_share_streams_up_to_the_limit() {
     let mut fake = Fake::start();
-    let options = Options { watches_per_stream: 2, ..fake.options() };
-    let client = Etcd::new(options).expect("the options are valid");
-    let mut calls = [None, None, None];
-    let mut watches = Vec::new();
-    for index in [0, 0, 1, 1, 2] {
-        watches.push(open(&mut fake, &client, &mut calls[index], everything()).await);
-    }
-    for (index, (watch, id)) in [0, 0, 1, 1, 2].into_iter().zip(&mut watches) {
-        calls[index].as_ref().expect("it is open").send(events(*id, &[8], 1)).await;
+    let client = new_client(Options { watches_per_stream: 2, ..fake.options() });
+    let (mut watches, mut calls) = open_in_pairs(&mut fake, &client, 5).await;
+
+    for (index, (watch, id)) in watches.iter_mut().enumerate() {
+        calls[index / 2].send(events(*id, &[8], 1)).await;
         assert_eq!(revisions(watch).await, [8]);
     }
     assert!(fake.watches.is_empty());
+
     // The client reuses free capacity of a stream.
     drop(watches.remove(0));
-    let first = calls[0].as_mut().expect("it is open");
+    let first = &mut calls[0];
     cancel(first).await;
     let (again, _) = tokio::join!(client.watch(everything()), accept(first, 7));
     assert!(again.is_ok());
@@ -259,12 +266,12 @@ async fn watches_share_streams_up_to_the_limit() {
 async fn dropped_watch_is_cancelled_and_last_one_closes_stream() {
     let mut fake = Fake::start();
     let client = fake.client();
-    let mut call = None;
-    let (first, first_id) = open(&mut fake, &client, &mut call, everything()).await;
-    let (second, _) = open(&mut fake, &client, &mut call, everything()).await;
-    let mut call = call.expect("there is a stream");
+    let (first, first_id, mut call) = open_stream(&mut fake, &client, everything()).await;
+    let (second, _) = open(&client, &mut call, everything()).await;
+
     drop(first);
     assert_eq!(cancel(&mut call).await, first_id);
+
     drop(second);
     call.closed_by_client().await;
 }
@@ -272,20 +279,15 @@ async fn dropped_watch_is_cancelled_and_last_one_closes_stream() {
 #[tokio::test]
 async fn progress_request_reaches_all_streams_and_watches() {
     let mut fake = Fake::start();
-    let options = Options { watches_per_stream: 2, ..fake.options() };
-    let client = Etcd::new(options).expect("the options are valid");
-    let mut calls = [None, None];
-    let mut watches = Vec::new();
-    for index in [0, 0, 1] {
-        watches.push(open(&mut fake, &client, &mut calls[index], everything()).await.0);
-    }
+    let client = new_client(Options { watches_per_stream: 2, ..fake.options() });
+    let (mut watches, mut calls) = open_in_pairs(&mut fake, &client, 3).await;
+
     client.request_progress().await.expect("progress can be requested");
     for call in &mut calls {
-        let call = call.as_mut().expect("it is open");
         progress_request(call).await;
         call.send(progress(ALL, 9)).await;
     }
-    for watch in &mut watches {
+    for (watch, _) in &mut watches {
         assert_eq!(reached(watch).await, 9);
     }
 }
@@ -294,15 +296,16 @@ async fn progress_request_reaches_all_streams_and_watches() {
 async fn replaying_watch_ignores_response_to_earlier_progress_request() {
     let mut fake = Fake::start();
     let client = fake.client();
-    let mut call = None;
-    let (mut older, _) = open(&mut fake, &client, &mut call, everything()).await;
+    let (mut older, _, mut call) = open_stream(&mut fake, &client, everything()).await;
+
     client.request_progress().await.expect("progress can be requested");
-    progress_request(call.as_mut().expect("there is a stream")).await;
-    let (mut replays, id) = open(&mut fake, &client, &mut call, everything().from(Revision::new(3))).await;
-    let mut call = call.expect("there is a stream");
+    progress_request(&mut call).await;
+    let (mut replays, id) = open(&client, &mut call, everything().from(Revision::new(3))).await;
+
     // Response to the earlier request. The member has not replayed any event yet.
     call.send(progress(ALL, 7)).await;
     assert_eq!(reached(&mut older).await, 7);
+
     call.send(events(id, &[3, 4], 1)).await;
     client.request_progress().await.expect("progress can be requested");
     progress_request(&mut call).await;
@@ -316,13 +319,13 @@ async fn no_progress_is_requested_from_unreliable_versions() {
     let mut fake = Fake::start();
     *fake.script.version.lock() = "3.4.23";
     let client = fake.client();
-    let mut call = None;
-    let (mut watch, id) = open(&mut fake, &client, &mut call, everything()).await;
+    let (mut watch, id, mut call) = open_stream(&mut fake, &client, everything()).await;
+
     client.request_progress().await.expect("a request without watches succeeds");
-    let call = call.as_mut().expect("there is a stream");
     call.send(progress(ALL, 9)).await;
     call.send(progress(id, 8)).await;
     assert_eq!(reached(&mut watch).await, 8);
-    let (second, _) = tokio::join!(client.watch(everything()), accept(call, 7));
+
+    let (second, _) = tokio::join!(client.watch(everything()), accept(&mut call, 7));
     assert!(second.is_ok(), "and the next request was not for progress");
 }
