@@ -5,17 +5,18 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use pintle_storage::Revision;
+use pintle_storage::{Revision, Storage};
 use pintle_watchcache::{Freshness, ListRequest};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::fixture::{Fixture, TestStorage, config, pod};
+use crate::fixture::{Fixture, list_all, pod};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn consistent_reads_include_earlier_writes() {
-    let fixture = Arc::new(Fixture::on(TestStorage::new(), config()).await);
+    let fixture = Arc::new(Fixture::new().await);
     let mut tasks = JoinSet::new();
+
     for writer in 0..8 {
         let fixture = fixture.clone();
         tasks.spawn(async move {
@@ -28,32 +29,31 @@ async fn consistent_reads_include_earlier_writes() {
                 let at_least = |seen: Option<Revision>| {
                     assert!(seen >= Some(written), "writer {writer}, round {round}: {seen:?} < {written}")
                 };
+
                 if round % 2 == 0 {
                     let found = pods.get(&key, Freshness::Latest).await.unwrap();
                     at_least(found.entry.map(|entry| entry.mod_revision()));
                 } else {
-                    let list = ListRequest::new(pods.range(None), Freshness::Latest);
-                    let snapshot = pods.list(list).await.unwrap();
+                    let snapshot = list_all(&pods, Freshness::Latest).await;
                     at_least(snapshot.get(&key).map(|entry| entry.mod_revision()));
                     assert!(snapshot.iter().all(|entry| entry.mod_revision() <= snapshot.revision()));
                 }
             }
         });
     }
+
     for _ in 0..4 {
         let fixture = fixture.clone();
         tasks.spawn(async move {
             let pods = fixture.pods();
             for _ in 0..100 {
-                let before = pintle_storage::Storage::revision(&*fixture.storage).await.unwrap();
-                let list = ListRequest::new(pods.range(None), Freshness::Latest);
-                assert!(pods.list(list).await.unwrap().revision() >= before);
+                let before = fixture.storage.revision().await.unwrap();
+                assert!(list_all(&pods, Freshness::Latest).await.revision() >= before);
             }
         });
     }
-    while let Some(done) = tasks.join_next().await {
-        done.unwrap();
-    }
+
+    tasks.join_all().await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -61,13 +61,15 @@ async fn concurrent_reads_share_revision_requests() {
     let fixture = Fixture::new().await;
     fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
     let pods = fixture.pods();
+
     let requested = fixture.storage.revisions.load(Ordering::SeqCst);
     let reads = (0..500).map(|_| pods.get(b"/registry/pods/ns/p", Freshness::Latest));
     for found in join_all(reads).await {
         assert!(found.unwrap().entry.is_some());
     }
+
     let requested = fixture.storage.revisions.load(Ordering::SeqCst) - requested;
-    assert!(requested <= 3, "{requested} questions");
+    assert!(requested <= 3, "{requested} requests");
 }
 
 #[tokio::test(start_paused = true)]
@@ -76,9 +78,7 @@ async fn revision_outside_the_range_is_reached_by_progress_requests() {
     for number in 0..10 {
         let written = fixture.put("/registry/events/ns/e", number.to_string()).await;
         let start = Instant::now();
-        let pods = fixture.pods();
-        let list = ListRequest::new(pods.range(None), Freshness::Latest);
-        assert_eq!(pods.list(list).await.unwrap().revision(), written);
+        assert_eq!(list_all(&fixture.pods(), Freshness::Latest).await.revision(), written);
         assert!(start.elapsed() <= Duration::from_millis(10), "{:?}", start.elapsed());
     }
 }
@@ -88,6 +88,7 @@ async fn consistent_get_reads_storage_after_10_ms() {
     let fixture = Fixture::new().await;
     fixture.storage.deliver(false);
     let written = fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
+
     let start = Instant::now();
     let found = fixture.pods().get(b"/registry/pods/ns/p", Freshness::Latest).await.unwrap();
     assert_eq!(found.entry.unwrap().mod_revision(), written);
@@ -99,6 +100,7 @@ async fn consistent_list_reads_storage_after_3_s() {
     let fixture = Fixture::new().await;
     fixture.storage.deliver(false);
     let written = fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
+
     let pods = fixture.pods();
     let start = Instant::now();
     let lists = (0..20).map(|_| pods.list(ListRequest::new(pods.range(None), Freshness::Latest)));
@@ -116,6 +118,7 @@ async fn cancelled_reads_request_no_progress() {
     let far = Freshness::NotOlderThan(Revision::new(1 << 40));
     let reads = (0..100).map(|_| tokio::time::timeout(Duration::from_millis(1), pods.get(b"k", far)));
     assert!(join_all(reads).await.iter().all(Result::is_err));
+
     let before = fixture.storage.progress.load(Ordering::SeqCst);
     tokio::time::advance(Duration::from_secs(1)).await;
     tokio::time::sleep(Duration::from_secs(1)).await;

@@ -6,16 +6,17 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use parking_lot::Mutex;
-use pintle_storage::memory::{Memory, Options};
+use pintle_storage::memory::Memory;
 use pintle_storage::{
     Error, Event, KeyRange, KeyValue, Lease, LeaseId, LeaseTimeToLive, Op, Payload, RangeRequest,
     RangeResponse, Reason, Revision, ScanStream, Status, Storage, StorageFuture, Txn, TxnResponse,
-    WatchRequest, WatchStream, WatchUpdate,
+    WatchStream, WatchUpdate,
 };
 use pintle_watchcache::{
-    Config, Delivery, Entry, EventKind, IndexedField, ResourceConfig, ResourceView, WatchCache, WatchEvent,
-    Watcher,
+    Config, Delivery, Entry, EventKind, Freshness, IndexedField, ListRequest, ResourceConfig, ResourceView,
+    Snapshot, Start, WatchCache, WatchEvent, WatchRequest, Watcher,
 };
+use serde_json::json;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -37,19 +38,15 @@ pub(crate) struct TestStorage {
     pub(crate) ranges: AtomicU64,
     pub(crate) revisions: AtomicU64,
     pub(crate) progress: AtomicU64,
-    pub(crate) watches: Mutex<Vec<WatchRequest>>,
+    pub(crate) watches: Mutex<Vec<pintle_storage::WatchRequest>>,
     /// Number of range requests after which all history is compacted.
     pub(crate) compact_after: Mutex<Option<u64>>,
 }
 
 impl TestStorage {
     pub(crate) fn new() -> Arc<TestStorage> {
-        TestStorage::with(Options::default())
-    }
-
-    pub(crate) fn with(options: Options) -> Arc<TestStorage> {
         Arc::new(TestStorage {
-            memory: Memory::with_options(options),
+            memory: Memory::new(),
             scans: AtomicBool::new(false),
             sends_progress: AtomicBool::new(true),
             progress_needs_write: AtomicBool::new(false),
@@ -95,10 +92,10 @@ fn decrypt(kv: &mut KeyValue, lacks_key: &AtomicBool) {
 
 impl Storage for TestStorage {
     fn scan(&self, range: KeyRange, revision: Revision) -> StorageFuture<'_, Option<ScanStream>> {
-        match self.scans.load(Ordering::SeqCst) {
-            true => self.memory.scan(range, revision),
-            false => Box::pin(async { Ok(None) }),
+        if self.scans.load(Ordering::SeqCst) {
+            return self.memory.scan(range, revision);
         }
+        Box::pin(async { Ok(None) })
     }
 
     fn range(&self, request: RangeRequest) -> StorageFuture<'_, RangeResponse> {
@@ -108,6 +105,7 @@ impl Storage for TestStorage {
             for kv in response.iter_mut().flat_map(|response| &mut response.kvs) {
                 decrypt(kv, &self.lacks_key);
             }
+
             let due = {
                 let mut after = self.compact_after.lock();
                 *after = after.map(|left| left.saturating_sub(1));
@@ -125,7 +123,7 @@ impl Storage for TestStorage {
         self.memory.txn(txn)
     }
 
-    fn watch(&self, request: WatchRequest) -> StorageFuture<'_, WatchStream> {
+    fn watch(&self, request: pintle_storage::WatchRequest) -> StorageFuture<'_, WatchStream> {
         Box::pin(async move {
             if self.denies_all_keys.load(Ordering::SeqCst) && request.range == KeyRange::all() {
                 return Err(Error::NotApplied(Reason::Unavailable("permission denied".into())));
@@ -144,6 +142,7 @@ impl Storage for TestStorage {
                             }
                         }
                     }
+
                     let mut delivering = delivering.clone();
                     async move {
                         delivering.wait_for(|delivering| *delivering).await.unwrap();
@@ -162,16 +161,18 @@ impl Storage for TestStorage {
         if !self.reports_progress() {
             return Box::pin(async { Ok(()) });
         }
+
         self.progress.fetch_add(1, Ordering::SeqCst);
         if !self.progress_needs_write.load(Ordering::SeqCst) {
             return self.memory.request_progress();
         }
+
         Box::pin(async {
             let starts = self.watches.lock().iter().filter_map(|watch| watch.from).max();
-            match self.memory.revision().await? >= starts.unwrap_or_default() {
-                true => self.memory.request_progress().await,
-                false => Ok(()),
+            if self.memory.revision().await? < starts.unwrap_or_default() {
+                return Ok(());
             }
+            self.memory.request_progress().await
         })
     }
 
@@ -215,7 +216,11 @@ pub(crate) struct Fixture {
 
 impl Fixture {
     pub(crate) async fn new() -> Fixture {
-        Fixture::on(TestStorage::new(), config()).await
+        Fixture::with_config(config()).await
+    }
+
+    pub(crate) async fn with_config(config: Config) -> Fixture {
+        Fixture::on(TestStorage::new(), config).await
     }
 
     /// Starts a cache and waits until it is ready.
@@ -234,6 +239,11 @@ impl Fixture {
 
     pub(crate) fn pods(&self) -> ResourceView {
         self.cache.resource("pods")
+    }
+
+    /// Watches all pods from now on.
+    pub(crate) async fn watch_pods(&self) -> Watcher {
+        self.pods().watch(live()).await.unwrap()
     }
 
     pub(crate) async fn put(&self, key: &str, value: impl AsRef<[u8]>) -> Revision {
@@ -264,7 +274,12 @@ pub(crate) fn config() -> Config {
 
 /// Pod in JSON, with one label and a node.
 pub(crate) fn pod(app: &str, node: &str) -> String {
-    format!(r#"{{"metadata":{{"labels":{{"app":"{app}"}}}},"spec":{{"nodeName":"{node}"}}}}"#)
+    json!({"metadata": {"labels": {"app": app}}, "spec": {"nodeName": node}}).to_string()
+}
+
+/// Request for the events from now on.
+pub(crate) fn live() -> WatchRequest {
+    WatchRequest::new(Start::Live(Freshness::Any))
 }
 
 pub(crate) fn app_is(app: &'static str) -> impl Fn(&Entry) -> bool + Send + Sync + 'static {
@@ -291,12 +306,16 @@ pub(crate) fn drain(watcher: &mut Watcher) -> Vec<Delivery> {
     std::iter::from_fn(|| watcher.try_next()).take_while(|item| !matches!(item, Delivery::Ended(_))).collect()
 }
 
-/// Waits until the cache has every write.
-pub(crate) async fn settle(view: &ResourceView) {
-    use pintle_watchcache::{Freshness, ListRequest};
-    view.list(ListRequest::new(view.range(None), Freshness::Latest)).await.unwrap();
+/// Lists all objects of a resource.
+pub(crate) async fn list_all(view: &ResourceView, freshness: Freshness) -> Snapshot {
+    view.list(ListRequest::new(view.range(None), freshness)).await.unwrap()
 }
 
-pub(crate) fn names(snapshot: &pintle_watchcache::Snapshot) -> Vec<String> {
+/// Waits until the cache has every write.
+pub(crate) async fn settle(view: &ResourceView) {
+    list_all(view, Freshness::Latest).await;
+}
+
+pub(crate) fn names(snapshot: &Snapshot) -> Vec<String> {
     snapshot.iter().map(|entry| format!("{}/{}", entry.namespace(), entry.name())).collect()
 }

@@ -6,16 +6,17 @@ use std::time::Duration;
 use pintle_watchcache::{Config, Delivery, Informer};
 use tokio::time::timeout;
 
-use crate::fixture::{Fixture, TestStorage, config, pod, settle};
+use crate::fixture::{Fixture, config, pod, settle};
 
 #[tokio::test(start_paused = true)]
 async fn handler_gets_list_changes_and_deletions_of_a_relist() {
-    let fixture = Fixture::on(TestStorage::new(), Config { ring_bytes: 20_000, ..config() }).await;
+    let fixture = Fixture::with_config(Config { ring_bytes: 20_000, ..config() }).await;
     let pods = fixture.pods();
     let put = async |name: &str| {
         fixture.put(&format!("/registry/pods/n/{name}"), pod("a", "n")).await;
         settle(&pods).await;
     };
+
     let calls = RefCell::new(Vec::new());
     let mut informer = std::pin::pin!(Informer::run(&pods, |delivery| match delivery {
         Delivery::Event(event) => calls.borrow_mut().push(format!("{:?} {}", event.kind, event.entry.name())),

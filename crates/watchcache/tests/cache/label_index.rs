@@ -6,7 +6,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use futures_util::FutureExt;
 use pintle_meta::selector::LabelSelector;
 use pintle_storage::{KeyRange, Revision, key};
+use pintle_testkit::random::Rng;
 use pintle_watchcache::{Entry, Filter, Freshness, LabelHint, ListRequest, ResourceView};
+use serde_json::json;
 
 use crate::fixture::{Fixture, settle};
 
@@ -39,33 +41,23 @@ impl Filter for Selector {
     }
 }
 
-/// Linear congruential generator.
-struct Random(u64);
-
-impl Random {
-    fn below(&mut self, bound: u64) -> u64 {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) % bound
-    }
-}
-
 fn key_of(number: u64) -> String {
     format!("/registry/pods/ns{}/p{number:03}", number % 2)
 }
 
-async fn put_random(fixture: &Fixture, number: u64, random: &mut Random) -> Revision {
-    let labels = match random.below(8) {
-        0 => String::new(),
-        1 => format!(r#""app":"a{}""#, random.below(20)),
-        _ => format!(r#""app":"a{}","tier":"{}""#, random.below(20), random.below(3)),
+async fn put_random(fixture: &Fixture, number: u64, rng: &mut Rng) -> Revision {
+    let labels = match rng.below(8) {
+        0 => json!({}),
+        1 => json!({"app": format!("a{}", rng.below(20))}),
+        _ => json!({"app": format!("a{}", rng.below(20)), "tier": rng.below(3).to_string()}),
     };
-    fixture.put(&key_of(number), format!(r#"{{"metadata":{{"labels":{{{labels}}}}}}}"#)).await
+    fixture.put(&key_of(number), json!({"metadata": {"labels": labels}}).to_string()).await
 }
 
-async fn filled(random: &mut Random) -> Fixture {
+async fn filled(rng: &mut Rng) -> Fixture {
     let fixture = Fixture::new().await;
     for number in 0..OBJECTS {
-        put_random(&fixture, number, random).await;
+        put_random(&fixture, number, rng).await;
     }
     settle(&fixture.pods()).await;
     fixture
@@ -97,30 +89,30 @@ async fn scanned(view: &ResourceView, request: ListRequest, selector: &Selector)
 async fn indexed_lists_equal_scans_at_any_revision() {
     let selectors =
         ["app=a1", "app in (a2,a3,a2,none)", "tier", "tier=1,app=a4", "tier>0,app!=a5", "app=none", "!tier"];
-    let mut random = Random(1);
-    let fixture = filled(&mut random).await;
+    let mut rng = Rng::new(1);
+    let fixture = filled(&mut rng).await;
     let pods = fixture.pods();
     let mut revisions = vec![pods.last_change()];
 
     for round in 0..60 {
-        let selector = Selector::new(selectors[round % selectors.len()], random.below(3) == 0);
-        let range = pods.range([None, Some("ns0"), Some("ns1")][random.below(3) as usize]);
+        let selector = Selector::new(selectors[round % selectors.len()], rng.one_in(3));
+        let range = pods.range(rng.choose(&[None, Some("ns0"), Some("ns1")]));
 
         // This leaves a new index incomplete while objects change.
         let cancelled = ListRequest::new(range.clone(), Freshness::Any);
         drop(pods.read_list(&cancelled, Some(selector.clone())).now_or_never());
         for _ in 0..15 {
-            let number = random.below(OBJECTS);
-            revisions.push(put_random(&fixture, number, &mut random).await);
-            if random.below(4) == 0 {
+            let number = rng.below(OBJECTS);
+            revisions.push(put_random(&fixture, number, &mut rng).await);
+            if rng.one_in(4) {
                 revisions.push(fixture.delete(&key_of(number)).await);
             }
         }
         settle(&pods).await;
 
-        let past = revisions[random.below(revisions.len() as u64) as usize];
+        let past = rng.choose(&revisions);
         for freshness in [Freshness::Latest, Freshness::Exact(past)] {
-            let request = ListRequest::new(range.clone(), freshness).limit(20 + random.below(200));
+            let request = ListRequest::new(range.clone(), freshness).limit(20 + rng.below(200));
             let expected = scanned(&pods, request.clone(), &selector).await;
             assert_eq!(listed(&pods, request, &selector).await, expected, "round {round}, {freshness:?}");
         }
@@ -129,7 +121,7 @@ async fn indexed_lists_equal_scans_at_any_revision() {
 
 #[tokio::test(start_paused = true)]
 async fn list_visits_only_the_objects_of_its_rarest_label() {
-    let fixture = filled(&mut Random(2)).await;
+    let fixture = filled(&mut Rng::new(2)).await;
     let pods = fixture.pods();
     let request = ListRequest::new(pods.range(None), Freshness::Latest).limit(OBJECTS);
     let with_tier = scanned(&pods, request.clone(), &Selector::new("tier=1", false)).await.len();
@@ -143,7 +135,7 @@ async fn list_visits_only_the_objects_of_its_rarest_label() {
 
 #[tokio::test(start_paused = true)]
 async fn idle_label_makes_room_and_open_lists_keep_their_index() {
-    let fixture = filled(&mut Random(4)).await;
+    let fixture = filled(&mut Rng::new(4)).await;
     let pods = fixture.pods();
     let request = ListRequest::new(pods.range(None), Freshness::Any).limit(OBJECTS);
     let with_tier = Selector::new("tier", false);
@@ -170,7 +162,7 @@ async fn idle_label_makes_room_and_open_lists_keep_their_index() {
 
 #[tokio::test(start_paused = true)]
 async fn labels_beyond_the_limit_are_selected_without_an_index() {
-    let fixture = filled(&mut Random(3)).await;
+    let fixture = filled(&mut Rng::new(3)).await;
     let pods = fixture.pods();
     let request = ListRequest::new(pods.range(None), Freshness::Latest).limit(OBJECTS);
     for label in 0..20 {

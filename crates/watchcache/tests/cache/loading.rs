@@ -5,14 +5,11 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use pintle_storage::{ClusterIndex, Revision};
-use pintle_watchcache::{
-    Config, Delivery, EndReason, Error, EventKind, Freshness, ListRequest, Start, WatchRequest,
-};
-
+use pintle_storage::{ClusterIndex, Revision, Storage};
+use pintle_watchcache::{Config, Delivery, EndReason, Error, EventKind, Freshness, Start, WatchRequest};
 use tokio::time::sleep;
 
-use crate::fixture::{Fixture, TestStorage, config, names, next_event, pod, settle};
+use crate::fixture::{Fixture, TestStorage, config, list_all, live, names, next_event, pod, settle};
 
 #[tokio::test(start_paused = true)]
 async fn initial_list_in_pages_is_followed_by_watch() {
@@ -21,15 +18,16 @@ async fn initial_list_in_pages_is_followed_by_watch() {
         storage.put(&format!("/registry/pods/ns/p{number:02}"), pod("a", "n")).await;
         storage.put(&format!("/registry/services/specs/ns/s{number:02}"), "{}").await;
     }
+
     let fixture = Fixture::on(storage, Config { page_size: 3, ..config() }).await;
-    let list = ListRequest::new(fixture.pods().range(None), Freshness::Any);
-    assert_eq!(fixture.pods().list(list.clone()).await.unwrap().count(), 25);
+    assert_eq!(list_all(&fixture.pods(), Freshness::Any).await.count(), 25);
+
     let services = fixture.cache.resource("services/specs");
     let found = services.get(&services.key(Some("ns"), "s07"), Freshness::Any).await.unwrap();
     assert_eq!(found.entry.unwrap().namespace(), "ns");
+
     let revision = fixture.put("/registry/pods/ns/p25", pod("a", "n")).await;
-    let list = ListRequest { freshness: Freshness::NotOlderThan(revision), ..list };
-    let snapshot = fixture.pods().list(list).await.unwrap();
+    let snapshot = list_all(&fixture.pods(), Freshness::NotOlderThan(revision)).await;
     assert_eq!((snapshot.count(), snapshot.revision()), (26, revision));
 }
 
@@ -40,18 +38,18 @@ async fn initial_list_uses_scan_if_offered() {
     for number in 0..300 {
         storage.put(&format!("/registry/pods/ns/p{number:03}"), pod("a", "n")).await;
     }
+
     let fixture = Fixture::on(Arc::clone(&storage), config()).await;
-    let list = ListRequest::new(fixture.pods().range(None), Freshness::Any);
-    let held = fixture.pods().list(list.clone()).await.unwrap();
-    assert_eq!((held.count(), storage.ranges.load(Ordering::SeqCst)), (300, 0));
+    let initial = list_all(&fixture.pods(), Freshness::Any).await;
+    assert_eq!((initial.count(), storage.ranges.load(Ordering::SeqCst)), (300, 0));
+
     // Dropped revisions are read from storage, and sorted by key.
     for number in 0..300 {
         fixture.put(&format!("/registry/pods/ns/p{number:03}"), pod("b", "n")).await;
     }
-    let past = ListRequest { freshness: Freshness::Exact(held.revision()), ..list };
-    let past = fixture.pods().list(past).await.unwrap();
+    let past = list_all(&fixture.pods(), Freshness::Exact(initial.revision())).await;
     assert!(names(&past).is_sorted() && past.count() == 300);
-    assert_eq!(names(&past), names(&held));
+    assert_eq!(names(&past), names(&initial));
 }
 
 #[tokio::test(start_paused = true)]
@@ -61,9 +59,9 @@ async fn compaction_during_initial_list_restarts_it() {
         storage.put(&format!("/registry/pods/ns/p{number}"), "{}").await;
     }
     *storage.compact_after.lock() = Some(2);
+
     let fixture = Fixture::on(storage, Config { page_size: 2, pages_in_flight: 1, ..config() }).await;
-    let list = ListRequest::new(fixture.pods().range(None), Freshness::Any);
-    assert_eq!(fixture.pods().list(list).await.unwrap().count(), 10);
+    assert_eq!(list_all(&fixture.pods(), Freshness::Any).await.count(), 10);
     let late = fixture.cache.resource("configmaps");
     assert!(late.get(&late.key(Some("ns"), "late"), Freshness::Any).await.unwrap().entry.is_some());
 }
@@ -71,12 +69,14 @@ async fn compaction_during_initial_list_restarts_it() {
 #[tokio::test(start_paused = true)]
 async fn broken_storage_watch_resumes_without_loss() {
     let fixture = Fixture::new().await;
-    let mut watcher = fixture.pods().watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap();
+    let mut watcher = fixture.watch_pods().await;
+
     for number in 0..20 {
         fixture.put("/registry/pods/ns/p", pod("a", &number.to_string())).await;
         fixture.storage.memory.lose_leader();
         fixture.put("/registry/pods/ns/q", pod("a", &number.to_string())).await;
     }
+
     let mut last = Revision::ZERO;
     for _ in 0..40 {
         let (_, _, revision, _) = next_event(&mut watcher).await;
@@ -91,9 +91,9 @@ async fn compaction_during_disconnection_expires_watches_and_lists_again() {
     fixture.put("/registry/pods/ns/same", pod("a", "n")).await;
     fixture.put("/registry/pods/ns/gone", pod("a", "n")).await;
     settle(&fixture.pods()).await;
-    let list = ListRequest::new(fixture.pods().range(None), Freshness::Any);
-    let before = fixture.pods().list(list.clone()).await.unwrap();
-    let mut quiet = fixture.pods().watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap();
+    let before = list_all(&fixture.pods(), Freshness::Any).await;
+    let mut quiet = fixture.watch_pods().await;
+
     fixture.storage.deliver(false);
     fixture.delete("/registry/pods/ns/gone").await;
     fixture.put("/registry/pods/ns/new", pod("a", "n")).await;
@@ -102,14 +102,16 @@ async fn compaction_during_disconnection_expires_watches_and_lists_again() {
     let new = fixture.put("/registry/pods/ns/new", pod("c", "n")).await;
     fixture.storage.memory.lose_leader();
     fixture.storage.compact().await;
+
     // The broken watch first delivers the updates that it holds.
     fixture.storage.deliver(true);
-    let list = ListRequest { freshness: Freshness::Latest, ..list };
-    let after = fixture.pods().list(list).await.unwrap();
+    let after = list_all(&fixture.pods(), Freshness::Latest).await;
     assert_eq!(names(&after), ["ns/new", "ns/same"]);
     assert_eq!(after.revision(), new);
+
     let same = b"/registry/pods/ns/same";
     assert_eq!(before.get(same).unwrap().id(), after.get(same).unwrap().id());
+
     loop {
         match quiet.next().await {
             Delivery::Event(_) => {}
@@ -117,6 +119,7 @@ async fn compaction_during_disconnection_expires_watches_and_lists_again() {
             other => panic!("{other:?}"),
         }
     }
+
     let too_old = fixture.pods().watch(WatchRequest::new(Start::After(Revision::FIRST))).await;
     assert!(matches!(too_old, Err(Error::Expired { .. })), "{too_old:?}");
 }
@@ -126,7 +129,7 @@ async fn watch_expires_if_a_whole_life_of_an_object_was_compacted() {
     let fixture = Fixture::new().await;
     fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
     settle(&fixture.pods()).await;
-    let mut pods = fixture.pods().watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap();
+    let mut pods = fixture.watch_pods().await;
 
     // The broken watch still delivers the updates that it holds, so those are of another resource.
     fixture.storage.deliver(false);
@@ -152,6 +155,7 @@ async fn watch_can_start_before_the_cache() {
     let changed = storage.put("/registry/pods/ns/p", pod("a", "n2")).await;
     let deleted = storage.delete("/registry/pods/ns/p").await;
     storage.put("/registry/configmaps/ns/c", "{}").await;
+
     let fixture = Fixture::on(storage, config()).await;
     let mut watcher = fixture.pods().watch(WatchRequest::new(Start::After(start))).await.unwrap();
     assert_eq!(next_event(&mut watcher).await, (EventKind::Modified, "ns/p".into(), changed, changed));
@@ -184,11 +188,13 @@ async fn backfill_reaches_back_to_compacted_revision() {
     let storage = TestStorage::new();
     let first = storage.put("/registry/pods/ns/p", pod("a", "n1")).await;
     let second = storage.put("/registry/pods/ns/p", pod("a", "n2")).await;
-    pintle_storage::Storage::compact(&*storage, second).await.unwrap();
+    Storage::compact(&*storage, second).await.unwrap();
     let third = storage.put("/registry/pods/ns/p", pod("a", "n3")).await;
+
     let fixture = Fixture::on(storage, config()).await;
     let expired = fixture.pods().watch(WatchRequest::new(Start::After(first))).await.unwrap_err();
     assert_eq!(expired, Error::Expired { oldest: second });
+
     let mut watcher = fixture.pods().watch(WatchRequest::new(Start::After(second))).await.unwrap();
     assert_eq!(next_event(&mut watcher).await, (EventKind::Modified, "ns/p".into(), third, third));
 }
@@ -196,18 +202,20 @@ async fn backfill_reaches_back_to_compacted_revision() {
 #[tokio::test(start_paused = true)]
 async fn long_outage_ends_watches_until_storage_returns() {
     let fixture = Fixture::new().await;
-    let mut watcher = fixture.pods().watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap();
+    let mut watcher = fixture.watch_pods().await;
+
     fixture.storage.deliver(false);
     fixture.storage.memory.lose_leader();
     fixture.put("/registry/pods/ns/unseen", pod("a", "n")).await;
     assert!(matches!(watcher.next().await, Delivery::Ended(EndReason::StorageLost)));
     assert!(!fixture.cache.is_ready());
-    let result = fixture.pods().watch(WatchRequest::new(Start::Live(Freshness::Any))).await;
+    let result = fixture.pods().watch(live()).await;
     assert!(matches!(result, Err(Error::NotReady)));
+
     fixture.storage.deliver(true);
     fixture.cache.wait_ready().await;
     settle(&fixture.pods()).await;
-    let mut watcher = fixture.pods().watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap();
+    let mut watcher = fixture.watch_pods().await;
     fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
     assert_eq!(next_event(&mut watcher).await.0, EventKind::Added);
 }
@@ -220,7 +228,8 @@ async fn silent_storage_watch_is_connected_without_writes() {
     storage.progress_needs_write.store(true, Ordering::SeqCst);
     storage.put("/registry/pods/ns/p", pod("a", "n")).await;
     let fixture = Fixture::on(storage, config()).await;
-    let mut watcher = fixture.pods().watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap();
+    let mut watcher = fixture.watch_pods().await;
+
     for _ in 0..2 {
         for _ in 0..300 {
             sleep(Duration::from_secs(1)).await;
@@ -230,8 +239,10 @@ async fn silent_storage_watch_is_connected_without_writes() {
         // The cache must also become ready after an outage without a write.
         fixture.storage.memory.lose_leader();
     }
+
     fixture.put("/registry/pods/ns/q", pod("a", "n")).await;
     assert_eq!(next_event(&mut watcher).await.0, EventKind::Added);
+
     let opened = fixture.storage.watches.lock().len();
     sleep(Duration::from_secs(300)).await;
     assert_eq!(fixture.storage.watches.lock().len(), opened, "a stream that is up to date is kept");
@@ -241,13 +252,15 @@ async fn silent_storage_watch_is_connected_without_writes() {
 #[tokio::test(start_paused = true)]
 async fn stalled_storage_watch_is_reopened() {
     let fixture = Fixture::new().await;
-    let mut watcher = fixture.pods().watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap();
+    let mut watcher = fixture.watch_pods().await;
     let opened = fixture.storage.watches.lock().len();
+
     fixture.storage.deliver(false);
     fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
     while fixture.storage.watches.lock().len() == opened {
         sleep(Duration::from_secs(1)).await;
     }
+
     fixture.storage.deliver(true);
     assert_eq!(
         next_event(&mut watcher).await.0,
@@ -259,10 +272,12 @@ async fn stalled_storage_watch_is_reopened() {
 #[tokio::test(start_paused = true)]
 async fn stop_ends_all_watches_and_tasks() {
     let fixture = Fixture::new().await;
-    let mut watcher = fixture.pods().watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap();
+    let mut watcher = fixture.watch_pods().await;
+
     fixture.tasks.close();
     fixture.stop.cancel();
     tokio::time::timeout(Duration::from_secs(60), fixture.tasks.wait()).await.unwrap();
+
     assert!(matches!(watcher.next().await, Delivery::Ended(EndReason::Stopped)));
     let found = fixture.pods().get(b"/registry/pods/ns/p", Freshness::Latest).await;
     assert!(matches!(found, Err(Error::Storage(_))), "{found:?}");
@@ -290,13 +305,16 @@ async fn reads_during_loading_wait_and_then_fail() {
     let storage = TestStorage::new();
     storage.deliver(false);
     storage.put("/registry/pods/ns/p", pod("a", "n")).await;
+
     // Backfill does not finish, so that loading takes until its timeout.
     let fixture = Fixture::start(storage, config());
     assert!(!fixture.cache.is_ready());
+
     let result = fixture.pods().get(b"/registry/pods/ns/p", Freshness::Any).await.unwrap_err();
     assert_eq!(result, Error::NotReady);
     let found = fixture.pods().get(b"/registry/pods/ns/p", Freshness::Latest).await.unwrap();
     assert!(found.entry.is_some(), "storage was requested");
+
     fixture.cache.wait_ready().await;
     assert!(fixture.pods().get(b"/registry/pods/ns/p", Freshness::Any).await.unwrap().entry.is_some());
 }

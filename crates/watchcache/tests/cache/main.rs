@@ -1,6 +1,7 @@
 //! Tests the public interface of the cache on an in-memory store that can be paused.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests write JSON with `json!`")]
 
 mod consistent_reads;
 mod fixture;

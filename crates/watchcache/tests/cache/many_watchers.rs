@@ -1,12 +1,10 @@
 //! Many concurrent watches.
 
-use std::sync::Arc;
-
 use pintle_storage::Revision;
-use pintle_watchcache::{Delivery, Freshness, Start, WatchRequest, WatchScope};
+use pintle_watchcache::{Delivery, WatchScope};
 use tokio::task::JoinSet;
 
-use crate::fixture::{Fixture, TestStorage, config, pod};
+use crate::fixture::{Fixture, live, pod};
 
 const WATCHERS: usize = 5000;
 const WRITES: usize = 400;
@@ -14,17 +12,17 @@ const WRITES: usize = 400;
 /// Each watcher ends with the pod `last`.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn all_watchers_get_all_events_in_order() {
-    let fixture = Arc::new(Fixture::on(TestStorage::new(), config()).await);
+    let fixture = Fixture::new().await;
     let mut tasks = JoinSet::new();
     for number in 0..WATCHERS {
-        let interest = match number % 4 {
+        let scope = match number % 4 {
             0 => WatchScope::default(),
             1 => WatchScope::namespace("a"),
             2 => WatchScope::field("spec.nodeName", format!("n{}", number % 50)),
             _ => WatchScope::default().named("last"),
         };
-        let request = WatchRequest::new(Start::Live(Freshness::Any)).scope(interest);
-        let mut watcher = fixture.pods().watch(request).await.unwrap();
+        let mut watcher = fixture.pods().watch(live().scope(scope)).await.unwrap();
+
         tasks.spawn(async move {
             let mut revisions: Vec<Revision> = Vec::new();
             loop {
@@ -40,6 +38,7 @@ async fn all_watchers_get_all_events_in_order() {
             }
         });
     }
+
     let mut written = Vec::new();
     for number in 0..WRITES {
         let namespace = if number % 2 == 0 { "a" } else { "b" };
@@ -47,11 +46,13 @@ async fn all_watchers_get_all_events_in_order() {
         let key = format!("/registry/pods/{namespace}/p{}", number % 100);
         written.push((namespace, node.clone(), fixture.put(&key, pod("a", &node)).await));
     }
+
     // Change the last pod so that it matches every watcher: it is assigned to each node in turn.
-    let mut lasts = Vec::new();
+    let mut last_writes = Vec::new();
     for node in 0..50 {
-        lasts.push((node, fixture.put("/registry/pods/a/last", pod("a", &format!("n{node}"))).await));
+        last_writes.push(fixture.put("/registry/pods/a/last", pod("a", &format!("n{node}"))).await);
     }
+
     while let Some(done) = tasks.join_next().await {
         let (number, revisions) = done.unwrap();
         let concerns = |namespace: &str, node: &str| match number % 4 {
@@ -60,12 +61,11 @@ async fn all_watchers_get_all_events_in_order() {
             2 => node == format!("n{}", number % 50),
             _ => false,
         };
+
         let mut expected: Vec<_> =
             written.iter().filter(|(ns, node, _)| concerns(ns, node)).map(|(_, _, at)| *at).collect();
-        expected.push(match number % 4 {
-            2 => lasts[number % 50].1,
-            _ => lasts[0].1,
-        });
+        let first_match = if number % 4 == 2 { number % 50 } else { 0 };
+        expected.push(last_writes[first_match]);
         assert_eq!(revisions, expected, "watcher {number}");
     }
 }

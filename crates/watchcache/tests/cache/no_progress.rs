@@ -5,10 +5,10 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use pintle_storage::{KeyRange, RangeRequest, Revision, Storage};
-use pintle_watchcache::{Delivery, EventKind, Freshness, ListRequest, Start, WatchRequest, Watcher};
+use pintle_watchcache::{Delivery, EventKind, Freshness, Start, WatchRequest};
 use tokio::time::{Instant, sleep};
 
-use crate::fixture::{Fixture, TestStorage, config, names, next_event, pod};
+use crate::fixture::{Fixture, TestStorage, config, list_all, names, next_event, pod};
 
 /// A store with one pod that was written twice, and the revision of the first write.
 async fn silent() -> (Arc<TestStorage>, Revision) {
@@ -19,8 +19,9 @@ async fn silent() -> (Arc<TestStorage>, Revision) {
     (storage, first)
 }
 
-async fn watch(fixture: &Fixture) -> Watcher {
-    fixture.pods().watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap()
+async fn fixture_on_silent() -> Fixture {
+    let (storage, _) = silent().await;
+    Fixture::on(storage, config()).await
 }
 
 #[tokio::test(start_paused = true)]
@@ -28,9 +29,11 @@ async fn cache_is_ready_with_history_without_progress() {
     let (storage, first) = silent().await;
     // The last change belongs to a key that the cache does not watch.
     let other = storage.put("/elsewhere", "").await;
+
     let begun = Instant::now();
     let fixture = Fixture::on(storage, config()).await;
-    assert!(begun.elapsed() < Duration::from_secs(1), "{:?} of the clock's time", begun.elapsed());
+    assert!(begun.elapsed() < Duration::from_secs(1), "{:?}", begun.elapsed());
+
     let mut watcher = fixture.pods().watch(WatchRequest::new(Start::After(first))).await.unwrap();
     let (kind, name, revision, _) = next_event(&mut watcher).await;
     assert_eq!((kind, name, revision.next()), (EventKind::Modified, "ns/p".into(), other));
@@ -43,17 +46,16 @@ async fn cache_of_empty_storage_is_ready_at_once() {
     storage.sends_progress.store(false, Ordering::SeqCst);
     let begun = Instant::now();
     Fixture::on(storage, config()).await;
-    assert!(begun.elapsed() < Duration::from_secs(1), "{:?} of the clock's time", begun.elapsed());
+    assert!(begun.elapsed() < Duration::from_secs(1), "{:?}", begun.elapsed());
 }
 
 #[tokio::test(start_paused = true)]
 async fn consistent_list_includes_writes_that_were_not_delivered() {
-    let (storage, _) = silent().await;
-    let fixture = Fixture::on(storage, config()).await;
+    let fixture = fixture_on_silent().await;
     fixture.storage.deliver(false);
     let written = fixture.put("/registry/pods/ns/q", pod("a", "n")).await;
-    let list = ListRequest::new(fixture.pods().range(None), Freshness::Latest);
-    let list = fixture.pods().list(list).await.unwrap();
+
+    let list = list_all(&fixture.pods(), Freshness::Latest).await;
     assert_eq!(names(&list), ["ns/p", "ns/q"]);
     assert!(list.revision() >= written);
 }
@@ -62,26 +64,26 @@ async fn consistent_list_includes_writes_that_were_not_delivered() {
 /// keys.
 #[tokio::test(start_paused = true)]
 async fn consistent_list_does_not_wait_for_progress() {
-    let (storage, _) = silent().await;
-    let fixture = Fixture::on(storage, config()).await;
+    let fixture = fixture_on_silent().await;
     let other = fixture.put("/registry/events/ns/e", "{}").await;
+
     let begun = Instant::now();
-    let list = ListRequest::new(fixture.pods().range(None), Freshness::Latest);
-    let list = fixture.pods().list(list).await.unwrap();
+    let list = list_all(&fixture.pods(), Freshness::Latest).await;
     assert_eq!((names(&list), list.revision()), (vec!["ns/p".to_owned()], other));
-    assert!(begun.elapsed() < Duration::from_secs(1), "{:?} of the clock's time", begun.elapsed());
+    assert!(begun.elapsed() < Duration::from_secs(1), "{:?}", begun.elapsed());
 }
 
 #[tokio::test(start_paused = true)]
 async fn silent_storage_watch_counts_as_connected() {
-    let (storage, _) = silent().await;
-    let fixture = Fixture::on(storage, config()).await;
-    let mut watcher = watch(&fixture).await;
+    let fixture = fixture_on_silent().await;
+    let mut watcher = fixture.watch_pods().await;
+
     for _ in 0..600 {
         sleep(Duration::from_secs(1)).await;
         assert!(fixture.cache.is_ready());
     }
     assert!(watcher.try_next().is_none());
+
     let written = fixture.put("/registry/pods/ns/q", pod("a", "n")).await;
     assert_eq!(next_event(&mut watcher).await, (EventKind::Added, "ns/q".into(), written, written));
 }
@@ -89,14 +91,14 @@ async fn silent_storage_watch_counts_as_connected() {
 /// No event shows the end of the outage.
 #[tokio::test(start_paused = true)]
 async fn cache_is_ready_after_outage_without_events() {
-    let (storage, _) = silent().await;
-    let fixture = Fixture::on(storage, config()).await;
+    let fixture = fixture_on_silent().await;
     for _ in 0..3 {
-        let mut watcher = watch(&fixture).await;
+        let mut watcher = fixture.watch_pods().await;
         fixture.storage.memory.lose_leader();
         sleep(Duration::from_secs(120)).await;
         assert!(fixture.cache.is_ready());
         assert!(watcher.try_next().is_none());
+
         fixture.put("/registry/pods/ns/p", pod("c", "n")).await;
         assert!(matches!(watcher.next().await, Delivery::Event(_)));
     }
@@ -130,8 +132,7 @@ async fn tenant_lists_without_waiting_or_writing() {
     let (fixture, written) = tenant().await;
     let begun = Instant::now();
 
-    let list = ListRequest::new(fixture.pods().range(None), Freshness::Latest);
-    let list = fixture.pods().list(list).await.unwrap();
+    let list = list_all(&fixture.pods(), Freshness::Latest).await;
 
     assert_eq!(names(&list), ["ns/p"]);
     assert_eq!(list.revision(), written);

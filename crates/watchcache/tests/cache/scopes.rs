@@ -1,14 +1,15 @@
 //! Scopes: which changes wake a watcher, and which objects a list returns.
 
-use pintle_watchcache::{Freshness, ListRequest, Snapshot, Start, WatchRequest, WatchScope};
+use pintle_watchcache::{Freshness, ListRequest, Start, WatchRequest, WatchScope};
 
-use crate::fixture::{Fixture, drain, pod, settle};
+use crate::fixture::{Fixture, drain, live, names, pod, settle};
 
-async fn wakes(fixture: &Fixture, interest: WatchScope, writes: &[(&str, &str)]) -> (u64, usize) {
+/// Numbers of wake-ups and events of a watcher with this scope, when each of the pods is written to its node.
+async fn wakes(fixture: &Fixture, scope: WatchScope, writes: &[(&str, &str)]) -> (u64, usize) {
     let pods = fixture.pods();
     settle(&pods).await;
-    let request = WatchRequest::new(Start::Live(Freshness::Any)).scope(interest);
-    let mut watcher = pods.watch(request).await.unwrap();
+    let mut watcher = pods.watch(live().scope(scope)).await.unwrap();
+
     let before = fixture.cache.stats().wakeups;
     let mut events = 0;
     for (name, node) in writes {
@@ -28,6 +29,7 @@ async fn only_watchers_in_scope_are_woken() {
     let node = WatchScope::field("spec.nodeName", "n1");
     let both = WatchScope { namespace: Some("a".into()), ..node.clone() };
     let writes = [("a/p", "n1"), ("b/p", "n1"), ("a/q", "n2"), ("b/p", "n2"), ("b/q", "n3")];
+
     assert_eq!(wakes(&fixture, all, &writes).await, (5, 5));
     assert_eq!(wakes(&fixture, WatchScope::namespace("a"), &writes).await, (2, 2));
     assert_eq!(wakes(&fixture, WatchScope::namespace("c"), &writes).await, (0, 0));
@@ -39,10 +41,6 @@ async fn only_watchers_in_scope_are_woken() {
     assert_eq!(wakes(&fixture, both, &writes).await, (3, 1));
 }
 
-fn names(list: &Snapshot) -> Vec<String> {
-    list.iter().map(|entry| format!("{}/{}", entry.namespace(), entry.name())).collect()
-}
-
 #[tokio::test(start_paused = true)]
 async fn list_by_indexed_field_at_any_revision() {
     let fixture = Fixture::new().await;
@@ -51,19 +49,23 @@ async fn list_by_indexed_field_at_any_revision() {
         let field = Some(("spec.nodeName".into(), node.into()));
         pods.list(ListRequest::new(pods.range(None), freshness).field(field))
     };
+
     fixture.put("/registry/pods/b/p", pod("a", "n1")).await;
     fixture.put("/registry/pods/a/p", pod("a", "n1")).await;
     fixture.put("/registry/pods/a/q", pod("a", "n2")).await;
-    let then = fixture.put("/registry/pods/a/r", pod("a", "n1")).await;
+    let past = fixture.put("/registry/pods/a/r", pod("a", "n1")).await;
     fixture.put("/registry/pods/a/p", pod("a", "n2")).await;
     fixture.delete("/registry/pods/a/r").await;
+
     assert_eq!(names(&on("n1", Freshness::Latest).await.unwrap()), ["b/p"]);
     assert_eq!(names(&on("n2", Freshness::Latest).await.unwrap()), ["a/p", "a/q"]);
     assert!(names(&on("n3", Freshness::Latest).await.unwrap()).is_empty());
-    assert_eq!(names(&on("n1", Freshness::Exact(then)).await.unwrap()), ["a/p", "a/r", "b/p"]);
-    let in_a = ListRequest::new(pods.range(Some("a")), Freshness::Exact(then));
+    assert_eq!(names(&on("n1", Freshness::Exact(past)).await.unwrap()), ["a/p", "a/r", "b/p"]);
+
+    let in_a = ListRequest::new(pods.range(Some("a")), Freshness::Exact(past));
     let in_a = in_a.field(Some(("spec.nodeName".into(), "n1".into())));
     assert_eq!(names(&pods.list(in_a).await.unwrap()), ["a/p", "a/r"]);
+
     // A field that is not indexed is ignored.
     let other = ListRequest::new(pods.range(None), Freshness::Latest).field(Some(("a".into(), "b".into())));
     assert_eq!(names(&pods.list(other).await.unwrap()).len(), 3);
@@ -73,12 +75,14 @@ async fn list_by_indexed_field_at_any_revision() {
 async fn active_watcher_is_not_woken_again() {
     let fixture = Fixture::new().await;
     let pods = fixture.pods();
-    let mut watcher = pods.watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap();
+    let mut watcher = pods.watch(live()).await.unwrap();
     let before = fixture.cache.stats().wakeups;
+
     for _ in 0..100 {
         fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
         settle(&pods).await;
     }
+
     assert_eq!(fixture.cache.stats().wakeups - before, 1);
     assert_eq!(drain(&mut watcher).len(), 100);
 }
@@ -89,7 +93,7 @@ async fn dropped_watchers_are_removed() {
     let pods = fixture.pods();
     let mut watchers = Vec::new();
     for number in 0..300 {
-        let interest = match number % 5 {
+        let scope = match number % 5 {
             0 => WatchScope::default(),
             1 => WatchScope::namespace("a"),
             2 => WatchScope::default().named(format!("p{number}")),
@@ -97,12 +101,14 @@ async fn dropped_watchers_are_removed() {
             _ => WatchScope::field("spec.nodeName", "n1"),
         };
         let start = Start::InitialThenLive(Freshness::Any);
-        watchers.push(pods.watch(WatchRequest::new(start).scope(interest)).await.unwrap());
+        watchers.push(pods.watch(WatchRequest::new(start).scope(scope)).await.unwrap());
     }
+
     fixture.put("/registry/pods/a/p", pod("a", "n1")).await;
     settle(&pods).await;
     let stats = fixture.cache.stats();
     assert_eq!((stats.watchers, stats.idle_watchers), (300, 60), "all but those with another name are awake");
+
     // Removes idle and active watchers in mixed order.
     while !watchers.is_empty() {
         watchers.swap_remove(watchers.len() * 7919 % 31 % watchers.len());

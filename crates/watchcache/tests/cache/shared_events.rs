@@ -10,20 +10,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use pintle_meta::selector::LabelSelector;
+use pintle_testkit::random::Rng;
 use pintle_watchcache::{
-    Config, Delivery, Entry, EventFormat, Filter, Freshness, LabelHint, Start, WatchEvent, WatchRequest,
-    WatchScope, Watcher,
+    Config, Delivery, Entry, EventFormat, Filter, LabelHint, WatchEvent, WatchRequest, WatchScope, Watcher,
 };
 use tokio::time::{Instant, advance, interval, sleep};
 
-use crate::fixture::{Fixture, TestStorage, app_is, config, drain, pod, settle, summary};
-use crate::random_operations::Random;
+use crate::fixture::{Fixture, app_is, config, drain, live, pod, settle, summary};
 
 const MIB: usize = 1 << 20;
-
-fn live() -> WatchRequest {
-    WatchRequest::new(Start::Live(Freshness::Any))
-}
 
 /// Selects by the label `app`, and counts its calls.
 struct AppFilter {
@@ -83,8 +78,8 @@ struct Pair {
 }
 
 impl Pair {
-    async fn open(fixture: &Fixture, random: &mut Random) -> Pair {
-        let scope = match random.range(0..5) {
+    async fn open(fixture: &Fixture, rng: &mut Rng) -> Pair {
+        let scope = match rng.below(5) {
             0 => WatchScope::namespace("x"),
             1 => WatchScope::field("spec.nodeName", "n1"),
             2 => WatchScope::default().named("p1"),
@@ -93,7 +88,7 @@ impl Pair {
         };
         let mut alone = live().scope(scope);
         let mut sharing = alone.clone();
-        if let Some(app) = random.one(&[None, Some("a"), Some("b")]) {
+        if let Some(app) = rng.choose(&[None, Some("a"), Some("b")]) {
             alone = alone.filter(app_is(app));
             sharing = with_app(sharing, app, &Arc::default());
         }
@@ -101,7 +96,7 @@ impl Pair {
         Pair {
             sharing: fixture.pods().watch(sharing).await.unwrap(),
             alone: fixture.pods().watch(alone).await.unwrap(),
-            format: format(random.one(&[0, 1])),
+            format: format(rng.choose(&[0, 1])),
         }
     }
 
@@ -110,12 +105,12 @@ impl Pair {
         let Pair { sharing, alone, format } = self;
         let mut shared_events = 0;
         for delivery in drain(alone) {
-            let Delivery::Event(wanted) = delivery else { panic!("seed {seed}: {delivery:?}") };
+            let Delivery::Event(expected) = delivery else { panic!("seed {seed}: {delivery:?}") };
             let found = shared(sharing, format);
             shared_events += usize::from(found.is_some());
 
             let found = found.or_else(|| encoded(sharing, format, |event| encode(event, format)));
-            assert_eq!(found, Some(encode(&wanted, format)), "seed {seed}");
+            assert_eq!(found, Some(encode(&expected, format)), "seed {seed}");
         }
 
         assert_eq!(shared(sharing, format), None, "seed {seed}");
@@ -127,29 +122,23 @@ impl Pair {
 #[tokio::test(start_paused = true)]
 async fn shared_events_equal_those_of_a_watcher_that_shares_nothing() {
     for seed in 1..=5 {
-        let mut random = Random(seed);
+        let mut rng = Rng::new(seed);
         let fixture = Fixture::new().await;
         let mut pairs = Vec::new();
         for _ in 0..40 {
-            pairs.push(Pair::open(&fixture, &mut random).await);
+            pairs.push(Pair::open(&fixture, &mut rng).await);
         }
 
         let mut shared_events = 0;
         for _ in 0..300 {
-            let key = format!("/registry/pods/{}/p{}", random.one(&["x", "y"]), random.range(0..3));
-            match random.range(0..10) {
-                0 => {
-                    fixture.put(&key, "no object").await;
-                }
-                1 | 2 => {
-                    fixture.delete(&key).await;
-                }
-                _ => {
-                    fixture.put(&key, pod(random.one(&["a", "b", "c"]), random.one(&["n1", "n2"]))).await;
-                }
-            }
-            advance(Duration::from_millis(random.range(0..100))).await;
-            shared_events += pairs[random.range(0..40) as usize].compare(seed);
+            let key = format!("/registry/pods/{}/p{}", rng.choose(&["x", "y"]), rng.below(3));
+            match rng.below(10) {
+                0 => fixture.put(&key, "no object").await,
+                1 | 2 => fixture.delete(&key).await,
+                _ => fixture.put(&key, pod(rng.choose(&["a", "b", "c"]), rng.choose(&["n1", "n2"]))).await,
+            };
+            advance(Duration::from_millis(rng.below(100))).await;
+            shared_events += pairs[rng.below(40) as usize].compare(seed);
         }
 
         for pair in &mut pairs {
@@ -213,8 +202,8 @@ async fn leave_event(fixture: &Fixture, resource: &str, size: usize) -> Bytes {
 
 #[tokio::test(start_paused = true)]
 async fn encoded_events_take_no_room_from_the_history() {
-    let fixture = Fixture::on(TestStorage::new(), Config { ring_bytes: 20_000, ..config() }).await;
-    let mut slow = fixture.pods().watch(live()).await.unwrap();
+    let fixture = Fixture::with_config(Config { ring_bytes: 20_000, ..config() }).await;
+    let mut slow = fixture.watch_pods().await;
 
     for _ in 0..3 {
         leave_event(&fixture, "pods", 30_000).await;
@@ -251,23 +240,23 @@ async fn large_event_is_shared_for_as_long_as_a_stalled_client_holds_it() {
     fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
     settle(&pods).await;
 
-    let held = encoded(&mut stalled, &format(0), |_| Bytes::from(vec![0; MIB])).unwrap();
+    let unsent = encoded(&mut stalled, &format(0), |_| Bytes::from(vec![0; MIB])).unwrap();
     advance(Duration::from_secs(2)).await;
     fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
     settle(&pods).await;
     assert_eq!(fixture.cache.stats().encodings_bytes, 0);
 
     assert_eq!(shared(&mut later, &format(1)), None);
-    assert_eq!(shared(&mut later, &format(0)).unwrap().as_ptr(), held.as_ptr());
+    assert_eq!(shared(&mut later, &format(0)).unwrap().as_ptr(), unsent.as_ptr());
 
-    drop(held);
+    drop(unsent);
     assert_eq!(shared(&mut last, &format(0)), None);
 }
 
 #[tokio::test(start_paused = true)]
 async fn interrupts_are_polled_only_after_their_own_wake_up() {
     let fixture = Fixture::new().await;
-    let mut watcher = fixture.pods().watch(live()).await.unwrap();
+    let mut watcher = fixture.watch_pods().await;
     let started = Instant::now();
     let polls = Cell::new(0);
     let mut slow = Box::pin(sleep(Duration::from_secs(10)));
@@ -288,7 +277,7 @@ async fn interrupts_are_polled_only_after_their_own_wake_up() {
 #[tokio::test(start_paused = true)]
 async fn interrupts_are_polled_again_after_they_were_ready() {
     let fixture = Fixture::new().await;
-    let mut watcher = fixture.pods().watch(live()).await.unwrap();
+    let mut watcher = fixture.watch_pods().await;
     let mut ticks = interval(Duration::from_secs(5));
     let started = Instant::now();
     for tick in 0..4 {

@@ -2,10 +2,10 @@
 
 use pintle_watchcache::{Config, Delivery, EndReason, EventKind, Freshness, Start, WatchRequest, WatchScope};
 
-use crate::fixture::{Fixture, TestStorage, app_is, config, next_event, pod, settle};
+use crate::fixture::{Fixture, app_is, config, live, next_event, pod, settle};
 
 async fn fixture_with_small_ring() -> Fixture {
-    Fixture::on(TestStorage::new(), Config { ring_bytes: 20_000, ..config() }).await
+    Fixture::with_config(Config { ring_bytes: 20_000, ..config() }).await
 }
 
 async fn churn(fixture: &Fixture, rounds: usize) {
@@ -22,10 +22,10 @@ async fn churn(fixture: &Fixture, rounds: usize) {
 async fn only_slow_watcher_expires() {
     let fixture = fixture_with_small_ring().await;
     let pods = fixture.pods();
-    let live = || WatchRequest::new(Start::Live(Freshness::Any));
     let mut stuck = pods.watch(live()).await.unwrap();
     let mut reading = pods.watch(live()).await.unwrap();
     let mut quiet = pods.watch(live().scope(WatchScope::namespace("quiet"))).await.unwrap();
+
     let mut reader = tokio::task::JoinSet::new();
     reader.spawn(async move {
         for _ in 0..1000 {
@@ -34,8 +34,10 @@ async fn only_slow_watcher_expires() {
     });
     churn(&fixture, 1000).await;
     reader.join_next().await.unwrap().unwrap();
+
     assert!(matches!(stuck.next().await, Delivery::Ended(EndReason::Expired)));
     assert!(matches!(stuck.next().await, Delivery::Ended(EndReason::Expired)), "and stays so");
+
     let written = fixture.put("/registry/pods/quiet/p", pod("a", "n")).await;
     assert_eq!(next_event(&mut quiet).await, (EventKind::Added, "quiet/p".into(), written, written));
 }
@@ -44,10 +46,10 @@ async fn only_slow_watcher_expires() {
 async fn watcher_without_undelivered_events_does_not_expire() {
     let fixture = fixture_with_small_ring().await;
     let pods = fixture.pods();
-    let request = WatchRequest::new(Start::Live(Freshness::Any)).scope(WatchScope::namespace("quiet"));
-    let mut slow = pods.watch(request).await.unwrap();
+    let mut slow = pods.watch(live().scope(WatchScope::namespace("quiet"))).await.unwrap();
     let written = fixture.put("/registry/pods/quiet/p", pod("a", "n")).await;
     assert_eq!(next_event(&mut slow).await.2, written);
+
     // The watcher does not read while many other objects change.
     churn(&fixture, 1000).await;
     let written = fixture.put("/registry/pods/quiet/p", pod("a", "n")).await;
@@ -58,10 +60,10 @@ async fn watcher_without_undelivered_events_does_not_expire() {
 async fn watcher_with_rare_matches_does_not_expire() {
     let fixture = fixture_with_small_ring().await;
     let pods = fixture.pods();
-    let request = WatchRequest::new(Start::Live(Freshness::Any)).filter(app_is("other"));
-    let mut watcher = pods.watch(request).await.unwrap();
+    let mut watcher = pods.watch(live().filter(app_is("other"))).await.unwrap();
     let mut reader = tokio::task::JoinSet::new();
     reader.spawn(async move { next_event(&mut watcher).await });
+
     churn(&fixture, 1000).await;
     let written = fixture.put("/registry/pods/busy/x", pod("other", "n")).await;
     let summary = reader.join_next().await.unwrap().unwrap();
@@ -76,18 +78,22 @@ async fn slow_initial_events_expire_only_after_a_missed_change() {
         fixture.put(&format!("/registry/pods/quiet/p{number:03}"), pod("a", "n")).await;
     }
     settle(&pods).await;
+
     let request = WatchRequest::new(Start::InitialThenLive(Freshness::Any));
     let quiet = request.clone().scope(WatchScope::namespace("quiet"));
     let mut all = pods.watch(request).await.unwrap();
     let mut quiet = pods.watch(quiet).await.unwrap();
     next_event(&mut all).await;
     next_event(&mut quiet).await;
+
     churn(&fixture, 1000).await;
     assert!(matches!(all.next().await, Delivery::Ended(EndReason::Expired)));
+
     for number in 1..100 {
         assert_eq!(next_event(&mut quiet).await.1, format!("quiet/p{number:03}"));
     }
     assert!(matches!(quiet.next().await, Delivery::InitialEventsEnd(_)));
+
     let written = fixture.put("/registry/pods/quiet/p000", pod("a", "n")).await;
     assert_eq!(next_event(&mut quiet).await, (EventKind::Modified, "quiet/p000".into(), written, written));
 }
@@ -100,7 +106,7 @@ async fn watches_of_a_removed_resource_end_after_its_deletions() {
         fixture.put(&format!("/registry/pods/busy/{name}"), pod("a", "n")).await;
     }
     settle(&pods).await;
-    let live = || WatchRequest::new(Start::Live(Freshness::Any));
+
     let mut slow = pods.watch(live()).await.unwrap();
     let mut quiet = pods.watch(live().scope(WatchScope::namespace("quiet"))).await.unwrap();
     let mut listing = pods.watch(WatchRequest::new(Start::InitialThenLive(Freshness::Any))).await.unwrap();
@@ -130,7 +136,7 @@ async fn watches_of_a_removed_resource_end_after_its_deletions() {
 async fn ended_watch_has_no_later_changes() {
     let fixture = fixture_with_small_ring().await;
     let pods = fixture.pods();
-    let mut watcher = pods.watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap();
+    let mut watcher = pods.watch(live()).await.unwrap();
     fixture.cache.end_watches("pods");
     churn(&fixture, 1000).await;
     assert!(matches!(watcher.next().await, Delivery::Ended(EndReason::Stopped)));

@@ -14,11 +14,13 @@ async fn events_are_read_from_storage_and_watched_from_cache() {
     let storage = TestStorage::new();
     let first = storage.put("/registry/events/ns/e", r#"{"v":1}"#).await;
     let fixture = Fixture::on(storage, config()).await;
+
     let events = fixture.cache.resource("events");
     assert!(!events.is_cached());
     let found = events.get(&events.key(Some("ns"), "e"), Freshness::Any).await.unwrap();
     assert_eq!(found.entry.as_ref().map(|entry| entry.mod_revision()), Some(first));
     assert_eq!(found.entry.unwrap().id(), None);
+
     let start = Start::InitialThenLive(Freshness::Latest);
     let mut watcher = events.watch(WatchRequest::new(start)).await.unwrap();
     let mut other =
@@ -26,12 +28,14 @@ async fn events_are_read_from_storage_and_watched_from_cache() {
     assert_eq!(next_event(&mut watcher).await, (EventKind::Added, "ns/e".into(), first, first));
     assert!(matches!(watcher.next().await, Delivery::InitialEventsEnd(_)));
     assert!(matches!(other.next().await, Delivery::InitialEventsEnd(_)));
+
     let changed = fixture.put("/registry/events/ns/e", r#"{"v":2}"#).await;
     let deleted = fixture.delete("/registry/events/ns/e").await;
     assert_eq!(next_event(&mut watcher).await, (EventKind::Modified, "ns/e".into(), changed, changed));
     assert_eq!(next_event(&mut watcher).await, (EventKind::Deleted, "ns/e".into(), deleted, changed));
     assert!(other.try_next().is_none());
     assert_eq!(fixture.cache.stats().entries, 0);
+
     let mut past = events.watch(WatchRequest::new(Start::After(first))).await.unwrap();
     assert_eq!(next_event(&mut past).await, (EventKind::Modified, "ns/e".into(), changed, changed));
 }
@@ -42,19 +46,23 @@ async fn lists_of_events_read_only_the_limit() {
     for number in 0..50 {
         storage.put(&format!("/registry/events/ns/e{number:02}"), "{}").await;
     }
+
     let fixture = Fixture::on(storage, Config { page_size: 8, ..config() }).await;
     let events = fixture.cache.resource("events");
     let all = ListRequest::new(events.range(None), Freshness::Latest);
     let ranges = || fixture.storage.ranges.load(Ordering::SeqCst);
+
     let before = ranges();
     let snapshot = events.list(all.clone()).await.unwrap();
     assert_eq!((names(&snapshot).len(), snapshot.count(), snapshot.remaining_count()), (50, 50, 0));
     assert_eq!(ranges() - before, 7);
+
     let before = ranges();
     let snapshot = events.list(all.clone().limit(5)).await.unwrap();
     assert_eq!((names(&snapshot).len(), snapshot.count(), snapshot.remaining_count()), (5, 50, 45));
     assert_eq!(snapshot.count_after(b"/registry/events/ns/e01"), 48);
     assert_eq!(ranges() - before, 1);
+
     let snapshot = events.list(all.limit(20)).await.unwrap();
     assert_eq!((names(&snapshot).len(), snapshot.remaining_count()), (20, 30));
 }
@@ -64,14 +72,17 @@ async fn exact_revisions_of_events_are_read_from_storage() {
     let fixture = Fixture::new().await;
     let events = fixture.cache.resource("events");
     let list = |freshness| events.list(ListRequest::new(events.range(None), freshness));
+
     let first = fixture.put("/registry/events/ns/e", "{}").await;
     let second = fixture.delete("/registry/events/ns/e").await;
     assert_eq!(list(Freshness::Exact(first)).await.unwrap().count(), 1);
     assert_eq!(list(Freshness::Exact(second)).await.unwrap().revision(), second);
+
     let requested = Revision::new(1 << 40);
     for freshness in [Freshness::Exact(requested), Freshness::NotOlderThan(requested)] {
         assert!(matches!(list(freshness).await, Err(Error::TooLargeRevision { .. })));
     }
+
     fixture.storage.compact().await;
     assert_eq!(list(Freshness::Exact(first)).await.unwrap_err(), Error::Expired { oldest: second });
 }

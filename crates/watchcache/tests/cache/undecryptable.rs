@@ -62,7 +62,8 @@ async fn values_are_served_when_the_key_is_back() {
         list().await.unwrap_err().to_string(),
         "no key (also affected: /registry/pods/ns/b, /registry/pods/ns/c)"
     );
-    let mut watcher = pods.watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap();
+
+    let mut watcher = fixture.watch_pods().await;
     assert_eq!(pods.reload_undecryptable().await.unwrap().as_deref(), Some("no key"));
     assert!(watcher.try_next().is_none());
 

@@ -1,9 +1,11 @@
 //! Keys of unregistered resources, and their registration.
 
 use pintle_storage::Revision;
-use pintle_watchcache::{Config, EventKind, Freshness, ListRequest, ResourceConfig, Start, WatchRequest};
+use pintle_watchcache::{
+    Config, Delivery, EndReason, EventKind, Freshness, ResourceConfig, Start, WatchRequest,
+};
 
-use crate::fixture::{Fixture, TestStorage, config, names, next_event, settle};
+use crate::fixture::{Fixture, TestStorage, config, list_all, names, next_event, settle};
 
 #[tokio::test(start_paused = true)]
 async fn registered_resource_keeps_objects_and_history() {
@@ -14,16 +16,17 @@ async fn registered_resource_keeps_objects_and_history() {
     let changed = fixture.put("/registry/example.com/widgets/ns/b", r#"{"v":2}"#).await;
     fixture.put("/registry/example.com/others/ns/c", "{}").await;
     settle(&fixture.pods()).await;
+
     let widgets = fixture.cache.add_prefix(ResourceConfig::new("example.com/widgets"));
-    let snapshot = widgets.list(ListRequest::new(widgets.range(None), Freshness::Any)).await.unwrap();
-    assert_eq!(names(&snapshot), ["ns/a", "ns/b"]);
+    assert_eq!(names(&list_all(&widgets, Freshness::Any).await), ["ns/a", "ns/b"]);
+
     let mut watcher = widgets.watch(WatchRequest::new(Start::After(before))).await.unwrap();
     assert_eq!(next_event(&mut watcher).await, (EventKind::Modified, "ns/b".into(), changed, changed));
     let live = fixture.put("/registry/example.com/widgets/c", "{}").await;
     assert_eq!(next_event(&mut watcher).await, (EventKind::Added, "/c".into(), live, live));
+
     let others = fixture.cache.resource("example.com/others");
-    let snapshot = others.list(ListRequest::new(others.range(None), Freshness::Any)).await.unwrap();
-    assert_eq!(names(&snapshot), ["ns/c"]);
+    assert_eq!(names(&list_all(&others, Freshness::Any).await), ["ns/c"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -32,16 +35,18 @@ async fn dropped_values_are_loaded_on_registration() {
     for number in 0..50 {
         storage.put(&format!("/registry/example.com/widgets/ns/w{number:02}"), vec![b' '; 1000]).await;
     }
+
     let fixture = Fixture::on(storage, Config { unregistered_bytes: 20_000, ..config() }).await;
     let stats = fixture.cache.stats();
     assert_eq!(stats.entries, 50);
     assert!(stats.entry_bytes < 35_000, "{stats:?}");
+
     fixture.put("/registry/example.com/widgets/ns/w49", "{}").await;
     settle(&fixture.pods()).await;
     let widgets = fixture.cache.resource("example.com/widgets");
     let written = fixture.put("/registry/example.com/widgets/ns/w48", "{}").await;
-    let list = ListRequest::new(widgets.range(None), Freshness::NotOlderThan(written));
-    let snapshot = widgets.list(list).await.unwrap();
+
+    let snapshot = list_all(&widgets, Freshness::NotOlderThan(written)).await;
     assert_eq!(snapshot.count(), 50);
     for entry in snapshot.iter() {
         let length = entry.value().unwrap().len();
@@ -54,16 +59,15 @@ async fn changed_indexed_fields_end_watches() {
     let fixture = Fixture::new().await;
     let first = fixture.put("/registry/pods/ns/p", "{}").await;
     settle(&fixture.pods()).await;
-    let request = WatchRequest::new(Start::Live(Freshness::Any));
-    let mut watcher = fixture.pods().watch(request).await.unwrap();
+    let mut watcher = fixture.watch_pods().await;
+
     let same = fixture.cache.add_prefix(config().resources.remove(0));
     assert!(watcher.try_next().is_none(), "the same fields change nothing");
     drop(same);
+
     let pods = fixture.cache.add_prefix(ResourceConfig::new("pods"));
-    assert!(matches!(
-        watcher.next().await,
-        pintle_watchcache::Delivery::Ended(pintle_watchcache::EndReason::Stopped)
-    ));
+    assert!(matches!(watcher.next().await, Delivery::Ended(EndReason::Stopped)));
+
     let start = Start::After(Revision::new(first.get() - 1));
     let mut watcher = pods.watch(WatchRequest::new(start)).await.unwrap();
     assert_eq!(next_event(&mut watcher).await.2, first);

@@ -3,7 +3,7 @@
 use pintle_storage::{ClusterIndex, Op, Revision, Storage, Txn};
 use pintle_watchcache::{Delivery, EndReason, EventKind, Freshness, Start, WatchRequest, WatchScope};
 
-use crate::fixture::{Fixture, app_is, drain, next_event, pod, settle, summary};
+use crate::fixture::{Fixture, app_is, drain, live, next_event, pod, settle};
 use EventKind::{Added, Deleted, Modified};
 
 #[tokio::test(start_paused = true)]
@@ -13,9 +13,11 @@ async fn watch_from_past_revision_continues_with_new_events() {
     let first = fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
     let second = fixture.put("/registry/pods/ns/p", pod("b", "n")).await;
     settle(&pods).await;
+
     let mut watcher = pods.watch(WatchRequest::new(Start::After(first))).await.unwrap();
     let third = fixture.delete("/registry/pods/ns/p").await;
     let fourth = fixture.put("/registry/pods/ns/p", pod("c", "n")).await;
+
     assert_eq!(next_event(&mut watcher).await, (Modified, "ns/p".into(), second, second));
     assert_eq!(next_event(&mut watcher).await, (Deleted, "ns/p".into(), third, second));
     assert_eq!(next_event(&mut watcher).await, (Added, "ns/p".into(), fourth, fourth));
@@ -27,6 +29,7 @@ async fn watch_from_future_revision_skips_earlier_events() {
     let pods = fixture.pods();
     let now = fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
     let mut watcher = pods.watch(WatchRequest::new(Start::After(now.next().next()))).await.unwrap();
+
     for _ in 0..2 {
         fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
     }
@@ -41,20 +44,23 @@ async fn initial_events_come_before_changes() {
     for number in 0..100 {
         fixture.put(&format!("/registry/pods/ns/p{number:02}"), pod(["a", "b"][number % 2], "n")).await;
     }
+
     let start = Start::InitialThenLive(Freshness::Latest);
     let request = WatchRequest::new(start).filter(app_is("a"));
     let mut watcher = pods.watch(request).await.unwrap();
     assert_eq!(watcher.bookmark_revision(), None, "not while the list is being read out");
-    let live = fixture.put("/registry/pods/ns/p00", pod("a", "m")).await;
+
+    let changed = fixture.put("/registry/pods/ns/p00", pod("a", "m")).await;
     for number in (0..100).step_by(2) {
-        let (kind, name, revision, shown) = next_event(&mut watcher).await;
-        assert_eq!((kind, name, revision), (Added, format!("ns/p{number:02}"), shown));
+        let (kind, name, revision, mod_revision) = next_event(&mut watcher).await;
+        assert_eq!((kind, name, revision), (Added, format!("ns/p{number:02}"), mod_revision));
     }
+
     let Delivery::InitialEventsEnd(revision) = watcher.next().await else {
         panic!("expected the end of the initial events")
     };
-    assert_eq!(revision.next(), live);
-    assert_eq!(next_event(&mut watcher).await, (Modified, "ns/p00".into(), live, live));
+    assert_eq!(revision.next(), changed);
+    assert_eq!(next_event(&mut watcher).await, (Modified, "ns/p00".into(), changed, changed));
 }
 
 #[tokio::test(start_paused = true)]
@@ -70,8 +76,8 @@ async fn empty_initial_events_end_at_once() {
 async fn selector_changes_are_delivered_as_added_and_deleted() {
     let fixture = Fixture::new().await;
     let pods = fixture.pods();
-    let request = WatchRequest::new(Start::Live(Freshness::Any)).filter(app_is("a"));
-    let mut watcher = pods.watch(request).await.unwrap();
+    let mut watcher = pods.watch(live().filter(app_is("a"))).await.unwrap();
+
     let key = "/registry/pods/ns/p";
     fixture.put(key, pod("b", "n")).await;
     let entered = fixture.put(key, pod("a", "n")).await;
@@ -80,6 +86,7 @@ async fn selector_changes_are_delivered_as_added_and_deleted() {
     fixture.delete(key).await;
     let back = fixture.put(key, pod("a", "n")).await;
     let deleted = fixture.delete(key).await;
+
     assert_eq!(next_event(&mut watcher).await, (Added, "ns/p".into(), entered, entered));
     assert_eq!(next_event(&mut watcher).await, (Modified, "ns/p".into(), changed, changed));
     assert_eq!(next_event(&mut watcher).await, (Deleted, "ns/p".into(), left, changed));
@@ -91,13 +98,13 @@ async fn selector_changes_are_delivered_as_added_and_deleted() {
 async fn indexed_field_changes_are_delivered_as_added_and_deleted() {
     let fixture = Fixture::new().await;
     let pods = fixture.pods();
-    let request = |node: &str| {
-        WatchRequest::new(Start::Live(Freshness::Any)).scope(WatchScope::field("spec.nodeName", node))
-    };
+    let request = |node: &str| live().scope(WatchScope::field("spec.nodeName", node));
     let mut unscheduled = pods.watch(request("")).await.unwrap();
     let mut scheduled = pods.watch(request("n1")).await.unwrap();
+
     let created = fixture.put("/registry/pods/ns/p", r#"{"spec":{}}"#).await;
     let bound = fixture.put("/registry/pods/ns/p", pod("a", "n1")).await;
+
     assert_eq!(next_event(&mut unscheduled).await, (Added, "ns/p".into(), created, created));
     assert_eq!(next_event(&mut unscheduled).await, (Deleted, "ns/p".into(), bound, created));
     assert_eq!(next_event(&mut scheduled).await, (Added, "ns/p".into(), bound, bound));
@@ -107,36 +114,40 @@ async fn indexed_field_changes_are_delivered_as_added_and_deleted() {
 async fn bookmark_excludes_partly_delivered_revision() {
     let fixture = Fixture::new().await;
     let pods = fixture.pods();
-    let mut watcher = pods.watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap();
+    let mut watcher = pods.watch(live()).await.unwrap();
+
     let mut txn = Txn::new();
     for number in 0..5 {
         txn = txn.then(Op::put(format!("/registry/pods/ns/p{number}"), pod("a", "n")));
         txn = txn.then(Op::put(format!("/registry/configmaps/ns/c{number}"), "{}"));
     }
     let revision = fixture.storage.txn(txn).await.unwrap().revision;
-    let mut safe = watcher.bookmark_revision().unwrap();
+
+    let mut bookmark = watcher.bookmark_revision().unwrap();
     for number in 0..5 {
-        assert!(safe < revision, "only some are delivered");
+        assert!(bookmark < revision, "only some are delivered");
         assert_eq!(next_event(&mut watcher).await.1, format!("ns/p{number}"));
-        safe = watcher.bookmark_revision().unwrap();
+        bookmark = watcher.bookmark_revision().unwrap();
     }
-    assert_eq!(safe, revision);
+    assert_eq!(bookmark, revision);
 }
 
 #[tokio::test(start_paused = true)]
 async fn bookmark_advances_without_events() {
     let fixture = Fixture::new().await;
     let pods = fixture.pods();
-    let request = WatchRequest::new(Start::Live(Freshness::Any)).scope(WatchScope::namespace("quiet"));
-    let mut watcher = pods.watch(request).await.unwrap();
+    let mut watcher = pods.watch(live().scope(WatchScope::namespace("quiet"))).await.unwrap();
+
     fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
     let last = fixture.put("/registry/configmaps/ns/c", "{}").await;
     settle(&pods).await;
     assert_eq!(watcher.bookmark_revision(), Some(last));
+
     // Writes in another reflector's range arrive as progress notifications, without a reader that waits.
     let other = fixture.put("/registry/events/ns/e", "{}").await;
     tokio::time::sleep(std::time::Duration::from_secs(6)).await;
     assert_eq!(watcher.bookmark_revision(), Some(other));
+
     let pending = fixture.put("/registry/pods/quiet/p", pod("a", "n")).await;
     settle(&pods).await;
     assert_eq!(watcher.bookmark_revision(), Some(Revision::new(pending.get() - 1)));
@@ -148,30 +159,30 @@ async fn bookmark_advances_without_events() {
 async fn cancelling_next_loses_no_events() {
     let fixture = Fixture::new().await;
     let pods = fixture.pods();
-    let mut watcher = pods.watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap();
+    let mut watcher = pods.watch(live()).await.unwrap();
+
+    let revision_of = |delivery: Delivery| match delivery {
+        Delivery::Event(event) => event.revision,
+        other => panic!("{other:?}"),
+    };
+
     let mut seen = Vec::new();
+    let mut written = Revision::ZERO;
     for number in 0..200u64 {
-        let written = fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
+        written = fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
         // Cancel the call before and after the event is available.
         for _ in 0..number % 4 {
             tokio::select! {
                 biased;
-                item = watcher.next() => match item {
-                    Delivery::Event(event) => seen.push(summary(&event).2),
-                    other => panic!("{other:?}"),
-                },
+                delivery = watcher.next() => seen.push(revision_of(delivery)),
                 () = tokio::task::yield_now() => {}
             }
         }
-        if number == 199 {
-            settle(&pods).await;
-            seen.extend(drain(&mut watcher).iter().map(|item| match item {
-                Delivery::Event(event) => event.revision,
-                other => panic!("{other:?}"),
-            }));
-            assert_eq!(seen.last(), Some(&written));
-        }
     }
+    settle(&pods).await;
+    seen.extend(drain(&mut watcher).into_iter().map(revision_of));
+
+    assert_eq!(seen.last(), Some(&written));
     assert_eq!(seen.len(), 200);
     assert!(seen.is_sorted_by(|a, b| a.next() == *b));
 }
@@ -181,7 +192,7 @@ async fn reload_expires_watches_and_frees_the_old_copy() {
     let fixture = Fixture::new().await;
     fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
     settle(&fixture.pods()).await;
-    let mut watcher = fixture.pods().watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap();
+    let mut watcher = fixture.watch_pods().await;
 
     fixture.cache.reload(ClusterIndex::MAIN);
 
