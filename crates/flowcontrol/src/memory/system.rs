@@ -136,6 +136,7 @@ fn kibibytes(text: &str, name: &str) -> Option<usize> {
 mod tests {
     use super::*;
     use std::fs;
+    use tempfile::TempDir;
 
     const V1: &str = "31 25 0:27 / /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu\n\
                       32 25 0:28 ROOT /sys/fs/cgroup/memory rw shared:9 - cgroup cgroup rw,memory\n\
@@ -143,12 +144,11 @@ mod tests {
     const V2: &str = "33 25 0:29 / /sys/fs/cgroup rw,nosuid - cgroup2 cgroup2 rw,nsdelegate\n";
 
     /// Directory with the files of a system that has 8,192,000 bytes.
-    struct Root(PathBuf);
+    struct Root(TempDir);
 
     impl Root {
-        fn new(name: &str, cgroup: &str, mounts: &str) -> Root {
-            let root =
-                Root(std::env::temp_dir().join(format!("pintle-memory-{}-{name}", std::process::id())));
+        fn new(cgroup: &str, mounts: &str) -> Root {
+            let root = Root(TempDir::new().unwrap());
             root.write("proc/meminfo", "MemTotal:    8000 kB\nMemFree: 1 kB\n");
             root.write("proc/self/cgroup", cgroup);
             root.write("proc/self/mountinfo", mounts);
@@ -156,31 +156,25 @@ mod tests {
         }
 
         fn write(&self, file: &str, text: &str) {
-            let file = self.0.join(file);
+            let file = self.0.path().join(file);
             fs::create_dir_all(file.parent().unwrap()).unwrap();
             fs::write(file, text).unwrap();
         }
 
         fn limit(&self) -> Option<usize> {
-            System::find(&self.0).limit
-        }
-    }
-
-    impl Drop for Root {
-        fn drop(&mut self) {
-            fs::remove_dir_all(&self.0).unwrap();
+            System::find(self.0.path()).limit
         }
     }
 
     #[test]
     fn v2_limit_is_the_lowest_of_nested_groups_and_the_machine() {
-        let root = Root::new("v2", "0::/pods/a\n", V2);
+        let root = Root::new("0::/pods/a\n", V2);
         root.write("sys/fs/cgroup/pods/a/memory.max", "max\n");
         assert_eq!(root.limit(), Some(8_192_000));
 
         root.write("sys/fs/cgroup/pods/memory.max", "5000\n");
         root.write("sys/fs/cgroup/pods/b/memory.max", "1\n");
-        let mut system = System::find(&root.0);
+        let mut system = System::find(root.0.path());
         assert_eq!(system.limit, Some(5000));
 
         root.write("sys/fs/cgroup/pods/a/memory.high", "4000\n");
@@ -191,12 +185,12 @@ mod tests {
     #[test]
     fn v1_limit_is_found_on_a_host_and_in_a_container() {
         let cgroup = "4:memory:/docker/a\n1:cpu:/\n0::/\n";
-        let host = Root::new("host", cgroup, &V1.replace("ROOT", "/"));
+        let host = Root::new(cgroup, &V1.replace("ROOT", "/"));
         host.write("sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n");
         host.write("sys/fs/cgroup/memory/docker/a/memory.limit_in_bytes", "7000\n");
         assert_eq!(host.limit(), Some(7000));
 
-        let container = Root::new("container", cgroup, &V1.replace("ROOT", "/docker/a"));
+        let container = Root::new(cgroup, &V1.replace("ROOT", "/docker/a"));
         container.write("sys/fs/cgroup/memory/memory.limit_in_bytes", "7000\n");
         assert_eq!(container.limit(), Some(7000));
 
@@ -206,11 +200,11 @@ mod tests {
 
     #[test]
     fn memory_in_use_has_sockets_but_no_files() {
-        let root = Root::new("use", "0::/\n", V2);
+        let root = Root::new("0::/\n", V2);
         root.write("proc/self/status", "VmRSS:\t 900 kB\nRssAnon:\t 100 kB\nRssFile:\t 800 kB\n");
         root.write("sys/fs/cgroup/memory.stat", "anon 1\nsock 600\n");
 
-        let mut system = System::find(&root.0);
+        let mut system = System::find(root.0.path());
         assert_eq!(system.resident(), 102_400);
         assert_eq!(system.sockets, 600);
     }
