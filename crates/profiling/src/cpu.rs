@@ -1,4 +1,4 @@
-//! CPU profiles. A timer of the process's CPU time sends `SIGPROF` to the thread that is running, which records its stack.
+//! CPU profiles. A timer of the process's CPU time sends `SIGPROF` to the running thread, which records its stack.
 //!
 //! The handler is installed with `SA_RESTART`, so interrupted system calls continue. After a profile the signal is
 //! ignored, so one that is still pending does not end the process.
@@ -52,11 +52,13 @@ fn sample(duration: Duration, cancelled: &Receiver<()>) -> Result<Profile, Profi
     if cancelled.recv_timeout(duration) != Err(RecvTimeoutError::Timeout) {
         return Ok(profile);
     }
+
     let report = sampler.report().build_unresolved()?;
     drop(sampler);
 
     profile.started = report.timing.start_time;
     profile.duration = report.timing.duration;
+
     let mut samples = Vec::new();
     for (stack, count) in report.data {
         let count = count as i64;
@@ -124,12 +126,8 @@ mod tests {
 
         // On a busy machine, the thread may not run during a profile.
         let mut attempts = 0..200;
-        while !profile(Duration::from_millis(300))
-            .await
-            .unwrap()
-            .to_string()
-            .contains("tests::exchange_bytes")
-        {
+        let next_profile = async || profile(Duration::from_millis(300)).await.unwrap().to_string();
+        while !next_profile().await.contains("tests::exchange_bytes") {
             assert!(attempts.next().is_some(), "no profile has the busy function");
         }
 

@@ -94,6 +94,7 @@ async fn profile_page(name: &str, query: &str) -> Result<Response, PageError> {
         "threadcreate" => Some(&THREAD_CREATE),
         _ => return Err(PageError::Unknown),
     };
+
     let duration = duration?;
     let is_text =
         parameter(query, "debug").is_some_and(|level| level.parse().is_ok_and(|level: i64| level != 0));
