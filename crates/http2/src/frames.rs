@@ -66,6 +66,7 @@ impl Frames {
             if self.held.len() < end {
                 return Ok(None);
             }
+
             self.complete = end;
             self.count += 1;
             if head.flags & END_HEADERS != 0 {
@@ -132,6 +133,7 @@ impl Block {
             head.length = priority.len() + fragment.len();
             let end = if fields.is_empty() { END_HEADERS } else { 0 };
             head.flags |= end;
+
             out.extend_from_slice(&head.bytes());
             out.extend_from_slice(std::mem::take(&mut priority));
             out.extend_from_slice(fragment);

@@ -161,6 +161,7 @@ fn read_integer(block: &mut &[u8], prefix: u32) -> Result<usize, Malformed> {
     if value < prefix_max {
         return Ok(value);
     }
+
     // Four bytes hold more than any valid value.
     for shift in [0, 7, 14, 21] {
         let byte = block.split_off_first().ok_or(Malformed)?;
@@ -177,6 +178,7 @@ fn write_integer(flags: u8, prefix: u32, value: usize, out: &mut Vec<u8>) {
     let prefix_max = (1_usize << prefix) - 1;
     out.push(flags | value.min(prefix_max) as u8);
     let Some(mut rest) = value.checked_sub(prefix_max) else { return };
+
     while rest >= 0x80 {
         out.push(0x80 | (rest & 0x7f) as u8);
         rest >>= 7;

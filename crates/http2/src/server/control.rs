@@ -124,7 +124,10 @@ impl<H: StreamHandler> ServerConnection<H> {
                 return Err(ErrorCode::Protocol.because("WINDOW_UPDATE without an increment"));
             }
             self.shared.send_window += increment;
-            return if self.shared.send_window > WINDOW_MAX { Err(window_too_large()) } else { Ok(()) };
+            if self.shared.send_window > WINDOW_MAX {
+                return Err(window_too_large());
+            }
+            return Ok(());
         }
 
         self.check_not_idle(head.stream)?;

@@ -271,7 +271,7 @@ mod tests {
     #[test]
     fn indexed_fields_are_decoded_with_the_dynamic_table() {
         let mut decoder = Decoder::default();
-        for (block, want) in [
+        for (block, expected) in [
             (&b"\x82\x86\x84\x41\x0fwww.example.com"[..], "GET http / www.example.com"),
             (b"\x82\x86\x84\xbe\x58\x08no-cache", "GET http / www.example.com cache-control=no-cache"),
             (
@@ -279,7 +279,7 @@ mod tests {
                 "GET https /index.html www.example.com custom-key=custom-value",
             ),
         ] {
-            assert_eq!(decoded(&mut decoder, block).unwrap(), want);
+            assert_eq!(decoded(&mut decoder, block).unwrap(), expected);
         }
 
         assert_eq!(decoder.size, 164, "table size in the RFC");
@@ -311,7 +311,7 @@ mod tests {
     #[test]
     fn each_request_gets_its_own_authorization() {
         let mut decoder = Decoder::default();
-        for (block, want) in [
+        for (block, expected) in [
             (&b"\x1f\x08\x02ab"[..], "authorization=ab"),
             (b"\x1f\x08\x02ab", "authorization=ab"),
             (b"\x82", "GET"),
@@ -322,7 +322,7 @@ mod tests {
             (b"\x0f\x08\x82\x64\x21", "authorization=311"),
             (b"\x0f\x08\x01\n\x0f\x08\x01\n", "invalid invalid"),
         ] {
-            assert_eq!(decoded(&mut decoder, block).unwrap(), want);
+            assert_eq!(decoded(&mut decoder, block).unwrap(), expected);
         }
         assert!(decoder.entries.is_empty());
     }

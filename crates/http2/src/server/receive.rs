@@ -112,7 +112,10 @@ impl<H: StreamHandler> ServerConnection<H> {
         let Some(stream) = self.streams.get_mut(&head.stream) else {
             // The client may have sent it before it saw the reset of the stream.
             self.shared.release(payload.len());
-            return if is_last { self.floods.overhead(1) } else { Ok(()) };
+            if is_last {
+                self.floods.overhead(1)?;
+            }
+            return Ok(());
         };
         let Stream { state, handler } = &mut **stream;
         state.unreleased += payload.len();
@@ -123,12 +126,14 @@ impl<H: StreamHandler> ServerConnection<H> {
         if !state.receive_window.receive(payload.len()) {
             return self.reject_stream(head.stream, ErrorCode::FlowControl);
         }
+
         if is_last && state.is_response_complete {
             // A client that has its response may end the body before its Content-Length.
             state.is_request_complete = true;
             self.close_stream(head.stream);
             return Ok(());
         }
+
         if let Some(missing) = &mut state.missing_length {
             let length = data.len() as u64;
             if length > *missing || (is_last && length < *missing) {

@@ -123,7 +123,7 @@ fn malformed_requests_reset_their_stream() {
 fn headers_of_http1_are_reported() {
     use ForbiddenHeader::{ConnectionSpecific, Te};
 
-    for (headers, want) in [
+    for (headers, expected) in [
         (&[("connection", "close")][..], Some(ConnectionSpecific("Connection"))),
         (&[("transfer-encoding", "chunked")], Some(ConnectionSpecific("Transfer-Encoding"))),
         (&[("te", "gzip"), ("upgrade", "a"), ("keep-alive", "")], Some(ConnectionSpecific("Keep-Alive"))),
@@ -136,7 +136,7 @@ fn headers_of_http1_are_reported() {
         server.receive(&upload(1, headers)).unwrap();
 
         let head = server.recorder(1).head.as_ref().unwrap();
-        assert_eq!(head.forbidden_header, want, "{headers:?}");
+        assert_eq!(head.forbidden_header, expected, "{headers:?}");
     }
 }
 

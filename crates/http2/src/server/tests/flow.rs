@@ -33,13 +33,14 @@ fn consecutive_data_of_a_stream_shares_frames() {
     server.sender(3).send_data(&[b'b'; PAYLOAD_MAX], false);
     server.sender(3).send_data(b"", true);
     server.sender(1).send_data(b"c", false);
-    let want = [
+
+    let expected = [
         frame(DATA, 0, 1, b"a"),
         frame(DATA, 0, 3, &[b'b'; PAYLOAD_MAX]),
         frame(DATA, END_STREAM, 3, b"b"),
         frame(DATA, 0, 1, b"c"),
     ];
-    assert!(server.0.output() == want.concat());
+    assert!(server.0.output() == expected.concat());
 
     // The header of the last frame is gone.
     server.0.consume_output(server.0.output().len() - 1);

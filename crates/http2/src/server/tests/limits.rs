@@ -7,6 +7,11 @@ fn assert_flood(server: &mut Server, sent: &[u8]) {
     assert_eq!(server.receive(sent).unwrap_err().code, ErrorCode::EnhanceYourCalm);
 }
 
+/// Opens a stream and resets it at once.
+fn rapid_reset(id: u32) -> Vec<u8> {
+    [get(id), reset(id, ErrorCode::NoError)].concat()
+}
+
 #[test]
 fn streams_above_the_limit_are_refused() {
     let mut server = Server::new();
@@ -61,15 +66,13 @@ fn frames_without_a_request_are_limited_in_each_burst() {
 
 #[test]
 fn rapid_resets_are_limited_across_bursts_before_the_first_response() {
-    let mut ids = (1..).step_by(2);
+    let mut rapid_resets = (1..).step_by(2).map(rapid_reset);
     let mut server = Server::new();
-    for id in ids.by_ref().take(1000) {
-        server.receive(&[get(id), reset(id, ErrorCode::NoError)].concat()).unwrap();
+    for sent in rapid_resets.by_ref().take(1000) {
+        server.receive(&sent).unwrap();
         server.0.end_burst();
     }
-
-    let id = ids.next().unwrap();
-    assert_flood(&mut server, &[get(id), reset(id, ErrorCode::NoError)].concat());
+    assert_flood(&mut server, &rapid_resets.next().unwrap());
 }
 
 /// Such as those to an invalid URL, to a CORS preflight request and to `OPTIONS *`.
@@ -84,7 +87,7 @@ fn responses_that_need_no_authentication_do_not_lift_the_limit_of_rapid_resets()
         let head = ResponseHead { status, headers: &headers, date: b"", content_length: None };
         server.sender(1).send_head(&head, is_last);
 
-        let mut rapid_resets = (3..).step_by(2).map(|id| [get(id), reset(id, ErrorCode::NoError)].concat());
+        let mut rapid_resets = (3..).step_by(2).map(rapid_reset);
         for sent in rapid_resets.by_ref().take(1000) {
             server.receive(&sent).unwrap();
             server.0.end_burst();
@@ -99,7 +102,7 @@ fn rapid_resets_beside_a_watch_are_limited_in_each_burst() {
     server.receive(&get(1)).unwrap();
     server.send_head(1, false);
 
-    let mut rapid_resets = (3..).step_by(2).map(|id| [get(id), reset(id, ErrorCode::NoError)].concat());
+    let mut rapid_resets = (3..).step_by(2).map(rapid_reset);
     for _ in 0..2 {
         server.0.end_burst();
         for sent in rapid_resets.by_ref().take(OVERHEAD_FRAMES_MAX) {
@@ -108,7 +111,7 @@ fn rapid_resets_beside_a_watch_are_limited_in_each_burst() {
     }
 
     // A complete response makes up for one.
-    server.0.stream(1).unwrap().1.send_data(b"", true);
+    server.sender(1).send_data(b"", true);
     server.0.close_stream(1);
     server.receive(&rapid_resets.next().unwrap()).unwrap();
     assert_flood(&mut server, &rapid_resets.next().unwrap());
