@@ -81,7 +81,10 @@ impl Exporter {
             hooks.retain(|hook| hook.strong_count() > 0);
             hooks.iter().filter_map(Weak::upgrade).collect()
         };
-        hooks.iter().for_each(|observe| observe());
+        // Outside the lock, so that a slow hook delays no other scrape.
+        for observe in hooks {
+            observe();
+        }
 
         let mut series = Vec::new();
         let mut add = |key: &Key, value| {
@@ -89,6 +92,7 @@ impl Exporter {
                 series.push((key.clone(), value));
             }
         };
+
         let registry = &self.0.registry;
         registry.visit_counters(|key, count| add(key, Value::Counter(count.load(Ordering::Relaxed))));
         registry
@@ -211,6 +215,10 @@ mod tests {
         Exporter::new([("delay_seconds", [0.5, 1e6].as_slice())])
     }
 
+    fn series_lines(exporter: &Exporter) -> Vec<String> {
+        exporter.render(|_| true).lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect()
+    }
+
     #[test]
     fn metrics_are_rendered_with_help_type_and_sorted_series() {
         let exporter = exporter();
@@ -227,8 +235,9 @@ mod tests {
             delay.record(2.0);
             histogram!("other_seconds").record(0.1);
         });
+
         let text = exporter.render(|name| name != "other_seconds");
-        let wanted = r#"# HELP delay_seconds Delay.
+        let expected = r#"# HELP delay_seconds Delay.
 # TYPE delay_seconds histogram
 delay_seconds_bucket{of="x",le="0.5"} 1
 delay_seconds_bucket{of="x",le="1e+06"} 2
@@ -242,7 +251,7 @@ open 1.5
 requests_total{code="100",verb="GET"} 1
 requests_total{code="200",verb="GET"} 3
 "#;
-        assert_eq!(text, wanted);
+        assert_eq!(text, expected);
         assert!(exporter.render(|_| true).contains("other_seconds_bucket{le=\"0.1\"} 1\n"));
     }
 
@@ -253,9 +262,10 @@ requests_total{code="200",verb="GET"} 3
             gauge!("cpu_seconds_total").set(0.5);
             describe_counter!("cpu_seconds_total", "Time.");
         });
-        let wanted =
+
+        let expected =
             "# HELP cpu_seconds_total Time.\n# TYPE cpu_seconds_total counter\ncpu_seconds_total 0.5\n";
-        assert_eq!(exporter.render(|_| true), wanted);
+        assert_eq!(exporter.render(|_| true), expected);
     }
 
     #[test]
@@ -265,8 +275,10 @@ requests_total{code="200",verb="GET"} 3
         let hook = exporter.before_scrape(move || {
             with_local_recorder(&recorder, || counter!("scrapes_total").increment(1));
         });
+
         assert!(exporter.render(|_| true).ends_with("scrapes_total 1\n"));
         assert!(exporter.render(|_| true).ends_with("scrapes_total 2\n"));
+
         drop(hook);
         assert!(exporter.render(|_| true).ends_with("scrapes_total 2\n"));
     }
@@ -279,6 +291,7 @@ requests_total{code="200",verb="GET"} 3
             disabled: ["delay_seconds".to_owned()].into(),
             allowed_values: [("requests_total".to_owned(), verbs.into())].into(),
         });
+
         with_local_recorder(&exporter, || {
             histogram!("delay_seconds").record(1.0);
             gauge!("open", "verb" => "PUT").set(1);
@@ -286,17 +299,12 @@ requests_total{code="200",verb="GET"} 3
                 counter!("requests_total", "code" => "200", "verb" => verb).increment(1);
             }
         });
-        let series = || -> Vec<String> {
-            exporter
-                .render(|_| true)
-                .lines()
-                .filter(|line| !line.starts_with('#'))
-                .map(str::to_owned)
-                .collect()
-        };
+
+        let series = || series_lines(&exporter);
 
         let merged = r#"requests_total{code="200",verb="unexpected"} 2"#;
         assert_eq!(series(), [r#"open{verb="PUT"} 1"#, r#"requests_total{code="200",verb="GET"} 1"#, merged]);
+
         exporter.retain(|_| false);
         assert_eq!(series(), [merged]);
     }
@@ -310,12 +318,12 @@ requests_total{code="200",verb="GET"} 3
                 gauge!("watches", "group" => "", "resource" => resource).set(1);
             }
         });
+
         exporter.retain(|key| key.labels().all(|label| label.value() != "nodes"));
         exporter.reset();
-        let text = exporter.render(|_| true);
-        let lines: Vec<&str> = text.lines().filter(|line| !line.starts_with('#')).collect();
-        let wanted =
+
+        let expected =
             [r#"requests_total{group="",resource="pods"} 0"#, r#"watches{group="",resource="pods"} 1"#];
-        assert_eq!(lines, wanted);
+        assert_eq!(series_lines(&exporter), expected);
     }
 }

@@ -38,7 +38,7 @@ mod tests {
 
     #[test]
     fn numbers_are_printed_as_by_go() {
-        for (value, wanted) in [
+        for (value, expected) in [
             (0.0, "0"),
             (1.0, "1"),
             (-1.5, "-1.5"),
@@ -56,7 +56,7 @@ mod tests {
             (f64::NEG_INFINITY, "-Inf"),
             (f64::NAN, "NaN"),
         ] {
-            assert_eq!(GoFloat(value).to_string(), wanted);
+            assert_eq!(GoFloat(value).to_string(), expected);
         }
     }
 

@@ -63,7 +63,9 @@ impl BucketHistogram {
     }
 
     pub(crate) fn reset(&self) {
-        self.counts.iter().for_each(|count| count.store(0, Ordering::Relaxed));
+        for count in &self.counts {
+            count.store(0, Ordering::Relaxed);
+        }
         self.sum.store(0, Ordering::Relaxed);
     }
 }
@@ -91,8 +93,10 @@ mod tests {
             histogram.record(value);
         }
         histogram.record_many(1.0, 10);
+
         assert_eq!(histogram.counts().collect::<Vec<_>>(), [2, 11, 1, 2]);
         assert_eq!(histogram.sum(), 115.75);
+
         histogram.reset();
         assert_eq!((histogram.counts().sum::<u64>(), histogram.sum()), (0, 0.0));
     }

@@ -34,9 +34,11 @@ pub(crate) fn render(series: &[(Key, Value)], descriptions: &HashMap<String, Des
     let mut output = String::new();
     let mut previous = None;
     for (name, labels, value) in series {
-        if previous.replace(name) != Some(name) {
+        if previous != Some(name) {
             write_header(&mut output, name, descriptions.get(name), value);
+            previous = Some(name);
         }
+
         match value {
             Value::Counter(count) => write_sample(&mut output, name, &labels, GoFloat::from(*count)),
             Value::Gauge(number) => write_sample(&mut output, name, &labels, GoFloat(*number)),
@@ -65,6 +67,7 @@ fn write_header(output: &mut String, name: &str, description: Option<&Descriptio
     {
         write_help_line(output, name, None, None, &double_backslashes(&description.help));
     }
+
     let metric_type = match (description, first) {
         (Some(description), _) => description.metric_type,
         (None, Value::Counter(_)) => "counter",
@@ -78,12 +81,14 @@ fn write_histogram(output: &mut String, name: &str, labels: &LabelSet, histogram
     // The library's own parameter for a suffix leaves it out if the name ends with that word.
     let bucket_name = format!("{name}_bucket");
     let bounds = histogram.bounds.iter().chain(&[f64::INFINITY]);
+
     let mut total = 0;
     for (bound, count) in bounds.zip(histogram.counts()) {
         total += count;
         let le = Some(("le", GoFloat(*bound)));
         write_metric_line(output, &bucket_name, None, labels, le, GoFloat::from(total), None);
     }
+
     write_sample(output, &format!("{name}_sum"), labels, GoFloat(histogram.sum()));
     write_sample(output, &format!("{name}_count"), labels, GoFloat::from(total));
 }
@@ -98,8 +103,8 @@ mod tests {
 
     #[test]
     fn labels_are_sorted_and_escaped() {
-        let given = [("verb", "GET"), ("a", "\"\\\n"), ("c", r#"\\\""#), ("b", "")];
-        let text = render(&[(Key::from_parts("m", &given), Value::Counter(1))], &HashMap::new());
+        let unsorted = [("verb", "GET"), ("a", "\"\\\n"), ("c", r#"\\\""#), ("b", "")];
+        let text = render(&[(Key::from_parts("m", &unsorted), Value::Counter(1))], &HashMap::new());
         assert_eq!(text.lines().last(), Some(r#"m{a="\"\\\n",b="",c="\\\\\\\"",verb="GET"} 1"#));
     }
 }

@@ -71,13 +71,13 @@ mod tests {
         let text = exporter.render(|_| true);
         // SHA-256 of "abc" (FIPS 180-4).
         let hash = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
-        for wanted in [
+        for expected in [
             format!(
                 r#"authentication_config_controller_automatic_reloads_total{{apiserver_id_hash="sha256:{hash}",status="failure"}} 2"#
             ),
             format!(r#"last_timestamp_seconds{{apiserver_id_hash="sha256:{hash}",status="failure"}} 9"#),
         ] {
-            assert!(text.contains(&wanted), "{text}");
+            assert!(text.contains(&expected), "{text}");
         }
 
         let names = text.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next());

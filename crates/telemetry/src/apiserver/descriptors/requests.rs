@@ -25,46 +25,76 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
         "apiserver_current_inflight_requests",
         Gauge,
         Stable,
-        "Largest number of requests that were executed at a time in the last second, without long-running ones.",
-    ).with_labels(&["request_kind"]),
-    new("apiserver_longrunning_requests", Gauge, Stable, "Open long-running requests, such as watches.").with_labels(&["component", "group", "resource", "scope", "subresource", "verb", "version"]),
+        "Largest number of requests that were executed at a time in the last second, without long-running \
+         ones.",
+    )
+    .with_labels(&["request_kind"]),
+    new("apiserver_longrunning_requests", Gauge, Stable, "Open long-running requests, such as watches.")
+        .with_labels(&["component", "group", "resource", "scope", "subresource", "verb", "version"]),
     new(
         "apiserver_request_duration_seconds",
         Histogram(REQUEST_SECONDS),
         Stable,
         "Time from the arrival of a request to the end of its response.",
-    ).with_labels(&["component", "dry_run", "group", "resource", "scope", "subresource", "verb", "version"]),
+    )
+    .with_labels(&[
+        "component",
+        "dry_run",
+        "group",
+        "resource",
+        "scope",
+        "subresource",
+        "verb",
+        "version",
+    ]),
     new(
         "apiserver_request_sli_duration_seconds",
         Histogram(SLI_SECONDS),
         Alpha,
         "Duration of requests that are no dry runs, without the time in webhooks and queues.",
-    ).with_labels(&["component", "group", "resource", "scope", "subresource", "verb", "version"]),
+    )
+    .with_labels(&["component", "group", "resource", "scope", "subresource", "verb", "version"]),
     new(
         "apiserver_request_terminations_total",
         Counter,
         Alpha,
         "Requests that the server gave up, such as those that reached their timeout.",
-    ).with_labels(&["code", "component", "group", "resource", "scope", "subresource", "verb", "version"]),
-    new("apiserver_request_total", Counter, Stable, "Requests by verb, resource and response code.").with_labels(&["code", "component", "dry_run", "group", "resource", "scope", "subresource", "system_client", "verb", "version"]),
+    )
+    .with_labels(&["code", "component", "group", "resource", "scope", "subresource", "verb", "version"]),
+    new("apiserver_request_total", Counter, Stable, "Requests by verb, resource and response code.")
+        .with_labels(&[
+            "code",
+            "component",
+            "dry_run",
+            "group",
+            "resource",
+            "scope",
+            "subresource",
+            "system_client",
+            "verb",
+            "version",
+        ]),
     new(
         "apiserver_requested_deprecated_apis",
         Gauge,
         Stable,
         "Deprecated APIs that were requested since the start.",
-    ).with_labels(&["group", "removed_release", "resource", "subresource", "version"]),
+    )
+    .with_labels(&["group", "removed_release", "resource", "subresource", "version"]),
     new(
         "apiserver_response_sizes",
         Histogram(RESPONSE_BYTES),
         Stable,
         "Size of the responses to GET and LIST, in bytes.",
-    ).with_labels(&["component", "group", "resource", "scope", "subresource", "verb", "version"]),
+    )
+    .with_labels(&["component", "group", "resource", "scope", "subresource", "verb", "version"]),
     new(
         "apiserver_terminated_watchers_total",
         Counter,
         Alpha,
         "Watches that ended because their client was too slow.",
-    ).with_labels(&["group", "resource"]),
+    )
+    .with_labels(&["group", "resource"]),
     new(
         "apiserver_tls_handshake_errors_total",
         CounterFromStart,
@@ -76,18 +106,22 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
         Histogram(WATCH_EVENT_BYTES),
         Alpha,
         "Size of the events that were sent to watches, in bytes.",
-    ).with_labels(&["group", "resource", "version"]),
-    new("apiserver_watch_events_total", Counter, Alpha, "Events that were sent to watches.").with_labels(&["group", "resource", "version"]),
+    )
+    .with_labels(&["group", "resource", "version"]),
+    new("apiserver_watch_events_total", Counter, Alpha, "Events that were sent to watches.")
+        .with_labels(&["group", "resource", "version"]),
     new(
         "apiserver_watch_list_duration_seconds",
         Histogram(WATCH_LIST_SECONDS),
         Beta,
         "Time from the arrival of a watch until all its initial events were sent.",
-    ).with_labels(&["group", "resource", "scope", "version"]),
+    )
+    .with_labels(&["group", "resource", "scope", "version"]),
     ours(
         "pintle_watch_latency_seconds",
         Histogram(WATCH_LATENCY_SECONDS),
         "Time until a change is written to the connection of a watch: since this server committed it \
          (from=\"commit\"), or since the watch cache received it (from=\"cache\").",
-    ).with_labels(&["from"]),
+    )
+    .with_labels(&["from"]),
 ];
