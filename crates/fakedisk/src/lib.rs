@@ -51,7 +51,7 @@ impl Disk {
             log: self.log.after_exit(),
             snapshots: self.snapshots.after_exit(),
             volume: self.volume.after_crash(None),
-            ..self.same()
+            ..self.restarted()
         }
     }
 
@@ -61,7 +61,7 @@ impl Disk {
             log: self.log.after_power_loss(&mut keeps),
             snapshots: self.snapshots.after_power_loss(&mut keeps),
             volume: self.volume.after_crash(Some(&mut keeps)),
-            ..self.same()
+            ..self.restarted()
         }
     }
 
@@ -119,12 +119,9 @@ impl Disk {
 
     /// Mounts the disk of the log again. Returns false if it was mounted.
     pub fn mount_log(&mut self) -> bool {
-        let log = self.unmounted.take();
-        let was_away = log.is_some();
-        if let Some(log) = log {
-            self.log = log;
-        }
-        was_away
+        let Some(log) = self.unmounted.take() else { return false };
+        self.log = log;
+        true
     }
 
     /// Whether the disk of the log is mounted.
@@ -132,7 +129,8 @@ impl Disk {
         self.unmounted.is_none()
     }
 
-    fn same(&self) -> Disk {
+    /// What a restart keeps besides the files and the database. Faults end with it.
+    fn restarted(&self) -> Disk {
         Disk {
             identity: Arc::new(Mutex::new(self.identity.lock().clone())),
             has_log: Arc::new(AtomicBool::new(self.has_log.load(Ordering::Relaxed))),
@@ -156,11 +154,8 @@ impl DataDir for Disk {
     }
 
     fn bootstrap_state(&self) -> Result<BootstrapState, DataDirError> {
-        Ok(self
-            .identity
-            .lock()
-            .as_ref()
-            .map_or(BootstrapState::Pending, |(_, bootstrap_state)| *bootstrap_state))
+        let identity = self.identity.lock();
+        Ok(identity.as_ref().map_or(BootstrapState::Pending, |(_, bootstrap_state)| *bootstrap_state))
     }
 
     fn write_identity(

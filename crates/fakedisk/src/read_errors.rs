@@ -51,6 +51,7 @@ impl ReadErrors {
             state.after -= 1;
             return Ok(());
         }
+
         state.left -= 1;
         state.failures += 1;
         Err(io::Error::other("input/output error"))

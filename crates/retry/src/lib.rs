@@ -59,7 +59,10 @@ impl Outage {
     pub fn record<'a, T, E>(&mut self, outcome: &'a Result<T, E>) -> Option<OutageChange<'a, E>> {
         match outcome {
             Ok(_) => self.end().map(OutageChange::Ended),
-            Err(error) => self.begin().then_some(OutageChange::Began(error)),
+            Err(error) => {
+                let is_first = self.begin();
+                if is_first { Some(OutageChange::Began(error)) } else { None }
+            }
         }
     }
 
@@ -98,6 +101,7 @@ mod tests {
             changes.push(outage.record(outcome));
             tokio::time::advance(Duration::from_secs(1)).await;
         }
+
         let began = |error| Some(OutageChange::Began(error));
         let ended = Some(OutageChange::Ended(Duration::from_secs(2)));
         assert_eq!(changes, [None, began(&1), None, ended, None, began(&3)]);

@@ -57,7 +57,7 @@ fn parse(text: &str, tree_state: &'static str, watched: Vec<PathBuf>) -> Option<
 fn watched_files(top: &Path) -> Vec<PathBuf> {
     let file = |name: &str| {
         let path = top.join(git(top, &["rev-parse", "--git-path", name])?);
-        path.is_file().then_some(path)
+        if path.is_file() { Some(path) } else { None }
     };
 
     let branch = git(top, &["symbolic-ref", "--quiet", "HEAD"]).and_then(|branch| file(&branch));
@@ -75,7 +75,7 @@ fn git(top: &Path, words: &[&str]) -> Option<String> {
 
     let output = git.current_dir(top).arg("--no-optional-locks").args(words).output().ok()?;
     let text = String::from_utf8(output.stdout).ok()?;
-    output.status.success().then(|| text.trim_end().to_owned())
+    if output.status.success() { Some(text.trim_end().to_owned()) } else { None }
 }
 
 #[cfg(test)]
