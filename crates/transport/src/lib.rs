@@ -13,8 +13,8 @@ mod webhook_client;
 
 pub use grpc::GrpcClient;
 pub use http_client::{
-    AllowedAddresses, Dialer, FetchOptions, HttpClient, HttpOptions, Redirects, Resolver, UnreadableBody,
-    authority, clean_path, innermost_error, is_proxyable, lookup_host,
+    AllowedAddresses, Dialer, FetchOptions, HttpClient, HttpOptions, Redirects, Resolver, SendError,
+    UnreadableBody, authority, clean_path, innermost_error, is_proxyable, lookup_host,
 };
 pub use kubeconfig::{
     ApiEndpoint, EndpointError, EndpointFlags, Kubeconfig, KubeconfigChoice, KubeconfigError, KubeconfigUsers,

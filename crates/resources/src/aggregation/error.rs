@@ -4,7 +4,7 @@ use crate::cluster_services::ServiceError;
 use http::uri::InvalidUri;
 use pintle_meta::base64::Base64Error;
 use pintle_tls::TlsError;
-use pintle_transport::UnreadableBody;
+use pintle_transport::{SendError, UnreadableBody};
 
 /// Why a request to an extension server has no response.
 #[derive(Debug, thiserror::Error)]
@@ -21,9 +21,9 @@ pub enum ExtensionError {
     /// The user has a text that no header may have.
     #[error("the user can't be sent in headers: {0}")]
     User(http::Error),
-    /// The connection has failed, for this reason.
+    /// The connection has failed.
     #[error("{0}")]
-    Connection(String),
+    Connection(SendError),
     /// The response is not complete in time.
     #[error("context deadline exceeded")]
     Timeout,

@@ -9,7 +9,7 @@ use http::header::USER_AGENT;
 use http::{Request, StatusCode};
 use indicatif::ProgressBar;
 use pintle_transport::{
-    ApiEndpoint, EndpointError, EndpointFlags, FetchOptions, HttpClient, HttpOptions, Redirects,
+    ApiEndpoint, EndpointError, EndpointFlags, FetchOptions, HttpClient, HttpOptions, Redirects, SendError,
     UnreadableBody,
 };
 use std::time::Duration;
@@ -33,7 +33,7 @@ pub enum DownloadError {
     #[error(transparent)]
     Endpoint(#[from] EndpointError),
     #[error("request failed: {0}")]
-    Request(String),
+    Request(SendError),
     #[error("no complete response in {} s", REQUEST_TIMEOUT.as_secs())]
     Timeout,
     #[error("the server responded with {0}")]

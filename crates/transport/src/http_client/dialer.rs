@@ -223,8 +223,8 @@ impl Dialer {
             None => self.connect(&host, port).await?,
             Some(proxy) if proxy.forwards(url) => {
                 let connected = self.for_proxy().call(proxy.url.clone()).await;
-                let connected =
-                    connected.map_err(|error| io::Error::other(format!("proxyconnect tcp: {error}")))?;
+                let connected = connected
+                    .map_err(|error| io::Error::new(error.kind(), format!("proxyconnect tcp: {error}")))?;
                 Stream { is_to_proxy: true, ..connected.into_inner() }
             }
             Some(proxy) => proxy.tunnel(self.for_proxy(), url).await?,
@@ -339,7 +339,7 @@ pub fn is_proxyable(address: IpAddr) -> bool {
 fn dial_error(address: SocketAddr, error: &io::Error) -> io::Error {
     let text = error.to_string();
     let reason = text.split(" (os error").next().unwrap_or_default().to_lowercase();
-    io::Error::other(format!("dial tcp {address}: connect: {reason}"))
+    io::Error::new(error.kind(), format!("dial tcp {address}: connect: {reason}"))
 }
 
 impl Service<Uri> for Dialer {

@@ -3,7 +3,7 @@
 //!
 //! Upstream: http.Client.Do
 
-use super::{HttpClient, innermost_error, redirect};
+use super::{HttpClient, SendError, innermost_error, redirect};
 use bytes::Bytes;
 use flate2::read::MultiGzDecoder;
 use http::header::{ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_TYPE};
@@ -13,7 +13,7 @@ use hyper::body::Incoming;
 use std::io::Read;
 
 /// Maximum number of requests in a chain of redirects. Upstream: http.defaultCheckRedirect
-const REDIRECTS_MAX: usize = 10;
+pub(super) const REDIRECTS_MAX: usize = 10;
 
 /// Settings of [`HttpClient::fetch`].
 #[derive(Clone, Copy, Debug)]
@@ -55,12 +55,12 @@ impl HttpClient {
     /// to the scheme, host and port of the request.
     ///
     /// # Errors
-    /// Why there is no response.
+    /// [`SendError`].
     pub async fn fetch(
         &self,
         mut request: Request<Bytes>,
         options: FetchOptions,
-    ) -> Result<Response<Result<Bytes, UnreadableBody>>, String> {
+    ) -> Result<Response<Result<Bytes, UnreadableBody>>, SendError> {
         if options.compression {
             request.headers_mut().insert(ACCEPT_ENCODING, HeaderValue::from_static("gzip"));
         }
@@ -88,7 +88,7 @@ impl HttpClient {
 
             *request.uri_mut() = target;
         }
-        Err(format!("stopped after {REDIRECTS_MAX} redirects"))
+        Err(SendError::TooManyRedirects)
     }
 }
 

@@ -9,6 +9,7 @@
 
 mod dialer;
 mod egress;
+mod error;
 mod fetch;
 mod lookup;
 mod pool;
@@ -17,6 +18,7 @@ mod redirect;
 mod stream_limit;
 
 pub use dialer::{AllowedAddresses, Dialer, Resolver, authority, is_proxyable};
+pub use error::{SendError, innermost_error};
 pub use fetch::{FetchOptions, Redirects, UnreadableBody};
 pub use lookup::lookup_host;
 pub(crate) use proxy::{Proxies, Proxy, ProxyUrlError, UserInfo, basic_authorization, is_local_host};
@@ -26,6 +28,7 @@ use crate::server::Body;
 use crate::server::response::whole;
 use bytes::Bytes;
 use dialer::Reused;
+use error::{cause, io_kind};
 use http::header::UPGRADE;
 use http::{Extensions, Request, Response};
 use http_body::Body as _;
@@ -34,7 +37,6 @@ use hyper_util::client::legacy::{self, Client};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use parking_lot::Mutex;
 use pool::{Pool, Reservation};
-use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -78,8 +80,8 @@ impl HttpClient {
     /// Sends a request to the host in its URL. Returns when the response headers have arrived.
     ///
     /// # Errors
-    /// Why there is no response.
-    pub async fn send(&self, request: Request<Body>) -> Result<Response<Incoming>, String> {
+    /// [`SendError`].
+    pub async fn send(&self, request: Request<Body>) -> Result<Response<Incoming>, SendError> {
         // Upstream: proxy.UpgradeAwareHandler.DialForUpgrade, which ignores the proxy variables
         let response = if request.headers().contains_key(UPGRADE) {
             let direct = self.dialer.clone().with_proxies(Arc::default());
@@ -89,7 +91,7 @@ impl HttpClient {
         } else {
             self.attempt(request).await
         };
-        response.map_err(|error| innermost_error(&error))
+        response.map_err(SendError::from)
     }
 
     /// Makes later requests use new connections. Requests in progress continue.
@@ -98,12 +100,12 @@ impl HttpClient {
     }
 
     /// Like [`send`](Self::send), for a request that can be repeated.
-    async fn send_whole(&self, request: &Request<Bytes>) -> Result<Response<Incoming>, String> {
+    async fn send_whole(&self, request: &Request<Bytes>) -> Result<Response<Incoming>, SendError> {
         let mut retries = 0;
         loop {
             match self.attempt(request.clone().map(whole)).await {
                 Err(error) if retries < RETRIES_MAX && may_retry(request, &error) => retries += 1,
-                response => return response.map_err(|error| innermost_error(&error)),
+                response => return response.map_err(SendError::from),
             }
         }
     }
@@ -177,28 +179,6 @@ fn may_retry(request: &Request<Bytes>, error: &legacy::Error) -> bool {
     request.method().is_safe()
         && !is_invalid_response
         && connection.get::<Reused>().is_some_and(Reused::is_set)
-}
-
-/// Text of the innermost error of a request, in Go's words where it has some. The outer errors say only that
-/// the request failed.
-pub fn innermost_error(error: &(dyn Error + 'static)) -> String {
-    if let Some(tls) = pintle_tls::tls_error_text(error) {
-        return tls;
-    }
-
-    match cause::<hyper::Error>(error) {
-        Some(error) if error.is_incomplete_message() => "EOF".to_owned(),
-        Some(error) if error.is_timeout() => "http2: client connection lost".to_owned(),
-        _ => causes(error).last().unwrap_or(error).to_string(),
-    }
-}
-
-fn cause<'a, E: Error + 'static>(error: &'a (dyn Error + 'static)) -> Option<&'a E> {
-    causes(error).find_map(|error| error.downcast_ref())
-}
-
-fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
-    std::iter::successors(Some(error), |&error| error.source())
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 //! Upstream: httpproxy.Config, net.NewProxierWithNoProxyCIDR
 
 use super::dialer::{Dialer, Stream, authority, host_and_port};
-use super::innermost_error;
+use super::{innermost_error, io_kind};
 use http::{HeaderValue, Uri};
 use hyper_util::client::legacy::connect::proxy::{SocksV5, Tunnel};
 use percent_encoding::percent_decode_str;
@@ -149,22 +149,22 @@ impl Proxy {
         let target = format!("tcp://{}", authority(&host, &port.to_string()));
         let target: Uri = target.parse().map_err(io::Error::other)?;
 
+        let failed = |kind, reason: String| io::Error::new(kind, format!("proxyconnect tcp: {reason}"));
         let opened = if self.is_socks {
             let mut socks = SocksV5::new(self.url.clone(), dialer);
             if let Some(UserInfo { name, password }) = self.user.clone() {
                 socks = socks.with_auth(name, password);
             }
-            socks.call(target).await.map_err(|error| error.to_string())
+            socks.call(target).await.map_err(|error| failed(io_kind(&error), error.to_string()))
         } else {
             let mut tunnel = Tunnel::new(self.url.clone(), dialer);
             if let Some(value) = self.authorization() {
                 tunnel = tunnel.with_auth(value);
             }
-            tunnel.call(target).await.map_err(|error| innermost_error(&error))
+            tunnel.call(target).await.map_err(|error| failed(io_kind(&error), innermost_error(&error)))
         };
 
-        let stream = opened.map_err(|reason| io::Error::other(format!("proxyconnect tcp: {reason}")))?;
-        Ok(stream.into_inner())
+        Ok(opened?.into_inner())
     }
 }
 

@@ -1,6 +1,6 @@
 //! URLs of webhooks and of their redirects, as Go's HTTP client requests them.
 
-use super::Redirects;
+use super::{Redirects, SendError};
 use http::header::LOCATION;
 use http::response::Parts;
 use http::{StatusCode, Uri};
@@ -46,7 +46,7 @@ pub fn clean_path(escaped: &str) -> String {
 /// The URL that the response to a request for `url` redirects to; `None` if it is no redirect that is followed.
 ///
 /// Upstream: http.redirectBehavior
-pub(super) fn target(url: &Uri, response: &Parts, followed: Redirects) -> Result<Option<Uri>, String> {
+pub(super) fn target(url: &Uri, response: &Parts, followed: Redirects) -> Result<Option<Uri>, SendError> {
     let is_redirect = matches!(response.status.as_u16(), 301..=303 | 307 | 308);
     let location = response.headers.get(LOCATION).map(|location| location.as_bytes()).unwrap_or_default();
     if !is_redirect || location.is_empty() || followed == Redirects::None {
@@ -54,8 +54,7 @@ pub(super) fn target(url: &Uri, response: &Parts, followed: Redirects) -> Result
     }
 
     let location = String::from_utf8_lossy(location);
-    // Go quotes the header, but its password or query may be a secret, such as the signature of a download.
-    let target = resolve(url, &location).ok_or("failed to parse Location header as an HTTP or HTTPS URL")?;
+    let target = resolve(url, &location).ok_or(SendError::InvalidLocation)?;
     if followed == Redirects::Encrypted && target.scheme_str() != Some("https") {
         return Ok(None);
     }
@@ -158,7 +157,7 @@ mod tests {
         for location in ["ftp://c/d?token=secret", "https://user:secret@[c/d"] {
             let response = http::Response::builder().status(302).header(LOCATION, location).body(()).unwrap();
             let error = target(&base, &response.into_parts().0, Redirects::All).unwrap_err();
-            assert_eq!(error, "failed to parse Location header as an HTTP or HTTPS URL");
+            assert_eq!(error.to_string(), "failed to parse Location header as an HTTP or HTTPS URL");
         }
     }
 

@@ -24,7 +24,8 @@ async fn listen() -> (TcpListener, SocketAddr) {
 async fn fetch(client: &HttpClient, method: &str, url: String) -> Result<Bytes, String> {
     let request = Request::builder().method(method).uri(url);
     let request = request.header("authorization", basic_authorization("u", "p")).body(Bytes::new()).unwrap();
-    client.fetch(request, OPTIONS).await?.into_body().map_err(|error| error.to_string())
+    let response = client.fetch(request, OPTIONS).await.map_err(|error| error.to_string())?;
+    response.into_body().map_err(|error| error.to_string())
 }
 
 /// Reads a request without a body, writes `response`, and returns the request.

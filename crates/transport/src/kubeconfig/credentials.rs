@@ -8,7 +8,7 @@ use super::exec::{ExecError, ExecPlugin};
 use super::file::User;
 use super::oidc::{OidcError, OidcProvider};
 use super::token_file::{TokenFile, TokenFileError};
-use crate::http_client::basic_authorization;
+use crate::http_client::{SendError, basic_authorization};
 use http::header::AUTHORIZATION;
 use http::{HeaderMap, HeaderName, HeaderValue};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -49,6 +49,19 @@ pub(crate) enum CredentialError {
     Exec(#[from] ExecError),
     #[error("auth-provider oidc: {0}")]
     Oidc(#[from] OidcError),
+}
+
+/// A lost connection to the identity provider is retried like one to the server.
+impl From<CredentialError> for SendError {
+    fn from(error: CredentialError) -> SendError {
+        let text = error.to_string();
+        match error {
+            CredentialError::Oidc(OidcError::Unreachable(SendError::ConnectionLost(_))) => {
+                SendError::ConnectionLost(text)
+            }
+            _ => SendError::Other(text),
+        }
+    }
 }
 
 impl Credentials {

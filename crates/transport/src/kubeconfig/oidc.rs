@@ -7,7 +7,7 @@ use super::error::{ControlCharacters, SettingError};
 use super::pem;
 use super::saved_tokens::{SavedTokens, Tokens};
 use crate::http_client::{
-    AllowedAddresses, Dialer, FetchOptions, HttpClient, HttpOptions, Redirects, UnreadableBody,
+    AllowedAddresses, Dialer, FetchOptions, HttpClient, HttpOptions, Redirects, SendError, UnreadableBody,
     basic_authorization,
 };
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
@@ -60,7 +60,7 @@ pub(crate) enum OidcError {
     #[error("a URL of the identity provider is invalid")]
     InvalidUrl,
     #[error("{0}")]
-    Unreachable(String),
+    Unreachable(SendError),
     #[error("the identity provider does not respond")]
     TimedOut,
     #[error("the identity provider responded with {0}; log in again")]

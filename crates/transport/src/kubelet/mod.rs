@@ -6,7 +6,7 @@ mod address;
 
 pub use address::KubeletAddress;
 
-use crate::http_client::{AllowedAddresses, Dialer, HttpClient, HttpOptions};
+use crate::http_client::{AllowedAddresses, Dialer, HttpClient, HttpOptions, SendError};
 use crate::server::Body;
 use hyper::body::Incoming;
 use pintle_config::{Egress, EgressSelector, KubeletClient, Network};
@@ -46,7 +46,7 @@ pub struct Kubelets {
 /// Connection or request failure. The text is returned to the client.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{0}")]
-pub struct Unreachable(String);
+pub struct Unreachable(SendError);
 
 impl Kubelets {
     /// Loads the client certificate, its key and the CA bundle.

@@ -9,7 +9,7 @@ mod retry;
 
 pub use retry::WebhookRetry;
 
-use crate::http_client::{FetchOptions, HttpClient, HttpOptions, Redirects, innermost_error};
+use crate::http_client::{FetchOptions, HttpClient, HttpOptions, Redirects, SendError, innermost_error};
 use crate::kubeconfig::{Credentials, Kubeconfig, KubeconfigError};
 use bytes::Bytes;
 use call_metrics::CallMetrics;
@@ -53,7 +53,7 @@ pub enum WebhookError {
         /// URL of the webhook.
         url: String,
         /// Why.
-        reason: String,
+        reason: SendError,
     },
     /// There was no response in time.
     #[error("Post \"{url}\": context deadline exceeded")]
@@ -88,10 +88,7 @@ impl WebhookError {
     /// Upstream: webhook.DefaultShouldRetry
     pub fn is_transient(&self) -> bool {
         match self {
-            WebhookError::Unreachable { reason, .. } => {
-                let reason = reason.to_lowercase();
-                reason.contains("connection reset") || reason.contains("client connection lost")
-            }
+            WebhookError::Unreachable { reason, .. } => matches!(reason, SendError::ConnectionLost(_)),
             WebhookError::TimedOut { .. } | WebhookError::TooLarge { .. } | WebhookError::Invalid(_) => false,
             WebhookError::Rejected { code, retry_after, .. } => {
                 retry_after.is_some() || matches!(code.as_u16(), 429 | 500 | 504)
@@ -143,8 +140,10 @@ impl WebhookClient {
     pub async fn read_response(&self, body: Bytes, timeout: Duration) -> Result<Bytes, WebhookError> {
         let seconds = if timeout.subsec_nanos() > 0 { timeout.as_secs() + 1 } else { timeout.as_secs() };
         let url = format!("{}?timeout={seconds}s", self.url);
-        let parsed =
-            url.parse().map_err(|error| WebhookError::Unreachable { url, reason: format!("{error}") })?;
+        let parsed = url.parse::<Uri>().map_err(|error| WebhookError::Unreachable {
+            url,
+            reason: SendError::Other(error.to_string()),
+        })?;
 
         let deadline = Instant::now() + timeout;
         let _waiting = pintle_flowcontrol::wait_for_webhook();
@@ -207,7 +206,7 @@ impl WebhookClient {
         let options = FetchOptions { redirects: self.redirects, body_max, compression: self.compression };
 
         let headers = self.credentials.headers(&self.client.dialer.tls).await;
-        let mut headers = headers.map_err(|error| unreachable(error.to_string()))?;
+        let mut headers = headers.map_err(|error| unreachable(SendError::from(error)))?;
         let authorization = headers.get(AUTHORIZATION).cloned();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static(JSON));
         headers.insert(ACCEPT, HeaderValue::from_static("application/json, */*"));
@@ -232,13 +231,16 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpListener;
 
-    /// Response of a server that sends `text` and closes the connection.
-    async fn post(text: String) -> Result<Value, WebhookError> {
+    async fn webhook() -> (TcpListener, WebhookClient) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let server = format!("http://{}/check", listener.local_addr().unwrap());
         let config = Kubeconfig::for_server(server.parse().unwrap());
-        let client = WebhookClient::new(config).unwrap();
+        (listener, WebhookClient::new(config).unwrap())
+    }
 
+    /// Response of a server that sends `text` and closes the connection.
+    async fn post(text: String) -> Result<Value, WebhookError> {
+        let (listener, client) = webhook().await;
         let serve = async {
             let (mut stream, _) = listener.accept().await.unwrap();
             let mut request = vec![0; 4096];
@@ -277,6 +279,27 @@ mod tests {
         );
         assert!(post(response("500 Oh", "", "no")).await.unwrap_err().is_transient());
         assert!(matches!(post(response("200 OK", "", "<html>")).await, Err(WebhookError::Invalid(_))));
+    }
+
+    #[tokio::test]
+    async fn reset_is_transient_but_an_orderly_close_is_not() {
+        for is_reset in [true, false] {
+            let (listener, client) = webhook().await;
+            let serve = async {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                // The body ends with the only `}`. A close before that would be a reset, too.
+                while stream.read_u8().await.unwrap() != b'}' {}
+                if is_reset {
+                    stream.set_zero_linger().unwrap();
+                }
+            };
+
+            let document = Value::map();
+            let (result, ()) = tokio::join!(client.post(&document, Duration::from_secs(9)), serve);
+            let error = result.unwrap_err();
+            assert!(matches!(error, WebhookError::Unreachable { .. }), "{error}");
+            assert_eq!(error.is_transient(), is_reset, "{error}");
+        }
     }
 
     /// A webhook may repeat a part of the object there. With the failure policy Ignore, an error would lose

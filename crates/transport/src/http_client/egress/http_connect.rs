@@ -2,7 +2,7 @@
 //!
 //! Upstream: egressselector.tunnelHTTPConnect
 
-use crate::http_client::innermost_error;
+use crate::http_client::{innermost_error, io_kind};
 use bytes::Bytes;
 use http::header::HOST;
 use http::uri::Authority;
@@ -28,9 +28,8 @@ pub(super) async fn open(
 
     let unreadable = |error: hyper::Error| {
         let why = innermost_error(&error);
-        io::Error::other(format!(
-            "reading HTTP response from CONNECT to {address} via proxy {proxy} failed: {why}"
-        ))
+        let text = format!("reading HTTP response from CONNECT to {address} via proxy {proxy} failed: {why}");
+        io::Error::new(io_kind(&error), text)
     };
     let handshake = http1::Builder::new().title_case_headers(true).handshake(TokioIo::new(stream));
     let (mut sender, connection) = handshake.await.map_err(unreadable)?;

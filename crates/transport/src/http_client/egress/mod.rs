@@ -8,7 +8,7 @@ mod konnectivity;
 mod packet;
 
 use super::dialer::{AllowedAddresses, authority, connect_tcp};
-use super::innermost_error;
+use super::{innermost_error, io_kind};
 use crate::grpc::{GrpcClient, connect_unix};
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
@@ -57,7 +57,9 @@ pub(super) async fn connect_over_unix(socket: &Path, address: &str) -> io::Resul
 pub(super) async fn grpc(socket: &Path, address: &str) -> io::Result<Tunnel> {
     // A connection for each tunnel: the protocol has no flow control of its own.
     let connect = async {
-        GrpcClient::connect(socket).await.map_err(|error| io::Error::other(innermost_error(&error)))
+        GrpcClient::connect(socket)
+            .await
+            .map_err(|error| io::Error::new(io_kind(&error), innermost_error(&error)))
     };
     let dial = Dial { protocol: "grpc", transport: "uds" };
     dial.measure(connect, |client| konnectivity::open(client, address)).await.map(Either::Right)
