@@ -4,7 +4,7 @@
 //! Upstream: cel.evaluationActivation, cel.compositionContext, matchconditions.Matcher
 
 use super::context::{AdmissionContext, VersionedAttributes};
-use super::metrics::ConditionMetrics;
+use super::metrics::{ConditionMetrics, ErrorType};
 use pintle_catalog::admission_expressions::{Compiler, Purpose, VARIABLE_PREFIX};
 use pintle_cel::{CALL_COST_MAX, EvalError, Extension, Map, Program, ResourceAttributes, Val, Variables};
 use pintle_meta::field::aggregate;
@@ -84,6 +84,26 @@ pub(super) struct Evaluation<'a> {
     values: RefCell<Vec<(usize, Result<Val<'a>, EvalError>)>>,
     /// Positions of the variables that are being computed, innermost last.
     computing: RefCell<Vec<usize>>,
+}
+
+impl ExpressionError {
+    pub(super) fn error_type(&self) -> ErrorType {
+        match self {
+            ExpressionError::Compile(_) => ErrorType::Compile,
+            ExpressionError::Evaluate { .. } => ErrorType::Invalid,
+        }
+    }
+}
+
+impl ConditionsError {
+    /// Upstream looks at the start of the message, which is a bracket for several errors.
+    pub(super) fn error_type(&self) -> ErrorType {
+        match self {
+            ConditionsError::OutOfBudget(_) => ErrorType::OutOfBudget,
+            ConditionsError::Failed(errors) if errors.len() == 1 => errors[0].error_type(),
+            ConditionsError::Failed(_) => ErrorType::Invalid,
+        }
+    }
 }
 
 impl Expression {
@@ -294,5 +314,25 @@ impl<'a> Variables<'a> for Evaluation<'a> {
             }
         };
         Some(Ok(value))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_single_failed_condition_has_its_own_error_type() {
+        let compile = |text: &str| ExpressionError::Compile(text.to_owned());
+        let evaluate = ExpressionError::Evaluate { text: "a".to_owned(), error: EvalError::CostLimit };
+
+        for (error, error_type) in [
+            (ConditionsError::OutOfBudget(OutOfBudget), ErrorType::OutOfBudget),
+            (ConditionsError::Failed(vec![compile("a")]), ErrorType::Compile),
+            (ConditionsError::Failed(vec![evaluate]), ErrorType::Invalid),
+            (ConditionsError::Failed(vec![compile("a"), compile("b")]), ErrorType::Invalid),
+        ] {
+            assert_eq!(error.error_type(), error_type, "{error}");
+        }
     }
 }

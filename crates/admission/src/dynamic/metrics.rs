@@ -18,6 +18,17 @@ pub(crate) struct WebhookMetrics([Label; 2]);
 #[derive(Debug)]
 pub(crate) struct ConditionMetrics([Label; 3]);
 
+/// The label `error_type` of a policy that has failed.
+///
+/// Upstream: validating.ErrorType, mutating.ErrorType
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ErrorType {
+    Compile,
+    OutOfBudget,
+    /// Any other error, and a validation that is false.
+    Invalid,
+}
+
 /// Label that is cheap to clone.
 fn shared(key: &'static str, value: &str) -> Label {
     Label::new(key, SharedString::from_shared(Arc::from(value)))
@@ -114,36 +125,39 @@ impl ConditionMetrics {
     }
 }
 
-/// Records a validation that is false or has failed with this message, and the action that was taken.
+/// Records a validation that is false or has failed, and the action that was taken.
 pub(crate) fn validating_policy_checked(
     policy: &str,
     binding: &str,
     action: &'static str,
-    message: &str,
+    error_type: ErrorType,
     duration: Duration,
 ) {
-    let common = policy_labels(policy, binding, Some(message));
+    let common = policy_labels(policy, binding, Some(error_type));
     let all = labels(&common, [Label::new("enforcement_action", action)]);
 
     counter!("apiserver_validating_admission_policy_check_total", all.clone()).increment(1);
     histogram!("apiserver_validating_admission_policy_check_duration_seconds", all).record(duration);
 }
 
-/// Records one mutation of a policy, with its message if it failed.
-pub(crate) fn mutating_policy_checked(policy: &str, binding: &str, error: Option<&str>, duration: Duration) {
+/// Records one mutation of a policy, with the type of its error if it failed.
+pub(crate) fn mutating_policy_checked(
+    policy: &str,
+    binding: &str,
+    error: Option<ErrorType>,
+    duration: Duration,
+) {
     let all = policy_labels(policy, binding, error).to_vec();
     counter!("apiserver_mutating_admission_policy_check_total", all.clone()).increment(1);
     histogram!("apiserver_mutating_admission_policy_check_duration_seconds", all).record(duration);
 }
 
-fn policy_labels(policy: &str, binding: &str, message: Option<&str>) -> [Label; 3] {
-    let error_type = match message {
+fn policy_labels(policy: &str, binding: &str, error_type: Option<ErrorType>) -> [Label; 3] {
+    let error_type = match error_type {
         None => "no_error",
-        Some(message) if message.starts_with("compilation") => "compile_error",
-        Some(message) if message.starts_with("validation failed due to running out of cost budget") => {
-            "out_of_budget"
-        }
-        Some(_) => "invalid_error",
+        Some(ErrorType::Compile) => "compile_error",
+        Some(ErrorType::OutOfBudget) => "out_of_budget",
+        Some(ErrorType::Invalid) => "invalid_error",
     };
 
     [Label::new("error_type", error_type), shared("policy", policy), shared("policy_binding", binding)]

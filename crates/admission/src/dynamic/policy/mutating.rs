@@ -118,8 +118,8 @@ async fn run(
         };
         let (outcome, cost) = context.with_decisions(evaluate).await;
 
-        let message = outcome.as_ref().err().map(MutationError::to_string);
-        mutating_policy_checked(&policy.name, &binding.name, message.as_deref(), started.elapsed());
+        let error_type = outcome.as_ref().err().map(MutationError::error_type);
+        mutating_policy_checked(&policy.name, &binding.name, error_type, started.elapsed());
 
         match outcome {
             Ok(object) if object == versioned.object => {}

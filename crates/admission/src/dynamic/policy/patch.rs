@@ -4,6 +4,7 @@
 
 use crate::dynamic::context::{InvalidObject, VersionedAttributes};
 use crate::dynamic::expression::{Evaluation, Expression, ExpressionError, OutOfBudget};
+use crate::dynamic::metrics::ErrorType;
 use pintle_catalog::admission_expressions::Purpose;
 use pintle_cel::{EvalError, Key, Val};
 use pintle_meta::{Map, Value};
@@ -50,6 +51,14 @@ impl MutationError {
     /// Whether it fails the request whatever the failure policy is.
     pub(super) fn is_fatal(&self) -> bool {
         matches!(self, MutationError::PatchedObject(_) | MutationError::UnknownFields(_))
+    }
+
+    pub(super) fn error_type(&self) -> ErrorType {
+        match self {
+            MutationError::Compile(_) => ErrorType::Compile,
+            MutationError::OutOfBudget(_) => ErrorType::OutOfBudget,
+            _ => ErrorType::Invalid,
+        }
     }
 }
 

@@ -8,7 +8,7 @@ use crate::VALIDATING_STAGE;
 use crate::dynamic::configurations::PolicyCandidate;
 use crate::dynamic::context::AdmissionContext;
 use crate::dynamic::expression::{BUDGET, Evaluation, Expression, ExpressionError, Inputs, OutOfBudget};
-use crate::dynamic::metrics::validating_policy_checked;
+use crate::dynamic::metrics::{ErrorType, validating_policy_checked};
 use pintle_catalog::admission_expressions::{Compiler, Purpose};
 use pintle_cel::Val;
 use pintle_context::{Step, Verdict as StepVerdict};
@@ -54,7 +54,8 @@ struct Failure {
     position: usize,
     message: String,
     reason: Reason,
-    is_error: bool,
+    /// `None` if the validation is false.
+    error_type: Option<ErrorType>,
 }
 
 /// What the invocations of a request have found so far.
@@ -136,7 +137,7 @@ pub(in crate::dynamic) async fn validate(
                 continue;
             }
             Ok(true) => context.with_decisions(run).await,
-            Err(error) => Outcome::failed(error.to_string()),
+            Err(error) => Outcome::failed(error.error_type(), error.to_string()),
         };
 
         yield_after(outcome.cost).await;
@@ -161,7 +162,9 @@ fn evaluate<'a>(policy: &'a Policy, inputs: Inputs<'a>) -> Result<Outcome, OutOf
         match evaluation.run(&validation.expression)? {
             Ok(Val::Bool(true)) => {}
             Ok(_) => violated.push((position, validation)),
-            Err(error) => outcome.failures.push(Failure::error(position, error.to_string())),
+            Err(error) => {
+                outcome.failures.push(Failure::error(position, error.error_type(), error.to_string()))
+            }
         }
     }
     outcome.cost = evaluation.spent();
@@ -171,8 +174,11 @@ fn evaluate<'a>(policy: &'a Policy, inputs: Inputs<'a>) -> Result<Outcome, OutOf
     let evaluation = inputs.evaluation(BUDGET - evaluation.cost());
     for (position, validation) in violated {
         let failure = match validation.message(&evaluation) {
-            Ok(message) => Failure { position, message, reason: validation.reason, is_error: false },
-            Err(error) => Failure::error(position, format!("failed messageExpression: {error}")),
+            Ok(message) => Failure { position, message, reason: validation.reason, error_type: None },
+            // Upstream does not count this as `out_of_budget`, because of the prefix.
+            Err(error) => {
+                Failure::error(position, ErrorType::Invalid, format!("failed messageExpression: {error}"))
+            }
         };
         outcome.failures.push(failure);
     }
@@ -196,18 +202,18 @@ fn annotation_text(value: &Val<'_>) -> String {
 }
 
 impl Failure {
-    fn error(position: usize, message: String) -> Failure {
-        Failure { position, message, reason: Reason::Invalid, is_error: true }
+    fn error(position: usize, error_type: ErrorType, message: String) -> Failure {
+        Failure { position, message, reason: Reason::Invalid, error_type: Some(error_type) }
     }
 }
 
 impl Outcome {
-    fn failed(message: String) -> Outcome {
-        Outcome { failures: vec![Failure::error(0, message)], ..Outcome::default() }
+    fn failed(error_type: ErrorType, message: String) -> Outcome {
+        Outcome { failures: vec![Failure::error(0, error_type, message)], ..Outcome::default() }
     }
 
     fn out_of_budget() -> Outcome {
-        Outcome { cost: BUDGET, ..Outcome::failed(OutOfBudget.to_string()) }
+        Outcome { cost: BUDGET, ..Outcome::failed(ErrorType::OutOfBudget, OutOfBudget.to_string()) }
     }
 }
 
@@ -222,9 +228,6 @@ impl<'a> Verdict<'a> {
         step: &mut Step<'_>,
     ) {
         let Invocation { policy, binding, .. } = *invocation;
-        let count = |action, message: &str| {
-            validating_policy_checked(&policy.name, &binding.name, action, message, duration)
-        };
 
         let computes_messages =
             policy.validations.iter().any(|validation| validation.message_expression.is_some());
@@ -235,8 +238,12 @@ impl<'a> Verdict<'a> {
 
         for failure in failures {
             let message = &failure.message;
-            if failure.is_error && policy.ignores_failures && context.may_ignore_errors() {
-                count("allow", message);
+            let error_type = failure.error_type.unwrap_or(ErrorType::Invalid);
+            let count =
+                |action| validating_policy_checked(&policy.name, &binding.name, action, error_type, duration);
+
+            if failure.error_type.is_some() && policy.ignores_failures && context.may_ignore_errors() {
+                count("allow");
                 step.fault(StepVerdict::FailedOpen, message);
                 continue;
             }
@@ -250,16 +257,16 @@ impl<'a> Verdict<'a> {
                              {message}",
                             policy.name, binding.name
                         ));
-                        count("warn", message);
+                        count("warn");
                     }
                     "Audit" => {
                         let key = "validation.policy.admission.k8s.io/validation_failure";
                         context.request.annotations.add(key, || audit_entry(binding, &failure));
-                        count("audit", message);
+                        count("audit");
                     }
                     _ => {
                         self.deny(policy, Some(binding), failure.reason, message);
-                        count("deny", message);
+                        count("deny");
                         step.verdict(StepVerdict::Rejected);
                     }
                 }
@@ -287,8 +294,9 @@ impl<'a> Verdict<'a> {
                 Err(_) if policy.ignores_failures => {}
                 Err(error) => {
                     let message = error.to_string();
+                    let error_type = error.error_type();
                     self.fail(policy, Some(binding), &message);
-                    validating_policy_checked(&policy.name, &binding.name, "deny", &message, duration);
+                    validating_policy_checked(&policy.name, &binding.name, "deny", error_type, duration);
                     step.fault(StepVerdict::Rejected, &message);
                 }
             }
