@@ -29,6 +29,8 @@ pub struct Evaluation {
     pub error: Option<String>,
     /// Whether the authorizer is still loading, so that the client should repeat the request.
     pub is_loading: bool,
+    /// Whether RBAC allows the request, so that a trace can name the binding.
+    pub is_allowed_by_rbac: bool,
 }
 
 impl Evaluation {

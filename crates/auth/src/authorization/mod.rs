@@ -185,7 +185,7 @@ async fn ask(authorizers: &[Arc<dyn Authorizer>], attributes: &Attributes<'_>) -
     }
 
     let error = if errors.is_empty() { None } else { Some(pintle_meta::field::aggregate(errors)) };
-    Evaluation { decision: Decision::NoOpinion, reason: reasons.join("\n"), error, is_loading }
+    Evaluation { error, is_loading, ..Evaluation::no_opinion(reasons.join("\n")) }
 }
 
 /// Authorized request. Only [`authorize`] creates it.

@@ -1,6 +1,5 @@
 //! RBAC in the trace of a request: the binding and the rule that allow it, or the rule that is missing.
 
-use super::index::ALLOWED;
 use super::{Index, PolicyRule};
 use crate::authorization::{Attributes, Decision, Evaluation};
 use pintle_context::{Sensitivity, Step};
@@ -27,7 +26,7 @@ pub(super) fn explain(
         return false;
     }
 
-    if !evaluation.reason.starts_with(ALLOWED) {
+    if !evaluation.is_allowed_by_rbac {
         return false;
     }
 

@@ -18,9 +18,6 @@ use std::sync::{Arc, OnceLock};
 /// Maximum size of the rules that a rules review repeats for further bindings to the same role, in bytes.
 const REPEATED_SIZE_MAX: usize = 1024 * 1024;
 
-/// Beginning of the reason for an allowed request.
-pub(super) const ALLOWED: &str = "RBAC: allowed by ";
-
 type HashMap<K, V> = GenericHashMap<K, V, RandomState, DefaultSharedPtr>;
 
 /// Roles and bindings at one revision.
@@ -278,7 +275,8 @@ impl Index {
 
             let is_new = seen_roles.insert(Arc::as_ptr(role));
             if is_new && role.allows(&requested) {
-                return Evaluation::allow([ALLOWED, binding.description(attributes.user)].concat());
+                let reason = ["RBAC: allowed by ", binding.description(attributes.user)].concat();
+                return Evaluation { is_allowed_by_rbac: true, ..Evaluation::allow(reason) };
             }
         }
 

@@ -35,6 +35,7 @@ fn reasons_are_those_of_kube_apiserver() {
 
     let allowed = evaluation("get", "a");
     assert_eq!(allowed.decision, Decision::Allow);
+    assert!(allowed.is_allowed_by_rbac);
     assert_eq!(allowed.reason, "RBAC: allowed by RoleBinding \"b/a\" of Role \"r\" to User \"bob\"");
 
     let rejected = evaluation("list", "a");
