@@ -34,6 +34,8 @@ pub(super) enum ErrorStyle {
 pub(super) struct DecodeErrors<'a> {
     pub(super) style: ErrorStyle,
     pub(super) nulls: Nulls,
+    /// Go's name of the field that holds the document, if type errors begin their path with it.
+    pub(super) outer: Option<&'a str>,
     /// The document is JSON text, so numbers can be read in their original spelling.
     pub(super) is_text: bool,
     path: Vec<Step<'a>>,
@@ -121,7 +123,7 @@ impl<'a> DecodeErrors<'a> {
             Some(owner) => {
                 format!(
                     "json: cannot unmarshal {found} into Go struct field {}.{path} of type {wanted}",
-                    owner.go_name
+                    self.outer.unwrap_or(&owner.go_name)
                 )
             }
             None => format!("json: cannot unmarshal {found} into Go value of type {wanted}"),

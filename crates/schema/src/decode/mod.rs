@@ -113,7 +113,7 @@ pub fn value(document: Value, ty: &Struct) -> Result<Decoded, DecodeError> {
     if ty.is_open() {
         return open::value(document, ty);
     }
-    walk_value(document, ty, ErrorStyle::Json, Nulls::Nil)
+    walk_value(document, ty, ErrorStyle::Json, Nulls::Nil, None)
 }
 
 /// [`value`] for a document that was canonical before the server edited it: null for a pointer to a zero time stays.
@@ -121,7 +121,7 @@ pub fn value(document: Value, ty: &Struct) -> Result<Decoded, DecodeError> {
 /// # Errors
 /// [`DecodeError::Type`] if the edit broke a type.
 pub fn changed(document: Value, ty: &Struct) -> Result<Decoded, DecodeError> {
-    walk_value(document, ty, ErrorStyle::Json, Nulls::ZeroTime)
+    walk_value(document, ty, ErrorStyle::Json, Nulls::ZeroTime, None)
 }
 
 /// [`value`] by the rules and with the texts of apimachinery's converter of unstructured objects, which strategic merge
@@ -130,10 +130,24 @@ pub fn changed(document: Value, ty: &Struct) -> Result<Decoded, DecodeError> {
 /// # Errors
 /// [`DecodeError::Type`].
 pub fn unstructured(document: Value, ty: &Struct) -> Result<Decoded, DecodeError> {
-    walk_value(document, ty, ErrorStyle::Unstructured, Nulls::Nil)
+    walk_value(document, ty, ErrorStyle::Unstructured, Nulls::Nil, None)
 }
 
-fn walk_value(document: Value, ty: &Struct, style: ErrorStyle, nulls: Nulls) -> Result<Decoded, DecodeError> {
+/// [`value`] for a part of a document. `outer` is Go's name of its field, such as `Struct.path.to.field`.
+///
+/// # Errors
+/// [`DecodeError::Type`], whose path begins with `outer`.
+pub fn nested(part: Value, ty: &Struct, outer: &str) -> Result<Decoded, DecodeError> {
+    walk_value(part, ty, ErrorStyle::Json, Nulls::Nil, Some(outer))
+}
+
+fn walk_value(
+    document: Value,
+    ty: &Struct,
+    style: ErrorStyle,
+    nulls: Nulls,
+    outer: Option<&str>,
+) -> Result<Decoded, DecodeError> {
     if ty.is_open() {
         return open::object(document, ty, nulls);
     }
@@ -143,6 +157,7 @@ fn walk_value(document: Value, ty: &Struct, style: ErrorStyle, nulls: Nulls) -> 
     }
 
     let mut errors = DecodeErrors::of_document(style, nulls);
+    errors.outer = outer;
     let outcome =
         StructSeed::root(ty, Some(&document), &mut errors).deserialize(ValueSource(document.clone()));
     match outcome {

@@ -102,7 +102,7 @@ fn without_malformed_metadata(mut document: Value, ty: &Struct) -> Result<Value,
 
 /// Removes the fields of metadata that cannot be decoded.
 pub(crate) fn remove_malformed(fields: &mut Map, metadata: &Struct) {
-    let decode = |field: Value| walk_value(field, metadata, ErrorStyle::Json, Nulls::Nil);
+    let decode = |field: Value| walk_value(field, metadata, ErrorStyle::Json, Nulls::Nil, None);
     fields.retain(|name, value| decode(Value::from([(name, value.clone())])).is_ok());
 }
 
@@ -124,7 +124,7 @@ pub(super) fn object(document: Value, ty: &Struct, nulls: Nulls) -> Result<Decod
 
     if let Some(metadata) = metadata_type(ty) {
         let decoded = match members.get("metadata").cloned() {
-            Some(original) => walk_value(original, metadata, ErrorStyle::Json, nulls)?,
+            Some(original) => walk_value(original, metadata, ErrorStyle::Json, nulls, None)?,
             None => Decoded { value: zero(metadata), strict: Vec::new() },
         };
 

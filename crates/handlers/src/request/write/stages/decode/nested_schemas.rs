@@ -16,16 +16,10 @@ pub(crate) fn nested_schema_error(endpoint: &ResourceEndpoint, document: &Value)
         return None;
     }
 
-    let mut path = Vec::new();
-    let error = check_struct(endpoint.document_schema(), document, &mut path).err()?;
-
-    // The error has the path within the nested schema, after the name of a struct.
-    let Some((start, field)) = error.split_once("Go struct field ") else { return Some(error) };
-    let Some((_struct_name, rest)) = field.split_once('.') else { return Some(error) };
-    Some(format!("{start}Go struct field JSONSchemaProps.{}.{rest}", path.join(".")))
+    check_struct(endpoint.document_schema(), document, &mut Vec::new()).err()
 }
 
-/// After an error, `path` has the names of the fields that lead to it.
+/// `path` has the names of the fields that lead to `value`.
 fn check_struct<'a>(ty: &'a Struct, value: &Value, path: &mut Vec<&'a str>) -> Result<(), String> {
     let Some(members) = value.as_map() else { return Ok(()) };
     for (name, member) in members.iter() {
@@ -53,7 +47,8 @@ fn check_value<'a>(
             members.iter().try_for_each(|(_, member)| check_value(owner, &map.value, member, path))
         }
         (Type::Special(Special::SchemaOrArray | Special::SchemaOrBool), Value::Map(_)) => {
-            let decoded = decode::value(value.clone(), owner).map_err(|error| error.to_string())?;
+            let outer = format!("JSONSchemaProps.{}", path.join("."));
+            let decoded = decode::nested(value.clone(), owner, &outer).map_err(|error| error.to_string())?;
             check_struct(owner, &decoded.value, path)
         }
         (Type::Special(Special::SchemaOrBool), _) if !matches!(value, Value::Null | Value::Bool(_)) => {
