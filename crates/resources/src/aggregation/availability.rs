@@ -18,7 +18,6 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(5);
 /// Parallel requests of a check after the first has failed. Each may reach another endpoint, and one response
 /// is enough.
 const RETRIES: usize = 4;
-const PASSED: &str = "Passed";
 
 /// Outcome of a check: the reason and message of the condition `Available`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,6 +26,8 @@ pub struct Availability {
     pub reason: &'static str,
     /// Details, in the words of kube-apiserver.
     pub message: String,
+    /// `None` if the Service or its EndpointSlices could not be read.
+    has_passed: Option<bool>,
 }
 
 /// Failed request for the path of the version.
@@ -36,21 +37,25 @@ struct ListFailure {
 }
 
 impl Availability {
-    fn new(reason: &'static str, message: String) -> Availability {
-        Availability { reason, message }
+    fn passed() -> Availability {
+        Availability { reason: "Passed", message: "all checks passed".to_owned(), has_passed: Some(true) }
+    }
+
+    fn failed(reason: &'static str, message: String) -> Availability {
+        Availability { reason, message, has_passed: Some(false) }
     }
 
     /// Whether the check has passed.
     pub fn is_available(&self) -> bool {
-        self.reason == PASSED
+        self.has_passed == Some(true)
     }
 
     /// Status of the condition: `Unknown` if the Service or its EndpointSlices could not be read.
     pub fn status(&self) -> &'static str {
-        match self.reason {
-            PASSED => "True",
-            "ServiceAccessError" | "EndpointsAccessError" => "Unknown",
-            _ => "False",
+        match self.has_passed {
+            Some(true) => "True",
+            Some(false) => "False",
+            None => "Unknown",
         }
     }
 }
@@ -81,8 +86,8 @@ impl Extension {
         }
 
         match self.request_list_with_retries().await {
-            Ok(list) => (Availability::new(PASSED, "all checks passed".to_owned()), Some(list)),
-            Err(failure) => (Availability::new("FailedDiscoveryCheck", failure.message), failure.response),
+            Ok(list) => (Availability::passed(), Some(list)),
+            Err(failure) => (Availability::failed("FailedDiscoveryCheck", failure.message), failure.response),
         }
     }
 
@@ -90,12 +95,15 @@ impl Extension {
     async fn check_service(&self) -> Result<(), Availability> {
         let ServicePort { namespace, name, port } = &self.service;
         let named = format!("service/{name} in {namespace:?}");
-        let unknown =
-            |reason, why| Availability::new(reason, format!("{named} cannot be checked due to: {why}"));
+        let unknown = |reason, why| Availability {
+            reason,
+            message: format!("{named} cannot be checked due to: {why}"),
+            has_passed: None,
+        };
 
         let service = self.services.service(&self.service).await;
         let Some(service) = service.map_err(|why| unknown("ServiceAccessError", why))? else {
-            return Err(Availability::new("ServiceNotFound", format!("{named} is not present")));
+            return Err(Availability::failed("ServiceNotFound", format!("{named} is not present")));
         };
         if service.text_at(&["spec", "type"]) != "ClusterIP" {
             return Ok(());
@@ -103,7 +111,7 @@ impl Extension {
 
         let Some(service_port) = self.service.find_in(&service) else {
             let message = format!("{named} is not listening on port {port}");
-            return Err(Availability::new("ServicePortError", message));
+            return Err(Availability::failed("ServicePortError", message));
         };
         let port_name = service_port.text_at(&["name"]);
 
@@ -111,12 +119,12 @@ impl Extension {
         let slices = slices.map_err(|why| unknown("EndpointsAccessError", why))?;
         if slices.is_empty() {
             let message = format!("cannot find endpointslices for {named}");
-            return Err(Availability::new("EndpointsNotFound", message));
+            return Err(Availability::failed("EndpointsNotFound", message));
         }
         if slices.iter().all(|slice| ready_endpoints(slice, port_name).next().is_none()) {
             let message =
                 format!("endpointslices for {named} have no addresses with port name {port_name:?}");
-            return Err(Availability::new("MissingEndpoints", message));
+            return Err(Availability::failed("MissingEndpoints", message));
         }
         Ok(())
     }

@@ -247,8 +247,15 @@ fn validate_metadata_field(field: &str, converted: &Value, schema: &Struct) -> R
     if errors.is_empty() {
         return Ok(());
     }
-    // kube-apiserver has the singular in this path.
-    Err(aggregate(errors.iter()).replace("metadata.annotations:", "metadata.annotation:"))
+
+    let mut errors = errors.into_vec();
+    if field == "annotations" {
+        // kube-apiserver has the singular in this path.
+        for error in &mut errors {
+            error.path = "metadata.annotation".to_owned();
+        }
+    }
+    Err(aggregate(errors))
 }
 
 #[cfg(test)]
@@ -326,5 +333,9 @@ mod tests {
         }
 
         assert!(converted(&tab(r#""metadata":{"name":"one","uid":"u","labels":{"a":"-"}}"#)).is_err());
+
+        let invalid_key = tab(r#""metadata":{"name":"one","uid":"u","annotations":{"-":""}}"#);
+        let error = converted(&invalid_key).unwrap_err();
+        assert!(error.contains("metadata.annotation: Invalid value"), "{error}");
     }
 }
