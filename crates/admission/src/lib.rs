@@ -9,6 +9,7 @@
 //! Plugins are pure functions of the request's attributes, the object, and what they get from [`Lister`]. Its
 //! objects come from the watch cache and may be stale, so a rejection is final only after a consistent read
 //! of all of them.
+#![cfg_attr(test, allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests use `json!`"))]
 
 mod access_check;
 mod attributes;

@@ -17,7 +17,10 @@ use pintle_schema::resource::Scope;
 use pintle_schema::{Resource, Struct, decode, form};
 use pintle_testkit::pki::Subject;
 use pintle_transport::WebhookError;
+use std::fmt::Display;
 use std::sync::Arc;
+
+pub(super) use serde_json::{Value as Json, json};
 
 /// Lister with fixed objects and rights.
 #[derive(Debug, Default)]
@@ -28,8 +31,8 @@ pub(super) struct FakeLister {
 
 impl FakeLister {
     /// Adds an object.
-    pub(super) fn with(mut self, kind: WatchedResource, object: &str) -> FakeLister {
-        self.objects.push((kind, Arc::new(parse(object.as_bytes()).unwrap())));
+    pub(super) fn with(mut self, kind: WatchedResource, object: &(impl Display + ?Sized)) -> FakeLister {
+        self.objects.push((kind, Arc::new(parse(object.to_string().as_bytes()).unwrap())));
         self
     }
 
@@ -81,12 +84,17 @@ pub(super) fn started<T>(
 }
 
 /// CertificateSigningRequest `c` with this subject.
-pub(super) fn certificate_request(signer: &str, user: &str, group: &str) -> String {
+pub(super) fn certificate_request(signer: &str, user: &str, group: &str) -> Json {
     let request = Subject::default().user(user, group).request().pem;
     let request = pintle_meta::base64::encode(request.as_bytes());
-    format!(
-        r#"{{"metadata":{{"name":"c"}},"spec":{{"request":"{request}","signerName":"{signer}","usages":["client auth"]}}}}"#
-    )
+    let spec = json!({"request": request, "signerName": signer, "usages": ["client auth"]});
+    named("c", json!({"spec": spec}))
+}
+
+/// `object` with this name in its metadata.
+pub(super) fn named(name: &str, mut object: Json) -> Json {
+    object["metadata"]["name"] = json!(name);
+    object
 }
 
 /// Request for admission.
@@ -108,18 +116,27 @@ pub(super) struct TestRequest {
 
 impl TestRequest {
     /// Creates an object of `kind` (`apps/v1/Deployment`, `v1/Pod`).
-    pub(super) fn create(kind: &str, object: &str) -> TestRequest {
-        TestRequest::new(kind, None, object)
+    pub(super) fn create(kind: &str, object: &(impl Display + ?Sized)) -> TestRequest {
+        TestRequest::new(kind, None, &object.to_string())
+    }
+
+    /// Creates the pod `p`.
+    pub(super) fn pod(spec: &Json) -> TestRequest {
+        TestRequest::create("v1/Pod", &named("p", json!({"spec": spec})))
     }
 
     /// Updates `old` to `object`.
-    pub(super) fn update(kind: &str, old: &str, object: &str) -> TestRequest {
-        TestRequest::new(kind, Some(old), object)
+    pub(super) fn update(
+        kind: &str,
+        old: &(impl Display + ?Sized),
+        object: &(impl Display + ?Sized),
+    ) -> TestRequest {
+        TestRequest::new(kind, Some(&old.to_string()), &object.to_string())
     }
 
     /// Deletes `old`.
-    pub(super) fn delete(kind: &str, old: &str) -> TestRequest {
-        TestRequest { object: Value::Null, ..TestRequest::new(kind, Some(old), old) }
+    pub(super) fn delete(kind: &str, old: &(impl Display + ?Sized)) -> TestRequest {
+        TestRequest { object: Value::Null, ..TestRequest::update(kind, old, old) }
     }
 
     pub(super) fn in_namespace(self, namespace: &str) -> TestRequest {
@@ -132,12 +149,12 @@ impl TestRequest {
         subresource: &'static str,
         name: &'static str,
         kind: &str,
-        document: &str,
+        document: &Json,
     ) -> TestRequest {
         let (group_version, kind) = kind.rsplit_once('/').unwrap();
         let kind = GroupVersion::parse(group_version).unwrap().with_kind(kind);
         let schema = catalog().kind(&kind).unwrap();
-        let object = decode::json(document.as_bytes(), schema).unwrap().value;
+        let object = decode::json(document.to_string().as_bytes(), schema).unwrap().value;
         TestRequest { subresource, name: Some(name), object, schema, ..self }
     }
 

@@ -5,6 +5,7 @@
 
 // The proof that the future of a controller is `Send` passes through all stages of a write.
 #![recursion_limit = "256"]
+#![cfg_attr(test, allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests use `json!`"))]
 
 mod background;
 mod inspect;

@@ -1,6 +1,7 @@
 //! Authentication, impersonation and authorization: who the user is, and whether the user may make a request.
 //!
 //! It runs before the body of a request is read, so it never sees the object.
+#![cfg_attr(test, allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests use `json!`"))]
 
 mod authentication;
 mod authorization;

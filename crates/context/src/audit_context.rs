@@ -182,11 +182,10 @@ mod tests {
     fn managed_fields_can_be_omitted() {
         let owned = r#"{"metadata":{"name":"a","managedFields":[{"manager":"m"}]}}"#;
         let bare = r#"{"metadata":{"name":"a"}}"#;
-        for (given, wanted) in [
-            (owned.to_owned(), bare.to_owned()),
-            (format!(r#"{{"items":[{owned}]}}"#), format!(r#"{{"items":[{bare}]}}"#)),
-            (format!(r#"{{"rows":[{{"object":{owned}}}]}}"#), format!(r#"{{"rows":[{{"object":{bare}}}]}}"#)),
-        ] {
+        for template in ["OBJECT", r#"{"items":[OBJECT]}"#, r#"{"rows":[{"object":OBJECT}]}"#] {
+            let given = template.replace("OBJECT", owned);
+            let wanted = template.replace("OBJECT", bare);
+
             for (omits, wanted) in [(true, &wanted), (false, &given)] {
                 let context = AuditContext::new(true, omits);
                 context.record_object(&parse(given.as_bytes()).unwrap());

@@ -1,6 +1,7 @@
 //! The life of a request (`request/`), and the state that all requests share (`server`).
 //!
 //! It calls the stages of the crates below it in order, and starts no loop of its own.
+#![cfg_attr(test, allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests use `json!`"))]
 
 mod request;
 mod server;

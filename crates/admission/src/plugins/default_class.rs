@@ -105,12 +105,10 @@ impl ClassField {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{FakeLister, TestRequest};
+    use crate::testing::{FakeLister, Json, TestRequest, json};
 
-    fn class(name: &str, created: &str, annotation: &str) -> String {
-        format!(
-            r#"{{"metadata":{{"name":"{name}","creationTimestamp":"{created}","annotations":{{"{annotation}":"true"}}}}}}"#
-        )
+    fn class(name: &str, created: &str, annotation: &str) -> Json {
+        json!({"metadata": {"name": name, "creationTimestamp": created, "annotations": {annotation: "true"}}})
     }
 
     #[test]

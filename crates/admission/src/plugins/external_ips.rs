@@ -25,19 +25,17 @@ impl Validates for DenyServiceExternalIps {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{FakeLister, TestRequest};
+    use crate::testing::{FakeLister, TestRequest, json, named};
 
     #[test]
     fn addresses_can_be_kept_and_removed_but_not_added() {
-        let service = |addresses: &str| {
-            format!(r#"{{"metadata":{{"name":"s"}},"spec":{{"externalIPs":[{addresses}]}}}}"#)
-        };
+        let service = |addresses: &[&str]| named("s", json!({"spec": {"externalIPs": addresses}}));
         let is_allowed =
             |request: TestRequest| request.validated(&DenyServiceExternalIps, &FakeLister::default()).is_ok();
-        let one = service(r#""1.1.1.1""#);
-        let two = service(r#""1.1.1.1","2.2.2.2""#);
+        let one = service(&["1.1.1.1"]);
+        let two = service(&["1.1.1.1", "2.2.2.2"]);
 
-        assert!(is_allowed(TestRequest::create("v1/Service", &service(""))));
+        assert!(is_allowed(TestRequest::create("v1/Service", &service(&[]))));
         assert!(!is_allowed(TestRequest::create("v1/Service", &one)));
         assert!(is_allowed(TestRequest::update("v1/Service", &two, &one)));
         assert!(!is_allowed(TestRequest::update("v1/Service", &one, &two)));

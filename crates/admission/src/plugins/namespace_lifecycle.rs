@@ -85,7 +85,7 @@ fn terminating(attributes: &Attributes<'_>, object: &Value) -> Rejection {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{FakeLister, TestRequest};
+    use crate::testing::{FakeLister, TestRequest, json};
 
     #[test]
     fn writes_to_missing_and_creates_in_terminating_namespaces_are_rejected() {
@@ -113,10 +113,8 @@ mod tests {
     #[test]
     fn immortal_namespaces_cannot_be_deleted() {
         let delete = |name: &str| {
-            let object = format!(r#"{{"metadata":{{"name":"{name}"}}}}"#);
-            TestRequest::delete("v1/Namespace", &object)
-                .mutated(&NamespaceLifecycle, &FakeLister::default())
-                .map(drop)
+            let request = TestRequest::delete("v1/Namespace", &json!({"metadata": {"name": name}}));
+            request.mutated(&NamespaceLifecycle, &FakeLister::default()).map(drop)
         };
 
         assert_eq!(delete("kube-node-lease"), Ok(()));

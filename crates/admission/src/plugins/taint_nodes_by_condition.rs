@@ -42,20 +42,18 @@ impl Mutates for TaintNodesByCondition {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{FakeLister, TestRequest};
+    use crate::testing::{FakeLister, TestRequest, json};
 
     #[test]
     fn new_nodes_get_not_ready_taint() {
-        for (taints, wanted) in [
-            ("", r#"[{"key":"node.kubernetes.io/not-ready","effect":"NoSchedule"}]"#),
-            (
-                r#""taints":[{"key":"node.kubernetes.io/not-ready","value":"x","effect":"NoSchedule"}]"#,
-                r#"[{"key":"node.kubernetes.io/not-ready","value":"x","effect":"NoSchedule"}]"#,
-            ),
-        ] {
-            let request = TestRequest::create("v1/Node", &format!(r#"{{"spec":{{{taints}}}}}"#));
+        let added = json!([{"key": "node.kubernetes.io/not-ready", "effect": "NoSchedule"}]);
+        let own = json!([{"key": "node.kubernetes.io/not-ready", "value": "x", "effect": "NoSchedule"}]);
+
+        for (spec, wanted) in [(json!({}), added), (json!({"taints": own}), own)] {
+            let request = TestRequest::create("v1/Node", &json!({"spec": spec}));
             let node = request.mutated(&TaintNodesByCondition::new(), &FakeLister::default()).unwrap();
-            assert_eq!(node["spec"]["taints"], pintle_meta::value::parse(wanted.as_bytes()).unwrap());
+            let wanted = pintle_meta::value::parse(wanted.to_string().as_bytes()).unwrap();
+            assert_eq!(node["spec"]["taints"], wanted);
         }
     }
 }

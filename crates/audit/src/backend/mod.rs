@@ -374,7 +374,7 @@ mod tests {
             lost: Arc::new(LostEvents::new("webhook")),
         };
         let large =
-            Bytes::from(format!(r#"{{"auditID":"a","requestObject":"{}"}}"#, "x".repeat(3 * SMALL_EVENT)));
+            Bytes::from(r#"{"auditID":"a","requestObject":"x"}"#.replace('x', &"x".repeat(3 * SMALL_EVENT)));
 
         for _ in 0..5 {
             drop(backend.store(std::slice::from_ref(&large), Room::Limited));

@@ -87,6 +87,7 @@ mod tests {
     use futures_util::future::BoxFuture;
     use pintle_identity::User;
     use pintle_meta::value::{parse, to_json};
+    use serde_json::json;
 
     /// Knows the token `abc`.
     #[derive(Debug)]
@@ -122,7 +123,7 @@ mod tests {
             audiences,
             &Default::default(),
         );
-        let document = parse(format!(r#"{{"spec":{spec}}}"#).as_bytes()).unwrap();
+        let document = Value::from([("spec", parse(spec.as_bytes()).unwrap())]);
 
         let reviewed = review_token(&tokens, document).await?;
         Ok(String::from_utf8(to_json(reviewed.get("status").unwrap())).unwrap())
@@ -138,11 +139,11 @@ mod tests {
 
     #[tokio::test]
     async fn status_of_the_client_is_overwritten() {
-        let given = r#""status":{"authenticated":true,"user":{"username":"eve"},"error":"x"}"#;
+        let status = json!({"authenticated": true, "user": {"username": "eve"}, "error": "x"});
         let reviewed = async |token: &str| {
             let tokens = Tokens::new(vec![Box::new(Abc)], Vec::new(), &Default::default());
-            let document = parse(format!(r#"{{"spec":{{"token":"{token}"}},{given}}}"#).as_bytes()).unwrap();
-            review_token(&tokens, document).await.unwrap()
+            let document = json!({"spec": {"token": token}, "status": status}).to_string();
+            review_token(&tokens, parse(document.as_bytes()).unwrap()).await.unwrap()
         };
 
         let valid = reviewed("abc").await;

@@ -34,11 +34,9 @@ fn files_of_distributions_are_accepted() {
         "apiVersion: v1\nkind: EncryptionConfig\nresources:\n- resources: [secrets]\n  providers:\n  \
          - secretbox: {{keys: [{{name: key2, secret: {SECRET}}}]}}\n  - identity: {{}}\n"
     );
-    let k3s = format!(
-        r#"{{"kind":"EncryptionConfiguration","apiVersion":"apiserver.config.k8s.io/v1","resources":[{{"resources":
-        ["secrets"],"providers":[{{"aescbc":{{"keys":[{{"name":"k-03:04:05Z","secret":"{SECRET}"}}]}}}},{{"identity":{{}}}}]}}]}}"#
-    );
-    for text in [talos, k3s] {
+    let k3s = r#"{"kind":"EncryptionConfiguration","apiVersion":"apiserver.config.k8s.io/v1","resources":[{"resources":
+        ["secrets"],"providers":[{"aescbc":{"keys":[{"name":"k-03:04:05Z","secret":"SECRET"}]}},{"identity":{}}]}]}"#;
+    for text in [talos, k3s.replace("SECRET", SECRET)] {
         let rules = rules(&text).unwrap();
         assert!(matches!(rules[0].providers[..], [ProviderSettings::Key(_), ProviderSettings::Identity]));
     }

@@ -282,9 +282,8 @@ mod tests {
     }
 
     fn review_with(response: &str) -> String {
-        format!(
-            r#"{{"apiVersion":"apiextensions.k8s.io/v1","kind":"ConversionReview","response":{response}}}"#
-        )
+        r#"{"apiVersion":"apiextensions.k8s.io/v1","kind":"ConversionReview","response":RESPONSE}"#
+            .replace("RESPONSE", response)
     }
 
     #[test]
@@ -297,12 +296,10 @@ mod tests {
 
     #[test]
     fn invalid_responses_have_the_errors_of_kube_apiserver() {
-        let with = |object: &str| {
-            review_with(&format!(
-                r#"{{"uid":"id","result":{{"status":"Success"}},"convertedObjects":[{object}]}}"#
-            ))
-        };
-        let tab = |members: &str| with(&format!(r#"{{"apiVersion":"x.io/v2","kind":"Tab",{members}}}"#));
+        let success = r#"{"uid":"id","result":{"status":"Success"},"convertedObjects":[OBJECT]}"#;
+        let with = |object: &str| review_with(&success.replace("OBJECT", object));
+        let tab =
+            |members: &str| with(&r#"{"apiVersion":"x.io/v2","kind":"Tab",REST}"#.replace("REST", members));
 
         for (returned, error) in [
             (

@@ -76,30 +76,26 @@ mod tests {
         let settings = KubeletClient { address_types: types, ..Default::default() };
         let kubelets = Kubelets::load(&settings, &Default::default()).unwrap();
         let address = |status: &str| {
-            let node = parse(format!(r#"{{"status":{status}}}"#).as_bytes()).unwrap();
+            let node = Value::from([("status", parse(status.as_bytes()).unwrap())]);
             kubelets.address_of(&node).map(|address| (address.authority(), address.speaks_websockets))
         };
 
-        let addresses =
-            r#"[{"type":"ExternalIP","address":"1.1.1.1"},{"type":"InternalIP","address":"fd00::1"}]"#;
-        assert_eq!(
-            address(&format!(r#"{{"addresses":{addresses}}}"#)),
-            Ok(("[fd00::1]:10250".to_owned(), false))
-        );
-        assert_eq!(
-            address(&format!(
-                r#"{{"addresses":{addresses},"daemonEndpoints":{{"kubeletEndpoint":{{"Port":7}}}},
-                    "declaredFeatures":["ExtendWebSocketsToKubelet"]}}"#
-            )),
-            Ok(("[fd00::1]:7".to_owned(), true))
-        );
+        let plain = r#"{"addresses":[{"type":"ExternalIP","address":"1.1.1.1"},
+            {"type":"InternalIP","address":"fd00::1"}]}"#;
+        assert_eq!(address(plain), Ok(("[fd00::1]:10250".to_owned(), false)));
+
+        let with_port = r#"{"addresses":[{"type":"InternalIP","address":"fd00::1"}],
+            "daemonEndpoints":{"kubeletEndpoint":{"Port":7}},"declaredFeatures":["ExtendWebSocketsToKubelet"]}"#;
+        assert_eq!(address(with_port), Ok(("[fd00::1]:7".to_owned(), true)));
+
         assert_eq!(
             address(r#"{"addresses":[{"type":"ExternalIP","address":"1.1.1.1"}]}"#),
             Err("no preferred addresses found; known addresses: [{ExternalIP 1.1.1.1}]".to_owned())
         );
 
         for host in ["", "10.0.0.1/api/v1/secrets?", "a@10.0.0.1", "10.0.0.1:443", "a b"] {
-            let rejected = address(&format!(r#"{{"addresses":[{{"type":"Hostname","address":"{host}"}}]}}"#));
+            let rejected =
+                address(&r#"{"addresses":[{"type":"Hostname","address":"HOST"}]}"#.replace("HOST", host));
             assert_eq!(rejected, Err(format!("dial tcp: lookup {host}: no such host")));
         }
     }

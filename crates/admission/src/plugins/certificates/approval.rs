@@ -28,14 +28,12 @@ impl Validates for CertificateApproval {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{FakeLister, TestRequest};
+    use crate::testing::{FakeLister, TestRequest, json, named};
 
     #[test]
     fn approval_needs_permission_for_the_signer_or_its_domain() {
         let kind = "certificates.k8s.io/v1/CertificateSigningRequest";
-        let csr = |signer: &str| {
-            format!(r#"{{"metadata":{{"name":"c"}},"spec":{{"request":"","signerName":"{signer}"}}}}"#)
-        };
+        let csr = |signer: &str| named("c", json!({"spec": {"request": "", "signerName": signer}}));
         let rejected = "certificatesigningrequests.certificates.k8s.io \"c\" is forbidden: user not permitted to approve \
             requests with signerName \"a.com/x\"";
 

@@ -38,21 +38,20 @@ impl Validates for CertificateSigning {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{FakeLister, TestRequest};
+    use crate::testing::{FakeLister, Json, TestRequest, json, named};
 
     #[test]
     fn certificates_and_conditions_need_permission_to_sign() {
         let kind = "certificates.k8s.io/v1/CertificateSigningRequest";
-        let csr = |status: &str| {
-            format!(
-                r#"{{"metadata":{{"name":"c"}},"spec":{{"request":"","signerName":"a.com/x"}},"status":{{{status}}}}}"#
-            )
-        };
+        let spec = json!({"request": "", "signerName": "a.com/x"});
+        let csr = |status: &Json| named("c", json!({"spec": spec, "status": status}));
         let rejected = "certificatesigningrequests.certificates.k8s.io \"c\" is forbidden: user not permitted to sign \
             requests with signerName \"a.com/x\"";
 
-        for status in [r#""certificate":"YQ==""#, r#""conditions":[{"type":"Failed","status":"True"}]"#] {
-            let request = || TestRequest::update(kind, &csr(""), &csr(status)).through("status");
+        for status in
+            [json!({"certificate": "YQ=="}), json!({"conditions": [{"type": "Failed", "status": "True"}]})]
+        {
+            let request = || TestRequest::update(kind, &csr(&json!({})), &csr(&status)).through("status");
             let stranger = FakeLister::default().allowing("approve signers a.com/x");
             assert_eq!(
                 request().validated(&CertificateSigning, &stranger),
@@ -64,7 +63,8 @@ mod tests {
             assert_eq!(request().validated(&CertificateSigning, &signer), Ok(()), "{status}");
         }
 
-        let unchanged = TestRequest::update(kind, &csr(""), &csr(r#""conditions":[]"#)).through("status");
+        let unchanged =
+            TestRequest::update(kind, &csr(&json!({})), &csr(&json!({"conditions": []}))).through("status");
         assert_eq!(unchanged.validated(&CertificateSigning, &FakeLister::default()), Ok(()));
     }
 }

@@ -33,31 +33,30 @@ impl Validates for ClusterTrustBundleAttest {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{FakeLister, TestRequest};
+    use crate::testing::{FakeLister, TestRequest, json};
 
     #[test]
     fn bundles_of_a_signer_need_permission_to_attest() {
         let kind = "certificates.k8s.io/v1beta1/ClusterTrustBundle";
-        let bundle = |signer: &str, metadata: &str, anchors: &str| {
-            format!(
-                r#"{{"metadata":{{"name":"b"{metadata}}},"spec":{{"signerName":"{signer}","trustBundle":"{anchors}"}}}}"#
-            )
+        let bundle = |signer: &str, finalizers: &[&str], anchors: &str| {
+            let spec = json!({"signerName": signer, "trustBundle": anchors});
+            json!({"metadata": {"name": "b", "finalizers": finalizers}, "spec": spec})
         };
         let rejected = "clustertrustbundles.certificates.k8s.io \"b\" is forbidden: user not permitted to attest for \
             signerName \"a.com/x\"";
         let validate = |request: TestRequest, allowed: &str| {
             request.validated(&ClusterTrustBundleAttest, &FakeLister::default().allowing(allowed))
         };
-        let create = |signer: &str| TestRequest::create(kind, &bundle(signer, "", "a"));
+        let create = |signer: &str| TestRequest::create(kind, &bundle(signer, &[], "a"));
 
         assert_eq!(validate(create("a.com/x"), "attest signers a.com/x"), Ok(()));
         assert_eq!(validate(create("a.com/x"), "sign signers a.com/x"), Err(rejected.to_owned()));
         assert_eq!(validate(create(""), ""), Ok(()));
 
-        let old = bundle("a.com/x", "", "a");
-        let finalizer = bundle("a.com/x", r#","finalizers":["a.com/f"]"#, "a");
+        let old = bundle("a.com/x", &[], "a");
+        let finalizer = bundle("a.com/x", &["a.com/f"], "a");
         assert_eq!(validate(TestRequest::update(kind, &old, &finalizer), ""), Ok(()));
-        let anchors = TestRequest::update(kind, &old, &bundle("a.com/x", "", "b"));
+        let anchors = TestRequest::update(kind, &old, &bundle("a.com/x", &[], "b"));
         assert_eq!(validate(anchors, ""), Err(rejected.to_owned()));
     }
 }

@@ -132,29 +132,29 @@ mod tests {
     use pintle_schema::types::Type;
 
     fn of(spec: &str) -> Result<Option<&'static str>, String> {
-        let pod = parse(format!(r#"{{"spec":{{{spec}}}}}"#).as_bytes()).unwrap();
+        let pod = Value::from([("spec", parse(spec.as_bytes()).unwrap())]);
         find(&pod).map_err(|error| error.to_string())
     }
 
     #[test]
     fn references_are_found_in_order() {
         for (spec, found) in [
-            (r#""containers":[{"name":"c"}]"#, Ok(None)),
-            (r#""serviceAccountName":"a""#, Ok(Some("serviceaccounts"))),
-            (r#""ephemeralContainers":[{"envFrom":[{"secretRef":{"name":"s"}}]}]"#, Ok(Some("secrets"))),
-            (r#""containers":[{"envFrom":[{"configMapRef":{"name":"s"}}]}]"#, Ok(Some("configmaps"))),
-            (r#""resourceClaims":[{"name":"a"}]"#, Ok(Some("resourceclaims"))),
-            (r#""volumes":[{"emptyDir":{}},{"csi":{}}]"#, Ok(Some("csidrivers (via CSI volumes)"))),
-            (r#""volumes":[{"projected":{"sources":[{"downwardAPI":{}}]}}]"#, Ok(None)),
+            (r#"{"containers":[{"name":"c"}]}"#, Ok(None)),
+            (r#"{"serviceAccountName":"a"}"#, Ok(Some("serviceaccounts"))),
+            (r#"{"ephemeralContainers":[{"envFrom":[{"secretRef":{"name":"s"}}]}]}"#, Ok(Some("secrets"))),
+            (r#"{"containers":[{"envFrom":[{"configMapRef":{"name":"s"}}]}]}"#, Ok(Some("configmaps"))),
+            (r#"{"resourceClaims":[{"name":"a"}]}"#, Ok(Some("resourceclaims"))),
+            (r#"{"volumes":[{"emptyDir":{}},{"csi":{}}]}"#, Ok(Some("csidrivers (via CSI volumes)"))),
+            (r#"{"volumes":[{"projected":{"sources":[{"downwardAPI":{}}]}}]}"#, Ok(None)),
             (
-                r#""volumes":[{"projected":{"sources":[{"downwardAPI":{}},{"serviceAccountToken":{}}]}}]"#,
+                r#"{"volumes":[{"projected":{"sources":[{"downwardAPI":{}},{"serviceAccountToken":{}}]}}]}"#,
                 Ok(Some("serviceaccounts (via projected volumes)")),
             ),
             (
-                r#""volumes":[{"name":"v","projected":{"sources":[{}]}}]"#,
+                r#"{"volumes":[{"name":"v","projected":{"sources":[{}]}}]}"#,
                 Err("unknown source for projected volume \"v\"".to_owned()),
             ),
-            (r#""volumes":[{"name":"v"}]"#, Err("unknown volume type for volume  \"v\"".to_owned())),
+            (r#"{"volumes":[{"name":"v"}]}"#, Err("unknown volume type for volume  \"v\"".to_owned())),
         ] {
             assert_eq!(of(spec), found, "{spec}");
         }

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::WatchedResource;
-use crate::testing::{FakeLister, TestRequest, certificate_request};
+use crate::testing::{FakeLister, Json, TestRequest, certificate_request, json, named};
 use pintle_identity::NODES;
 
 const NODE: &str = r#"{"metadata":{"name":"n1","uid":"node-uid"}}"#;
@@ -16,8 +16,9 @@ fn forbidden(object: &str, why: &str) -> Result<(), String> {
     Err(format!("{object} is forbidden: {why}"))
 }
 
-fn pod(metadata: &str, spec: &str) -> String {
-    format!(r#"{{"metadata":{{"name":"p","uid":"pod-uid"{metadata}}},"spec":{{{spec}}}}}"#)
+fn pod(mut metadata: Json, spec: &Json) -> Json {
+    metadata["uid"] = json!("pod-uid");
+    named("p", json!({"metadata": metadata, "spec": spec}))
 }
 
 #[test]
@@ -37,74 +38,60 @@ fn only_kubelets_are_restricted() {
 
 #[test]
 fn kubelets_create_only_mirror_pods_owned_by_their_node() {
-    const MIRROR: &str = r#","annotations":{"kubernetes.io/config.mirror":"x"}"#;
-    let owned = |owners: &str| format!(r#"{MIRROR},"ownerReferences":[{owners}]"#);
-    let owner = |name: &str, uid: &str, more: &str| {
-        format!(r#"{{"apiVersion":"v1","kind":"Node","name":"{name}","uid":"{uid}"{more}}}"#)
+    let annotations = json!({"kubernetes.io/config.mirror": "x"});
+    let mirror = |owners: &[&Json]| json!({"annotations": annotations, "ownerReferences": owners});
+    let owner = |name: &str| json!({"apiVersion": "v1", "kind": "Node", "name": name, "uid": "node-uid"});
+    let with = |mut object: Json, field: &str, value: Json| {
+        object[field] = value;
+        object
     };
-    let controller = owner("n1", "node-uid", r#","controller":true"#);
-    let blocking = owner("n1", "node-uid", r#","controller":true,"blockOwnerDeletion":true"#);
-    let recreated = owner("n1", "old-uid", r#","controller":true"#);
-    let here = r#""nodeName":"n1""#;
-    let lister = FakeLister::default().with(WatchedResource::Nodes, NODE);
+    let controller = with(owner("n1"), "controller", json!(true));
+    let blocking = with(controller.clone(), "blockOwnerDeletion", json!(true));
+    let recreated = with(controller.clone(), "uid", json!("old-uid"));
+    let here = json!({"nodeName": "n1"});
 
-    for (metadata, spec, why) in [
-        (owned(&controller), here, ""),
-        (
-            String::new(),
-            here,
-            "pod does not have \"kubernetes.io/config.mirror\" annotation, node \"n1\" can only create mirror pods",
-        ),
-        (
-            MIRROR.to_owned(),
-            r#""nodeName":"n2""#,
-            "node \"n1\" can only create pods with spec.nodeName set to itself",
-        ),
-        (MIRROR.to_owned(), here, "node \"n1\" can only create pods with an owner reference set to itself"),
-        (
-            owned(&format!("{controller},{controller}")),
-            here,
-            "node \"n1\" can only create pods with a single owner reference set to itself",
-        ),
-        (
-            owned(&owner("n2", "node-uid", "")),
-            here,
-            "node \"n1\" can only create pods with an owner reference set to itself",
-        ),
-        (
-            owned(&owner("n1", "node-uid", "")),
-            here,
-            "node \"n1\" can only create pods with a controller owner reference set to itself",
-        ),
-        (owned(&blocking), here, "node \"n1\" must not set blockOwnerDeletion on an owner reference"),
-        (owned(&recreated), here, "node n1 UID mismatch: expected old-uid got node-uid"),
-        // CVE-2025-4563
-        (
-            owned(&controller),
-            r#""nodeName":"n1","resourceClaims":[{"name":"a","resourceClaimName":"b"}]"#,
-            "node \"n1\" can not create pods that reference resourceclaims",
-        ),
-        // CVE-2024-3177
-        (
-            owned(&controller),
-            r#""nodeName":"n1","containers":[{"name":"c","envFrom":[{"secretRef":{"name":"s"}}]}]"#,
-            "node \"n1\" can not create pods that reference secrets",
-        ),
+    let lister = FakeLister::default().with(WatchedResource::Nodes, NODE);
+    let create =
+        |metadata: Json, spec: &Json| admit(TestRequest::create("v1/Pod", &pod(metadata, spec)), &lister);
+    let rejected = |why: &str| forbidden("pods \"p\"", &format!("node \"n1\" {why}"));
+    assert_eq!(create(mirror(&[&controller]), &here), Ok(()));
+
+    for (metadata, why) in [
+        (mirror(&[]), "can only create pods with an owner reference set to itself"),
+        (mirror(&[&controller; 2]), "can only create pods with a single owner reference set to itself"),
+        (mirror(&[&owner("n2")]), "can only create pods with an owner reference set to itself"),
+        (mirror(&[&owner("n1")]), "can only create pods with a controller owner reference set to itself"),
+        (mirror(&[&blocking]), "must not set blockOwnerDeletion on an owner reference"),
     ] {
-        let created = admit(TestRequest::create("v1/Pod", &pod(&metadata, spec)), &lister);
-        let wanted = if why.is_empty() { Ok(()) } else { forbidden("pods \"p\"", why) };
-        assert_eq!(created, wanted, "{metadata} {spec}");
+        assert_eq!(create(metadata, &here), rejected(why));
     }
 
-    let unregistered =
-        admit(TestRequest::create("v1/Pod", &pod(&owned(&controller), here)), &FakeLister::default());
-    assert_eq!(unregistered, Err("node \"n1\" not found".to_owned()));
+    let no_mirror = "pod does not have \"kubernetes.io/config.mirror\" annotation, \
+                     node \"n1\" can only create mirror pods";
+    assert_eq!(create(json!({}), &here), forbidden("pods \"p\"", no_mirror));
+    let elsewhere = create(mirror(&[]), &json!({"nodeName": "n2"}));
+    assert_eq!(elsewhere, rejected("can only create pods with spec.nodeName set to itself"));
+    let mismatch = "node n1 UID mismatch: expected old-uid got node-uid";
+    assert_eq!(create(mirror(&[&recreated]), &here), forbidden("pods \"p\"", mismatch));
+
+    for (field, value, resource) in [
+        // CVE-2025-4563
+        ("resourceClaims", json!([{"name": "a", "resourceClaimName": "b"}]), "resourceclaims"),
+        // CVE-2024-3177
+        ("containers", json!([{"name": "c", "envFrom": [{"secretRef": {"name": "s"}}]}]), "secrets"),
+    ] {
+        let created = create(mirror(&[&controller]), &with(here.clone(), field, value));
+        assert_eq!(created, rejected(&format!("can not create pods that reference {resource}")));
+    }
+
+    let unregistered = TestRequest::create("v1/Pod", &pod(mirror(&[&controller]), &here));
+    assert_eq!(admit(unregistered, &FakeLister::default()), Err("node \"n1\" not found".to_owned()));
 }
 
 #[test]
 fn kubelets_change_only_pods_of_their_node() {
-    let here = pod("", r#""nodeName":"n1""#);
-    let there = pod("", r#""nodeName":"n2""#);
+    let here = pod(json!({}), &json!({"nodeName": "n1"}));
+    let there = pod(json!({}), &json!({"nodeName": "n2"}));
     let lister = FakeLister::default().with(WatchedResource::Pods, &here);
     let elsewhere = FakeLister::default().with(WatchedResource::Pods, &there);
     let rejected = |why: &str| forbidden("pods \"p\"", why);
@@ -119,30 +106,24 @@ fn kubelets_change_only_pods_of_their_node() {
         rejected("unexpected operation \"UPDATE\", node \"n1\" can only create and delete mirror pods")
     );
 
-    let status = |old: &str, new: &str| TestRequest::update("v1/Pod", old, new).through("status");
+    let status = |old: &Json, new: &Json| TestRequest::update("v1/Pod", old, new).through("status");
     assert_eq!(
         admit(status(&there, &there), &lister),
         rejected("node \"n1\" can only update pod status for pods with spec.nodeName set to itself")
     );
 
-    let running = here.replace("\"spec\"", r#""status":{"phase":"Running"},"spec""#);
-    assert_eq!(admit(status(&here, &running), &lister), Ok(()));
+    let with_status =
+        |status: Json| json!({"metadata": here["metadata"], "spec": here["spec"], "status": status});
+    assert_eq!(admit(status(&here, &with_status(json!({"phase": "Running"}))), &lister), Ok(()));
 
-    for (new, why) in [
-        (pod(r#","labels":{"a":"b"}"#, r#""nodeName":"n1""#), "node \"n1\" cannot update labels through pod status"),
-        (
-            here.replace("\"spec\"", r#""status":{"resourceClaimStatuses":[{"name":"a"}]},"spec""#),
-            "node \"n1\" cannot update resource claim statues",
-        ),
-        (
-            here.replace(
-                "\"spec\"",
-                r#""status":{"extendedResourceClaimStatus":{"resourceClaimName":"a","requestMappings":[]}},"spec""#,
-            ),
-            "node \"n1\" cannot update extended resource claim status",
-        ),
+    let extended = json!({"extendedResourceClaimStatus": {"resourceClaimName": "a", "requestMappings": []}});
+    for (new, what) in [
+        (pod(json!({"labels": {"a": "b"}}), &here["spec"]), "labels through pod status"),
+        (with_status(json!({"resourceClaimStatuses": [{"name": "a"}]})), "resource claim statues"),
+        (with_status(extended), "extended resource claim status"),
     ] {
-        assert_eq!(admit(status(&here, &new), &lister), rejected(why), "{new}");
+        let why = format!("node \"n1\" cannot update {what}");
+        assert_eq!(admit(status(&here, &new), &lister), rejected(&why), "{new}");
     }
 
     let evict = || TestRequest::create("v1/Pod", r#"{"metadata":{"name":"p"}}"#).through("eviction");
@@ -161,32 +142,33 @@ fn kubelets_change_only_pods_of_their_node() {
 
 #[test]
 fn kubelets_do_not_decide_what_runs_on_their_node() {
-    let node =
-        |metadata: &str, spec: &str| format!(r#"{{"metadata":{{"name":"n1"{metadata}}},"spec":{{{spec}}}}}"#);
-    let create = |metadata: &str, spec: &str| {
+    let node = |metadata: &Json, spec: &Json| named("n1", json!({"metadata": metadata, "spec": spec}));
+    let create = |metadata: &Json, spec: &Json| {
         admit(TestRequest::create("v1/Node", &node(metadata, spec)), &FakeLister::default())
     };
-    let update = |metadata: &str, spec: &str| {
-        let old = node(r#","labels":{"kubernetes.io/x":"1"}"#, "");
+    let empty = &json!({});
+    let update = |metadata: &Json, spec: &Json| {
+        let old = node(&json!({"labels": {"kubernetes.io/x": "1"}}), empty);
         admit(TestRequest::update("v1/Node", &old, &node(metadata, spec)), &FakeLister::default())
     };
-    let labels = r#","labels":{"kubernetes.io/x":"1","role":"a"}"#;
-    let taints = r#""taints":[{"key":"a","effect":"NoSchedule"}]"#;
-    let source = r#""configSource":{"configMap":{"namespace":"a","name":"b","kubeletConfigKey":"c"}}"#;
+    let labels = &json!({"labels": {"kubernetes.io/x": "1", "role": "a"}});
+    let taints = &json!({"taints": [{"key": "a", "effect": "NoSchedule"}]});
+    let source =
+        &json!({"configSource": {"configMap": {"namespace": "a", "name": "b", "kubeletConfigKey": "c"}}});
 
-    assert_eq!(create(r#","labels":{"role":"a","kubernetes.io/os":"linux"}"#, taints), Ok(()));
-    assert_eq!(update(labels, ""), Ok(()));
+    assert_eq!(create(&json!({"labels": {"role": "a", "kubernetes.io/os": "linux"}}), taints), Ok(()));
+    assert_eq!(update(labels, empty), Ok(()));
 
     let rejected = |why: &str| forbidden("nodes \"n1\"", why);
-    let restricted = r#","labels":{"node-restriction.kubernetes.io/a":"b","a.k8s.io/x":"1"}"#;
+    let restricted = &json!({"labels": {"node-restriction.kubernetes.io/a": "b", "a.k8s.io/x": "1"}});
     assert_eq!(
-        create(restricted, ""),
+        create(restricted, empty),
         rejected(
             "node \"n1\" is not allowed to set the following labels: a.k8s.io/x, node-restriction.kubernetes.io/a"
         )
     );
     assert_eq!(
-        create("", source),
+        create(empty, source),
         rejected("node \"n1\" is not allowed to create pods with a non-nil configSource")
     );
     assert_eq!(
@@ -196,31 +178,30 @@ fn kubelets_do_not_decide_what_runs_on_their_node() {
     assert_eq!(update(labels, taints), rejected("node \"n1\" is not allowed to modify taints"));
 
     // CVE-2025-5187
-    let owned = format!(
-        r#"{labels},"ownerReferences":[{{"apiVersion":"v1","kind":"ConfigMap","name":"gone","uid":"1"}}]"#
-    );
-    assert_eq!(update(&owned, ""), rejected("node \"n1\" is not allowed to modify ownerReferences"));
-    assert_eq!(update("", ""), rejected("is not allowed to modify labels: kubernetes.io/x"));
+    let mut owned = labels.clone();
+    owned["ownerReferences"] = json!([{"apiVersion": "v1", "kind": "ConfigMap", "name": "gone", "uid": "1"}]);
+    assert_eq!(update(&owned, empty), rejected("node \"n1\" is not allowed to modify ownerReferences"));
+    assert_eq!(update(empty, empty), rejected("is not allowed to modify labels: kubernetes.io/x"));
 }
 
 #[test]
 fn kubelets_update_only_capacity_and_conditions_of_claims() {
-    let claim = |metadata: &str, status: &str| {
-        format!(
-            r#"{{"metadata":{{"name":"c"{metadata}}},"spec":{{"volumeName":"v"}},"status":{{{status}}}}}"#
-        )
+    let claim = |metadata: Json, status: Json| {
+        named("c", json!({"metadata": metadata, "spec": {"volumeName": "v"}, "status": status}))
     };
-    let update = |metadata: &str, status: &str| {
-        let old = claim("", r#""phase":"Bound""#);
+    let update = |metadata: Json, status: Json| {
+        let old = claim(json!({}), json!({"phase": "Bound"}));
         let request = TestRequest::update("v1/PersistentVolumeClaim", &old, &claim(metadata, status));
         admit(request.through("status"), &FakeLister::default())
     };
 
-    let resized = r#""phase":"Bound","capacity":{"storage":"2Gi"},"conditions":[{"type":"Resizing","status":"True"}],
-        "allocatedResources":{"storage":"2Gi"},"allocatedResourceStatuses":{"storage":"NodeResizeInProgress"}"#;
-    assert_eq!(update(r#","resourceVersion":"7""#, resized), Ok(()));
+    let resized = json!({
+        "phase": "Bound", "capacity": {"storage": "2Gi"}, "conditions": [{"type": "Resizing", "status": "True"}],
+        "allocatedResources": {"storage": "2Gi"}, "allocatedResourceStatuses": {"storage": "NodeResizeInProgress"},
+    });
+    assert_eq!(update(json!({"resourceVersion": "7"}), resized), Ok(()));
     assert_eq!(
-        update(r#","labels":{"a":"b"}"#, r#""phase":"Pending""#),
+        update(json!({"labels": {"a": "b"}}), json!({"phase": "Pending"})),
         forbidden(
             "persistentvolumeclaims \"c\"",
             "node \"n1\" is not allowed to update fields other than status.quantity and status.conditions: \
@@ -228,7 +209,7 @@ fn kubelets_update_only_capacity_and_conditions_of_claims() {
         )
     );
 
-    let whole = TestRequest::create("v1/PersistentVolumeClaim", &claim("", ""));
+    let whole = TestRequest::create("v1/PersistentVolumeClaim", &claim(json!({}), json!({})));
     assert_eq!(
         admit(whole, &FakeLister::default()),
         forbidden("persistentvolumeclaims \"c\"", "may only update PVC status")
@@ -237,37 +218,41 @@ fn kubelets_update_only_capacity_and_conditions_of_claims() {
 
 #[test]
 fn empty_values_differ_from_absent_ones_if_go_has_a_pointer() {
-    let object = |members: &str| format!(r#"{{"metadata":{{"name":"n1"}},{members}}}"#);
-    let is_admitted = |kind: &str, old: &str, new: &str| {
-        let request = TestRequest::update(kind, &object(old), &object(new)).through("status");
+    let is_admitted = |kind: &str, old: Json, new: Json| {
+        let request = TestRequest::update(kind, &named("n1", old), &named("n1", new)).through("status");
         admit(request, &FakeLister::default()).is_ok()
     };
 
-    assert!(!is_admitted("v1/Node", r#""spec":{}"#, r#""spec":{"configSource":{}}"#));
-    assert!(is_admitted("v1/Node", r#""spec":{}"#, r#""spec":{"configSource":null,"taints":[]}"#));
+    assert!(!is_admitted("v1/Node", json!({"spec": {}}), json!({"spec": {"configSource": {}}})));
+    assert!(is_admitted(
+        "v1/Node",
+        json!({"spec": {}}),
+        json!({"spec": {"configSource": null, "taints": []}})
+    ));
 
     for (new, expected) in [
-        (r#""status":{"currentVolumeAttributesClassName":""}"#, false),
-        (r#""spec":{"storageClassName":""}"#, false),
-        (r#""spec":{"selector":{}}"#, false),
-        (r#""spec":{"volumeName":"","accessModes":[]},"status":{"phase":""}"#, true),
+        (json!({"status": {"currentVolumeAttributesClassName": ""}}), false),
+        (json!({"spec": {"storageClassName": ""}}), false),
+        (json!({"spec": {"selector": {}}}), false),
+        (json!({"spec": {"volumeName": "", "accessModes": []}, "status": {"phase": ""}}), true),
     ] {
-        assert_eq!(is_admitted("v1/PersistentVolumeClaim", r#""spec":{}"#, new), expected, "{new}");
+        assert_eq!(
+            is_admitted("v1/PersistentVolumeClaim", json!({"spec": {}}), new.clone()),
+            expected,
+            "{new}"
+        );
     }
 
-    let pod = |mappings: &str| {
-        format!(r#""spec":{{"nodeName":"n1"}},"status":{{"extendedResourceClaimStatus":{{{mappings}}}}}"#)
-    };
-    assert!(is_admitted("v1/Pod", &pod(""), &pod(r#""requestMappings":[]"#)));
-    assert!(!is_admitted("v1/Pod", r#""spec":{"nodeName":"n1"}"#, &pod("")));
+    let pod =
+        |claim: Json| json!({"spec": {"nodeName": "n1"}, "status": {"extendedResourceClaimStatus": claim}});
+    assert!(is_admitted("v1/Pod", pod(json!({})), pod(json!({"requestMappings": []}))));
+    assert!(!is_admitted("v1/Pod", json!({"spec": {"nodeName": "n1"}}), pod(json!({}))));
 }
 
 #[test]
 fn kubelets_create_leases_csi_nodes_and_slices_of_their_node() {
     let lister = FakeLister::default();
-    let lease = |name: &str| {
-        TestRequest::create("coordination.k8s.io/v1/Lease", &format!(r#"{{"metadata":{{"name":"{name}"}}}}"#))
-    };
+    let lease = |name: &str| TestRequest::create("coordination.k8s.io/v1/Lease", &named(name, json!({})));
 
     assert_eq!(admit(lease("n1").in_namespace("kube-node-lease"), &lister), Ok(()));
     assert_eq!(
@@ -286,19 +271,15 @@ fn kubelets_create_leases_csi_nodes_and_slices_of_their_node() {
     );
 
     let csi = |name: &str| {
-        let object = format!(r#"{{"metadata":{{"name":"{name}"}},"spec":{{"drivers":[]}}}}"#);
+        let object = named(name, json!({"spec": {"drivers": []}}));
         admit(TestRequest::create("storage.k8s.io/v1/CSINode", &object), &lister)
     };
     assert_eq!(csi("n1"), Ok(()));
     let rejected = "can only access CSINode with the same name as the requesting node";
     assert_eq!(csi("n2"), forbidden("csinodes.storage.k8s.io \"n2\"", rejected));
 
-    let slice = |node: &str| {
-        format!(
-            r#"{{"metadata":{{"name":"s"}},"spec":{{"driver":"d","nodeName":"{node}","pool":{{"name":"p","generation":1,
-                "resourceSliceCount":1}}}}}}"#
-        )
-    };
+    let pool = json!({"name": "p", "generation": 1, "resourceSliceCount": 1});
+    let slice = |node: &str| named("s", json!({"spec": {"driver": "d", "nodeName": node, "pool": pool}}));
     let kind = "resource.k8s.io/v1/ResourceSlice";
     assert_eq!(admit(TestRequest::create(kind, &slice("n1")), &lister), Ok(()));
     assert_eq!(admit(TestRequest::delete(kind, &slice("n1")), &lister), Ok(()));
@@ -337,36 +318,21 @@ fn kubelets_request_certificates_in_their_name() {
 }
 
 /// Requests a token with this binding and these audiences for a pod with these volumes.
-fn request_token(binding: &str, audiences: &str, volumes: &str, allowed: &str) -> Result<(), String> {
+fn request_token(binding: &Json, audiences: &[&str], volumes: &[Json], allowed: &str) -> Result<(), String> {
+    use WatchedResource::{CsiDrivers, PersistentVolumeClaims, PersistentVolumes, Pods};
+
+    let object = |name: &str, spec: Json| named(name, json!({"spec": spec}));
     let lister = FakeLister::default()
         .allowing(allowed)
-        .with(WatchedResource::Pods, &pod("", &format!(r#""nodeName":"n1","volumes":[{volumes}]"#)))
-        .with(
-            WatchedResource::PersistentVolumeClaims,
-            r#"{"metadata":{"name":"claim"},"spec":{"volumeName":"volume"}}"#,
-        )
-        .with(
-            WatchedResource::PersistentVolumeClaims,
-            r#"{"metadata":{"name":"p-e"},"spec":{"volumeName":"old"}}"#,
-        )
-        .with(
-            WatchedResource::PersistentVolumes,
-            r#"{"metadata":{"name":"volume"},"spec":{"csi":{"driver":"driver"}}}"#,
-        )
-        .with(
-            WatchedResource::PersistentVolumes,
-            r#"{"metadata":{"name":"old"},"spec":{"awsElasticBlockStore":{"volumeID":"v"}}}"#,
-        )
-        .with(
-            WatchedResource::CsiDrivers,
-            r#"{"metadata":{"name":"driver"},"spec":{"tokenRequests":[{"audience":"csi"}]}}"#,
-        )
-        .with(
-            WatchedResource::CsiDrivers,
-            r#"{"metadata":{"name":"ebs.csi.aws.com"},"spec":{"tokenRequests":[{"audience":"aws"}]}}"#,
-        );
+        .with(Pods, &pod(json!({}), &json!({"nodeName": "n1", "volumes": volumes})))
+        .with(PersistentVolumeClaims, &object("claim", json!({"volumeName": "volume"})))
+        .with(PersistentVolumeClaims, &object("p-e", json!({"volumeName": "old"})))
+        .with(PersistentVolumes, &object("volume", json!({"csi": {"driver": "driver"}})))
+        .with(PersistentVolumes, &object("old", json!({"awsElasticBlockStore": {"volumeID": "v"}})))
+        .with(CsiDrivers, &object("driver", json!({"tokenRequests": [{"audience": "csi"}]})))
+        .with(CsiDrivers, &object("ebs.csi.aws.com", json!({"tokenRequests": [{"audience": "aws"}]})));
 
-    let document = format!(r#"{{"spec":{{"audiences":[{audiences}],"boundObjectRef":{{{binding}}}}}}}"#);
+    let document = json!({"spec": {"audiences": audiences, "boundObjectRef": binding}});
     let account = TestRequest::create("v1/ServiceAccount", r#"{"metadata":{"name":"sa"}}"#);
     admit(account.post("token", "sa", "authentication.k8s.io/v1/TokenRequest", &document), &lister)
 }
@@ -374,34 +340,27 @@ fn request_token(binding: &str, audiences: &str, volumes: &str, allowed: &str) -
 #[test]
 fn kubelets_get_tokens_only_for_pods_of_their_node() {
     let rejected = |why: &str| forbidden("serviceaccounts \"sa\"", why);
-    let bound = r#""apiVersion":"v1","kind":"Pod","name":"p""#;
-    let token = r#"{"name":"t","projected":{"sources":[{"serviceAccountToken":{"path":"t"}}]}}"#;
+    let bound = |kind, name, uid| json!({"apiVersion": "v1", "kind": kind, "name": name, "uid": uid});
+    let token = [json!({"name": "t", "projected": {"sources": [{"serviceAccountToken": {"path": "t"}}]}})];
+    let recreated = "the UID in the bound object reference (old) does not match the UID in record. \
+                     The object might have been deleted and then recreated";
 
     for (binding, outcome) in [
-        (format!(r#"{bound},"uid":"pod-uid""#), Ok(())),
-        (String::new(), rejected("node requested token not bound to a pod")),
-        (
-            r#""apiVersion":"v1","kind":"Secret","name":"p","uid":"pod-uid""#.to_owned(),
-            rejected("node requested token not bound to a pod"),
-        ),
-        (bound.to_owned(), rejected("node requested token with a pod binding without a uid")),
-        (bound.replace("\"p\"", "\"q\"") + r#","uid":"pod-uid""#, Err("pod \"q\" not found".to_owned())),
-        (
-            format!(r#"{bound},"uid":"old""#),
-            rejected(
-                "the UID in the bound object reference (old) does not match the UID in record. The object might have been \
-                 deleted and then recreated",
-            ),
-        ),
+        (bound("Pod", "p", "pod-uid"), Ok(())),
+        (json!({}), rejected("node requested token not bound to a pod")),
+        (bound("Secret", "p", "pod-uid"), rejected("node requested token not bound to a pod")),
+        (bound("Pod", "p", ""), rejected("node requested token with a pod binding without a uid")),
+        (bound("Pod", "q", "pod-uid"), Err("pod \"q\" not found".to_owned())),
+        (bound("Pod", "p", "old"), rejected(recreated)),
     ] {
-        assert_eq!(request_token(&binding, "", token, ""), outcome, "{binding}");
+        assert_eq!(request_token(&binding, &[], &token, ""), outcome, "{binding}");
     }
 }
 
 #[test]
 fn kubelets_get_tokens_only_for_audiences_of_the_pod() {
     let rejected = |why: &str| forbidden("serviceaccounts \"sa\"", why);
-    let bound = r#""apiVersion":"v1","kind":"Pod","name":"p","uid":"pod-uid""#;
+    let bound = json!({"apiVersion": "v1", "kind": "Pod", "name": "p", "uid": "pod-uid"});
     let not_found = |audience: &str| {
         rejected(&format!(
             "audience \"{audience}\" not found in pod spec volume, system:node:n1 is not authorized to request tokens for \
@@ -409,42 +368,32 @@ fn kubelets_get_tokens_only_for_audiences_of_the_pod() {
         ))
     };
 
-    for (audiences, volume, allowed, outcome) in [
-        (
-            r#""a""#,
-            r#"{"name":"v","projected":{"sources":[{"serviceAccountToken":{"path":"t","audience":"a"}}]}}"#,
-            "",
-            Ok(()),
-        ),
-        (r#""csi""#, r#"{"name":"v","csi":{"driver":"driver"}}"#, "", Ok(())),
-        (r#""csi""#, r#"{"name":"v","persistentVolumeClaim":{"claimName":"claim"}}"#, "", Ok(())),
-        (r#""aws""#, r#"{"name":"e","ephemeral":{"volumeClaimTemplate":{"spec":{}}}}"#, "", Ok(())),
-        (r#""aws""#, r#"{"name":"v","awsElasticBlockStore":{"volumeID":"v"}}"#, "", Ok(())),
-        (r#""a""#, r#"{"name":"v","csi":{"driver":"driver"}}"#, "", not_found("a")),
-        ("", r#"{"name":"v","emptyDir":{}}"#, "", not_found("")),
-        (r#""a""#, r#"{"name":"v","emptyDir":{}}"#, "request-serviceaccounts-token-audience a sa", Ok(())),
-        (
-            r#""a","b""#,
-            r#"{"name":"v","emptyDir":{}}"#,
-            "",
-            rejected("node may only request 0 or 1 audiences"),
-        ),
-        (
-            r#""a""#,
-            r#"{"name":"v","persistentVolumeClaim":{"claimName":"x"}}"#,
-            "request-serviceaccounts-token-audience a sa",
-            rejected("error validating audience \"a\": persistentvolumeclaim \"x\" not found"),
-        ),
-        (
-            r#""a""#,
-            r#"{"name":"v","csi":{"driver":"x"}},{"name":"w","persistentVolumeClaim":{"claimName":"x"}}"#,
-            "",
-            rejected(
-                "error validating audience \"a\": [csidriver.storage.k8s.io \"x\" not found, persistentvolumeclaim \"x\" not \
-                 found]",
-            ),
-        ),
+    let token = json!({"serviceAccountToken": {"path": "t", "audience": "a"}});
+    for (audience, volume, outcome) in [
+        ("a", json!({"name": "v", "projected": {"sources": [token]}}), Ok(())),
+        ("csi", json!({"name": "v", "csi": {"driver": "driver"}}), Ok(())),
+        ("csi", json!({"name": "v", "persistentVolumeClaim": {"claimName": "claim"}}), Ok(())),
+        ("aws", json!({"name": "e", "ephemeral": {"volumeClaimTemplate": {"spec": {}}}}), Ok(())),
+        ("aws", json!({"name": "v", "awsElasticBlockStore": {"volumeID": "v"}}), Ok(())),
+        ("a", json!({"name": "v", "csi": {"driver": "driver"}}), not_found("a")),
     ] {
-        assert_eq!(request_token(bound, audiences, volume, allowed), outcome, "{audiences} {volume}");
+        let volumes = [volume];
+        assert_eq!(request_token(&bound, &[audience], &volumes, ""), outcome, "{audience} {volumes:?}");
     }
+
+    let allowed = "request-serviceaccounts-token-audience a sa";
+    let empty_dir = [json!({"name": "v", "emptyDir": {}})];
+    assert_eq!(request_token(&bound, &[], &empty_dir, ""), not_found(""));
+    assert_eq!(request_token(&bound, &["a"], &empty_dir, allowed), Ok(()));
+    let too_many = rejected("node may only request 0 or 1 audiences");
+    assert_eq!(request_token(&bound, &["a", "b"], &empty_dir, ""), too_many);
+
+    let claim = |name: &str| json!({"name": name, "persistentVolumeClaim": {"claimName": "x"}});
+    let why = "error validating audience \"a\": persistentvolumeclaim \"x\" not found";
+    assert_eq!(request_token(&bound, &["a"], &[claim("v")], allowed), rejected(why));
+
+    let volumes = [json!({"name": "v", "csi": {"driver": "x"}}), claim("w")];
+    let why = "error validating audience \"a\": \
+               [csidriver.storage.k8s.io \"x\" not found, persistentvolumeclaim \"x\" not found]";
+    assert_eq!(request_token(&bound, &["a"], &volumes, ""), rejected(why));
 }

@@ -74,27 +74,25 @@ fn needed_features(spec: &Value, old: &Value) -> Vec<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{FakeLister, TestRequest};
+    use crate::testing::{FakeLister, TestRequest, json, named};
 
     #[test]
     fn resize_of_the_whole_pod_needs_the_feature() {
         let pod = |cpu: u8| {
-            format!(
-                r#"{{"metadata":{{"name":"p","generation":{cpu}}},"spec":{{"nodeName":"n","resources":{{"limits":{{"cpu":"{cpu}"}}}}}}}}"#
-            )
+            let spec = json!({"nodeName": "n", "resources": {"limits": {"cpu": cpu.to_string()}}});
+            json!({"metadata": {"name": "p", "generation": cpu}, "spec": spec})
         };
-        let resize = |features: &str| {
-            let node =
-                format!(r#"{{"metadata":{{"name":"n"}},"status":{{"declaredFeatures":[{features}]}}}}"#);
+        let resize = |features: &[&str]| {
+            let node = named("n", json!({"status": {"declaredFeatures": features}}));
             let lister = FakeLister::default().with(WatchedResource::Nodes, &node);
             TestRequest::update("v1/Pod", &pod(1), &pod(2))
                 .through("resize")
                 .validated(&NodeDeclaredFeatureValidator, &lister)
         };
 
-        assert_eq!(resize(r#""InPlacePodLevelResourcesVerticalScaling""#), Ok(()));
+        assert_eq!(resize(&["InPlacePodLevelResourcesVerticalScaling"]), Ok(()));
         assert!(
-            resize("")
+            resize(&[])
                 .unwrap_err()
                 .ends_with(r#"InPlacePodLevelResourcesVerticalScaling which are not available on node "n""#)
         );

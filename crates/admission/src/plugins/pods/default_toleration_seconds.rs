@@ -69,24 +69,22 @@ fn covers(toleration: &Value, taint: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{FakeLister, TestRequest};
+    use crate::testing::{FakeLister, TestRequest, json};
 
     #[test]
     fn missing_tolerations_are_added_with_default_seconds() {
         let config = AdmissionConfig { not_ready_toleration_seconds: 5, ..AdmissionConfig::default() };
         let plugin = DefaultTolerationSeconds::new(&config);
 
+        let unreachable = "node.kubernetes.io/unreachable";
+        let short = json!({"key": unreachable, "operator": "Exists", "tolerationSeconds": 7});
         for (tolerations, wanted) in [
-            ("", "not-ready:5 unreachable:300"),
-            (r#"{"operator":"Exists"}"#, ":0"),
-            (r#"{"operator":"Exists","effect":"NoSchedule"}"#, ":0 not-ready:5 unreachable:300"),
-            (
-                r#"{"key":"node.kubernetes.io/unreachable","operator":"Exists","tolerationSeconds":7}"#,
-                "unreachable:7 not-ready:5",
-            ),
+            (json!([]), "not-ready:5 unreachable:300"),
+            (json!([{"operator": "Exists"}]), ":0"),
+            (json!([{"operator": "Exists", "effect": "NoSchedule"}]), ":0 not-ready:5 unreachable:300"),
+            (json!([short]), "unreachable:7 not-ready:5"),
         ] {
-            let request =
-                TestRequest::create("v1/Pod", &format!(r#"{{"spec":{{"tolerations":[{tolerations}]}}}}"#));
+            let request = TestRequest::pod(&json!({"tolerations": tolerations}));
             let pod = request.mutated(&plugin, &FakeLister::default()).unwrap();
 
             let text = |toleration: &Value| {

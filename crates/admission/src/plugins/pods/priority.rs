@@ -177,7 +177,7 @@ impl Validates for Priority {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{FakeLister, TestRequest};
+    use crate::testing::{FakeLister, Json, TestRequest, json};
 
     fn classes() -> FakeLister {
         FakeLister::default()
@@ -191,10 +191,8 @@ mod tests {
             )
     }
 
-    fn resolved(lister: &FakeLister, spec: &str) -> Result<(String, i64, String), String> {
-        let pod =
-            TestRequest::create("v1/Pod", &format!(r#"{{"metadata":{{"name":"p"}},"spec":{{{spec}}}}}"#));
-        let pod = pod.mutated(&Priority, lister)?;
+    fn resolved(lister: &FakeLister, spec: &Json) -> Result<(String, i64, String), String> {
+        let pod = TestRequest::pod(spec).mutated(&Priority, lister)?;
         let text = |path: &[&str]| pod.text_at(path).to_owned();
         Ok((text(&CLASS), pod.at(&PRIORITY).and_then(Value::as_int).unwrap(), text(&PREEMPTION)))
     }
@@ -203,27 +201,27 @@ mod tests {
     fn create_sets_priority_and_policy_from_class() {
         let expected = |class: &str, value, policy: &str| Ok((class.to_owned(), value, policy.to_owned()));
 
-        assert_eq!(resolved(&FakeLister::default(), ""), expected("", 0, DEFAULT_PREEMPTION));
-        assert_eq!(resolved(&classes(), ""), expected("low", 3, DEFAULT_PREEMPTION));
+        assert_eq!(resolved(&FakeLister::default(), &json!({})), expected("", 0, DEFAULT_PREEMPTION));
+        assert_eq!(resolved(&classes(), &json!({})), expected("low", 3, DEFAULT_PREEMPTION));
         assert_eq!(
-            resolved(&classes(), r#""priorityClassName":"high","priority":9"#),
+            resolved(&classes(), &json!({"priorityClassName": "high", "priority": 9})),
             expected("high", 9, "Never")
         );
 
         for (spec, why) in [
-            (r#""priorityClassName":"x""#, "no PriorityClass with name x was found"),
+            (json!({"priorityClassName": "x"}), "no PriorityClass with name x was found"),
             (
-                r#""priority":1"#,
+                json!({"priority": 1}),
                 "the integer value of priority (1) must not be provided in pod spec; priority admission controller \
                  computed 3 from the given PriorityClass name",
             ),
             (
-                r#""preemptionPolicy":"Never""#,
+                json!({"preemptionPolicy": "Never"}),
                 "the string value of PreemptionPolicy (Never) must not be provided in pod spec; priority admission \
                  controller computed PreemptLowerPriority from the given PriorityClass name",
             ),
         ] {
-            assert_eq!(resolved(&classes(), spec), Err(format!("pods \"p\" is forbidden: {why}")));
+            assert_eq!(resolved(&classes(), &spec), Err(format!("pods \"p\" is forbidden: {why}")));
         }
     }
 
@@ -241,7 +239,7 @@ mod tests {
     #[test]
     fn second_default_class_is_rejected() {
         const KIND: &str = "scheduling.k8s.io/v1/PriorityClass";
-        let class = |name: &str| format!(r#"{{"metadata":{{"name":"{name}"}},"globalDefault":true}}"#);
+        let class = |name: &str| json!({"metadata": {"name": name}, "globalDefault": true});
         let message = |name: &str| {
             format!(
                 "priorityclasses.scheduling.k8s.io \"{name}\" is forbidden: PriorityClass low is already marked as \

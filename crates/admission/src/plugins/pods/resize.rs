@@ -88,7 +88,7 @@ fn with_cause(mut rejection: Rejection, reason: &str) -> Rejection {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{FakeLister, TestRequest};
+    use crate::testing::{FakeLister, Json, TestRequest, json};
 
     #[test]
     fn resize_beyond_allocatable_is_rejected() {
@@ -101,16 +101,16 @@ mod tests {
                 WatchedResource::Nodes,
                 r#"{"metadata":{"name":"w","labels":{"kubernetes.io/os":"windows"}}}"#,
             );
-        let pod = |generation: i64, node: &str, requests: &str| {
-            format!(
-                r#"{{"metadata":{{"name":"p","generation":{generation}}},"spec":{{"nodeName":"{node}","overhead":{{"cpu":"500m"}},
-                    "containers":[{{"name":"c","resources":{{"requests":{{{requests}}}}}}}]}}}}"#
-            )
+        let pod = |generation: i64, node: &str, requests: &Json| {
+            let container = json!({"name": "c", "resources": {"requests": requests}});
+            let spec = json!({"nodeName": node, "overhead": {"cpu": "500m"}, "containers": [container]});
+            json!({"metadata": {"name": "p", "generation": generation}, "spec": spec})
         };
-        let large = r#""cpu":"1600m","memory":"2Ki""#;
+        let large = &json!({"cpu": "1600m", "memory": "2Ki"});
+        let none = &json!({});
 
         for (generation, node, requests, wanted) in [
-            (2, "n", r#""cpu":"1500m","memory":"1Ki""#, None),
+            (2, "n", &json!({"cpu": "1500m", "memory": "1Ki"}), None),
             (1, "n", large, None),
             (2, "", large, None),
             (
@@ -122,10 +122,11 @@ mod tests {
                      requested: 2048, allocatable: 1024",
                 ),
             ),
-            (2, "w", "", Some("pod resize is only supported on linux nodes, node \"w\" is \"windows\"")),
-            (2, "x", "", Some("node \"x\" not found")),
+            (2, "w", none, Some("pod resize is only supported on linux nodes, node \"w\" is \"windows\"")),
+            (2, "x", none, Some("node \"x\" not found")),
         ] {
-            let request = TestRequest::update("v1/Pod", &pod(1, node, ""), &pod(generation, node, requests));
+            let request =
+                TestRequest::update("v1/Pod", &pod(1, node, none), &pod(generation, node, requests));
             let rejected = request.through("resize").validated(&PodResizeValidator, &lister);
             let wanted = wanted.map_or(Ok(()), |why| Err(format!("pods \"p\" is forbidden: {why}")));
             assert_eq!(rejected, wanted, "{generation} {node}");

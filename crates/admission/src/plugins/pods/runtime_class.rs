@@ -139,7 +139,7 @@ fn text(value: &Value) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{FakeLister, TestRequest};
+    use crate::testing::{FakeLister, TestRequest, json};
 
     fn classes() -> FakeLister {
         FakeLister::default()
@@ -151,14 +151,13 @@ mod tests {
             .with(WatchedResource::RuntimeClasses, r#"{"metadata":{"name":"plain"}}"#)
     }
 
-    fn request(spec: &str) -> TestRequest {
-        TestRequest::create("v1/Pod", &format!(r#"{{"metadata":{{"name":"p"}},"spec":{{{spec}}}}}"#))
-    }
-
     #[test]
     fn create_merges_overhead_and_scheduling_of_class() {
-        let own = r#""runtimeClassName":"r","overhead":{"cpu":"0.1"},"nodeSelector":{"c":"2"},"tolerations":[{"key":"k"}]"#;
-        let pod = request(own).mutated(&RuntimeClass, &classes()).unwrap();
+        let own = json!({
+            "runtimeClassName": "r", "overhead": {"cpu": "0.1"}, "nodeSelector": {"c": "2"},
+            "tolerations": [{"key": "k"}],
+        });
+        let pod = TestRequest::pod(&own).mutated(&RuntimeClass, &classes()).unwrap();
 
         let wanted = r#"{"overhead":{"cpu":"100m"},"nodeSelector":{"b":"1","c":"2"},"tolerations":[{"key":"k","operator":"Exists"}]}"#;
         let wanted = pintle_meta::value::parse(wanted.as_bytes()).unwrap();
@@ -174,24 +173,24 @@ mod tests {
         let forbidden = |why: &str| Err(format!("pods \"p\" is forbidden: {why}"));
 
         for (spec, why) in [
-            (r#""runtimeClassName":"r","overhead":{"cpu":"1"}"#, unequal),
-            (r#""runtimeClassName":"x""#, "pod rejected: RuntimeClass \"x\" not found"),
+            (json!({"runtimeClassName": "r", "overhead": {"cpu": "1"}}), unequal),
+            (json!({"runtimeClassName": "x"}), "pod rejected: RuntimeClass \"x\" not found"),
             (
-                r#""runtimeClassName":"r","nodeSelector":{"b":"2"}"#,
+                json!({"runtimeClassName": "r", "nodeSelector": {"b": "2"}}),
                 "conflict: runtimeClass.scheduling.nodeSelector[b] = 1; pod.spec.nodeSelector[b] = 2",
             ),
         ] {
-            assert_eq!(request(spec).mutated(&RuntimeClass, &classes()).map(drop), forbidden(why));
+            assert_eq!(TestRequest::pod(&spec).mutated(&RuntimeClass, &classes()).map(drop), forbidden(why));
         }
 
         for (spec, wanted) in [
-            (r#""runtimeClassName":"r""#, forbidden(unequal)),
-            (r#""runtimeClassName":"plain","overhead":{"cpu":"1"}"#, forbidden(unfounded)),
-            (r#""overhead":{"cpu":"1"}"#, forbidden(unfounded)),
-            (r#""runtimeClassName":"r","overhead":{"cpu":"100m"}"#, Ok(())),
-            (r#""runtimeClassName":"plain""#, Ok(())),
+            (json!({"runtimeClassName": "r"}), forbidden(unequal)),
+            (json!({"runtimeClassName": "plain", "overhead": {"cpu": "1"}}), forbidden(unfounded)),
+            (json!({"overhead": {"cpu": "1"}}), forbidden(unfounded)),
+            (json!({"runtimeClassName": "r", "overhead": {"cpu": "100m"}}), Ok(())),
+            (json!({"runtimeClassName": "plain"}), Ok(())),
         ] {
-            assert_eq!(request(spec).validated(&RuntimeClass, &classes()), wanted, "{spec}");
+            assert_eq!(TestRequest::pod(&spec).validated(&RuntimeClass, &classes()), wanted, "{spec}");
         }
     }
 }

@@ -163,19 +163,18 @@ fn decoded(list: &Value, ignore: impl Fn(&str)) -> Result<Vec<Value>, Toleration
 mod tests {
     use super::*;
     use crate::WatchedResource;
-    use crate::testing::{FakeLister, TestRequest};
+    use crate::testing::{FakeLister, TestRequest, json};
 
     #[test]
     fn fields_in_annotations_may_have_any_case() {
         let allowed = r#"[{"Key":"a","operator":"Exists"},{"KEY":"b","Operator":"Exists"}]"#;
-        let namespace =
-            format!(r#"{{"metadata":{{"name":"ns","annotations":{{"{ALLOWED}":{allowed:?}}}}}}}"#);
+        let namespace = json!({"metadata": {"name": "ns", "annotations": {ALLOWED: allowed}}});
         let lister = FakeLister::default().with(WatchedResource::Namespaces, &namespace);
         let plugin = PodTolerationRestriction { defaults: Vec::new(), allowed: Vec::new() };
 
         for (key, is_allowed) in [("a", true), ("b", true), ("c", false)] {
-            let pod = format!(r#"{{"spec":{{"tolerations":[{{"key":"{key}","operator":"Exists"}}]}}}}"#);
-            let result = TestRequest::create("v1/Pod", &pod).validated(&plugin, &lister);
+            let request = TestRequest::pod(&json!({"tolerations": [{"key": key, "operator": "Exists"}]}));
+            let result = request.validated(&plugin, &lister);
             assert_eq!(result.is_ok(), is_allowed, "{key}: {result:?}");
         }
     }

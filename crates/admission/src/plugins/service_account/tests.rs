@@ -1,9 +1,7 @@
 //! Accounts, tokens and secrets of new pods.
 
 use super::*;
-use crate::testing::{FakeLister, TestRequest};
-
-const POD: &str = r#""containers":[{"name":"c"}]"#;
+use crate::testing::{FakeLister, Json, TestRequest, json};
 
 fn accounts() -> FakeLister {
     FakeLister::default()
@@ -22,12 +20,8 @@ fn accounts() -> FakeLister {
         )
 }
 
-fn request(spec: &str) -> TestRequest {
-    TestRequest::create("v1/Pod", &format!(r#"{{"metadata":{{"name":"p"}},"spec":{{{spec}}}}}"#))
-}
-
-fn mutated_pod(spec: &str) -> Result<Value, String> {
-    request(spec).mutated(&ServiceAccount::new(), &accounts())
+fn mutated_pod(spec: &Json) -> Result<Value, String> {
+    TestRequest::pod(spec).mutated(&ServiceAccount::new(), &accounts())
 }
 
 fn forbidden(why: &str) -> String {
@@ -36,25 +30,26 @@ fn forbidden(why: &str) -> String {
 
 #[test]
 fn create_sets_account_and_its_pull_secrets() {
-    let pod = mutated_pod(POD).unwrap();
+    let pod = mutated_pod(&json!({"containers": [{"name": "c"}]})).unwrap();
     assert_eq!((pod.text_at(&NAME), pod.text_at(&["spec", "serviceAccount"])), (DEFAULT, DEFAULT));
     assert_eq!(pod.items_at(&["spec", PULL_SECRETS])[0].text_at(&["name"]), "pull");
 
-    let own = mutated_pod(r#""serviceAccountName":"default","imagePullSecrets":[{"name":"own"}]"#).unwrap();
+    let own = mutated_pod(&json!({"serviceAccountName": "default", "imagePullSecrets": [{"name": "own"}]}))
+        .unwrap();
     assert_eq!(own.items_at(&["spec", PULL_SECRETS])[0].text_at(&["name"]), "own");
 
     let message = "error looking up service account ns/ghost: serviceaccount \"ghost\" not found";
-    assert_eq!(mutated_pod(r#""serviceAccountName":"ghost""#), Err(forbidden(message)));
+    assert_eq!(mutated_pod(&json!({"serviceAccountName": "ghost"})), Err(forbidden(message)));
 }
 
 #[test]
 fn token_is_mounted_unless_path_is_in_use() {
     const PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
-    let pod = mutated_pod(&format!(
-        r#""initContainers":[{{"name":"i","volumeMounts":[{{"name":"x","mountPath":"/x"}}]}}],
-           "containers":[{{"name":"c"}},{{"name":"d","volumeMounts":[{{"name":"own","mountPath":"{PATH}"}}]}}]"#
-    ))
-    .unwrap();
+    let mounting =
+        |name, volume, path| json!({"name": name, "volumeMounts": [{"name": volume, "mountPath": path}]});
+    let containers = [json!({"name": "c"}), mounting("d", "own", PATH)];
+    let spec = json!({"initContainers": [mounting("i", "x", "/x")], "containers": containers});
+    let pod = mutated_pod(&spec).unwrap();
 
     let volume = &pod.items_at(&["spec", "volumes"])[0];
     let name = volume.text_at(&["name"]);
@@ -69,38 +64,42 @@ fn token_is_mounted_unless_path_is_in_use() {
     assert_eq!(mounts("containers", 1), ["own"]);
 
     let again =
-        mutated_pod(&format!(r#""volumes":[{{"name":"kube-api-access-x","emptyDir":{{}}}}],{POD}"#)).unwrap();
-    assert_eq!(again.items_at(&["spec", "volumes"]).len(), 1);
+        json!({"volumes": [{"name": "kube-api-access-x", "emptyDir": {}}], "containers": [{"name": "c"}]});
+    assert_eq!(mutated_pod(&again).unwrap().items_at(&["spec", "volumes"]).len(), 1);
 }
 
 #[test]
 fn automount_setting_of_pod_overrides_account() {
-    let volumes = |spec: &str| mutated_pod(spec).unwrap().items_at(&["spec", "volumes"]).len();
-    assert_eq!(volumes(&format!(r#""automountServiceAccountToken":false,{POD}"#)), 0);
-    assert_eq!(volumes(&format!(r#""serviceAccountName":"still",{POD}"#)), 0);
-    let own = format!(r#""automountServiceAccountToken":true,"serviceAccountName":"still",{POD}"#);
-    assert_eq!(volumes(&own), 1);
+    for (mut spec, volumes) in [
+        (json!({"automountServiceAccountToken": false}), 0),
+        (json!({"serviceAccountName": "still"}), 0),
+        (json!({"automountServiceAccountToken": true, "serviceAccountName": "still"}), 1),
+    ] {
+        spec["containers"] = json!([{"name": "c"}]);
+        assert_eq!(mutated_pod(&spec).unwrap().items_at(&["spec", "volumes"]).len(), volumes, "{spec}");
+    }
 }
 
 #[test]
 fn enforced_account_rejects_unlisted_secrets() {
     let tail = "is not allowed because service account strict does not reference that secret";
-    for (spec, why) in [
-        (r#""volumes":[{"name":"v","secret":{"secretName":"mine"}}]"#, None),
+    let variable = json!({"name": "E", "valueFrom": {"secretKeyRef": {"name": "other", "key": "k"}}});
+    for (mut spec, why) in [
+        (json!({"volumes": [{"name": "v", "secret": {"secretName": "mine"}}]}), None),
         (
-            r#""volumes":[{"name":"v","secret":{"secretName":"other"}}]"#,
+            json!({"volumes": [{"name": "v", "secret": {"secretName": "other"}}]}),
             Some(format!("volume with secret.secretName=\"other\" {tail}")),
         ),
         (
-            r#""containers":[{"name":"c","env":[{"name":"E","valueFrom":{"secretKeyRef":{"name":"other","key":"k"}}}]}]"#,
+            json!({"containers": [{"name": "c", "env": [variable]}]}),
             Some(format!("container c with envVar E referencing secret.secretName=\"other\" {tail}")),
         ),
         (
-            r#""initContainers":[{"name":"i","envFrom":[{"secretRef":{"name":"other"}}]}]"#,
+            json!({"initContainers": [{"name": "i", "envFrom": [{"secretRef": {"name": "other"}}]}]}),
             Some(format!("init container i with envFrom referencing secret.secretName=\"other\" {tail}")),
         ),
         (
-            r#""imagePullSecrets":[{"name":"other"}]"#,
+            json!({"imagePullSecrets": [{"name": "other"}]}),
             Some(
                 "imagePullSecrets[0].name=\"other\" is not allowed because service account strict does not reference \
                  that imagePullSecret"
@@ -108,7 +107,8 @@ fn enforced_account_rejects_unlisted_secrets() {
             ),
         ),
     ] {
-        let outcome = mutated_pod(&format!(r#""serviceAccountName":"strict",{spec}"#)).map(drop);
+        spec["serviceAccountName"] = json!("strict");
+        let outcome = mutated_pod(&spec).map(drop);
         assert_eq!(outcome, why.map_or(Ok(()), |why| Err(forbidden(&why))), "{spec}");
     }
 
@@ -121,20 +121,22 @@ fn enforced_account_rejects_unlisted_secrets() {
 
 #[test]
 fn mirror_pods_are_not_changed() {
+    let metadata = json!({"name": "p", "annotations": {"kubernetes.io/config.mirror": "x"}});
+    let token = json!({"serviceAccountToken": {"path": "t"}});
+
     for (spec, why) in [
-        (POD, None),
-        (r#""serviceAccountName":"default""#, Some("a mirror pod may not reference service accounts")),
+        (json!({"containers": [{"name": "c"}]}), None),
+        (json!({"serviceAccountName": "default"}), Some("a mirror pod may not reference service accounts")),
         (
-            r#""volumes":[{"name":"v","azureFile":{"secretName":"s","shareName":"x"}}]"#,
+            json!({"volumes": [{"name": "v", "azureFile": {"secretName": "s", "shareName": "x"}}]}),
             Some("a mirror pod may not reference secrets"),
         ),
         (
-            r#""volumes":[{"name":"v","projected":{"sources":[{"serviceAccountToken":{"path":"t"}}]}}]"#,
+            json!({"volumes": [{"name": "v", "projected": {"sources": [token]}}]}),
             Some("a mirror pod may not use ServiceAccountToken volume projections"),
         ),
     ] {
-        let metadata = r#"{"name":"p","annotations":{"kubernetes.io/config.mirror":"x"}}"#;
-        let pod = TestRequest::create("v1/Pod", &format!(r#"{{"metadata":{metadata},"spec":{{{spec}}}}}"#));
+        let pod = TestRequest::create("v1/Pod", &json!({"metadata": metadata, "spec": spec}));
         let outcome = pod.mutated(&ServiceAccount::new(), &accounts());
         match why {
             None => assert!(outcome.unwrap().text_at(&NAME).is_empty()),

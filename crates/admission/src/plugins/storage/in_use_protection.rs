@@ -38,17 +38,21 @@ impl Mutates for StorageObjectInUseProtection {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{FakeLister, TestRequest};
+    use crate::testing::{FakeLister, TestRequest, json};
 
     #[test]
     fn create_adds_finalizer_once() {
         for (kind, had, wanted) in [
-            ("v1/PersistentVolume", "", "kubernetes.io/pv-protection"),
-            ("v1/PersistentVolumeClaim", r#""a/b""#, "a/b kubernetes.io/pvc-protection"),
-            ("v1/PersistentVolumeClaim", r#""kubernetes.io/pvc-protection""#, "kubernetes.io/pvc-protection"),
-            ("storage.k8s.io/v1/VolumeAttributesClass", "", "kubernetes.io/vac-protection"),
+            ("v1/PersistentVolume", json!([]), "kubernetes.io/pv-protection"),
+            ("v1/PersistentVolumeClaim", json!(["a/b"]), "a/b kubernetes.io/pvc-protection"),
+            (
+                "v1/PersistentVolumeClaim",
+                json!(["kubernetes.io/pvc-protection"]),
+                "kubernetes.io/pvc-protection",
+            ),
+            ("storage.k8s.io/v1/VolumeAttributesClass", json!([]), "kubernetes.io/vac-protection"),
         ] {
-            let request = TestRequest::create(kind, &format!(r#"{{"metadata":{{"finalizers":[{had}]}}}}"#));
+            let request = TestRequest::create(kind, &json!({"metadata": {"finalizers": had}}));
             let mutated = request.mutated(&StorageObjectInUseProtection, &FakeLister::default()).unwrap();
             assert_eq!(mutated.finalizers().collect::<Vec<_>>().join(" "), wanted);
         }

@@ -58,7 +58,7 @@ fn class(claim: &Value) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{FakeLister, TestRequest};
+    use crate::testing::{FakeLister, TestRequest, json, named};
 
     #[test]
     fn expansion_requires_bound_claim_and_class_that_allows_it() {
@@ -69,10 +69,8 @@ mod tests {
             )
             .with(WatchedResource::StorageClasses, r#"{"metadata":{"name":"stays"}}"#);
         let claim = |size: &str, class: &str, phase: &str| {
-            format!(
-                r#"{{"metadata":{{"name":"c"}},"status":{{"phase":"{phase}"}},
-                    "spec":{{"storageClassName":"{class}","resources":{{"requests":{{"storage":"{size}"}}}}}}}}"#
-            )
+            let spec = json!({"storageClassName": class, "resources": {"requests": {"storage": size}}});
+            named("c", json!({"spec": spec, "status": {"phase": phase}}))
         };
         let prefix = "persistentvolumeclaims \"c\" is forbidden: ";
         let unbound = "Only bound persistent volume claims can be expanded";

@@ -166,6 +166,7 @@ mod tests {
     use pintle_meta::value::parse;
     use pintle_storage::memory::Memory;
     use pintle_storage::{KeyRange, Op, RangeRequest, Storage, Txn};
+    use serde_json::json;
     use std::collections::BTreeSet;
 
     const PREFIX: &str = "/registry/apiregistration.k8s.io/apiservices/";
@@ -202,12 +203,13 @@ mod tests {
 
     /// Stores an APIService with the priority 1, and with this value of the label [`MANAGED`].
     async fn store(memory: &Memory, version: &str, group: &str, label: &str) {
-        let object = format!(
-            r#"{{"kind":"APIService","apiVersion":"apiregistration.k8s.io/v1",
-                "metadata":{{"name":"{version}.{group}","uid":"{group}","labels":{{"{MANAGED}":"{label}"}}}},
-                "spec":{{"group":"{group}","version":"{version}","groupPriorityMinimum":1,"versionPriority":1}}}}"#
-        );
-        let put = Op::put(format!("{PREFIX}{version}.{group}"), object);
+        let name = format!("{version}.{group}");
+        let object = json!({
+            "kind": "APIService", "apiVersion": "apiregistration.k8s.io/v1",
+            "metadata": {"name": name, "uid": group, "labels": {MANAGED: label}},
+            "spec": {"group": group, "version": version, "groupPriorityMinimum": 1, "versionPriority": 1},
+        });
+        let put = Op::put(format!("{PREFIX}{name}"), object.to_string());
         memory.txn(Txn { success: vec![put], ..Txn::default() }).await.unwrap();
     }
 

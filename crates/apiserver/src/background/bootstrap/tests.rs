@@ -5,6 +5,7 @@ use pintle_handlers::test_server;
 use pintle_meta::value::{parse, to_json};
 use pintle_storage::memory::{Memory, TxnHook};
 use pintle_storage::{KeyRange, Op, RangeRequest, Storage, Txn, TxnResponse};
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::Notify;
@@ -74,14 +75,15 @@ async fn concurrent_bootstraps_both_finish() {
 
 #[tokio::test]
 async fn restart_keeps_hardened_roles_and_bindings_closed() {
-    const PROTECTED: &str = r#""annotations":{"rbac.authorization.kubernetes.io/autoupdate":"false"}"#;
-    const SUBJECTS: &str = r#"[{"kind":"Group","apiGroup":"rbac.authorization.k8s.io","name":"staff"}]"#;
-    const RULES: &str = r#"[{"verbs":["get"],"apiGroups":[""],"resources":["pods"]}]"#;
-    let binding = format!(
-        r#"{{"metadata":{{"name":"system:discovery",{PROTECTED}}},"subjects":{SUBJECTS},
-            "roleRef":{{"apiGroup":"rbac.authorization.k8s.io","kind":"ClusterRole","name":"system:discovery"}}}}"#
-    );
-    let role = format!(r#"{{"metadata":{{"name":"edit",{PROTECTED}}},"rules":{RULES}}}"#);
+    let annotations = json!({"rbac.authorization.kubernetes.io/autoupdate": "false"});
+    let protected = |name: &str| json!({"name": name, "annotations": annotations});
+    let subjects = json!([{"kind": "Group", "apiGroup": RBAC, "name": "staff"}]);
+    let role_ref = json!({"apiGroup": RBAC, "kind": "ClusterRole", "name": "system:discovery"});
+    let binding =
+        json!({"metadata": protected("system:discovery"), "subjects": subjects, "roleRef": role_ref});
+    let rules = json!([{"verbs": ["get"], "apiGroups": [""], "resources": ["pods"]}]);
+    let role = json!({"metadata": protected("edit"), "rules": rules});
+    let value = |json: serde_json::Value| parse(json.to_string().as_bytes()).unwrap();
 
     let memory = Arc::new(Memory::new());
     let tasks = TaskTracker::new();
@@ -90,7 +92,7 @@ async fn restart_keeps_hardened_roles_and_bindings_closed() {
     earlier.storage.cache.wait_ready().await;
     for (resource, object) in [("clusterrolebindings", binding), ("clusterroles", role)] {
         let endpoint = earlier.served().preferred(RBAC, resource).unwrap();
-        let creation = loopback::create(&earlier, &endpoint, parse(object.as_bytes()).unwrap());
+        let creation = loopback::create(&earlier, &endpoint, value(object));
         loopback::without_webhooks(creation).await.unwrap();
     }
     halt.cancel();
@@ -100,9 +102,9 @@ async fn restart_keeps_hardened_roles_and_bindings_closed() {
     let all = stored_objects(&memory).await;
     let stored = |key: &str| parse(all[&format!("/registry/{key}")].as_bytes()).unwrap();
     let binding = stored("clusterrolebindings/system:public-info-viewer");
-    assert_eq!(binding["subjects"], parse(SUBJECTS.as_bytes()).unwrap());
+    assert_eq!(binding["subjects"], value(subjects));
     assert_eq!(binding.text_at(&["roleRef", "name"]), "system:public-info-viewer");
-    assert_eq!(stored("clusterroles/system:aggregate-to-edit")["rules"], parse(RULES.as_bytes()).unwrap());
+    assert_eq!(stored("clusterroles/system:aggregate-to-edit")["rules"], value(rules));
 }
 
 /// Runs a server until all bootstrap objects exist, or until its first write after `writes` others. Returns

@@ -8,6 +8,7 @@ use pintle_meta::{Object, Value};
 use pintle_resources::ResourceEndpoint;
 use pintle_storage::memory::Memory;
 use pintle_storage::{Op, Storage, StorageClusters, Txn};
+use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -24,11 +25,19 @@ const TABS: &str = r#"{"metadata":{"name":"tabs.example.com"},"spec":{"group":"e
 
 #[tokio::test(start_paused = true)]
 async fn orphaning_waits_for_a_storage_watch_that_is_behind() {
-    let cluster = Cluster::start().await;
+    orphan_while_a_watch_is_paused(Cluster::start().await).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn orphaning_waits_for_another_storage_cluster_that_is_behind() {
+    orphan_while_a_watch_is_paused(Cluster::start_with_override("podtemplates").await).await;
+}
+
+async fn orphan_while_a_watch_is_paused(cluster: Cluster) {
     let owner = cluster.create("configmaps", OBJECT).await;
 
     cluster.storage.pause_watches("/registry/podtemplates/n/a");
-    let template = r#""template":{"spec":{"containers":[{"name":"c","image":"i"}]}}"#;
+    let template = json!({"template": {"spec": {"containers": [{"name": "c", "image": "i"}]}}});
     let dependent = cluster.create("podtemplates", &dependent_of(&owner, template)).await;
     cluster.delete("configmaps", &owner, "Orphan").await;
     sleep(SETTLE).await;
@@ -41,11 +50,19 @@ async fn orphaning_waits_for_a_storage_watch_that_is_behind() {
 
 #[tokio::test(start_paused = true)]
 async fn orphaning_waits_for_a_crd_that_is_not_served_yet() {
-    let mut cluster = Cluster::start().await;
+    orphan_before_a_crd_is_served(Cluster::start().await).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn owner_in_another_storage_cluster_waits_for_a_crd_that_is_not_served_yet() {
+    orphan_before_a_crd_is_served(Cluster::start_with_override("configmaps").await).await;
+}
+
+async fn orphan_before_a_crd_is_served(mut cluster: Cluster) {
     let owner = cluster.create("configmaps", OBJECT).await;
 
     cluster.define_tabs_on_the_other_server().await;
-    let dependent = cluster.create("tabs", &dependent_of(&owner, r#""kind":"Tab""#)).await;
+    let dependent = cluster.create("tabs", &dependent_of(&owner, json!({"kind": "Tab"}))).await;
     cluster.delete("configmaps", &owner, "Orphan").await;
     cluster.resume_crds_later().await;
 
@@ -68,44 +85,14 @@ async fn namespace_waits_for_a_crd_that_is_not_served_yet() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn orphaning_waits_for_another_storage_cluster_that_is_behind() {
-    let cluster = Cluster::start_with_override("podtemplates").await;
-    let owner = cluster.create("configmaps", OBJECT).await;
-
-    cluster.storage.pause_watches("/registry/podtemplates/n/a");
-    let template = r#""template":{"spec":{"containers":[{"name":"c","image":"i"}]}}"#;
-    let dependent = cluster.create("podtemplates", &dependent_of(&owner, template)).await;
-    cluster.delete("configmaps", &owner, "Orphan").await;
-    sleep(SETTLE).await;
-    cluster.storage.resume_watches();
-    sleep(SETTLE).await;
-
-    assert_eq!(cluster.get("configmaps", &owner).await, None);
-    assert_eq!(cluster.get("podtemplates", &dependent).await.unwrap().owner_references(), []);
-}
-
-#[tokio::test(start_paused = true)]
-async fn owner_in_another_storage_cluster_waits_for_a_crd_that_is_not_served_yet() {
-    let mut cluster = Cluster::start_with_override("configmaps").await;
-    let owner = cluster.create("configmaps", OBJECT).await;
-
-    cluster.define_tabs_on_the_other_server().await;
-    let dependent = cluster.create("tabs", &dependent_of(&owner, r#""kind":"Tab""#)).await;
-    cluster.delete("configmaps", &owner, "Orphan").await;
-    cluster.resume_crds_later().await;
-
-    assert_eq!(cluster.get("configmaps", &owner).await, None);
-    assert_eq!(cluster.get("tabs", &dependent).await.unwrap().owner_references(), []);
-}
-
-#[tokio::test(start_paused = true)]
 async fn owner_waits_for_a_dependent_that_cannot_be_decoded() {
     const KEY: &str = "/registry/secrets/n/a";
 
     for propagation in ["Foreground", "Orphan"] {
         let cluster = Cluster::start().await;
         let owner = cluster.create("configmaps", OBJECT).await;
-        let truncated = dependent_of(&owner, r#""data":{"#);
+        let mut truncated = dependent_of(&owner, json!({"type": "Opaque"}));
+        truncated.pop();
         cluster.storage.txn(Txn::new().then(Op::put(KEY, truncated))).await.unwrap();
 
         cluster.delete("configmaps", &owner, propagation).await;
@@ -136,10 +123,10 @@ async fn content_of_a_namespace_stays_while_a_pod_cannot_be_read() {
     assert_eq!(cluster.get("namespaces", &namespace).await, None);
 }
 
-fn dependent_of(owner: &Value, fields: &str) -> String {
-    let reference = format!(r#"{{"apiVersion":"v1","kind":"ConfigMap","name":"a","uid":"{}"}}"#, owner.uid());
-
-    format!(r#"{{"metadata":{{"name":"a","namespace":"n","ownerReferences":[{reference}]}},{fields}}}"#)
+fn dependent_of(owner: &Value, mut object: serde_json::Value) -> String {
+    let reference = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "a", "uid": owner.uid()});
+    object["metadata"] = json!({"name": "a", "namespace": "n", "ownerReferences": [reference]});
+    object.to_string()
 }
 
 /// Two servers on one storage, and the namespace `n`. One runs the controllers, and the other gets all
@@ -156,13 +143,7 @@ struct Cluster {
 impl Cluster {
     async fn start() -> Cluster {
         let storage = Arc::new(Memory::new());
-        let halt = CancellationToken::new();
-        let leader = test_server(Arc::<Memory>::clone(&storage), &TaskTracker::new(), halt.clone());
-        let other = test_server(Arc::<Memory>::clone(&storage), &TaskTracker::new(), halt.clone());
-        leader.storage.cache.wait_ready().await;
-        other.storage.cache.wait_ready().await;
-
-        Cluster::run(storage, leader, other, halt).await
+        Cluster::run(Arc::clone(&storage), StorageClusters::from(storage)).await
     }
 
     /// Keeps one resource in a second cluster, whose revisions are higher. The field `storage` is that
@@ -174,22 +155,16 @@ impl Cluster {
         }
         let clusters =
             StorageClusters::from(Arc::new(Memory::new())).with_override(second.clone(), &[prefix]);
+        Cluster::run(second, clusters).await
+    }
 
+    async fn run(storage: Arc<Memory>, clusters: StorageClusters) -> Cluster {
         let halt = CancellationToken::new();
         let leader = test_server(clusters.clone(), &TaskTracker::new(), halt.clone());
         let other = test_server(clusters, &TaskTracker::new(), halt.clone());
         leader.storage.cache.wait_ready().await;
         other.storage.cache.wait_ready().await;
 
-        Cluster::run(second, leader, other, halt).await
-    }
-
-    async fn run(
-        storage: Arc<Memory>,
-        leader: Arc<Server>,
-        other: Arc<Server>,
-        halt: CancellationToken,
-    ) -> Cluster {
         let mut crds_of_leader = JoinSet::new();
         crds_of_leader.spawn(crds::run(Arc::clone(&leader)));
         let mut loops = JoinSet::new();

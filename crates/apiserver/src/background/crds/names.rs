@@ -131,7 +131,8 @@ mod tests {
     const NOW: &str = "2026-01-01T00:00:00Z";
 
     fn crd(names: &str, status: &str) -> Value {
-        parse(format!(r#"{{"spec":{{"names":{names}}},"status":{status}}}"#).as_bytes()).unwrap()
+        let spec = Value::from([("names", parse(names.as_bytes()).unwrap())]);
+        Value::from([("spec", spec), ("status", parse(status.as_bytes()).unwrap())])
     }
 
     fn conditions(crd: &Value) -> Vec<String> {

@@ -8,6 +8,7 @@ use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut};
 use pintle_storage::memory::Memory;
 use pintle_storage::{Op, Storage, Txn};
+use serde_json::json;
 use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
@@ -37,12 +38,14 @@ impl Cluster {
     }
 
     async fn define(&self, plural: &str, kind: &str) {
-        let text = format!(
-            r#"{{"metadata":{{"name":"{plural}.example.com"}},"spec":{{"group":"example.com","scope":"Cluster",
-            "names":{{"plural":"{plural}","kind":"{kind}"}},"versions":[{{"name":"v1","served":true,"storage":true,
-            "schema":{{"openAPIV3Schema":{{"type":"object","x-kubernetes-preserve-unknown-fields":true}}}}}}]}}}}"#
-        );
-        let crd = parse(text.as_bytes()).unwrap();
+        let schema = json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true});
+        let version =
+            json!({"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": schema}});
+        let names = json!({"plural": plural, "kind": kind});
+        let spec = json!({"group": "example.com", "scope": "Cluster", "names": names, "versions": [version]});
+        let crd = json!({"metadata": {"name": format!("{plural}.example.com")}, "spec": spec});
+
+        let crd = parse(crd.to_string().as_bytes()).unwrap();
         loopback::create(&self.server, &endpoint(&self.server).unwrap(), crd).await.unwrap();
     }
 

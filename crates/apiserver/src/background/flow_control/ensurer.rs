@@ -111,10 +111,11 @@ fn auto_update(object: &Value) -> Option<bool> {
 mod tests {
     use super::*;
     use pintle_meta::value::parse;
+    use serde_json::json;
 
     fn level(name: &str, annotation: &str, generation: i64, spec: &str) -> Value {
-        let text = format!(r#"{{"metadata":{{"name":"{name}","generation":{generation}}},"spec":{spec}}}"#);
-        let mut level = parse(text.as_bytes()).unwrap();
+        let metadata = Value::from([("name", name.into()), ("generation", generation.into())]);
+        let mut level = Value::from([("metadata", metadata), ("spec", parse(spec.as_bytes()).unwrap())]);
         if !annotation.is_empty() {
             *level.entry_at(&AUTO_UPDATE).unwrap() = annotation.into();
         }
@@ -143,8 +144,8 @@ mod tests {
 
     #[test]
     fn exempt_level_keeps_its_shares() {
-        let shares = |shares| {
-            level(EXEMPT, "true", 2, &format!(r#"{{"exempt":{{"nominalConcurrencyShares":{shares}}}}}"#))
+        let shares = |shares: i64| {
+            level(EXEMPT, "true", 2, &json!({"exempt": {"nominalConcurrencyShares": shares}}).to_string())
         };
         assert_eq!(revised(&shares(10), &shares(0)), None);
     }

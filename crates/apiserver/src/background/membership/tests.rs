@@ -10,6 +10,7 @@ use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Object, Value};
 use pintle_storage::memory::Memory;
 use pintle_storage::{KeyRange, KeyValue, Op, RangeRequest, Storage, Txn};
+use serde_json::json;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -99,10 +100,10 @@ impl TestServer {
 async fn storage() -> Arc<Memory> {
     let storage = Arc::new(Memory::new());
     for name in ["default", "kube-system"] {
-        let namespace = format!(
-            r#"{{"apiVersion":"v1","kind":"Namespace","metadata":{{"name":"{name}"}},"status":{{"phase":"Active"}}}}"#
-        );
-        put(&storage, &format!("/registry/namespaces/{name}"), &namespace).await;
+        let namespace = json!({
+            "apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}, "status": {"phase": "Active"},
+        });
+        put(&storage, &format!("/registry/namespaces/{name}"), &namespace.to_string()).await;
     }
     storage
 }
@@ -165,8 +166,9 @@ async fn keys_have_the_format_of_kube_apiserver() {
     let peer = json(&read(&storage, &format!("/registry/peerserverleases/{id}")).await.unwrap());
     assert_eq!(peer.labels().unwrap().get("apiserverIdentity").unwrap().as_str(), Some(id.as_str()));
     let subsets = String::from_utf8(to_json(&peer["subsets"])).unwrap();
-    let port = r#""ports":[{"name":"https","port":6443,"protocol":"TCP"}]"#;
-    assert_eq!(subsets, format!(r#"[{{"addresses":[{{"ip":"192.0.2.1"}}],{port}}}]"#));
+    let expected =
+        r#"[{"addresses":[{"ip":"192.0.2.1"}],"ports":[{"name":"https","port":6443,"protocol":"TCP"}]}]"#;
+    assert_eq!(subsets, expected);
 
     running.stop().await;
     assert_eq!(read(&storage, MASTER_KEY).await, None);
@@ -340,24 +342,21 @@ async fn identity_lease_is_renewed_and_deleted() {
 #[tokio::test]
 async fn expired_identity_leases_are_deleted() {
     let storage = storage().await;
-    let lease = |name: &str, labels: &str, spec: &str| {
-        let metadata =
-            format!(r#"{{"name":"{name}","namespace":"kube-system","uid":"{name}","labels":{{{labels}}}}}"#);
-        format!(
-            r#"{{"apiVersion":"coordination.k8s.io/v1","kind":"Lease","metadata":{metadata},"spec":{spec}}}"#
-        )
-    };
-    let identity = r#""apiserver.kubernetes.io/identity":"kube-apiserver""#;
-    let old = r#"{"leaseDurationSeconds":3600,"renewTime":"2020-01-01T00:00:00.000000Z"}"#;
-    let valid = r#"{"leaseDurationSeconds":3600,"renewTime":"2999-01-01T00:00:00.000000Z"}"#;
+    let identity = &json!({"apiserver.kubernetes.io/identity": "kube-apiserver"});
+    let old = &json!({"leaseDurationSeconds": 3600, "renewTime": "2020-01-01T00:00:00.000000Z"});
+    let valid = &json!({"leaseDurationSeconds": 3600, "renewTime": "2999-01-01T00:00:00.000000Z"});
 
     for (name, labels, spec) in [
         ("expired", identity, old),
-        ("without-time", identity, r#"{"leaseDurationSeconds":3600}"#),
+        ("without-time", identity, &json!({"leaseDurationSeconds": 3600})),
         ("valid", identity, valid),
-        ("other", "", old),
+        ("other", &json!({}), old),
     ] {
-        put(&storage, &format!("/registry/leases/kube-system/{name}"), &lease(name, labels, spec)).await;
+        let metadata = json!({"name": name, "namespace": "kube-system", "uid": name, "labels": labels});
+        let lease = json!({
+            "apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata, "spec": spec,
+        });
+        put(&storage, &format!("/registry/leases/kube-system/{name}"), &lease.to_string()).await;
     }
 
     let tasks = TaskTracker::new();

@@ -97,8 +97,9 @@ mod tests {
     #[test]
     fn unused_ports_are_released_after_grace_period() {
         let service = |ports: &str| {
-            let spec = format!(r#"{{"type":"NodePort","ports":{ports}}}"#);
-            Value::from([("spec", parse(spec.as_bytes()).unwrap())])
+            let spec =
+                Value::from([("type", "NodePort".into()), ("ports", parse(ports.as_bytes()).unwrap())]);
+            Value::from([("spec", spec)])
         };
         let services = [
             service(r#"[{"nodePort":30001,"protocol":"TCP"},{"nodePort":30001,"protocol":"UDP"}]"#),

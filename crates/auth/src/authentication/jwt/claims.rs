@@ -167,7 +167,7 @@ mod tests {
     #[test]
     fn expiry_that_overflows_in_go_has_passed() {
         for expiry in ["1e19", "9223372036854775807", "9223372036800000000"] {
-            let claims = read(&format!(r#"{{"exp":{expiry}}}"#)).unwrap();
+            let claims = read(&r#"{"exp":EXPIRY}"#.replace("EXPIRY", expiry)).unwrap();
             assert_eq!(
                 claims.check_times(Duration::ZERO, Duration::ZERO),
                 Err(TimeError::Expired),

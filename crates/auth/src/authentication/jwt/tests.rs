@@ -121,7 +121,7 @@ fn rsa_keys_verify_all_rsa_algorithms() {
 }
 
 fn unsigned(algorithm: &str) -> String {
-    let header = format!(r#"{{"alg":"{algorithm}"}}"#);
+    let header = serde_json::json!({"alg": algorithm}).to_string();
     format!("{}.{}", encode(header.as_bytes()), encode(br#"{"iss":"a"}"#))
 }
 

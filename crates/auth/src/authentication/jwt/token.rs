@@ -105,7 +105,8 @@ mod tests {
     #[test]
     fn headers_that_go_jose_rejects_are_rejected() {
         let token = |members: &str| {
-            format!("{}.{}.c2ln", encode(format!(r#"{{"alg":"ES256",{members}}}"#).as_bytes()), encode(b"{}"))
+            let header = r#"{"alg":"ES256",MEMBERS}"#.replace("MEMBERS", members);
+            format!("{}.{}.c2ln", encode(header.as_bytes()), encode(b"{}"))
         };
 
         for members in [
@@ -156,7 +157,7 @@ mod tests {
             format!("{header}.{claims}.c2ln.c2ln"),
             format!("{header}.{claims}.c2ln="),
             format!("{header}.{claims}.AA=="),
-            format!(r#"{{"protected":"{header}","payload":"{claims}","signature":"c2ln"}}"#),
+            serde_json::json!({"protected": header, "payload": claims, "signature": "c2ln"}).to_string(),
             format!("{header}.{}.c2ln", part("[]")),
             format!("{}.{claims}.c2ln", part("1")),
             format!("{header}.{claims}.{}", "A".repeat(LENGTH_MAX)),

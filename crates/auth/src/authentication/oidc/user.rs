@@ -193,6 +193,7 @@ mod tests {
     use super::*;
     use crate::authentication::configuration::{AuthenticationConfiguration, PrefixedClaim};
     use pintle_meta::value::parse;
+    use serde_json::json;
 
     fn issuer(username: &str) -> JwtIssuer {
         let claim = |claim: &str, prefix: &str| PrefixedClaim { claim: claim.into(), prefix: prefix.into() };
@@ -219,8 +220,10 @@ mod tests {
         assert_eq!(found.groups, vec!["g:a".to_owned(), "g:b".to_owned()]);
         assert_eq!(found.extra, vec![extra]);
 
-        for (groups, expected) in [(r#""a""#, vec!["g:a".to_owned()]), ("[]", vec![]), ("null", vec![])] {
-            let claims = format!(r#"{{"sub":"me","id":"","org":"a","groups":{groups}}}"#);
+        for (groups, expected) in
+            [(json!("a"), vec!["g:a".to_owned()]), (json!([]), vec![]), (json!(null), vec![])]
+        {
+            let claims = json!({"sub": "me", "id": "", "org": "a", "groups": groups}).to_string();
             assert_eq!(read("sub", &claims).unwrap().groups, expected);
         }
     }
@@ -243,10 +246,11 @@ mod tests {
             "  claimValidationRules: [{expression: claims.exp - claims.nbf <= 60, message: too long}]\n",
             "  userValidationRules: [{expression: \"!user.username.startsWith('o:system')\", message: reserved}]\n",
         ));
-        let read = |name: &str, rest: &str| {
-            let claims =
-                format!(r#"{{"kubernetes.io":{{"name":"{name}"}},"sub":"7","exp":61,"nbf":1{rest}}}"#);
-            user(&issuer, &parse(claims.as_bytes()).unwrap()).map_err(|error| error.to_string())
+        let read = |name: &str, mut claims: serde_json::Value| {
+            claims["kubernetes.io"] = json!({"name": name});
+            claims["sub"] = json!("7");
+            claims["nbf"] = json!(1);
+            user(&issuer, &parse(claims.to_string().as_bytes()).unwrap()).map_err(|error| error.to_string())
         };
 
         let expected = User {
@@ -255,35 +259,35 @@ mod tests {
             uid: "7".to_owned(),
             extra: vec![("a.b/c".to_owned(), vec!["d".to_owned()])],
         };
-        assert_eq!(read("me", r#","groups":["a","","b"],"c":"d""#), Ok(expected));
+        assert_eq!(read("me", json!({"groups": ["a", "", "b"], "c": "d", "exp": 61})), Ok(expected));
 
-        for (name, rest, error) in [
+        for (name, claims, error) in [
             (
                 "me",
-                r#","c":1"#,
+                json!({"c": 1, "exp": 61}),
                 "oidc: error evaluating extra claim expression: claims.c: \
                  expression must return a string or a list of strings",
             ),
             (
                 "me",
-                "",
+                json!({"exp": 61}),
                 "oidc: error evaluating extra claim expression: claims.c: \
                  expression 'claims.c' resulted in error: no such key: c",
             ),
             (
                 "me",
-                r#","c":"d","exp":62"#,
+                json!({"c": "d", "exp": 62}),
                 "oidc: error evaluating claim validation expression: \
                  validation expression 'claims.exp - claims.nbf <= 60' failed: too long",
             ),
             (
                 "system:admin",
-                r#","c":null"#,
+                json!({"c": null, "exp": 61}),
                 "oidc: error evaluating user info validation rule: \
                  validation expression '!user.username.startsWith('o:system')' failed: reserved",
             ),
         ] {
-            assert_eq!(read(name, rest), Err(error.to_owned()));
+            assert_eq!(read(name, claims), Err(error.to_owned()));
         }
     }
 
@@ -317,19 +321,16 @@ mod tests {
 
     #[test]
     fn email_must_be_verified_if_the_provider_says() {
-        let read = |verified: &str| {
-            read("email", &format!(r#"{{"email":"a@b","id":"7","org":"a"{verified}}}"#)).map(|user| user.name)
+        let claims = json!({"email": "a@b", "id": "7", "org": "a"});
+        assert_eq!(read("email", &claims.to_string()).unwrap().name, "u:a@b");
+
+        let name = |verified: serde_json::Value| {
+            let claims = json!({"email": "a@b", "id": "7", "org": "a", "email_verified": verified});
+            read("email", &claims.to_string()).map(|user| user.name)
         };
-
-        let name = Ok("u:a@b".to_owned());
-        assert_eq!(read(""), name.clone());
-        assert_eq!(read(r#","email_verified":true"#), name);
-
-        for verified in ["false", "null"] {
-            let claim = format!(r#","email_verified":{verified}"#);
-            assert_eq!(read(&claim), Err("oidc: email not verified".to_owned()));
-        }
-
-        assert!(read(r#","email_verified":"true""#).unwrap_err().starts_with("oidc: parse 'email_verified'"));
+        assert_eq!(name(json!(true)), Ok("u:a@b".to_owned()));
+        assert_eq!(name(json!(false)), Err("oidc: email not verified".to_owned()));
+        assert_eq!(name(json!(null)), Err("oidc: email not verified".to_owned()));
+        assert!(name(json!("true")).unwrap_err().starts_with("oidc: parse 'email_verified'"));
     }
 }

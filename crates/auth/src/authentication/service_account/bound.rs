@@ -233,6 +233,7 @@ fn is_deleted(object: &Value, now: Duration) -> bool {
 mod tests {
     use super::*;
     use pintle_meta::value::parse;
+    use serde_json::json;
 
     /// Unix time of 2026-01-01T00:00:00Z.
     const NOW: Duration = Duration::from_secs(1_767_225_600);
@@ -288,8 +289,8 @@ mod tests {
         let invalidated = "service account token has been invalidated";
 
         for (claims, kind, uid) in [(POD, "pod", "2"), (NODE, "node", "3"), (SECRET, "secret", "4")] {
-            let with = |bound: Option<String>| {
-                let bound = bound.map(|text| object(&text));
+            let with = |bound: Option<serde_json::Value>| {
+                let bound = bound.map(|metadata| object(&json!({"metadata": metadata}).to_string()));
                 let mut found = FoundObjects { service_account: account(), ..FoundObjects::default() };
                 match kind {
                     "pod" => found.pod = bound,
@@ -298,11 +299,9 @@ mod tests {
                 }
                 user(claims, &found).map(drop)
             };
-            let metadata = |uid: &str, deleted: &str| {
-                Some(format!(r#"{{"metadata":{{"uid":"{uid}","deletionTimestamp":"{deleted}"}}}}"#))
-            };
+            let metadata = |uid: &str, deleted: &str| Some(json!({"uid": uid, "deletionTimestamp": deleted}));
 
-            assert_eq!(with(Some(format!(r#"{{"metadata":{{"uid":"{uid}"}}}}"#))), Ok(()));
+            assert_eq!(with(Some(json!({"uid": uid}))), Ok(()));
             assert_eq!(with(None), Err(invalidated.to_owned()));
             assert_eq!(with(metadata(uid, "2025-12-31T23:59:00Z")), Ok(()));
             assert_eq!(with(metadata(uid, "2025-12-31T23:58:59Z")), Err(invalidated.to_owned()));

@@ -97,32 +97,33 @@ fn date(time: i64) -> String {
 mod tests {
     use super::*;
     use pintle_meta::value::parse;
+    use serde_json::json;
 
     /// Unix time of 2026-01-01T23:00:00Z.
     const NOW: i64 = 1_767_308_400;
 
-    fn secret(labels: &str) -> Value {
-        let text = format!(r#"{{"metadata":{{"name":"s","namespace":"ns","uid":"1","labels":{labels}}}}}"#);
-        parse(text.as_bytes()).unwrap()
+    fn secret(labels: serde_json::Value) -> Value {
+        let secret = json!({"metadata": {"name": "s", "namespace": "ns", "uid": "1", "labels": labels}});
+        parse(secret.to_string().as_bytes()).unwrap()
     }
 
     #[tokio::test]
     async fn secret_is_labelled_once_a_day() {
         let uses = LegacyTokenUses::default();
         for date in ["2026-01-01", "2026-01-02"] {
-            uses.add(&secret(&format!(r#"{{"{LAST_USED}":"{date}"}}"#)), NOW);
+            uses.add(&secret(json!({LAST_USED: date})), NOW);
             assert!(uses.waiting.lock().is_empty());
         }
 
-        let old = secret(&format!(r#"{{"{LAST_USED}":"2025-12-31","z":"1"}}"#));
+        let old = secret(json!({LAST_USED: "2025-12-31", "z": "1"}));
         uses.add(&old, NOW);
         uses.add(&old, NOW);
 
         let used = uses.next().await;
         assert!(uses.waiting.lock().is_empty());
-        assert_eq!(used.labelled(&old), Some(secret(&format!(r#"{{"{LAST_USED}":"2026-01-01","z":"1"}}"#))));
+        assert_eq!(used.labelled(&old), Some(secret(json!({LAST_USED: "2026-01-01", "z": "1"}))));
 
-        let mut other = secret("{}");
+        let mut other = secret(json!({}));
         pintle_meta::ObjectMut::set_meta(&mut other, "uid", "2");
         assert_eq!(used.labelled(&other), None);
     }

@@ -326,8 +326,8 @@ mod tests {
     #[test]
     fn claims_name_the_objects() {
         let object = |name: &str, uid: &str| {
-            let text = format!(r#"{{"metadata":{{"name":"{name}","namespace":"ns","uid":"{uid}"}}}}"#);
-            parse(text.as_bytes()).unwrap()
+            let object = serde_json::json!({"metadata": {"name": name, "namespace": "ns", "uid": uid}});
+            parse(object.to_string().as_bytes()).unwrap()
         };
         let account = object("sa", "1");
         let pod = object("p", "2");

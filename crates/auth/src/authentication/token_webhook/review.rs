@@ -179,8 +179,8 @@ mod tests {
         let start = r#"{"kind":"TokenReview","apiVersion":"authentication.k8s.io/v1","metadata":{},"#;
         let end = r#""status":{"user":{}}}"#;
 
-        assert_eq!(json(&["a"]), format!(r#"{start}"spec":{{"token":"t","audiences":["a"]}},{end}"#));
-        assert_eq!(json(&[]), format!(r#"{start}"spec":{{"token":"t"}},{end}"#));
+        assert_eq!(json(&["a"]), [start, r#""spec":{"token":"t","audiences":["a"]},"#, end].concat());
+        assert_eq!(json(&[]), [start, r#""spec":{"token":"t"},"#, end].concat());
     }
 
     #[test]

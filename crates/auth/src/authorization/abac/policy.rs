@@ -230,7 +230,7 @@ mod tests {
             ("*", "/any", true),
             ("", "/any", false),
         ] {
-            let policy = v1beta1(&format!(r#"{{"user":"alice","nonResourcePath":"{own}"}}"#));
+            let policy = v1beta1(&serde_json::json!({"user": "alice", "nonResourcePath": own}).to_string());
             let request =
                 Attributes { is_resource: false, path, ..Attributes::of_resource(&alice, "post", "", "") };
             assert_eq!(policy.allows(&request), is_allowed, "{own} {path}");

@@ -182,13 +182,14 @@ fn read_policy(document: &Value, ignored: &mut Vec<String>) -> Result<Policy, Pr
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
 
     #[test]
     fn lines_of_both_versions_are_read() {
-        let text = format!(
-            "# comment\n\n{{\"apiVersion\":\"{V1BETA1}\",\"kind\":\"Policy\",\"spec\":{{\"user\":\"a\"}}}}\r\n  {{\"user\":\"b\"}}\n\
-             {{\"apiVersion\":\"{V0}\",\"kind\":\"Policy\",\"user\":\"c\"}}"
-        );
+        let v1beta1 = json!({"apiVersion": V1BETA1, "kind": "Policy", "spec": {"user": "a"}});
+        let unversioned = json!({"user": "b"});
+        let v0 = json!({"apiVersion": V0, "kind": "Policy", "user": "c"});
+        let text = format!("# comment\n\n{v1beta1}\r\n  {unversioned}\n{v0}");
         let policies = read_lines(text.as_bytes(), &mut Vec::new()).unwrap();
 
         let users: Vec<&str> = policies.iter().map(|policy| policy.user.as_str()).collect();
@@ -215,14 +216,13 @@ mod tests {
 
     #[test]
     fn ignored_parts_of_a_line_are_named() {
-        let head = format!(r#""apiVersion":"{V1BETA1}","kind":"Policy""#);
+        let v1beta1 = |spec: serde_json::Value| {
+            json!({"apiVersion": V1BETA1, "kind": "Policy", "spec": spec}).to_string()
+        };
 
         for (line, warning) in [
-            (
-                format!(r#"{{{head},"spec":{{"user":"a","readOnly":true}}}}"#),
-                r#"unknown field "spec.readOnly""#,
-            ),
-            (format!(r#"{{{head},"spec":"a"}}"#), "a policy without an object in spec"),
+            (v1beta1(json!({"user": "a", "readOnly": true})), r#"unknown field "spec.readOnly""#),
+            (v1beta1(json!("a")), "a policy without an object in spec"),
             (r#"{"spec":{"user":"a"}}"#.to_owned(), r#"unknown field "spec" of version v0"#),
             (r#"{"user":"a","user":"b"}"#.to_owned(), r#"key "user" already set"#),
             (r#"{"user":"a"},{"user":"b"}"#.to_owned(), "text after the first policy"),
@@ -237,7 +237,7 @@ mod tests {
     /// As version v0, the line would allow everything to everybody.
     #[test]
     fn version_and_kind_are_found_in_any_case() {
-        let line = format!(r#"{{"APIVersion":"{V1BETA1}","Kind":"Policy","spec":{{"user":"a"}}}}"#);
+        let line = json!({"APIVersion": V1BETA1, "Kind": "Policy", "spec": {"user": "a"}}).to_string();
         let policy = read_line(line.as_bytes(), &mut Vec::new()).unwrap();
         assert_eq!(policy, Policy { user: "a".into(), ..Policy::default() });
     }
@@ -254,10 +254,10 @@ mod tests {
                 "no kind \"Role\" is registered for version \"v1\"",
             ),
             (
-                format!("{{\"apiVersion\":\"{V1BETA1}\"}}"),
+                json!({"apiVersion": V1BETA1}).to_string(),
                 "no kind \"\" is registered for version \"abac.authorization.kubernetes.io/v1beta1\"",
             ),
-            (format!("{{\"user\":\"{}\"}}", "a".repeat(LINE_MAX)), "the line is longer than 65536 bytes"),
+            (json!({"user": "a".repeat(LINE_MAX)}).to_string(), "the line is longer than 65536 bytes"),
         ] {
             let invalid = read_lines(format!("{{}}\n{line}\n").as_bytes(), &mut Vec::new()).unwrap_err();
             assert_eq!(invalid.number, 2, "{problem}");

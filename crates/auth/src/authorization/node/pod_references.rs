@@ -115,19 +115,23 @@ mod tests {
     use super::*;
     use pintle_meta::value::parse;
 
-    const SPEC: &str = r#""spec":{"nodeName":"n1","serviceAccountName":"sa","imagePullSecrets":[{"name":"s"}],
+    const POD: &str = r#"{"spec":{"nodeName":"n1","serviceAccountName":"sa","imagePullSecrets":[{"name":"s"}],
         "containers":[{"envFrom":[{"configMapRef":{"name":"c"}},{"secretRef":{"name":"s"}}]}],
         "volumes":[{"name":"a","persistentVolumeClaim":{"claimName":"pvc"}},{"name":"b","ephemeral":{}},{"name":"c","emptyDir":{}}],
         "resourceClaims":[{"name":"x","resourceClaimName":"direct"},{"name":"y","resourceClaimTemplateName":"t"},
             {"name":"z","resourceClaimTemplateName":"t"}]},
         "status":{"resourceClaimStatuses":[{"name":"y","resourceClaimName":"created"}],
-            "extendedResourceClaimStatus":{"resourceClaimName":"extended"}}"#;
+            "extendedResourceClaimStatus":{"resourceClaimName":"extended"}}}"#;
+
+    fn references_with(metadata: &str) -> PodReferences {
+        let mut pod = parse(POD.as_bytes()).unwrap();
+        *pod.entry_at(&["metadata"]).unwrap() = parse(metadata.as_bytes()).unwrap();
+        PodReferences::of(&pod)
+    }
 
     #[test]
     fn pod_references_objects_in_its_namespace() {
-        let pod =
-            parse(format!(r#"{{"metadata":{{"name":"p","namespace":"ns"}},{SPEC}}}"#).as_bytes()).unwrap();
-        let references = PodReferences::of(&pod);
+        let references = references_with(r#"{"name":"p","namespace":"ns"}"#);
 
         assert_eq!(references.node.as_str(), "n1");
         assert_eq!(references.objects.len(), 8);
@@ -150,9 +154,8 @@ mod tests {
 
     #[test]
     fn mirror_pod_references_nothing() {
-        let metadata =
-            r#""metadata":{"name":"p","namespace":"ns","annotations":{"kubernetes.io/config.mirror":""}}"#;
-        let references = PodReferences::of(&parse(format!("{{{metadata},{SPEC}}}").as_bytes()).unwrap());
+        let mirror = r#"{"name":"p","namespace":"ns","annotations":{"kubernetes.io/config.mirror":""}}"#;
+        let references = references_with(mirror);
         assert_eq!(references.node.as_str(), "n1");
         assert_eq!(references.objects.len(), 0);
     }

@@ -6,6 +6,7 @@ use pintle_handlers::{ControllerClient, loopback, test_server};
 use pintle_meta::Object;
 use pintle_storage::memory::Memory;
 use pintle_storage::{Op, Storage, Txn};
+use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -42,12 +43,10 @@ async fn orphaning_waits_for_an_object_that_cannot_be_decrypted() {
     Box::pin(client.delete(&config_maps, &owner, Some("Orphan"))).await.unwrap();
     sleep(SETTLE).await;
 
-    let reference =
-        format!(r#"{{"apiVersion":"v1","kind":"ConfigMap","name":"owner","uid":"{}"}}"#, owner.uid());
-    let metadata =
-        format!(r#"{{"name":"dependent","namespace":"n","uid":"1","ownerReferences":[{reference}]}}"#);
-    let readable = format!(r#"{{"apiVersion":"v1","kind":"Secret","metadata":{metadata},"type":"Opaque"}}"#);
-    storage.txn(Txn::new().then(Op::put(DEPENDENT, readable))).await.unwrap();
+    let reference = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": owner.uid()});
+    let metadata = json!({"name": "dependent", "namespace": "n", "uid": "1", "ownerReferences": [reference]});
+    let readable = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "type": "Opaque"});
+    storage.txn(Txn::new().then(Op::put(DEPENDENT, readable.to_string()))).await.unwrap();
     sleep(SETTLE * 2).await;
 
     let dependent =

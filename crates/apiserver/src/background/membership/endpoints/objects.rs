@@ -202,10 +202,10 @@ mod tests {
 
     /// Endpoints with these subsets, as they are stored.
     fn found(subsets: &str) -> Value {
-        let object = format!(
-            r#"{{"metadata":{{"name":"kubernetes","namespace":"default","labels":{{"{SKIP_MIRROR}":"true"}}}},"subsets":{subsets}}}"#
-        );
-        parse(object.as_bytes()).unwrap()
+        let labels = Value::from([(SKIP_MIRROR, "true".into())]);
+        let metadata =
+            Value::from([("name", "kubernetes".into()), ("namespace", "default".into()), ("labels", labels)]);
+        Value::from([("metadata", metadata), ("subsets", parse(subsets.as_bytes()).unwrap())])
     }
 
     fn strings(addresses: &[&str]) -> Vec<String> {

@@ -104,7 +104,7 @@ mod tests {
         let read = |header: &str| key_id(&encode(header.as_bytes())).map_err(|error| error.to_string());
         assert_eq!(read(r#"{"alg":"ES256","kid":"a","typ":"JWT"}"#).unwrap(), "a");
 
-        let long_id = format!(r#"{{"alg":"ES256","kid":"{}","typ":"JWT"}}"#, "a".repeat(1025));
+        let long_id = serde_json::json!({"alg": "ES256", "kid": "a".repeat(1025), "typ": "JWT"}).to_string();
         for (header, error) in [
             (r#"{"alg":"ES256","kid":"a"}"#, "bad type"),
             ("[]", "bad type"),

@@ -235,9 +235,8 @@ mod tests {
     fn list_written_item_by_item_equals_the_list_encoded_at_once() {
         let words =
             "many words that are folded at the end of a line because they do not fit into eighty columns";
-        let rich = format!(
-            r#"{{"metadata":{{"name":"a","labels":{{"x":"1"}}}},"data":{{"k":"a\nb\n","w":"{words}"}},"l":[1,[2],{{}}]}}"#
-        );
+        let rich = r#"{"metadata":{"name":"a","labels":{"x":"1"}},"data":{"k":"a\nb\n","w":"WORDS"},"l":[1,[2],{}]}"#;
+        let rich = rich.replace("WORDS", words);
         let items: Vec<Value> =
             ["{}", r#"{"cells":["a",null]}"#, &rich, "[]"].map(|item| parse(item.as_bytes()).unwrap()).into();
 

@@ -22,6 +22,7 @@ use pintle_resources::ResourceEndpoint;
 use pintle_schema::decode;
 use pintle_storage::memory::Memory;
 use pintle_storage::{Op, Storage, Txn};
+use serde_json::json;
 use std::sync::Arc;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
@@ -50,11 +51,11 @@ impl Cluster {
 
         let cluster = Cluster { server, storage, _shutdown: halt.drop_guard() };
         for (plural, object) in [
-            ("nodes", format!(r#"{{"metadata":{{"name":"m","labels":{{"{ZONE}":"z"}}}}}}"#)),
-            ("namespaces", r#"{"metadata":{"name":"n"}}"#.to_owned()),
-            ("serviceaccounts", r#"{"metadata":{"name":"default","namespace":"n"}}"#.to_owned()),
+            ("nodes", json!({"metadata": {"name": "m", "labels": {ZONE: "z"}}})),
+            ("namespaces", json!({"metadata": {"name": "n"}})),
+            ("serviceaccounts", json!({"metadata": {"name": "default", "namespace": "n"}})),
         ] {
-            cluster.create("", plural, &object).await.unwrap();
+            cluster.create("", plural, &object.to_string()).await.unwrap();
         }
         cluster
     }
@@ -77,31 +78,31 @@ impl Cluster {
 #[tokio::test]
 async fn create_with_taken_name_and_generate_name_returns_the_error_for_generated_names() {
     let cluster = Cluster::start().await;
-    let twice = async |meta: &str| {
-        let map = format!(r#"{{"metadata":{{"namespace":"n",{meta}}}}}"#);
+    let twice = async |metadata: serde_json::Value| {
+        let map = json!({"metadata": metadata}).to_string();
         cluster.create("", "configmaps", &map).await.unwrap();
         cluster.create("", "configmaps", &map).await.unwrap_err().message
     };
 
-    assert_eq!(twice(r#""name":"a""#).await, "configmaps \"a\" already exists");
+    assert_eq!(twice(json!({"namespace": "n", "name": "a"})).await, "configmaps \"a\" already exists");
     let message =
         "configmaps \"b\" already exists, the server was not able to generate a unique name for the object";
-    assert_eq!(twice(r#""name":"b","generateName":"b-""#).await, message);
+    assert_eq!(twice(json!({"namespace": "n", "name": "b", "generateName": "b-"})).await, message);
 }
 
 #[tokio::test]
 async fn update_with_uid_of_a_missing_object_conflicts() {
     let cluster = Cluster::start().await;
     let leases = cluster.endpoint("coordination.k8s.io", "leases");
-    let put = async |meta: &str| {
-        let lease = format!(r#"{{"metadata":{{"name":"l","namespace":"n"{meta}}}}}"#);
-        loopback::update(&cluster.server, &leases, parse(lease.as_bytes()).unwrap()).await.map(drop)
+    let put = async |metadata: serde_json::Value| {
+        let lease = parse(json!({"metadata": metadata}).to_string().as_bytes()).unwrap();
+        loopback::update(&cluster.server, &leases, lease).await.map(drop)
     };
 
-    let error = put(r#","uid":"gone""#).await.unwrap_err();
+    let error = put(json!({"name": "l", "namespace": "n", "uid": "gone"})).await.unwrap_err();
     assert_eq!(error.code, 409);
     assert!(error.message.ends_with("UID in precondition: gone, UID in object meta: "), "{error}");
-    assert_eq!(put("").await, Ok(()));
+    assert_eq!(put(json!({"name": "l", "namespace": "n"})).await, Ok(()));
 }
 
 #[tokio::test]
@@ -142,16 +143,18 @@ async fn apply_to_scale_validates_uid_and_metadata() {
     let deployment = cluster.create("apps", "deployments", deployment).await.unwrap();
     let scales = cluster.endpoint("apps", "deployments").with_subresource("scale").unwrap();
 
-    let apply = async |meta: &str| {
-        let scale = format!(
-            r#"{{"kind":"Scale","apiVersion":"autoscaling/v1","metadata":{{"name":"d","namespace":"n",{meta}}},"spec":{{"replicas":3}}}}"#
-        );
+    let apply = async |field: &str, value: serde_json::Value| {
+        let metadata = json!({"name": "d", "namespace": "n", field: value});
+        let scale = json!({
+            "kind": "Scale", "apiVersion": "autoscaling/v1", "metadata": metadata, "spec": {"replicas": 3},
+        });
+        let scale = scale.to_string();
         let write = WriteContext::loopback(&cluster.server, &scales, &deployment).unwrap();
         let config = ApplyConfiguration::read(scale.as_bytes(), &Query::parse("force=true"));
         attempt::update(&write, &config, &WriteOptions::default()).await.map(drop)
     };
 
-    let error = apply(r#""uid":"other""#).await.unwrap_err();
+    let error = apply("uid", json!("other")).await.unwrap_err();
     let message = format!(
         "Operation cannot be fulfilled on deployments/scale.apps \"d\": Precondition failed: UID in precondition: \
          other, UID in object meta: {}",
@@ -159,9 +162,9 @@ async fn apply_to_scale_validates_uid_and_metadata() {
     );
     assert_eq!(error.message, message);
 
-    let error = apply(r#""labels":{"a":"no value"}"#).await.unwrap_err();
+    let error = apply("labels", json!({"a": "no value"})).await.unwrap_err();
     assert!(error.message.starts_with("Scale.autoscaling \"d\" is invalid: metadata.labels: "), "{error}");
-    assert_eq!(apply(&format!(r#""uid":"{}""#, deployment.uid())).await, Ok(()));
+    assert_eq!(apply("uid", json!(deployment.uid())).await, Ok(()));
 }
 
 #[tokio::test]
@@ -172,11 +175,11 @@ async fn only_the_binding_subresource_of_pods_sets_the_zone_label() {
     let of_pod = pods.clone().with_subresource("binding").unwrap();
 
     for (name, endpoint, zone) in [("p", &of_pod, Some("z")), ("q", &bindings, None)] {
-        let meta = format!(r#""metadata":{{"name":"{name}","namespace":"n"}}"#);
-        let pod = format!(r#"{{{meta},"spec":{{"containers":[{{"name":"c","image":"i"}}]}}}}"#);
-        let pod = cluster.create("", "pods", &pod).await.unwrap();
+        let metadata = json!({"name": name, "namespace": "n"});
+        let pod = json!({"metadata": metadata, "spec": {"containers": [{"name": "c", "image": "i"}]}});
+        let pod = cluster.create("", "pods", &pod.to_string()).await.unwrap();
 
-        let binding = format!(r#"{{{meta},"target":{{"kind":"Node","name":"m"}}}}"#);
+        let binding = json!({"metadata": metadata, "target": {"kind": "Node", "name": "m"}}).to_string();
         let binding = decode::json(binding.as_bytes(), of_pod.document_schema()).unwrap().value;
         let write = WriteContext::loopback(&cluster.server, &of_pod, &pod).unwrap();
         actions::carry_out(write, Action::Bind, binding, endpoint.clone(), &WriteOptions::default())

@@ -84,11 +84,11 @@ mod tests {
 
     #[test]
     fn statuses_match_those_of_kube_apiserver() {
-        let internal = |why: &str| {
-            format!(
-                r#"{{"metadata":{{}},"status":"Failure","message":"Internal error occurred: {why}","reason":"InternalError","details":{{"causes":[{{"message":"{why}"}}]}},"code":500}}"#
-            )
-        };
+        let internal_error = concat!(
+            r#"{"metadata":{},"status":"Failure","message":"Internal error occurred: WHY","#,
+            r#""reason":"InternalError","details":{"causes":[{"message":"WHY"}]},"code":500}"#,
+        );
+        let internal = |why: &str| internal_error.replace("WHY", why);
         let success = r#"{"metadata":{},"status":"Success"}"#;
 
         for (outcome, want) in [

@@ -21,6 +21,7 @@ use pintle_schema::decode;
 use pintle_storage::memory::{Memory, TxnHook};
 use pintle_storage::{Error, Op, Reason, Storage, Txn, TxnResponse};
 use pintle_watchcache::Freshness;
+use serde_json::json;
 use std::sync::Arc;
 use tokio::sync::Notify;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -111,7 +112,7 @@ async fn binding_whose_response_is_lost_does_not_conflict_with_itself() {
     cluster.create("pods", POD).await.unwrap();
 
     cluster.fail_next("pods", Fault::LoseResponse).await;
-    assert_unconfirmed(cluster.act(Action::Bind, r#""target":{"kind":"Node","name":"m"}"#).await);
+    assert_unconfirmed(cluster.act(Action::Bind, json!({"target": {"kind": "Node", "name": "m"}})).await);
 
     assert_eq!(cluster.list("pods").await[0].text_at(&["spec", "nodeName"]), "m");
 }
@@ -132,13 +133,13 @@ async fn eviction_uses_the_budget_once() {
     let status = async || cluster.list("poddisruptionbudgets").await[0]["status"].clone();
     let before = status().await;
 
-    let rejected = cluster.act(Action::Evict, r#""deleteOptions":{"propagationPolicy":"other"}"#).await;
+    let rejected = cluster.act(Action::Evict, json!({"deleteOptions": {"propagationPolicy": "other"}})).await;
     assert_eq!(rejected.unwrap_err().code, 422);
     assert_eq!(status().await, before);
 
     for (plural, allowed) in [("poddisruptionbudgets", 4), ("pods", 3)] {
         cluster.fail_next(plural, Fault::LoseResponse).await;
-        assert_unconfirmed(cluster.act(Action::Evict, r#""deleteOptions":{}"#).await);
+        assert_unconfirmed(cluster.act(Action::Evict, json!({"deleteOptions": {}})).await);
         assert_eq!(status().await["disruptionsAllowed"].as_int(), Some(allowed), "{plural}");
     }
 }
@@ -270,18 +271,21 @@ impl Cluster {
     }
 
     async fn create_quota(&self, resource: &str, limit: u32) {
-        let hard = format!(r#""hard":{{"{resource}":"{limit}"}}"#);
-        let quota = format!(r#"{{"metadata":{{"name":"q","namespace":"n"}},"spec":{{{hard}}}}}"#);
-        let quota = self.create("resourcequotas", &quota).await.unwrap();
-        self.set_status("resourcequotas", quota, &format!(r#"{{{hard},"used":{{"{resource}":"0"}}}}"#)).await;
+        let hard = json!({resource: limit.to_string()});
+        let quota = json!({"metadata": {"name": "q", "namespace": "n"}, "spec": {"hard": hard}});
+        let quota = self.create("resourcequotas", &quota.to_string()).await.unwrap();
+
+        let status = json!({"hard": hard, "used": {resource: "0"}});
+        self.set_status("resourcequotas", quota, &status.to_string()).await;
     }
 
-    /// Posts a document with these fields for the pod `p`.
-    async fn act(&self, action: Action, fields: &str) -> Result<(), Status> {
+    /// Posts a document for the pod `p`.
+    async fn act(&self, action: Action, mut document: serde_json::Value) -> Result<(), Status> {
         let subresource = if action == Action::Bind { "binding" } else { "eviction" };
         let endpoint = self.endpoint("pods").with_subresource(subresource).unwrap();
-        let document = format!(r#"{{"metadata":{{"name":"p","namespace":"n"}},{fields}}}"#);
-        let document = decode::json(document.as_bytes(), endpoint.document_schema()).unwrap().value;
+        document["metadata"] = json!({"name": "p", "namespace": "n"});
+        let document =
+            decode::json(document.to_string().as_bytes(), endpoint.document_schema()).unwrap().value;
         let ctx = self.context(&endpoint, &document);
         Box::pin(actions::carry_out(ctx, action, document, endpoint, &WriteOptions::default())).await
     }

@@ -136,10 +136,12 @@ fn with_cause(mut status: Status, message: String) -> Status {
 mod tests {
     use super::*;
     use pintle_meta::value::parse;
+    use serde_json::json;
 
     fn budget(spec: &str, status: &str) -> Value {
-        let text = format!(r#"{{"metadata":{{"name":"b","generation":2}},"spec":{spec},"status":{status}}}"#);
-        parse(text.as_bytes()).unwrap()
+        let metadata = Value::from([("name", "b".into()), ("generation", Value::Int(2))]);
+        let read = |text: &str| parse(text.as_bytes()).unwrap();
+        Value::from([("metadata", metadata), ("spec", read(spec)), ("status", read(status))])
     }
 
     #[test]
@@ -169,10 +171,10 @@ mod tests {
     #[test]
     fn error_has_the_reason_for_the_forbidden_disruption() {
         let failed = |reason: &str| {
-            format!(
-                r#"{{"observedGeneration":2,"currentHealthy":3,"desiredHealthy":1,"conditions":[
-                    {{"type":"DisruptionAllowed","status":"False","reason":"{reason}","message":"why"}}]}}"#
-            )
+            let condition =
+                json!({"type": "DisruptionAllowed", "status": "False", "reason": reason, "message": "why"});
+            json!({"observedGeneration": 2, "currentHealthy": 3, "desiredHealthy": 1, "conditions": [condition]})
+.to_string()
         };
 
         for (status, code, cause) in [

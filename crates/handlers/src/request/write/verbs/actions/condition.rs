@@ -30,6 +30,7 @@ pub(super) fn replace(object: &mut Value, mut condition: Value, now: &str) {
 mod tests {
     use super::*;
     use pintle_meta::value::parse;
+    use serde_json::json;
 
     #[test]
     fn last_transition_time_changes_only_with_the_status() {
@@ -39,10 +40,9 @@ mod tests {
             [("True", "one", "one"), ("True", "two", "one"), ("False", "three", "three")]
         {
             replace(&mut object, condition(status), now);
-            let want = format!(
-                r#"{{"status":{{"conditions":[{{"type":"Ready","status":"{status}","lastTransitionTime":"{time}"}}]}}}}"#
-            );
-            assert_eq!(object, parse(want.as_bytes()).unwrap());
+            let expected = json!({"type": "Ready", "status": status, "lastTransitionTime": time});
+            let expected = json!({"status": {"conditions": [expected]}});
+            assert_eq!(object, parse(expected.to_string().as_bytes()).unwrap());
         }
     }
 }

@@ -269,13 +269,13 @@ fn with_disruption_target(pod: &Value, now: &str) -> Value {
 mod tests {
     use super::*;
     use pintle_meta::value::parse;
+    use serde_json::json;
 
     #[test]
     fn option_to_delete_unreadable_pods_is_rejected() {
         let eviction = |value: bool| {
-            let text = format!(
-                r#"{{"metadata":{{"name":"p"}},"deleteOptions":{{"ignoreStoreReadErrorWithClusterBreakingPotential":{value}}}}}"#
-            );
+            let options = json!({"ignoreStoreReadErrorWithClusterBreakingPotential": value});
+            let text = json!({"metadata": {"name": "p"}, "deleteOptions": options}).to_string();
             check_unsafe_options(&parse(text.as_bytes()).unwrap()).map_err(|status| status.message)
         };
         assert_eq!(eviction(false), Ok(()));
