@@ -1,6 +1,5 @@
 //! Why a request has no response, from the chain of errors of hyper, h2, rustls and the socket.
 
-use super::fetch::REDIRECTS_MAX;
 use hyper_util::client::legacy;
 use std::error::Error;
 use std::io;
@@ -16,9 +15,9 @@ pub enum SendError {
     /// Go quotes the header, but its password or query may be a secret, such as the signature of a download.
     #[error("failed to parse Location header as an HTTP or HTTPS URL")]
     InvalidLocation,
-    /// The redirects don't end.
-    #[error("stopped after {REDIRECTS_MAX} redirects")]
-    TooManyRedirects,
+    /// The redirects don't end after this many requests.
+    #[error("stopped after {0} redirects")]
+    TooManyRedirects(usize),
     /// Any other failure, such as a refused connection or an untrusted certificate.
     #[error("{0}")]
     Other(String),

@@ -13,7 +13,7 @@ use hyper::body::Incoming;
 use std::io::Read;
 
 /// Maximum number of requests in a chain of redirects. Upstream: http.defaultCheckRedirect
-pub(super) const REDIRECTS_MAX: usize = 10;
+const REDIRECTS_MAX: usize = 10;
 
 /// Settings of [`HttpClient::fetch`].
 #[derive(Clone, Copy, Debug)]
@@ -88,7 +88,7 @@ impl HttpClient {
 
             *request.uri_mut() = target;
         }
-        Err(SendError::TooManyRedirects)
+        Err(SendError::TooManyRedirects(REDIRECTS_MAX))
     }
 }
 
