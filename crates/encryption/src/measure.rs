@@ -11,6 +11,7 @@ use metrics::{Label, counter, gauge, histogram};
 use parking_lot::Mutex;
 use pintle_meta::GroupResource;
 use pintle_sources::Sources;
+use pintle_transport::code_name;
 use std::num::NonZeroUsize;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -122,15 +123,6 @@ impl KmsMetrics {
     fn key_id_labels(&self, key_id_hash: Arc<str>) -> Vec<Label> {
         KEY_IDS.lock().put(Arc::clone(&key_id_hash), ());
         vec![self.provider.clone(), Label::new("key_id_hash", key_id_hash), self.server.clone()]
-    }
-}
-
-/// Name of a gRPC status code in Go.
-pub(crate) fn code_name(code: Code) -> String {
-    match code {
-        Code::Ok => "OK".to_owned(),
-        Code::Cancelled => "Canceled".to_owned(),
-        other => format!("{other:?}"),
     }
 }
 

@@ -14,13 +14,22 @@ use std::task::{Context, Poll};
 use tokio::net::UnixStream;
 use tonic::client::Grpc;
 use tonic::transport::{Channel, Endpoint};
-use tonic::{Request, Status, Streaming};
+use tonic::{Code, Request, Status, Streaming};
 use tonic_prost::ProstCodec;
 use tower_service::Service;
 
 /// Client of one server. Clones share its connection. Messages from the server have at most 4 MiB.
 #[derive(Clone, Debug)]
 pub struct GrpcClient(Channel);
+
+/// Name of a status code in Go's gRPC library, as messages and metrics have it.
+pub fn code_name(code: Code) -> String {
+    match code {
+        Code::Ok => "OK".to_owned(),
+        Code::Cancelled => "Canceled".to_owned(),
+        other => format!("{other:?}"),
+    }
+}
 
 #[derive(Debug)]
 struct Connector(PathBuf);

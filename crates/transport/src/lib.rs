@@ -11,7 +11,7 @@ mod server;
 mod spdy;
 mod webhook_client;
 
-pub use grpc::GrpcClient;
+pub use grpc::{GrpcClient, code_name};
 pub use http_client::{
     AllowedAddresses, Dialer, FetchOptions, HttpClient, HttpOptions, Redirects, Resolver, SendError,
     UnreadableBody, authority, clean_path, innermost_error, is_proxyable, lookup_host,

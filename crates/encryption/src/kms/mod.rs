@@ -10,7 +10,7 @@ mod probe;
 mod validation;
 
 use crate::configuration::KmsSettings;
-use crate::measure::{KmsMetrics, code_name};
+use crate::measure::KmsMetrics;
 use crate::output::Output;
 use crate::retries::Retries;
 use bytes::Bytes;
@@ -18,6 +18,7 @@ use client::Client;
 use dek_cache::{Dek, DekCache};
 use messages::{DekSource, EncryptedData, SEED};
 use parking_lot::RwLock;
+use pintle_transport::code_name;
 use probe::{Probe, WRITE_SEED_TTL};
 use prost::Message;
 use std::sync::Arc;

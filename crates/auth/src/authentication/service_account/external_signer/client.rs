@@ -3,7 +3,7 @@
 use super::SignerError;
 use metrics::histogram;
 use pintle_retry::Backoff;
-use pintle_transport::GrpcClient;
+use pintle_transport::{GrpcClient, code_name};
 use prost::Message;
 use std::error::Error;
 use std::path::Path;
@@ -126,13 +126,4 @@ impl SignerClient {
 
 fn failed(action: &'static str, status: &Status) -> SignerError {
     SignerError::Call { action, code: code_name(status.code()), message: status.message().to_owned() }
-}
-
-/// Name of a code in Go's gRPC library.
-fn code_name(code: Code) -> String {
-    match code {
-        Code::Ok => "OK".to_owned(),
-        Code::Cancelled => "Canceled".to_owned(),
-        other => format!("{other:?}"),
-    }
 }
