@@ -27,24 +27,7 @@ impl Log {
         let policy = format!("apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{rules}]");
         std::fs::write(&policy_file, policy).unwrap();
 
-        let delivery = AuditDelivery {
-            mode,
-            buffer_size: 100,
-            max_batch_size: 1,
-            max_batch_wait: Duration::ZERO,
-            throttle: None,
-            truncate: None,
-        };
-        let log = AuditLogConfig {
-            path: directory.join("audit.log"),
-            json: true,
-            max_size: 0,
-            max_backups: 0,
-            max_age: 0,
-            compress: false,
-            delivery,
-        };
-
+        let log = log_config(directory.join("audit.log"), mode);
         let config = AuditConfig { policy_file: Some(policy_file), log: Some(log), webhook: None };
         Log { audit: Audit::start(&config, &Default::default(), Sources).unwrap(), directory }
     }
@@ -62,6 +45,19 @@ impl Log {
         assert_eq!(self.audit.counts().events, events.len() as u64);
         events
     }
+}
+
+/// A log of JSON lines that is never rotated.
+pub(crate) fn log_config(path: PathBuf, mode: AuditMode) -> AuditLogConfig {
+    let delivery = AuditDelivery {
+        mode,
+        buffer_size: 100,
+        max_batch_size: 1,
+        max_batch_wait: Duration::ZERO,
+        throttle: None,
+        truncate: None,
+    };
+    AuditLogConfig { path, json: true, max_size: 0, max_backups: 0, max_age: 0, compress: false, delivery }
 }
 
 fn received(target: &str) -> Received {

@@ -85,16 +85,14 @@ fn terminating(attributes: &Attributes<'_>, object: &Value) -> Rejection {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::WatchedResource::Namespaces;
     use crate::testing::{FakeLister, TestRequest, json};
 
     #[test]
     fn writes_to_missing_and_creates_in_terminating_namespaces_are_rejected() {
         let lister = FakeLister::default()
-            .with(WatchedResource::Namespaces, r#"{"metadata":{"name":"here"},"status":{"phase":"Active"}}"#)
-            .with(
-                WatchedResource::Namespaces,
-                r#"{"metadata":{"name":"going"},"status":{"phase":"Terminating"}}"#,
-            );
+            .with(Namespaces, r#"{"metadata":{"name":"here"},"status":{"phase":"Active"}}"#)
+            .with(Namespaces, r#"{"metadata":{"name":"going"},"status":{"phase":"Terminating"}}"#);
         let object = r#"{"metadata":{"name":"a"}}"#;
         let create = |namespace| TestRequest::create("v1/ConfigMap", object).in_namespace(namespace);
         let update = |namespace| TestRequest::update("v1/ConfigMap", object, object).in_namespace(namespace);

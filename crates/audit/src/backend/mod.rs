@@ -329,24 +329,10 @@ mod tests {
 
     #[test]
     fn log_file_is_written_only_by_a_blocking_thread() {
-        let delivery = AuditDelivery {
-            mode: AuditMode::BlockingStrict,
-            buffer_size: 1,
-            max_batch_size: 1,
-            max_batch_wait: Duration::ZERO,
-            throttle: None,
-            truncate: None,
-        };
         let path = std::env::temp_dir().join(format!("pintle-audit-thread-{}.log", std::process::id()));
-        let config = AuditLogConfig {
-            path,
-            json: true,
-            max_size: 0,
-            max_backups: 0,
-            max_age: 0,
-            compress: false,
-            delivery,
-        };
+        let mut config = crate::tests::log_config(path, AuditMode::BlockingStrict);
+        config.delivery.buffer_size = 1;
+
         let mut threads = tokio::runtime::Builder::new_multi_thread();
         let runtime = threads.worker_threads(2).max_blocking_threads(1).enable_all().build().unwrap();
 

@@ -88,19 +88,14 @@ fn with_cause(mut rejection: Rejection, reason: &str) -> Rejection {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::WatchedResource::Nodes;
     use crate::testing::{FakeLister, Json, TestRequest, json};
 
     #[test]
     fn resize_beyond_allocatable_is_rejected() {
         let lister = FakeLister::default()
-            .with(
-                WatchedResource::Nodes,
-                r#"{"metadata":{"name":"n"},"status":{"allocatable":{"cpu":"2","memory":"1Ki"}}}"#,
-            )
-            .with(
-                WatchedResource::Nodes,
-                r#"{"metadata":{"name":"w","labels":{"kubernetes.io/os":"windows"}}}"#,
-            );
+            .with(Nodes, r#"{"metadata":{"name":"n"},"status":{"allocatable":{"cpu":"2","memory":"1Ki"}}}"#)
+            .with(Nodes, r#"{"metadata":{"name":"w","labels":{"kubernetes.io/os":"windows"}}}"#);
         let pod = |generation: i64, node: &str, requests: &Json| {
             let container = json!({"name": "c", "resources": {"requests": requests}});
             let spec = json!({"nodeName": node, "overhead": {"cpu": "500m"}, "containers": [container]});

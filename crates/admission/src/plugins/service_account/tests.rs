@@ -1,20 +1,15 @@
 //! Accounts, tokens and secrets of new pods.
 
 use super::*;
+use crate::WatchedResource::ServiceAccounts;
 use crate::testing::{FakeLister, Json, TestRequest, json};
 
 fn accounts() -> FakeLister {
     FakeLister::default()
+        .with(ServiceAccounts, r#"{"metadata":{"name":"default"},"imagePullSecrets":[{"name":"pull"}]}"#)
+        .with(ServiceAccounts, r#"{"metadata":{"name":"still"},"automountServiceAccountToken":false}"#)
         .with(
-            WatchedResource::ServiceAccounts,
-            r#"{"metadata":{"name":"default"},"imagePullSecrets":[{"name":"pull"}]}"#,
-        )
-        .with(
-            WatchedResource::ServiceAccounts,
-            r#"{"metadata":{"name":"still"},"automountServiceAccountToken":false}"#,
-        )
-        .with(
-            WatchedResource::ServiceAccounts,
+            ServiceAccounts,
             r#"{"metadata":{"name":"strict","annotations":{"kubernetes.io/enforce-mountable-secrets":"true"}},
                 "automountServiceAccountToken":false,"secrets":[{"name":"mine"}]}"#,
         )

@@ -58,16 +58,14 @@ fn class(claim: &Value) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::WatchedResource::StorageClasses;
     use crate::testing::{FakeLister, TestRequest, json, named};
 
     #[test]
     fn expansion_requires_bound_claim_and_class_that_allows_it() {
         let lister = FakeLister::default()
-            .with(
-                WatchedResource::StorageClasses,
-                r#"{"metadata":{"name":"grows"},"allowVolumeExpansion":true}"#,
-            )
-            .with(WatchedResource::StorageClasses, r#"{"metadata":{"name":"stays"}}"#);
+            .with(StorageClasses, r#"{"metadata":{"name":"grows"},"allowVolumeExpansion":true}"#)
+            .with(StorageClasses, r#"{"metadata":{"name":"stays"}}"#);
         let claim = |size: &str, class: &str, phase: &str| {
             let spec = json!({"storageClassName": class, "resources": {"requests": {"storage": size}}});
             named("c", json!({"spec": spec, "status": {"phase": phase}}))

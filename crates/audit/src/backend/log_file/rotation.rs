@@ -143,26 +143,13 @@ fn open(path: &Path) -> io::Result<File> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pintle_config::{AuditDelivery, AuditMode};
+    use crate::tests::log_config;
+    use pintle_config::AuditMode;
     use std::os::unix::fs::PermissionsExt;
 
     fn config(directory: &Path, max_size: u64, max_backups: u64, compress: bool) -> AuditLogConfig {
-        AuditLogConfig {
-            path: directory.join("log/audit.log"),
-            json: true,
-            max_size,
-            max_backups,
-            max_age: 0,
-            compress,
-            delivery: AuditDelivery {
-                mode: AuditMode::Blocking,
-                buffer_size: 1,
-                max_batch_size: 1,
-                max_batch_wait: std::time::Duration::ZERO,
-                throttle: None,
-                truncate: None,
-            },
-        }
+        let config = log_config(directory.join("log/audit.log"), AuditMode::Blocking);
+        AuditLogConfig { max_size, max_backups, compress, ..config }
     }
 
     fn directory(name: &str) -> PathBuf {
