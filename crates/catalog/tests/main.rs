@@ -4,6 +4,7 @@ mod columns;
 mod conversions;
 mod defaults;
 mod every_field;
+mod field_names;
 mod fixtures;
 mod generations;
 mod openapi;
