@@ -1,4 +1,6 @@
 //! Dates of the proleptic Gregorian calendar, by counting days in eras of 400 years that begin in March.
+//!
+//! `jiff` ends at the year 9999. Go also prints later times, which a timestamp in protobuf can hold.
 
 use std::fmt;
 
