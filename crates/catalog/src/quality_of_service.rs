@@ -59,6 +59,7 @@ fn add(sums: &mut Sums, list: Option<&Value>) -> [bool; 2] {
 mod tests {
     use super::*;
     use pintle_meta::value::parse;
+    use pintle_testkit::json_text;
 
     #[test]
     fn class_depends_on_requests_and_limits() {
@@ -68,27 +69,22 @@ mod tests {
             (r#"{"containers":[{"resources":{"requests":{"cpu":"0"}}}]}"#.to_owned(), "BestEffort"),
             (r#"{"containers":[{"resources":{"requests":{"gpu":"1"}}}]}"#.to_owned(), "BestEffort"),
             (r#"{"containers":[{"resources":{"requests":{"cpu":"1"}}}]}"#.to_owned(), "Burstable"),
+            (json_text!({"containers": [{"resources": {"requests": both, "limits": both}}]}), "Guaranteed"),
             (
-                format!(r#"{{"containers":[{{"resources":{{"requests":{both},"limits":{both}}}}}]}}"#),
-                "Guaranteed",
-            ),
-            (
-                format!(
-                    r#"{{"containers":[{{"resources":{{"requests":{both},"limits":{both}}}}}],"initContainers":[{{"resources":{{}}}}]}}"#
-                ),
+                json_text!({
+                    "containers": [{"resources": {"requests": both, "limits": both}}],
+                    "initContainers": [{"resources": {}}]
+                }),
                 "Burstable",
             ),
             (
-                format!(
-                    r#"{{"containers":[{{"resources":{{"requests":{{"cpu":"1000m","memory":"1024Mi"}},"limits":{both}}}}}]}}"#
-                ),
+                json_text!({"containers": [
+                    {"resources": {"requests": {"cpu": "1000m", "memory": "1024Mi"}, "limits": both}}
+                ]}),
                 "Guaranteed",
             ),
-            (
-                format!(r#"{{"resources":{{"requests":{both},"limits":{both}}},"containers":[{{}}]}}"#),
-                "Guaranteed",
-            ),
-            (format!(r#"{{"resources":{{"requests":{both}}},"containers":[{{}}]}}"#), "Burstable"),
+            (json_text!({"resources": {"requests": both, "limits": both}, "containers": [{}]}), "Guaranteed"),
+            (json_text!({"resources": {"requests": both}, "containers": [{}]}), "Burstable"),
         ] {
             let pod = Value::from([("spec", parse(spec.as_bytes()).unwrap())]);
             assert_eq!(quality_of_service(&pod, FeatureGates::default()), quality, "{spec}");

@@ -100,6 +100,7 @@ mod tests {
     use crate::fields::definition;
     use pintle_meta::value::parse;
     use pintle_schema::types::{Struct, Type};
+    use pintle_testkit::json_text;
 
     /// Calls `found` with an object for each text field below `ty` that names a secret or config map (`kind`, in lower
     /// case). Only this field is set, to `x`.
@@ -179,7 +180,7 @@ mod tests {
             (r#""azureFile":{"secretName":"s","secretNamespace":"own"}"#, "own"),
             (r#""cinder":{"secretRef":{"name":"s"}}"#, ""),
         ] {
-            let volume = format!(r#"{{"spec":{{"claimRef":{{"namespace":"claims"}},{source}}}}}"#);
+            let volume = json_text!({"spec": {"claimRef": {"namespace": "claims"}, ..source}});
             let volume = parse(volume.as_bytes()).unwrap();
             assert_eq!(
                 persistent_volume_secrets(&volume).collect::<Vec<_>>(),

@@ -5,12 +5,16 @@ use pintle_catalog::catalog;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
 use pintle_schema::object_meta::bump_generation;
+use pintle_testkit::{json_text, quoted};
 
 fn deployment(memory: &str, image: &str, labels: &str) -> Value {
-    let text = format!(
-        r#"{{"metadata":{{"name":"d","generation":3,"labels":{labels}}},"spec":{{"template":{{"spec":{{"containers":[
-            {{"name":"c","image":"{image}","resources":{{"limits":{{"memory":"{memory}"}}}}}}]}}}}}},"status":{{"replicas":1}}}}"#
-    );
+    let text = json_text!({
+        "metadata": {"name": "d", "generation": 3, "labels": labels},
+        "spec": {"template": {"spec": {"containers": [
+            {"name": "c", "image": quoted!("{image}"), "resources": {"limits": {"memory": quoted!("{memory}")}}}
+        ]}}},
+        "status": {"replicas": 1}
+    });
     parse(text.as_bytes()).unwrap()
 }
 

@@ -11,6 +11,7 @@ use pintle_schema::protobuf::{self, Envelope};
 use pintle_schema::resource::Version;
 use pintle_schema::serve::{StoredObject, TypeMeta, Verdict};
 use pintle_schema::{Resource, form, serve};
+use pintle_testkit::{json_text, quoted};
 
 /// Depth to which fields are removed.
 const DEPTH: usize = 6;
@@ -132,13 +133,22 @@ fn resource(plural: &str) -> &'static Resource {
 /// A pod with all defaults, and with texts that JSON has to escape or that have to be made canonical.
 fn stored_pod(note: &str) -> Value {
     let pods = resource("pods");
-    let json = format!(
-        r#"{{"kind":"Pod","apiVersion":"v1","metadata":{{"name":"p","creationTimestamp":"2024-02-29T01:02:03Z",
-        "annotations":{{"note":"{note}"}},"managedFields":[{{"manager":"m","fieldsV1":{{"f:{note}":{{}}}}}}]}},
-        "spec":{{"priority":-5,"securityContext":{{"supplementalGroups":[0,70000]}},"containers":[{{"name":"c",
-        "image":"i","args":["","{note}"],"resources":{{"limits":{{"cpu":"1000"}},"requests":{{"cpu":"1000"}}}},
-        "livenessProbe":{{"httpGet":{{"port":"{note}"}}}},"readinessProbe":{{"httpGet":{{"port":80}}}}}}]}}}}"#
-    );
+    let json = json_text!({
+        "kind": "Pod", "apiVersion": "v1",
+        "metadata": {
+            "name": "p", "creationTimestamp": "2024-02-29T01:02:03Z", "annotations": {"note": quoted!("{note}")},
+            "managedFields": [{"manager": "m", "fieldsV1": {(quoted!("f:{note}")): {}}}]
+        },
+        "spec": {
+            "priority": -5, "securityContext": {"supplementalGroups": [0, 70000]},
+            "containers": [{
+                "name": "c", "image": "i", "args": ["", quoted!("{note}")],
+                "resources": {"limits": {"cpu": "1000"}, "requests": {"cpu": "1000"}},
+                "livenessProbe": {"httpGet": {"port": quoted!("{note}")}},
+                "readinessProbe": {"httpGet": {"port": 80}}
+            }]
+        }
+    });
     let mut pod = pintle_schema::decode::json(json.as_bytes(), &pods.versions[0].schema).unwrap().value;
     form::default(pods, &pods.versions[0], &mut pod);
     pod

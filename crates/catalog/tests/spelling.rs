@@ -5,15 +5,15 @@ use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{GroupVersionKind, Value};
 use pintle_schema::{Struct, decode, protobuf};
+use pintle_testkit::{json_text, quoted};
 use std::sync::Arc;
 
 fn schema(group: &str, version: &str, kind: &str) -> &'static Arc<Struct> {
-    let kind = GroupVersionKind { group: group.into(), version: version.into(), kind: kind.into() };
-    catalog().kind(&kind).expect("a kind that is served")
+    catalog().kind(&GroupVersionKind::new(group, version, kind)).expect("a kind that is served")
 }
 
 fn spec_of(ty: &Struct, spec: &str) -> String {
-    let object = decode::json(format!(r#"{{"spec":{spec}}}"#).as_bytes(), ty).unwrap().value;
+    let object = decode::json(json_text!({"spec": spec}).as_bytes(), ty).unwrap().value;
     String::from_utf8(to_json(&object["spec"])).unwrap()
 }
 
@@ -30,7 +30,7 @@ fn errors_name_embedded_structs() {
 #[test]
 fn bytes_may_be_a_list_of_small_numbers_only() {
     let secret = schema("", "v1", "Secret");
-    let decode_data = |list: &str| decode::json(format!(r#"{{"data":{{"a":{list}}}}}"#).as_bytes(), secret);
+    let decode_data = |list: &str| decode::json(json_text!({"data": {"a": list}}).as_bytes(), secret);
 
     assert_eq!(decode_data("[97]").unwrap().value["data"]["a"].as_str(), Some("YQ=="));
     assert!(decode_data(r#"["a"]"#).is_err());
@@ -41,7 +41,7 @@ fn bytes_may_be_a_list_of_small_numbers_only() {
 fn negative_zero_is_a_port_unless_it_has_a_fraction() {
     let service = schema("", "v1", "Service");
     let decode_port = |port: &str| {
-        decode::json(format!(r#"{{"spec":{{"ports":[{{"targetPort":{port}}}]}}}}"#).as_bytes(), service)
+        decode::json(json_text!({"spec": {"ports": [{"targetPort": port}]}}).as_bytes(), service)
     };
 
     assert_eq!(decode_port("-0").unwrap().value, decode_port("0").unwrap().value);
@@ -54,10 +54,13 @@ fn zero_time_is_null() {
     let sent = br#"{"spec":{"acquireTime":null,"renewTime":"0001-01-01T00:00:00.000000Z"}}"#;
     let object = decode::json(sent, lease).unwrap().value;
     let printed = parse(br#"{"renewTime":null}"#).unwrap();
+
     assert_eq!(object["spec"], printed);
     assert_eq!(decode::changed(object.clone(), lease).unwrap().value["spec"], printed);
+
     let stored = protobuf::encode(lease, &object).unwrap();
     assert_eq!(protobuf::decode(lease, &stored).unwrap()["spec"], printed);
+
     // Clients send it back as null, which is a nil pointer.
     assert_eq!(decode::value(object, lease).unwrap().value["spec"], Value::map());
 }
@@ -74,8 +77,8 @@ fn numeric_quantities_keep_their_digits() {
         ("\" 1.5Gi \"", "1536Mi"),
         ("12345678901234567890123", "12345678901234567890123"),
     ] {
-        let spec = spec_of(quota, &format!(r#"{{"hard":{{"cpu":{sent}}}}}"#));
-        assert_eq!(spec, format!(r#"{{"hard":{{"cpu":"{printed}"}}}}"#), "{sent}");
+        let spec = spec_of(quota, &json_text!({"hard": {"cpu": sent}}));
+        assert_eq!(spec, json_text!({"hard": {"cpu": quoted!("{printed}")}}), "{sent}");
     }
 }
 
@@ -93,15 +96,17 @@ fn integral_floats_are_integers_only_in_strategic_merge_patches() {
 fn raw_data_keeps_its_text() {
     let revision = schema("apps", "v1", "ControllerRevision");
     let data = r#"{"b":{"v":1.0,"w":[-0,1e3,0.10,true,null,{}]},"a":12345678901234567890123,"t":"\u00e9\"}","n":7,"f":2.5}"#;
-    let object = decode::json(format!(r#"{{"data": {data} }}"#).as_bytes(), revision).unwrap().value;
+    let object = decode::json([r#"{"data": "#, data, " }"].concat().as_bytes(), revision).unwrap().value;
     assert_eq!(String::from_utf8(to_json(&object["data"])).unwrap(), data);
+
     let stored = protobuf::encode(revision, &object).unwrap();
     let read = protobuf::decode(revision, &stored).unwrap();
     assert_eq!(String::from_utf8(to_json(&read["data"])).unwrap(), data);
+
     for (sent, value) in
         [("[ ]", "[]"), ("{ }", "{}"), ("[[1],[ 2 , 3 ]]", "[[1],[2,3]]"), ("\"x\"", "\"x\"")]
     {
-        let object = decode::json(format!(r#"{{"data":{sent}}}"#).as_bytes(), revision).unwrap().value;
+        let object = decode::json(json_text!({"data": sent}).as_bytes(), revision).unwrap().value;
         assert_eq!(String::from_utf8(to_json(&object["data"])).unwrap(), value);
     }
 }
@@ -116,14 +121,15 @@ fn lone_surrogates_are_replaced() {
 #[test]
 fn errors_have_numbers_as_they_were_sent() {
     let deployment = schema("apps", "v1", "Deployment");
-    let error =
-        |spec: &str| decode::json(format!(r#"{{"spec":{spec}}}"#).as_bytes(), deployment).unwrap_err();
+    let error = |spec: &str| decode::json(json_text!({"spec": spec}).as_bytes(), deployment).unwrap_err();
+
     for number in ["3.0", "1e2", "-0.0", "1e400", "2147483648", "99999999999999999999"] {
         let wanted = format!(
             "json: cannot unmarshal number {number} into Go struct field DeploymentSpec.spec.replicas of type int32"
         );
-        assert_eq!(error(&format!(r#"{{"replicas": {number} }}"#)).to_string(), wanted);
+        assert_eq!(error(&[r#"{"replicas": "#, number, " }"].concat()).to_string(), wanted);
     }
+
     let surge = error(r#"{"strategy":{"rollingUpdate":{"maxSurge":1.0}}}"#).to_string();
     assert!(surge.contains("number 1.0 into"), "{surge}");
 }

@@ -38,6 +38,7 @@ pub fn list(items: Vec<Value>, list_meta: Value, version: &str) -> Value {
 mod tests {
     use super::*;
     use pintle_meta::value::{parse, to_json};
+    use pintle_testkit::json_text;
 
     #[test]
     fn hides_annotations_of_conversions() {
@@ -46,8 +47,7 @@ mod tests {
             (r#"{"hidden":"2"}"#, "{}"),
             ("{}", r#"{"annotations":{}}"#),
         ] {
-            let full =
-                parse(format!(r#"{{"metadata":{{"annotations":{annotations}}}}}"#).as_bytes()).unwrap();
+            let full = parse(json_text!({"metadata": {"annotations": annotations}}).as_bytes()).unwrap();
             let partial = object(&full, "v1", &["hidden"]);
             assert_eq!(String::from_utf8(to_json(&partial["metadata"])).unwrap(), expected);
         }

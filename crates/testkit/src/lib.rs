@@ -6,6 +6,7 @@
 
 pub mod generated_page;
 pub mod grpc;
+pub mod json;
 pub mod kms_plugin;
 pub mod pki;
 pub mod polling;

@@ -74,6 +74,7 @@ fn shape(schema: &Value) -> Value {
 mod tests {
     use super::response_hash;
     use pintle_meta::value::parse;
+    use pintle_testkit::json_text;
 
     #[test]
     fn start_of_pruning_counts() {
@@ -84,9 +85,9 @@ mod tests {
     #[test]
     fn only_changes_that_alter_objects_count() {
         let hash = |schema: &str, rest: &str| {
-            let text = format!(
-                r#"{{"spec":{{"versions":[{{"name":"v1","schema":{{"openAPIV3Schema":{schema}}}{rest}}}]}}}}"#
-            );
+            let text = json_text!({
+                "spec": {"versions": [{"name": "v1", "schema": {"openAPIV3Schema": schema}, ..rest}]}
+            });
             response_hash(&parse(text.as_bytes()).unwrap())
         };
 

@@ -5,6 +5,7 @@ use pintle_meta::value::{parse, to_json};
 use pintle_schema::resource::{StrategyFlags, View};
 use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext};
 use pintle_schema::{form, table};
+use pintle_testkit::json_text;
 
 const CRD: &str = r#"{"metadata":{"name":"tabs.example.com"},"spec":{"group":"example.com","scope":"Namespaced",
     "names":{"plural":"tabs","kind":"Tab"},"versions":[
@@ -103,7 +104,7 @@ fn replicas_and_types_are_validated() {
         ),
         (r#""kind":"Bar","spec":{"replicas":-1}"#, &[r#"kind: Invalid value: "Bar": must be Tab"#]),
     ] {
-        let text = format!(r#"{{"apiVersion":"example.com/v1beta1","metadata":{{"name":"a"}},{members}}}"#);
+        let text = json_text!({"apiVersion": "example.com/v1beta1", "metadata": {"name": "a"}, ..members});
         let object = parse(text.as_bytes()).unwrap();
 
         let mut actual = ErrorList::new();
@@ -122,9 +123,8 @@ fn finalizers_without_a_domain_are_warned_of() {
     let tabs = tabs(|_| {}).unwrap();
     let schema = &tabs.version("v1").unwrap().schema;
 
-    let object = |finalizers: &str| {
-        parse(format!(r#"{{"metadata":{{"finalizers":{finalizers}}}}}"#).as_bytes()).unwrap()
-    };
+    let object =
+        |finalizers: &str| parse(json_text!({"metadata": {"finalizers": finalizers}}).as_bytes()).unwrap();
     let new = object(r#"["a","example.com","example.com/b","orphan","old"]"#);
     let old = object(r#"["old"]"#);
     let new = FieldValue::root(&new, schema);

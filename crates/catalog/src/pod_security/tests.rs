@@ -1,8 +1,9 @@
 use super::*;
 use pintle_meta::value::parse;
+use pintle_testkit::json_text;
 
 fn reasons(level: Level, minor: u64, spec: &str) -> Vec<&'static str> {
-    let pod = parse(format!(r#"{{"spec":{spec}}}"#).as_bytes()).unwrap();
+    let pod = parse(json_text!({"spec": spec}).as_bytes()).unwrap();
     violations(Standard { level, version: Version::Minor(minor) }, &pod)
         .iter()
         .map(|violation| violation.reason)
@@ -33,9 +34,9 @@ fn user_namespaces_allow_an_unmasked_proc_only_in_baseline() {
 #[test]
 fn details_name_the_pod_and_its_containers() {
     let options = r#"{"seLinuxOptions":{"type":"x","user":"u","role":"r"}}"#;
-    let pod = format!(
-        r#"{{"spec":{{"securityContext":{options},"containers":[{{"name":"a","securityContext":{options}}}]}}}}"#
-    );
+    let pod = json_text!({
+        "spec": {"securityContext": options, "containers": [{"name": "a", "securityContext": options}]}
+    });
     let standard = Standard { level: Level::Baseline, version: Version::Latest };
 
     assert_eq!(
@@ -50,7 +51,7 @@ fn invalid_labels_are_enforced_as_restricted() {
     let policy = |labels: &str| {
         let labels = labels.replace('@', "pod-security.kubernetes.io/");
         Policy::default()
-            .of_namespace(&parse(format!(r#"{{"metadata":{{"labels":{labels}}}}}"#).as_bytes()).unwrap())
+            .of_namespace(&parse(json_text!({"metadata": {"labels": labels}}).as_bytes()).unwrap())
     };
     let standards = |policy: Policy| Mode::ALL.map(|mode| policy.get(mode).to_string());
 

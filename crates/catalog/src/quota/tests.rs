@@ -1,5 +1,6 @@
 use super::*;
 use pintle_meta::value::{parse, to_json};
+use pintle_testkit::{json_text, quoted};
 
 fn json(text: &str) -> Value {
     parse(text.as_bytes()).unwrap()
@@ -12,8 +13,10 @@ fn change(group: &str, resource: &str, object: &str, old: Option<&str>) -> Chang
 
 /// New usage of a quota with this `spec` and one limit, or the error.
 fn charged(change: &Change, spec: &str, name: &str, hard: &str, used: &str) -> String {
-    let status = format!(r#"{{"hard":{{"{name}":"{hard}"}},"used":{{"{name}":"{used}"}}}}"#);
-    let quota = json(&format!(r#"{{"metadata":{{"name":"q"}},"spec":{spec},"status":{status}}}"#));
+    let status = json_text!({
+        "hard": {(quoted!("{name}")): quoted!("{hard}")}, "used": {(quoted!("{name}")): quoted!("{used}")}
+    });
+    let quota = json(&json_text!({"metadata": {"name": "q"}, "spec": spec, "status": status}));
 
     match change.charge(&[&quota], &[]) {
         Ok(charged) => charged.first().map_or("free".to_owned(), |(_, used)| used[name].to_string()),
@@ -37,7 +40,8 @@ fn pods_use_the_maximum_of_their_phases_and_their_overhead() {
 
 #[test]
 fn updates_pay_the_increase_and_status_is_never_rejected() {
-    let claim = |size: &str| format!(r#"{{"spec":{{"resources":{{"requests":{{"storage":"{size}"}}}}}}}}"#);
+    let claim =
+        |size: &str| json_text!({"spec": {"resources": {"requests": {"storage": quoted!("{size}")}}}});
     let grown = change("", "persistentvolumeclaims", &claim("3Gi"), Some(&claim("1Gi")));
 
     assert_eq!(charged(&grown, "{}", "requests.storage", "4Gi", "2Gi"), "4Gi");
@@ -89,19 +93,23 @@ fn usage_of(evaluator: &Evaluator, object: &Value, name: &str) -> String {
 
 #[test]
 fn status_counts_only_for_containers_that_can_be_resized() {
-    let cpu = |amount: u8| format!(r#""resources":{{"requests":{{"cpu":"{amount}"}}}}"#);
+    let cpu = |amount: u8| json_text!("resources": {"requests": {"cpu": quoted!("{amount}")}});
     let infeasible = r#""conditions":[{"type":"PodResizePending","reason":"Infeasible"}]"#;
     let wanted = cpu(9);
     let actual = cpu(1);
-    let init_status = format!(r#""initContainerStatuses":[{{"name":"c",{actual}}}]"#);
+    let init_status = json_text!("initContainerStatuses": [{"name": "c", ..actual}]);
 
     for (spec, status, usage) in [
         (wanted.clone(), actual.clone(), "9"),
-        (format!(r#""initContainers":[{{"name":"c",{wanted}}}]"#), init_status.clone(), "9"),
-        (format!(r#""initContainers":[{{"name":"c","restartPolicy":"Always",{wanted}}}]"#), init_status, "1"),
+        (json_text!("initContainers": [{"name": "c", ..wanted}]), init_status.clone(), "9"),
+        (
+            json_text!("initContainers": [{"name": "c", "restartPolicy": "Always", ..wanted}]),
+            init_status,
+            "1",
+        ),
     ] {
         let pod =
-            change("", "pods", &format!(r#"{{"spec":{{{spec}}},"status":{{{infeasible},{status}}}}}"#), None);
+            change("", "pods", &json_text!({"spec": {..spec}, "status": {..infeasible, ..status}}), None);
         assert_eq!(usage_of(&pod.evaluator, &pod.object, "cpu"), usage, "{spec}");
     }
 }
@@ -115,11 +123,13 @@ fn pods_pay_for_the_implicit_resource_of_a_device_class() {
 
 /// Claim of the pod `p` for three devices of the class `a`, whose extended resource is `a.io/gpu`.
 fn device_claim(name: &str) -> Change {
-    let claim = format!(
-        r#"{{"metadata":{{"name":"{name}","annotations":{{"resource.kubernetes.io/extended-resource-claim":"true"}},
-            "ownerReferences":[{{"apiVersion":"v1","kind":"Pod","name":"p","uid":"u","controller":true}}]}},
-            "spec":{{"devices":{{"requests":[{{"exactly":{{"deviceClassName":"a","count":3}}}}]}}}}}}"#
-    );
+    let claim = json_text!({
+        "metadata": {
+            "name": quoted!("{name}"), "annotations": {"resource.kubernetes.io/extended-resource-claim": "true"},
+            "ownerReferences": [{"apiVersion": "v1", "kind": "Pod", "name": "p", "uid": "u", "controller": true}]
+        },
+        "spec": {"devices": {"requests": [{"exactly": {"deviceClassName": "a", "count": 3}}]}}
+    });
     let mut claim = change("resource.k8s.io", "resourceclaims", &claim, None);
 
     let class = json(r#"{"metadata":{"name":"a"},"spec":{"extendedResourceName":"a.io/gpu"}}"#);
@@ -158,7 +168,7 @@ fn only_one_claim_of_a_pod_is_exempt_from_its_usage() {
         ("b", "u", names_b, "1"),
     ] {
         let spec = r#"{"containers":[{"resources":{"requests":{"a.io/gpu":"2"}}}]}"#;
-        let pod = json(&format!(r#"{{"metadata":{{"uid":"{uid}"}},"spec":{spec},"status":{status}}}"#));
+        let pod = json(&json_text!({"metadata": {"uid": quoted!("{uid}")}, "spec": spec, "status": status}));
         let Change { mut evaluator, object: claim, .. } = device_claim(name);
         evaluator.extended_resources().unwrap().add_pod(&claim, &pod, &claims, 0);
 

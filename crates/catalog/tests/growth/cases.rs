@@ -7,6 +7,7 @@ use pintle_schema::managed_fields::{self, FieldSet};
 use pintle_schema::patch::{json, merge, strategic};
 use pintle_schema::resource::Resource;
 use pintle_schema::{Struct, decode, form, yaml};
+use pintle_testkit::{json_text, quoted};
 use std::fmt::Write;
 use std::sync::Arc;
 
@@ -60,16 +61,17 @@ pub(crate) fn document(text: &str) -> Value {
 
 fn config_map(size: usize) -> Value {
     let data = each(size, |at| format!(r#""k{at:06}":"v""#));
-    document(&format!(
-        r#"{{"apiVersion":"v1","kind":"ConfigMap","metadata":{{"name":"a"}},"data":{{{data}}}}}"#
-    ))
+    document(
+        &json_text!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}, "data": {..data}}),
+    )
 }
 
 fn deployment(containers: usize) -> Value {
-    let containers = each(containers, |at| format!(r#"{{"name":"c{at}","image":"i"}}"#));
-    document(&format!(
-        r#"{{"apiVersion":"apps/v1","kind":"Deployment","metadata":{{"name":"a"}},"spec":{{"template":{{"spec":{{"containers":[{containers}]}}}}}}}}"#
-    ))
+    let containers = each(containers, |at| json_text!({"name": quoted!("c{at}"), "image": "i"}));
+    document(&json_text!({
+        "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "a"},
+        "spec": {"template": {"spec": {"containers": [containers]}}}
+    }))
 }
 
 fn schema(object: &Value) -> &'static Arc<Struct> {
@@ -87,22 +89,24 @@ fn json_patch(target: Value, operations: String) -> Work {
 }
 
 fn json_moves(size: usize) -> Work {
-    let moves =
-        each(size, |at| format!(r#"{{"op":"move","from":"/data/k{at:06}","path":"/data/a{at:06}"}}"#));
+    let moves = each(
+        size,
+        |at| json_text!({"op": "move", "from": quoted!("/data/k{at:06}"), "path": quoted!("/data/a{at:06}")}),
+    );
     json_patch(config_map(4 * size), moves)
 }
 
 fn json_inserts(size: usize) -> Work {
     let items = each(4 * size, |at| at.to_string());
     json_patch(
-        document(&format!(r#"{{"a":[{items}]}}"#)),
+        document(&json_text!({"a": [items]})),
         each(size, |_| r#"{"op":"add","path":"/a/0","value":1}"#.into()),
     )
 }
 
 fn merge_nulls(size: usize) -> Work {
     let patch = each(size, |at| format!(r#""k{:06}":null"#, 2 * at));
-    let patch = merge::parse(format!(r#"{{"data":{{{patch}}}}}"#).as_bytes()).unwrap();
+    let patch = merge::parse(json_text!({"data": {..patch}}).as_bytes()).unwrap();
     let target = config_map(2 * size);
     Box::new(move || merge::apply(&target, &patch).unwrap())
 }
@@ -115,36 +119,36 @@ fn strategic_patch(target: Value, patch: &str) -> Work {
 
 fn strategic_nulls(size: usize) -> Work {
     let patch = each(size, |at| format!(r#""k{:06}":null"#, 2 * at));
-    strategic_patch(config_map(2 * size), &format!(r#"{{"data":{{{patch}}}}}"#))
+    strategic_patch(config_map(2 * size), &json_text!({"data": {..patch}}))
 }
 
 /// Changes a third of the containers, removes a third and reverses the order.
 fn strategic_objects(size: usize) -> Work {
-    let order = each(size, |at| format!(r#"{{"name":"c{}"}}"#, size - at - 1));
-    let changes = each(size / 3, |at| format!(r#"{{"name":"c{}","image":"j"}}"#, size - 3 * at - 1));
-    let removed = each(size / 3, |at| format!(r#"{{"name":"c{}","$patch":"delete"}}"#, size - 3 * at - 2));
+    let order = each(size, |at| json_text!({"name": quoted!("c{}", size - at - 1)}));
+    let changes = each(size / 3, |at| json_text!({"name": quoted!("c{}", size - 3 * at - 1), "image": "j"}));
+    let removed =
+        each(size / 3, |at| json_text!({"name": quoted!("c{}", size - 3 * at - 2), "$patch": "delete"}));
     let containers = format!(r#""$setElementOrder/containers":[{order}],"containers":[{changes},{removed}]"#);
-    strategic_patch(deployment(size), &format!(r#"{{"spec":{{"template":{{"spec":{{{containers}}}}}}}}}"#))
+    strategic_patch(deployment(size), &json_text!({"spec": {"template": {"spec": {..containers}}}}))
 }
 
 fn strategic_texts(size: usize) -> Work {
     let texts = |from: usize| each(size, |at| format!(r#""example.com/f{}""#, from + at));
-    let target = format!(
-        r#"{{"apiVersion":"v1","kind":"ConfigMap","metadata":{{"name":"a","finalizers":[{}]}}}}"#,
-        texts(0)
-    );
+    let target = json_text!({
+        "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a", "finalizers": [texts(0)]}
+    });
     let added = texts(size / 2);
     let removed = texts(size / 4);
-    let patch = format!(r#"{{"metadata":{{"finalizers":[{added}]}}}}"#);
+    let patch = json_text!({"metadata": {"finalizers": [added]}});
     let added = strategic_patch(document(&target), &patch);
-    let patch = format!(r#"{{"metadata":{{"$deleteFromPrimitiveList/finalizers":[{removed}]}}}}"#);
+    let patch = json_text!({"metadata": {"$deleteFromPrimitiveList/finalizers": [removed]}});
     let removed = strategic_patch(document(&target), &patch);
     Box::new(|| [added(), removed()].into_iter().collect())
 }
 
 fn strategic_retained(size: usize) -> Work {
     let kept = each(size, |at| format!(r#""k{:06}""#, 2 * at));
-    strategic_patch(config_map(2 * size), &format!(r#"{{"data":{{"$retainKeys":[{kept}]}}}}"#))
+    strategic_patch(config_map(2 * size), &json_text!({"data": {"$retainKeys": [kept]}}))
 }
 
 fn apply(before: &Value, after: Value) -> Work {
@@ -180,8 +184,9 @@ fn apply_objects(size: usize) -> Work {
 
 /// Matches `size` objects against a selector with `size` values.
 fn select_labels(size: usize) -> Work {
-    let objects: Vec<Value> =
-        (0..size).map(|at| document(&format!(r#"{{"metadata":{{"labels":{{"a":"v{at}"}}}}}}"#))).collect();
+    let objects: Vec<Value> = (0..size)
+        .map(|at| document(&json_text!({"metadata": {"labels": {"a": quoted!("v{at}")}}})))
+        .collect();
     let text = format!("a in ({})", each(size, |at| format!("v{}", 2 * at)));
     Box::new(move || {
         let selector = LabelSelector::parse(&text).unwrap();
@@ -196,13 +201,15 @@ fn select_fields(size: usize) -> Work {
 
 fn convert(size: usize, from: &str, to: &str) -> Work {
     let metrics = each(size, |at| {
-        format!(
-            r#"{{"type":"Resource","resource":{{"name":"r{at}","target":{{"type":"Utilization","averageUtilization":1}}}}}}"#
-        )
+        json_text!({
+            "type": "Resource",
+            "resource": {"name": quoted!("r{at}"), "target": {"type": "Utilization", "averageUtilization": 1}}
+        })
     });
-    let object = document(&format!(
-        r#"{{"apiVersion":"autoscaling/v2","kind":"HorizontalPodAutoscaler","metadata":{{"name":"a"}},"spec":{{"metrics":[{metrics}]}}}}"#
-    ));
+    let object = document(&json_text!({
+        "apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler", "metadata": {"name": "a"},
+        "spec": {"metrics": [metrics]}
+    }));
     let resource = resource(&object.group_version_kind().unwrap());
     let [from, to, v2] = [from, to, "v2"].map(|name| resource.version(name).unwrap());
     let object = decode::value(object, &v2.schema).unwrap().value;

@@ -7,6 +7,7 @@ use pintle_schema::structural::{self, Structural};
 use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext};
 use pintle_schema::validation_rules::ValidationRules;
 use pintle_schema::{decode, form};
+use pintle_testkit::{json_text, quoted};
 
 pub(crate) const CASES: [Case; 7] = [
     Case { name: "CRD with rules on each level", size: 20, prepare: rules_on_each_level },
@@ -46,16 +47,21 @@ fn validation(text: &str) -> Work {
 }
 
 fn crd_validation(spec: &str) -> Work {
-    validation(&format!(
-        r#"{{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","metadata":{{"name":"jars.example.com"}},
-            "spec":{{"group":"example.com","scope":"Cluster","names":{{"plural":"jars","kind":"Jar"}},
-            "versions":[{{"name":"v1","served":true,"storage":true,
-                "schema":{{"openAPIV3Schema":{{"type":"object","properties":{{"spec":{spec}}}}}}}}}]}}}}"#
-    ))
+    validation(&json_text!({
+        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+        "metadata": {"name": "jars.example.com"},
+        "spec": {
+            "group": "example.com", "scope": "Cluster", "names": {"plural": "jars", "kind": "Jar"},
+            "versions": [{
+                "name": "v1", "served": true, "storage": true,
+                "schema": {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}
+            }]
+        }
+    }))
 }
 
 fn properties(count: usize) -> String {
-    each(count, |at| format!(r#""p{at:06}":{{"type":"integer"}}"#))
+    each(count, |at| json_text!((quoted!("p{at:06}")): {"type": "integer"}))
 }
 
 fn names(count: usize) -> String {
@@ -65,11 +71,11 @@ fn names(count: usize) -> String {
 /// `innermost` in lists that have `members` in their schemas.
 fn nested(levels: usize, members: &str, innermost: String) -> String {
     (0..levels)
-        .fold(innermost, |inner, _| format!(r#"{{"type":"array","maxItems":1,{members},"items":{inner}}}"#))
+        .fold(innermost, |inner, _| json_text!({"type": "array", "maxItems": 1, ..members, "items": inner}))
 }
 
 fn rules_on_each_level(size: usize) -> Work {
-    let wide = format!(r#"{{"type":"object","properties":{{{}}}}}"#, properties(10 * size));
+    let wide = json_text!({"type": "object", "properties": {..properties(10 * size)}});
     crd_validation(&nested(size, TRUE_RULE, wide))
 }
 
@@ -78,19 +84,24 @@ fn defaults_above_rules(size: usize) -> Work {
     crd_validation(&nested(
         size,
         r#""default":[]"#,
-        format!(r#"{{"type":"integer","x-kubernetes-validations":[{rules}]}}"#),
+        json_text!({"type": "integer", "x-kubernetes-validations": [rules]}),
     ))
 }
 
 fn variables_and_mutations(size: usize) -> Work {
-    let variables = each(10 * size, |at| format!(r#"{{"name":"v{at}","expression":"1"}}"#));
+    let variables = each(10 * size, |at| json_text!({"name": quoted!("v{at}"), "expression": "1"}));
     let mutation = r#"{"patchType":"ApplyConfiguration","applyConfiguration":{"expression":"Object{}"}}"#;
     let mutations = each(size, |_| mutation.to_owned());
-    validation(&format!(
-        r#"{{"apiVersion":"admissionregistration.k8s.io/v1","kind":"MutatingAdmissionPolicy","metadata":{{"name":"a"}},
-            "spec":{{"reinvocationPolicy":"Never","variables":[{variables}],"mutations":[{mutations}],"matchConstraints":
-                {{"resourceRules":[{{"apiGroups":[""],"apiVersions":["v1"],"operations":["CREATE"],"resources":["pods"]}}]}}}}}}"#
-    ))
+    validation(&json_text!({
+        "apiVersion": "admissionregistration.k8s.io/v1", "kind": "MutatingAdmissionPolicy",
+        "metadata": {"name": "a"},
+        "spec": {
+            "reinvocationPolicy": "Never", "variables": [variables], "mutations": [mutations],
+            "matchConstraints": {"resourceRules": [
+                {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}
+            ]}
+        }
+    }))
 }
 
 fn empty_objects(count: usize) -> Value {
@@ -98,10 +109,10 @@ fn empty_objects(count: usize) -> Value {
 }
 
 fn few_defaults(size: usize) -> Work {
-    let schema = format!(
-        r#"{{"type":"array","items":{{"type":"object","properties":{{{},"z":{{"type":"integer","default":1}}}}}}}}"#,
-        properties(size)
-    );
+    let schema = json_text!({
+        "type": "array",
+        "items": {"type": "object", "properties": {..properties(size), "z": {"type": "integer", "default": 1}}}
+    });
     let schema = Structural::compile(&document(&schema)).unwrap();
     let mut list = empty_objects(size);
     Box::new(move || {
@@ -111,10 +122,9 @@ fn few_defaults(size: usize) -> Work {
 }
 
 fn many_keys(size: usize) -> Work {
-    let schema = format!(
-        r#"{{"type":"array","x-kubernetes-list-type":"map","x-kubernetes-list-map-keys":[{}]}}"#,
-        names(size)
-    );
+    let schema = json_text!({
+        "type": "array", "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": [names(size)]
+    });
     let schema = Structural::compile(&document(&schema)).unwrap();
     let list = empty_objects(size);
     Box::new(move || {
@@ -126,9 +136,9 @@ fn many_keys(size: usize) -> Work {
 }
 
 fn rules_below_long_key(size: usize) -> Work {
-    let schema = format!(
-        r#"{{"type":"object","additionalProperties":{{"type":"array","items":{{"type":"object",{TRUE_RULE}}}}}}}"#
-    );
+    let schema = json_text!({
+        "type": "object", "additionalProperties": {"type": "array", "items": {"type": "object", ..TRUE_RULE}}
+    });
     let rules = ValidationRules::of_value(&Structural::compile(&document(&schema)).unwrap(), false).unwrap();
     let object = Value::from([("k".repeat(500 * size).as_str(), empty_objects(size))]);
     Box::new(move || {

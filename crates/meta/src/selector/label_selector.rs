@@ -95,6 +95,7 @@ mod tests {
     use super::*;
     use crate::value::parse;
     use crate::xorshift::pick;
+    use pintle_testkit::{json_text, quoted};
 
     fn labels(text: &str) -> Map {
         parse(text.as_bytes()).unwrap().as_map().unwrap().clone()
@@ -106,7 +107,7 @@ mod tests {
         for (label, matches) in
             [("1", true), ("30", true), ("4", true), ("5", true), ("3", false), ("", false)]
         {
-            assert_eq!(selector.matches(&labels(&format!(r#"{{"a":"{label}"}}"#))), matches, "{label}");
+            assert_eq!(selector.matches(&labels(&json_text!({"a": quoted!("{label}")}))), matches, "{label}");
         }
     }
 

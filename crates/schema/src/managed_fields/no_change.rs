@@ -42,12 +42,13 @@ mod tests {
     use super::super::tests::kind;
     use super::*;
     use pintle_meta::value::parse;
+    use pintle_testkit::{json_text, quoted};
 
     #[test]
     fn ignores_timestamps_of_managed_fields() {
         let object = |time: &str, spec: &str| {
-            let managed = format!(r#"[{{"manager":"a","time":"{time}"}}]"#);
-            let text = format!(r#"{{"metadata":{{"managedFields":{managed}}},"spec":{spec}}}"#);
+            let managed = json_text!([{"manager": "a", "time": quoted!("{time}")}]);
+            let text = json_text!({"metadata": {"managedFields": managed}, "spec": spec});
             parse(text.as_bytes()).unwrap()
         };
 

@@ -251,6 +251,7 @@ mod tests {
     use crate::managed_fields::Comparison;
     use crate::managed_fields::tests::kind;
     use pintle_meta::value::parse;
+    use pintle_testkit::json_text;
 
     #[test]
     fn set_operations() {
@@ -278,7 +279,7 @@ mod tests {
     #[test]
     fn levels_of_a_comparison_have_little_spare_room() {
         let document = |size: i64| {
-            let json = format!(r#"{{"spec":{{"items":[{{"name":"a","size":{size}}}]}}}}"#);
+            let json = json_text!({"spec": {"items": [{"name": "a", "size": size}]}});
             parse(json.as_bytes()).unwrap()
         };
         let comparison = Comparison::of(&kind(), &document(1), &document(2)).unwrap();

@@ -5,6 +5,7 @@ use crate::decode;
 use crate::types::{Field, IntType, ListMarker, ListType, MapType, Struct, Type};
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Object, ObjectMut, Value};
+use pintle_testkit::{json_text, quoted};
 use std::sync::Arc;
 
 fn field(name: &str, ty: Type) -> Field {
@@ -134,7 +135,7 @@ fn merges_oldest_managers() {
     let mut managed = String::new();
     for n in 0..15 {
         let labels: Vec<String> = (0..=n).map(|l| format!("\"l{l:02}\":\"1\"")).collect();
-        let text = format!(r#"{{"metadata":{{"name":"x","labels":{{{}}}}}}}"#, labels.join(","));
+        let text = json_text!({"metadata": {"name": "x", "labels": {..labels.join(",")}}});
         managed = scenario.write(&format!("m{n:02}"), &format!("{n:02}"), &text);
     }
 
@@ -148,15 +149,15 @@ fn merges_oldest_managers() {
 fn stored(entries: &[String]) -> Value {
     let entries = entries.join(",");
     let metadata =
-        format!(r#"{{"name":"x","uid":"u","labels":{{"a":"1","b":"1"}},"managedFields":[{entries}]}}"#);
-    parse(format!(r#"{{"metadata":{metadata},"spec":{{}}}}"#).as_bytes()).unwrap()
+        json_text!({"name": "x", "uid": "u", "labels": {"a": "1", "b": "1"}, "managedFields": [entries]});
+    parse(json_text!({"metadata": metadata, "spec": {}}).as_bytes()).unwrap()
 }
 
 fn entry_json(manager: &str, operation: &str, api_version: &str, fields_v1: &str) -> String {
-    format!(
-        r#"{{"manager":"{manager}","operation":"{operation}","apiVersion":"{api_version}","time":"1",
-            "fieldsType":"FieldsV1","fieldsV1":{fields_v1}}}"#
-    )
+    json_text!({
+        "manager": quoted!("{manager}"), "operation": quoted!("{operation}"),
+        "apiVersion": quoted!("{api_version}"), "time": "1", "fieldsType": "FieldsV1", "fieldsV1": fields_v1
+    })
 }
 
 fn entries_of(object: &Value) -> &[Value] {

@@ -339,6 +339,7 @@ fn is_unset(value: &Value) -> bool {
 mod tests {
     use super::*;
     use pintle_meta::value::{parse, to_json};
+    use pintle_testkit::json_text;
 
     fn published(schema: &str, version_3: bool) -> String {
         let kind = GroupVersionKind::new("example.com", "v1", "Widget");
@@ -360,7 +361,7 @@ mod tests {
 
     #[test]
     fn version_3_has_all_keywords_in_order() {
-        let schema = |spec: &str| format!(r#"{{"type":"object","properties":{{"spec":{spec}}}}}"#);
+        let schema = |spec: &str| json_text!({"type": "object", "properties": {"spec": spec}});
         for (spec, expected) in [
             (
                 r#"{"pattern":"^a","type":"string","default":"","nullable":true,"description":"d"}"#,
@@ -386,7 +387,7 @@ mod tests {
 
     #[test]
     fn version_2_leaves_out_what_old_clients_reject() {
-        let schema = |spec: &str| format!(r#"{{"type":"object","properties":{{"spec":{spec}}}}}"#);
+        let schema = |spec: &str| json_text!({"type": "object", "properties": {"spec": spec}});
         for (spec, expected) in [
             (r#"{"type":"string","default":"a","nullable":true}"#, "{}"),
             (

@@ -190,6 +190,7 @@ fn copy(draft: &Draft, source: &Location, copied: &mut usize) -> Result<Node, Er
 mod tests {
     use super::*;
     use pintle_meta::value::STACK_SIZE;
+    use pintle_testkit::{json_text, quoted};
 
     fn patched(target: &str, patch: &str) -> Result<String, PatchError> {
         let document = JsonPatch::parse(patch.as_bytes())?;
@@ -261,7 +262,7 @@ mod tests {
     fn rejects_copies_that_nest_too_deeply() {
         let copies = (0..18).map(|round| {
             let innermost = "/0".repeat((1 << round) - 1);
-            format!(r#"{{"op":"copy","from":"/a","path":"/a{innermost}/-"}}"#)
+            json_text!({"op": "copy", "from": "/a", "path": quoted!("/a{innermost}/-")})
         });
         let patch = format!("[{}]", copies.collect::<Vec<_>>().join(","));
         assert!(matches!(patched(r#"{"a":[]}"#, &patch), Err(PatchError::DoesNotApply(_))));
@@ -270,7 +271,7 @@ mod tests {
     #[test]
     fn rejects_patches_that_are_too_deep_for_go() {
         let patch =
-            format!(r#"[{{"op":"add","path":"/a","value":{}{}}}]"#, "[".repeat(9_999), "]".repeat(9_999));
+            json_text!([{"op": "add", "path": "/a", "value": "[".repeat(9_999) + &"]".repeat(9_999)}]);
         let is_malformed =
             move || matches!(JsonPatch::parse(patch.as_bytes()), Err(PatchError::Malformed(_)));
         assert!(
@@ -282,8 +283,8 @@ mod tests {
     #[test]
     fn rejects_moves_that_nest_too_deeply() {
         let nested = |levels: usize| "[".repeat(levels) + &"]".repeat(levels);
-        let target = format!(r#"{{"a":{},"b":{}}}"#, nested(4_000), nested(7_000));
-        let patch = format!(r#"[{{"op":"move","from":"/b","path":"/a{}/-"}}]"#, "/0".repeat(3_999));
+        let target = json_text!({"a": nested(4_000), "b": nested(7_000)});
+        let patch = json_text!([{"op": "move", "from": "/b", "path": quoted!("/a{}/-", "/0".repeat(3_999))}]);
         let moved = move || patched(&target, &patch);
         let moved = std::thread::Builder::new().stack_size(STACK_SIZE).spawn(moved).unwrap().join().unwrap();
         assert!(matches!(moved, Err(PatchError::DoesNotApply(_))));

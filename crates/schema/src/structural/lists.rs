@@ -168,21 +168,23 @@ fn identity(value: &Value) -> Vec<u8> {
 mod tests {
     use super::*;
     use pintle_meta::value::parse;
+    use pintle_testkit::{json_text, quoted};
 
     #[test]
     fn lists_of_distinct_scalars_have_no_errors() {
         let scalars = ["1", "1.0", "2", "-0.0", "0.0", r#""1""#, r#""true""#, "true", "null", "[1]"];
         let mut items: Vec<String> = scalars.map(str::to_owned).into();
         for a in scalars {
-            items.push(format!(r#"{{"a":{a}}}"#));
-            items.extend(scalars.map(|b| format!(r#"{{"a":{a},"b":{b}}}"#)));
+            items.push(json_text!({"a": a}));
+            items.extend(scalars.map(|b| json_text!({"a": a, "b": b})));
         }
         let items: Vec<Value> = items.iter().map(|item| parse(item.as_bytes()).unwrap()).collect();
 
         for (list_type, keys) in [("set", "[]"), ("map", r#"["a"]"#), ("map", r#"["a","b"]"#)] {
-            let schema = format!(
-                r#"{{"type":"array","x-kubernetes-list-type":"{list_type}","x-kubernetes-list-map-keys":{keys}}}"#
-            );
+            let schema = json_text!({
+                "type": "array", "x-kubernetes-list-type": quoted!("{list_type}"),
+                "x-kubernetes-list-map-keys": keys
+            });
             let schema = Structural::compile(&parse(schema.as_bytes()).unwrap()).unwrap();
 
             let pairs = items.iter().flat_map(|a| items.iter().map(|b| [a.clone(), b.clone()]));

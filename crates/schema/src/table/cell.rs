@@ -125,6 +125,7 @@ mod tests {
     use super::*;
     use crate::types::{Field, IntType};
     use pintle_meta::value::parse;
+    use pintle_testkit::json_text;
     use std::sync::Arc;
 
     fn field(name: &str, ty: Type) -> Field {
@@ -233,7 +234,7 @@ mod tests {
             (Cell::Selector, "{}", "<none>".into()),
             (Cell::Selector, "null", "<none>".into()),
         ] {
-            let object = parse(format!(r#"{{"m":{member}}}"#).as_bytes()).unwrap();
+            let object = parse(json_text!({"m": member}).as_bytes()).unwrap();
             assert_eq!(
                 value(&column("", source(path("m"))), &ty(), &object, now, &mut 1_000),
                 expected,

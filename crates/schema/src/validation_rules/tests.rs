@@ -4,6 +4,7 @@ use super::*;
 use crate::structural::Structural;
 use crate::validation::ErrorList;
 use pintle_meta::value::parse;
+use pintle_testkit::{json_text, quoted};
 use serde_json::json;
 use std::sync::Arc;
 
@@ -92,11 +93,18 @@ fn costs_are_estimated_from_the_schema() {
 #[test]
 fn declared_metadata_only_counts_if_type_and_names_are_all_declared() {
     let cost = |kind: &str| {
-        let schema = schema(&format!(
-            r#"{{"type":"object","x-kubernetes-validations":[{{"rule":"self.metadata.name.lowerAscii() != ''"}}],
-                "properties":{{{kind}"apiVersion":{{"type":"string"}},"metadata":{{"type":"object","properties":{{
-                    "name":{{"type":"string","maxLength":50}},"generateName":{{"type":"string"}}}}}}}}}}"#
-        ));
+        let schema = schema(&json_text!({
+            "type": "object", "x-kubernetes-validations": [{"rule": "self.metadata.name.lowerAscii() != ''"}],
+            "properties": {
+                ..kind, "apiVersion": {"type": "string"},
+                "metadata": {
+                    "type": "object",
+                    "properties": {
+                        "name": {"type": "string", "maxLength": 50}, "generateName": {"type": "string"}
+                    }
+                }
+            }
+        }));
         let ty = declared_type(&schema, true).unwrap();
         compile(&schema, &schema.rules, &ty).next().unwrap().max_cost
     };
@@ -107,11 +115,14 @@ fn declared_metadata_only_counts_if_type_and_names_are_all_declared() {
 
 /// Errors of an update that does not change the object, whose schema has one rule.
 fn errors_of_rule(rule: &str) -> Vec<String> {
-    let schema = schema(&format!(
-        r#"{{"type":"object","x-kubernetes-validations":[{rule}],"properties":{{
-            "keep":{{"type":"string","format":"duration"}},"a-b":{{"type":"integer"}},"n":{{"type":"integer"}},
-            "pauses":{{"type":"array","items":{{"type":"string","format":"duration"}}}}}}}}"#
-    ));
+    let schema = schema(&json_text!({
+        "type": "object", "x-kubernetes-validations": [rule],
+        "properties": {
+            "keep": {"type": "string", "format": "duration"}, "a-b": {"type": "integer"},
+            "n": {"type": "integer"},
+            "pauses": {"type": "array", "items": {"type": "string", "format": "duration"}}
+        }
+    }));
     let object = r#"{"a-b":1,"keep":"1 week 2d","n":3,"pauses":[]}"#;
     check(&schema, object, Some(object)).0
 }
@@ -124,7 +135,7 @@ fn durations_have_days_and_weeks() {
 
 #[test]
 fn durations_that_are_added_to_a_declared_list_can_be_read() {
-    let errors = |rule: &str| errors_of_rule(&format!(r#"{{"rule":"{rule}"}}"#)).concat();
+    let errors = |rule: &str| errors_of_rule(&json_text!({"rule": quoted!("{rule}")})).concat();
 
     assert_eq!(errors("size(self.pauses + [self.keep]) == 1"), "");
     assert_eq!(errors("([self.keep] + self.pauses)[0] == self.keep"), "");
@@ -199,8 +210,9 @@ fn assert_list_rule(list: &serde_json::Value, rule: &str, new: &serde_json::Valu
 
 #[test]
 fn an_optional_old_value_keeps_its_schema() {
-    let rule =
-        |text: &str| errors_of_rule(&format!(r#"{{"rule":"{text}","optionalOldSelf":true}}"#)).concat();
+    let rule = |text: &str| {
+        errors_of_rule(&json_text!({"rule": quoted!("{text}"), "optionalOldSelf": true})).concat()
+    };
     assert_eq!(rule("oldSelf.?a__dash__b.hasValue()"), "");
     assert_eq!(rule("oldSelf.value().keep <= self.keep && oldSelf.value() == self"), "");
 }
@@ -209,7 +221,7 @@ fn an_optional_old_value_keeps_its_schema() {
 fn message_expressions_get_the_old_value_itself() {
     let message = |text: &str| {
         let rule = r#""rule":"!oldSelf.hasValue()","optionalOldSelf":true,"message":"fallback""#;
-        errors_of_rule(&format!(r#"{{{rule},"messageExpression":"{text}"}}"#))
+        errors_of_rule(&json_text!({..rule, "messageExpression": quoted!("{text}")}))
     };
 
     assert_eq!(message("string(oldSelf.orValue(self).n)"), ["<nil>: Invalid value: 3"]);
@@ -224,24 +236,26 @@ fn expensive_rules_are_stopped() {
     );
     let list: Vec<String> = (0..200).map(|number| number.to_string()).collect();
 
-    let (errors, _) = check(&schema, &format!(r#"{{"list":[{}]}}"#, list.join(",")), None);
+    let (errors, _) = check(&schema, &json_text!({"list": [list.join(",")]}), None);
     assert_eq!(errors.len(), 1);
     assert!(errors[0].contains("call cost exceeds limit for rule"), "{errors:?}");
 }
 
 #[test]
 fn texts_that_a_loop_parses_in_each_turn_count_as_steps() {
-    let object = format!(r#"{{"text":"{}","list":[{}1]}}"#, "0s0s".repeat(100_000), "1,".repeat(450));
+    let object = json_text!({"text": quoted!("{}", "0s0s".repeat(100_000)), "list": ["1,".repeat(450), 1]});
     for (format, condition) in [
         ("duration", "self.text == duration('0s')"),
         ("byte", "has(self.text)"),
         ("byte", "self.?text.hasValue()"),
     ] {
-        let schema = schema(&format!(
-            r#"{{"type":"object","x-kubernetes-validations":[{{"rule":"self.list.all(i, {condition})"}}],
-                "properties":{{"text":{{"type":"string","format":"{format}"}},
-                "list":{{"type":"array","items":{{"type":"integer"}}}}}}}}"#
-        ));
+        let schema = schema(&json_text!({
+            "type": "object", "x-kubernetes-validations": [{"rule": quoted!("self.list.all(i, {condition})")}],
+            "properties": {
+                "text": {"type": "string", "format": quoted!("{format}")},
+                "list": {"type": "array", "items": {"type": "integer"}}
+            }
+        }));
         let (errors, _) = check(&schema, &object, None);
         assert!(errors.concat().contains("call cost exceeds limit for rule"), "{condition}: {errors:?}");
     }

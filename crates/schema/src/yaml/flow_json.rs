@@ -194,6 +194,7 @@ mod tests {
     use super::*;
     use crate::yaml::parse_in_stages;
     use pintle_meta::value::to_json;
+    use pintle_testkit::{json_text, quoted};
 
     #[test]
     fn json_parser_returns_result_of_yaml_parser() {
@@ -236,7 +237,7 @@ mod tests {
 
     #[test]
     fn leaves_ambiguous_bodies_to_yaml_parser() {
-        let long_key = format!("{{\"{}\":1}}", "k".repeat(KEY_MAX + 1));
+        let long_key = json_text!({(quoted!("{}", "k".repeat(KEY_MAX + 1))): 1});
         for text in [
             "a: b",
             r#"{"a":1,"a":2}"#,

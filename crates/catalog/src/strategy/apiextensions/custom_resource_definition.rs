@@ -141,6 +141,7 @@ mod tests {
     use super::*;
     use crate::cells::tests::check_default;
     use pintle_meta::value::parse;
+    use pintle_testkit::json_text;
 
     #[test]
     fn defaults_names_and_stored_versions() {
@@ -189,7 +190,7 @@ mod tests {
     fn update_adds_storage_version() {
         let crd = |versions: &str| {
             let spec = r#""spec":{"versions":[{"name":"v2","storage":true}]}"#;
-            parse(format!(r#"{{{spec},"status":{{"storedVersions":{versions}}}}}"#).as_bytes()).unwrap()
+            parse(json_text!({..spec, "status": {"storedVersions": versions}}).as_bytes()).unwrap()
         };
         let mut object = crd(r#"["v1"]"#);
         let old = object.clone();

@@ -102,6 +102,7 @@ mod tests {
     use super::*;
     use crate::cells::tests::check_default;
     use pintle_meta::value::parse;
+    use pintle_testkit::{json_text, quoted};
 
     #[test]
     fn defaults_limits_of_rolling_update() {
@@ -135,7 +136,8 @@ mod tests {
                 Some(r#"strconv.ParseInt: parsing "9223372036854775808": value out of range"#),
             ),
         ] {
-            let text = format!(r#"{{"metadata":{{"annotations":{{"{}":{annotation}}}}}}}"#, GENERATION[2]);
+            let text =
+                json_text!({"metadata": {"annotations": {(quoted!("{}", GENERATION[2])): annotation}}});
             let set = parse(text.as_bytes()).unwrap();
             assert_eq!(DaemonSet.conversion_error(&set).as_deref(), error, "{annotation}");
         }

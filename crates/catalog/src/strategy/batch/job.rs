@@ -166,6 +166,7 @@ mod tests {
     use super::*;
     use crate::cells::tests::check_default;
     use pintle_meta::value::{parse, to_json};
+    use pintle_testkit::json_text;
 
     #[test]
     fn defaults_depend_on_other_fields() {
@@ -185,8 +186,8 @@ mod tests {
                    "backoffLimit":2147483647,"podReplacementPolicy":"Failed""#,
             ),
         ] {
-            let job = format!(r#"{{"spec":{{{spec}}}}}"#);
-            let expected = format!(r#"{{"spec":{{{expected},{rest}}}}}"#);
+            let job = json_text!({"spec": {..spec}});
+            let expected = json_text!({"spec": {..expected, ..rest}});
             check_default(&Job, "v1", &[(&job, &expected)]);
         }
     }
@@ -209,9 +210,10 @@ mod tests {
     fn job_without_labels_gets_labels_of_template() {
         let count = |metadata: &str| {
             let mut job = parse(
-                format!(
-                    r#"{{"metadata":{{"name":"j","uid":"u"{metadata}}},"spec":{{"template":{{"metadata":{{"labels":{{"a":"b"}}}}}}}}}}"#
-                )
+                json_text!({
+                    "metadata": {"name": "j", "uid": "u", ..metadata},
+                    "spec": {"template": {"metadata": {"labels": {"a": "b"}}}}
+                })
                 .as_bytes(),
             )
             .unwrap();

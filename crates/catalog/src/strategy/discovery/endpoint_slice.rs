@@ -92,10 +92,11 @@ mod tests {
     use crate::cells::tests::check;
     use pintle_meta::Object;
     use pintle_meta::value::parse;
+    use pintle_testkit::json_text;
 
     #[test]
     fn drops_topology_and_keeps_known_nodes() {
-        let slice = |endpoints: &str| parse(format!(r#"{{"endpoints":{endpoints}}}"#).as_bytes()).unwrap();
+        let slice = |endpoints: &str| parse(json_text!({"endpoints": endpoints}).as_bytes()).unwrap();
         let topology = r#"[{"deprecatedTopology":{"kubernetes.io/hostname":"n"}}]"#;
         let mut created = slice(topology);
         EndpointSlice.prepare_for_create(&mut created, &ValidationContext::default());

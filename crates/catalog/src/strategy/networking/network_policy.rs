@@ -39,6 +39,7 @@ mod tests {
     use crate::cells::tests::check_default;
     use pintle_meta::Object;
     use pintle_meta::value::parse;
+    use pintle_testkit::json_text;
 
     #[test]
     fn policy_types_default_by_rules() {
@@ -63,7 +64,7 @@ mod tests {
     fn empty_list_increments_generation() {
         let generation = |spec: &str| {
             let old = parse(br#"{"metadata":{"generation":3},"spec":{"podSelector":{}}}"#).unwrap();
-            let text = format!(r#"{{"metadata":{{"generation":3}},"spec":{spec}}}"#);
+            let text = json_text!({"metadata": {"generation": 3}, "spec": spec});
             let mut object = parse(text.as_bytes()).unwrap();
             NetworkPolicy.prepare_for_update(&mut object, &old, &ValidationContext::default());
             object.generation()

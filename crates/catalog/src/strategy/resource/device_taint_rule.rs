@@ -52,14 +52,15 @@ mod tests {
     use super::*;
     use crate::cells::tests::check;
     use pintle_meta::value::parse;
+    use pintle_testkit::{json_text, quoted};
 
     #[test]
     fn sets_time_of_changed_effect() {
         let rule = |effect: &str, second: &str| {
             let added =
                 if second.is_empty() { "null".into() } else { format!(r#""1970-01-01T00:00:0{second}Z""#) };
-            let taint = format!(r#"{{"effect":"{effect}","timeAdded":{added}}}"#);
-            parse(format!(r#"{{"spec":{{"taint":{taint}}}}}"#).as_bytes()).unwrap()
+            let taint = json_text!({"effect": quoted!("{effect}"), "timeAdded": added});
+            parse(json_text!({"spec": {"taint": taint}}).as_bytes()).unwrap()
         };
         let ctx = ValidationContext { now_unix_seconds: 9, ..ValidationContext::default() };
 

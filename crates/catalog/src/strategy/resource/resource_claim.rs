@@ -125,19 +125,21 @@ mod tests {
     use super::*;
     use crate::cells::tests::check;
     use pintle_meta::value::parse;
+    use pintle_testkit::{json_text, quoted};
 
     #[test]
     fn deallocation_drops_device_status() {
         let claim = |allocated: &[&str], statuses: &[&str]| {
             let list = |names: &[&str]| {
-                let device = |name: &&str| format!(r#"{{"driver":"d","pool":"p","device":"{name}"}}"#);
+                let device =
+                    |name: &&str| json_text!({"driver": "d", "pool": "p", "device": quoted!("{name}")});
                 names.iter().map(device).collect::<Vec<_>>().join(",")
             };
             let allocated = list(allocated);
             let statuses = list(statuses);
-            let text = format!(
-                r#"{{"status":{{"allocation":{{"devices":{{"results":[{allocated}]}}}},"devices":[{statuses}]}}}}"#
-            );
+            let text = json_text!({
+                "status": {"allocation": {"devices": {"results": [allocated]}}, "devices": [statuses]}
+            });
             parse(text.as_bytes()).unwrap()
         };
 

@@ -95,6 +95,7 @@ fn edit_devices(slice: &mut Value, edit: impl Fn(&mut Value)) {
 mod tests {
     use super::*;
     use pintle_meta::value::parse;
+    use pintle_testkit::json_text;
 
     const OF_NODE: &str = r#""nodeAllocatableResourceMappings":{"cpu":{}}"#;
     const LISTS: &str = r#""attributes":{"a":{"ints":[1]},"b":{"int":1}}"#;
@@ -105,8 +106,8 @@ mod tests {
     #[test]
     fn drops_disabled_fields_and_sets_time_of_taints() {
         let slice = |device: &str, is_nested: bool| {
-            let device = if is_nested { format!(r#""basic":{{{device}}}"#) } else { device.to_owned() };
-            parse(format!(r#"{{"spec":{{"devices":[{{"name":"d"}},{{{device}}}]}}}}"#).as_bytes()).unwrap()
+            let device = if is_nested { json_text!("basic": {..device}) } else { device.to_owned() };
+            parse(json_text!({"spec": {"devices": [{"name": "d"}, {..device}]}}).as_bytes()).unwrap()
         };
         let ctx = ValidationContext { now_unix_seconds: 9, ..ValidationContext::default() };
 

@@ -290,6 +290,7 @@ fn validate_mutation(mutation: &FieldValue<'_>, compiler: &Compiler, errors: &mu
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::{check_create, check_update};
+    use pintle_testkit::json_text;
 
     const RULES: &str = r#""matchConstraints":{"resourceRules":[{"operations":["DELETE"],"apiGroups":[""],"apiVersions":["v1"],"resources":["pods"]}]}"#;
 
@@ -297,11 +298,12 @@ mod tests {
     fn reports_policy_errors_in_order() {
         check_create(
             "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy",
-            &format!(
-                r#"{{"spec":{{"paramKind":{{"apiVersion":"a/b/c","kind":"X"}},{RULES},"variables":[{{"name":"if","expression":"1"}}],
-                    "validations":[{{"expression":"true","message":"a\nb","reason":"Odd"}}],
-                    "auditAnnotations":[{{"key":"a b","valueExpression":" "}}]}}}}"#
-            ),
+            &json_text!({"spec": {
+                "paramKind": {"apiVersion": "a/b/c", "kind": "X"}, ..RULES,
+                "variables": [{"name": "if", "expression": "1"}],
+                "validations": [{"expression": "true", "message": "a\nb", "reason": "Odd"}],
+                "auditAnnotations": [{"key": "a b", "valueExpression": " "}]
+            }}),
             &[
                 r#"spec.paramKind.apiVersion: Invalid value: "a/b/c": unexpected GroupVersion string: a/b/c"#,
                 r#"spec.variables[0].name: Invalid value: "if": must be a valid CEL identifier"#,
@@ -317,9 +319,10 @@ mod tests {
     fn mutating_policy_rejects_delete_operation() {
         check_create(
             "admissionregistration.k8s.io/v1/MutatingAdmissionPolicy",
-            &format!(
-                r#"{{"spec":{{{RULES},"reinvocationPolicy":"Never","mutations":[{{"patchType":"JSONPatch","applyConfiguration":{{"expression":"1"}}}}]}}}}"#
-            ),
+            &json_text!({"spec": {
+                ..RULES, "reinvocationPolicy": "Never",
+                "mutations": [{"patchType": "JSONPatch", "applyConfiguration": {"expression": "1"}}]
+            }}),
             &[
                 r#"spec.matchConstraints.resourceRules.operations: Unsupported value: "DELETE": supported values: "*", "CONNECT", "CREATE", "UPDATE""#,
                 "spec.mutations[0].jsonPatch: Required value: must be specified when patchType is JSONPatch",
@@ -330,7 +333,7 @@ mod tests {
 
     #[test]
     fn status_update_validates_only_status() {
-        let old = format!(r#"{{"spec":{{{RULES},"validations":[{{"expression":"true"}}]}}}}"#);
+        let old = json_text!({"spec": {..RULES, "validations": [{"expression": "true"}]}});
         let new =
             r#"{"spec":{},"status":{"typeChecking":{"expressionWarnings":[{"fieldRef":"a","warning":""}]}}}"#;
 
@@ -346,12 +349,10 @@ mod tests {
     #[test]
     fn accepts_multiline_expression_and_blank_warning() {
         let kind = "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy";
-        let policy = format!(r#"{{"spec":{{{RULES},"validations":[{{"expression":"true ||\n false"}}]}}}}"#);
+        let policy = json_text!({"spec": {..RULES, "validations": [{"expression": "true ||\n false"}]}});
         check_create(kind, &policy, &[]);
 
-        let status = |warning: &str| {
-            format!(r#"{{"spec":{{}},"status":{{"typeChecking":{{"expressionWarnings":[{warning}]}}}}}}"#)
-        };
+        let status = |warning: &str| json_text!({"spec": {}, "status": {"typeChecking": {"expressionWarnings": [warning]}}});
         check_update(
             kind,
             "status",

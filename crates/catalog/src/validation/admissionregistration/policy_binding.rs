@@ -136,13 +136,12 @@ fn validate_validation_actions(actions: &FieldValue<'_>, errors: &mut ErrorList)
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::check_create;
+    use pintle_testkit::{json_text, quoted};
 
     #[test]
     fn param_ref_needs_name_or_selector() {
         let kind = "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicyBinding";
-        let with_param_ref = |parameters: &str| {
-            format!(r#"{{"spec":{{"policyName":"p","validationActions":["Deny"],"paramRef":{parameters}}}}}"#)
-        };
+        let with_param_ref = |parameters: &str| json_text!({"spec": {"policyName": "p", "validationActions": ["Deny"], "paramRef": parameters}});
         check_create(kind, &with_param_ref(r#"{"name":"a","parameterNotFoundAction":"Deny"}"#), &[]);
         check_create(
             kind,
@@ -155,8 +154,9 @@ mod tests {
             ],
         );
 
-        let with_action =
-            |action: &str| with_param_ref(&format!(r#"{{"name":"a","parameterNotFoundAction":"{action}"}}"#));
+        let with_action = |action: &str| {
+            with_param_ref(&json_text!({"name": "a", "parameterNotFoundAction": quoted!("{action}")}))
+        };
         check_create(kind, &with_action(""), &["spec.paramRef.parameterNotFoundAction: Required value"]);
         check_create(
             kind,

@@ -145,16 +145,17 @@ fn validate_admission_review_versions(
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::{check_create, check_update};
+    use pintle_testkit::json_text;
 
     const KIND: &str = "admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration";
 
     fn configuration(members: &str) -> String {
         let rules =
             r#""rules":[{"operations":["*"],"apiGroups":[""],"apiVersions":["v1"],"resources":["pods"]}]"#;
-        format!(
-            r#"{{"webhooks":[{{"name":"a.b.c","admissionReviewVersions":["v1"],"sideEffects":"None",{rules},
-                "clientConfig":{{"url":"https://a.b/c"}}{members}}}]}}"#
-        )
+        json_text!({"webhooks": [{
+            "name": "a.b.c", "admissionReviewVersions": ["v1"], "sideEffects": "None", ..rules,
+            "clientConfig": {"url": "https://a.b/c"}, ..members
+        }]})
     }
 
     #[test]

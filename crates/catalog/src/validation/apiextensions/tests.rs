@@ -2,6 +2,7 @@
 
 use crate::validation::testing::{check_create, check_update, create_errors, create_warnings, update_errors};
 use pintle_schema::validation::ValidationContext;
+use pintle_testkit::{json_text, quoted};
 
 const KIND: &str = "apiextensions.k8s.io/v1/CustomResourceDefinition";
 const SCHEMA: &str = "spec.validation.openAPIV3Schema";
@@ -9,19 +10,21 @@ const LABEL: &str = "a DNS-1035 label must consist of lower case alphanumeric ch
 
 /// CRD with these members in its spec.
 fn crd(spec: &str) -> String {
-    format!(
-        r#"{{"metadata":{{"name":"tabs.example.com"}},"spec":{{"group":"example.com","scope":"Namespaced",
-            "names":{{"plural":"tabs","kind":"Tab"}},{spec}}}}}"#
-    )
+    json_text!({
+        "metadata": {"name": "tabs.example.com"},
+        "spec": {
+            "group": "example.com", "scope": "Namespaced", "names": {"plural": "tabs", "kind": "Tab"}, ..spec
+        }
+    })
 }
 
 /// CRD whose only version has these members.
 fn version(members: &str) -> String {
-    crd(&format!(r#""versions":[{{"name":"v1","served":true,"storage":true,{members}}}]"#))
+    crd(&json_text!("versions": [{"name": "v1", "served": true, "storage": true, ..members}]))
 }
 
 fn schema(schema: &str) -> String {
-    version(&format!(r#""schema":{{"openAPIV3Schema":{schema}}}"#))
+    version(&json_text!("schema": {"openAPIV3Schema": schema}))
 }
 
 /// Compares the errors of a schema with `wanted`, which are paths in it and messages.
@@ -125,16 +128,14 @@ fn columns_subresources_and_selectable_fields() {
 fn versions_with_different_schemas_can_have_the_same_selectable_fields() {
     let versions = |ty: &str| {
         let rest = |ty: &str| {
-            format!(
-                r#""served":true,"selectableFields":[{{"jsonPath":".a"}}],
-                    "schema":{{"openAPIV3Schema":{{"type":"object","properties":{{"a":{{"type":"{ty}"}}}}}}}}"#
+            json_text!(
+                "served": true, "selectableFields": [{"jsonPath": ".a"}],
+                "schema": {"openAPIV3Schema": {"type": "object", "properties": {"a": {"type": quoted!("{ty}")}}}}
             )
         };
-        crd(&format!(
-            r#""versions":[{{"name":"v1","storage":true,{}}},{{"name":"v2","storage":false,{}}}]"#,
-            rest("string"),
-            rest(ty)
-        ))
+        crd(&json_text!("versions": [
+            {"name": "v1", "storage": true, ..rest("string")}, {"name": "v2", "storage": false, ..rest(ty)}
+        ]))
     };
 
     check_create(KIND, &versions("string"), &[]);
@@ -304,11 +305,14 @@ fn unsupported_keywords() {
 fn defaults_must_be_valid() {
     let object = r#""type":"object","x-kubernetes-embedded-resource":true"#;
     check_schema(
-        &format!(
-            r#"{{"type":"object","properties":{{"a":{{"type":"integer","default":"x"}},"b":{{"type":"object","default":{{"z":1}}}},
-                "c":{{{object},"x-kubernetes-preserve-unknown-fields":true,"default":{{"kind":"a"}}}},
-                "metadata":{{"type":"object","default":{{}}}}}}}}"#
-        ),
+        &json_text!({
+            "type": "object",
+            "properties": {
+                "a": {"type": "integer", "default": "x"}, "b": {"type": "object", "default": {"z": 1}},
+                "c": {..object, "x-kubernetes-preserve-unknown-fields": true, "default": {"kind": "a"}},
+                "metadata": {"type": "object", "default": {}}
+            }
+        }),
         &[
             r#".properties[a].default: Invalid value: "string":  in body must be of type integer: "string""#,
             r#".properties[b].default: Invalid value: {"z":1}: must not have unknown fields"#,
@@ -317,10 +321,19 @@ fn defaults_must_be_valid() {
         ],
     );
     check_schema(
-        &format!(
-            r#"{{"type":"object","properties":{{"c":{{{object},"properties":{{"metadata":{{"type":"object","properties":{{
-                "generation":{{"type":"string","default":"x"}},"name":{{"type":"string","default":"a"}}}}}}}}}}}}}}"#
-        ),
+        &json_text!({
+            "type": "object",
+            "properties": {"c": {
+                ..object,
+                "properties": {"metadata": {
+                    "type": "object",
+                    "properties": {
+                        "generation": {"type": "string", "default": "x"},
+                        "name": {"type": "string", "default": "a"}
+                    }
+                }}
+            }}
+        }),
         &[
             r#".properties[c].properties[metadata].properties[generation].default: Invalid value: "x": must result in valid metadata: metadata: Invalid value: {"generation":"x"}: json: cannot unmarshal string into Go struct field ObjectMeta.generation of type int64"#,
         ],
@@ -375,10 +388,16 @@ fn rules_without_their_expressions() {
 #[test]
 fn rules_in_metadata_have_the_type_that_rules_above_see() {
     let root = |rules: &str| {
-        schema(&format!(
-            r#"{{"type":"object",{rules}"properties":{{"metadata":{{"type":"object","properties":{{
-                "name":{{"type":"string","maxLength":40,"x-kubernetes-validations":[{{"rule":"self.contains(self)"}}]}}}}}}}}}}"#
-        ))
+        schema(&json_text!({
+            "type": "object", ..rules,
+            "properties": {"metadata": {
+                "type": "object",
+                "properties": {"name": {
+                    "type": "string", "maxLength": 40,
+                    "x-kubernetes-validations": [{"rule": "self.contains(self)"}]
+                }}
+            }}
+        }))
     };
 
     check_create(KIND, &root(""), &[]);

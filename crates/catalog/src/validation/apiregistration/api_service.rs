@@ -117,15 +117,17 @@ fn validate_service(spec: &FieldValue<'_>, errors: &mut ErrorList) {
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::{check_create, check_update};
+    use pintle_testkit::{json_text, quoted};
 
     const KIND: &str = "apiregistration.k8s.io/v1/APIService";
 
     #[test]
     fn name_is_version_and_group() {
         let named = |name: &str| {
-            format!(
-                r#"{{"metadata":{{"name":"{name}"}},"spec":{{"group":"a.b","version":"v1","groupPriorityMinimum":1,"versionPriority":1}}}}"#
-            )
+            json_text!({
+                "metadata": {"name": quoted!("{name}")},
+                "spec": {"group": "a.b", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1}
+            })
         };
 
         check_create(KIND, &named("v1.a.b"), &[]);
@@ -139,9 +141,10 @@ mod tests {
     #[test]
     fn extension_server_needs_service() {
         let with_spec = |more: &str| {
-            format!(
-                r#"{{"metadata":{{"name":"v2."}},"spec":{{"version":"v2","groupPriorityMinimum":20001,"versionPriority":0,{more}}}}}"#
-            )
+            json_text!({
+                "metadata": {"name": "v2."},
+                "spec": {"version": "v2", "groupPriorityMinimum": 20001, "versionPriority": 0, ..more}
+            })
         };
 
         let common = [
@@ -162,7 +165,7 @@ mod tests {
             "spec.service.port: Invalid value: 70000: port is not valid: must be between 1 and 65535, inclusive",
             "spec.insecureSkipTLSVerify: Invalid value: true: may not be true if caBundle is present",
         ];
-        let service = format!(r#"{both},"service":{{"name":"s","port":70000}}"#);
+        let service = json_text!(..both, "service": {"name": "s", "port": 70000});
         check_create(KIND, &with_spec(&service), &[&common[..], &remote[..]].concat());
     }
 

@@ -64,6 +64,7 @@ fn reprinted(data: &Value) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::{check_create, check_update};
+    use pintle_testkit::json_text;
 
     const KIND: &str = "apps/v1/ControllerRevision";
 
@@ -88,7 +89,7 @@ mod tests {
             &["data: Invalid value: {\"a\":2}: field is immutable"],
         );
 
-        let data = |members: &str| format!(r#"{{"data":{{{members}}}}}"#);
+        let data = |members: &str| json_text!({"data": {..members}});
         check_update(KIND, "", &data(r#""a":1,"b":2"#), &data(r#""a": 1, "b": 2"#), &[]);
         check_update(
             KIND,

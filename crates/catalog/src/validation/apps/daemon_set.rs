@@ -108,13 +108,13 @@ fn validate_daemon_set_status(status: &FieldValue<'_>, old: &FieldValue<'_>, err
 mod tests {
     use crate::validation::apps::tests::with_pods;
     use crate::validation::testing::{check_create, check_update};
+    use pintle_testkit::{json_text, quoted};
 
     const KIND: &str = "apps/v1/DaemonSet";
 
     #[test]
     fn rolling_update_sets_exactly_one_limit() {
-        let rolling =
-            |limits: &str| with_pods(&format!(r#","updateStrategy":{{"rollingUpdate":{{{limits}}}}}"#));
+        let rolling = |limits: &str| with_pods(&json_text!("updateStrategy": {"rollingUpdate": {..limits}}));
 
         check_create(KIND, &with_pods(""), &[]);
         check_create(KIND, &rolling(r#""maxUnavailable":0,"maxSurge":1"#), &[]);
@@ -138,8 +138,9 @@ mod tests {
     #[test]
     fn selector_is_immutable_and_keeps_invalid_values() {
         let with_selector_value = |value: &str| {
-            let expressions =
-                format!(r#"{{"matchExpressions":[{{"key":"a","operator":"NotIn","values":["{value}"]}}]}}"#);
+            let expressions = json_text!({
+                "matchExpressions": [{"key": "a", "operator": "NotIn", "values": [quoted!("{value}")]}]
+            });
             with_pods("").replacen(r#"{"matchLabels":{"a":"b"}}"#, &expressions, 1)
         };
 

@@ -119,6 +119,7 @@ fn validate_deployment_status(status: &FieldValue<'_>, old: &FieldValue<'_>, err
 mod tests {
     use crate::validation::apps::tests::with_pods;
     use crate::validation::testing::{check_create, check_update, create_warnings};
+    use pintle_testkit::json_text;
 
     const KIND: &str = "apps/v1/Deployment";
 
@@ -144,7 +145,7 @@ mod tests {
 
     #[test]
     fn rolling_update_rejects_two_zero_limits() {
-        let rolling = |limits: &str| with_pods(&format!(r#","strategy":{{"rollingUpdate":{{{limits}}}}}"#));
+        let rolling = |limits: &str| with_pods(&json_text!("strategy": {"rollingUpdate": {..limits}}));
 
         check_create(KIND, &rolling(r#""maxUnavailable":0,"maxSurge":"1%""#), &[]);
         check_create(

@@ -28,11 +28,16 @@ pub(super) fn of(kind: &str) -> Option<Box<dyn Validation>> {
 
 #[cfg(test)]
 pub(super) mod tests {
+    use pintle_testkit::json_text;
+
     /// An object with a selector and a template that fit, and `more` in its spec.
     pub(in crate::validation) fn with_pods(more: &str) -> String {
-        format!(
-            r#"{{"spec":{{"selector":{{"matchLabels":{{"a":"b"}}}},"template":{{"metadata":{{"labels":{{"a":"b"}}}},
-                "spec":{{"containers":[{{"name":"c","image":"i"}}]}}}}{more}}}}}"#
-        )
+        json_text!({"spec": {
+            "selector": {"matchLabels": {"a": "b"}},
+            "template": {
+                "metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}
+            },
+            ..more
+        }})
     }
 }

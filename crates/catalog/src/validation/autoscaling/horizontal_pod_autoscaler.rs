@@ -122,14 +122,16 @@ fn described_version_rule(old: &FieldValue<'_>) -> VersionRule {
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::{check_create, check_update};
+    use pintle_testkit::json_text;
 
     const KIND: &str = "autoscaling/v2/HorizontalPodAutoscaler";
 
     /// An autoscaler with `more` in its spec.
     fn autoscaler(more: &str) -> String {
-        format!(
-            r#"{{"spec":{{"scaleTargetRef":{{"apiVersion":"apps/v1","kind":"Deployment","name":"d"}},"maxReplicas":3{more}}}}}"#
-        )
+        json_text!({"spec": {
+            "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "d"}, "maxReplicas": 3,
+            ..more
+        }})
     }
 
     #[test]
@@ -158,7 +160,7 @@ mod tests {
 
     #[test]
     fn metric_needs_source_of_its_type() {
-        let metric = |text: &str| autoscaler(&format!(r#","metrics":[{{{text}}}]"#));
+        let metric = |text: &str| autoscaler(&json_text!("metrics": [{..text}]));
 
         check_create(
             KIND,

@@ -3,6 +3,7 @@
 use super::pkcs10;
 use crate::validation::testing::{check_create, check_update};
 use pintle_meta::base64;
+use pintle_testkit::{json_text, quoted};
 
 const KIND: &str = "certificates.k8s.io/v1/CertificateSigningRequest";
 
@@ -37,7 +38,7 @@ LqNpLNkWtACEvnsv/pt7oRQF
 /// Request with `spec` in its spec, and this status.
 fn signing_request(spec: &str, status: &str) -> String {
     let request = base64::encode(ED25519.as_bytes());
-    format!(r#"{{"spec":{{"request":"{request}",{spec}}},"status":{{{status}}}}}"#)
+    json_text!({"spec": {"request": quoted!("{request}"), ..spec}, "status": {..status}})
 }
 
 fn valid_request(status: &str) -> String {
@@ -98,7 +99,7 @@ fn invalid_usages_and_signer_names_are_rejected() {
 }
 
 fn condition(ty: &str, status: &str) -> String {
-    format!(r#"{{"type":"{ty}","status":"{status}"}}"#)
+    json_text!({"type": quoted!("{ty}"), "status": quoted!("{status}")})
 }
 
 fn with_conditions(conditions: &[String]) -> String {

@@ -188,11 +188,12 @@ fn fit_in_thousandths(quantities: [&Quantity; 3]) -> bool {
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::check_create;
+    use pintle_testkit::json_text;
 
     const KIND: &str = "v1/LimitRange";
 
     fn check(limit: &str, wanted: &[&str]) {
-        check_create(KIND, &format!(r#"{{"spec":{{"limits":[{limit}]}}}}"#), wanted);
+        check_create(KIND, &json_text!({"spec": {"limits": [limit]}}), wanted);
     }
 
     #[test]

@@ -143,14 +143,17 @@ fn validate_non_convertible_fields(object: &FieldValue<'_>, old: &FieldValue<'_>
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::{check_create, check_update, create_warnings};
+    use pintle_testkit::json_text;
 
     const KIND: &str = "v1/ReplicationController";
 
     fn controller(spec: &str) -> String {
-        format!(
-            r#"{{"spec":{{{spec}"selector":{{"a":"b"}},"template":{{"metadata":{{"labels":{{"a":"b"}}}},
-                "spec":{{"containers":[{{"name":"c","image":"i"}}]}}}}}}}}"#
-        )
+        json_text!({"spec": {
+            ..spec, "selector": {"a": "b"},
+            "template": {
+                "metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}
+            }
+        }})
     }
 
     #[test]

@@ -126,6 +126,7 @@ fn address_warnings(object: &FieldValue<'_>) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::{check_create, check_update, create_warnings};
+    use pintle_testkit::{json_text, quoted};
 
     const KIND: &str = "discovery.k8s.io/v1/EndpointSlice";
 
@@ -149,9 +150,7 @@ mod tests {
 
     #[test]
     fn update_keeps_invalid_endpoints_that_did_not_change() {
-        let slice = |ty: &str, more: &str| {
-            format!(r#"{{"addressType":"{ty}","endpoints":[{{"addresses":["0.0.0.0"]{more}}}]}}"#)
-        };
+        let slice = |ty: &str, more: &str| json_text!({"addressType": quoted!("{ty}"), "endpoints": [{"addresses": ["0.0.0.0"], ..more}]});
 
         check_update(KIND, "", &slice("IPv4", ""), &slice("IPv4", ""), &[]);
         check_update(
@@ -173,9 +172,10 @@ mod tests {
     #[test]
     fn warns_about_non_canonical_addresses_of_users() {
         let slice = |labels: &str| {
-            format!(
-                r#"{{"metadata":{{"labels":{{{labels}}}}},"addressType":"FQDN","endpoints":[{{"addresses":["FD00::1"]}}]}}"#
-            )
+            json_text!({
+                "metadata": {"labels": {..labels}}, "addressType": "FQDN",
+                "endpoints": [{"addresses": ["FD00::1"]}]
+            })
         };
 
         assert_eq!(create_warnings(KIND, &slice("")).len(), 2);

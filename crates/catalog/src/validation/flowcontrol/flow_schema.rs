@@ -75,6 +75,7 @@ fn validate_distinguisher_method(method: &FieldValue<'_>, errors: &mut ErrorList
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::{check_create, check_update};
+    use pintle_testkit::json_text;
 
     const KIND: &str = "flowcontrol.apiserver.k8s.io/v1/FlowSchema";
 
@@ -105,7 +106,7 @@ mod tests {
 
         let fixed = super::mandatory::spec("flowschemas", "catch-all").expect("there is one");
         let json = String::from_utf8(pintle_meta::value::to_json(fixed)).expect("JSON is text");
-        check_create(KIND, &format!(r#"{{"metadata":{{"name":"catch-all"}},"spec":{json}}}"#), &[]);
+        check_create(KIND, &json_text!({"metadata": {"name": "catch-all"}, "spec": json}), &[]);
     }
 
     #[test]

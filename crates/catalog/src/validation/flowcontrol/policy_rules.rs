@@ -119,11 +119,12 @@ fn has_wildcard(list: &FieldValue<'_>) -> bool {
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::check_create;
+    use pintle_testkit::json_text;
 
     const KIND: &str = "flowcontrol.apiserver.k8s.io/v1/FlowSchema";
 
     fn rules(rules: &str) -> String {
-        format!(r#"{{"spec":{{"priorityLevelConfiguration":{{"name":"a"}},"rules":[{rules}]}}}}"#)
+        json_text!({"spec": {"priorityLevelConfiguration": {"name": "a"}, "rules": [rules]}})
     }
 
     #[test]
@@ -150,11 +151,16 @@ mod tests {
         let subjects = r#""subjects":[{"kind":"User","user":{"name":"u"}}]"#;
         check_create(
             KIND,
-            &rules(&format!(
-                r#"{{{subjects},"resourceRules":[{{"verbs":["*","get"],"apiGroups":["*",""],"resources":["*"],"clusterScope":true}},
-                    {{"verbs":["get"],"apiGroups":[""],"resources":["pods"],"namespaces":["A"]}}],
-                    "nonResourceRules":[{{"verbs":["Odd"],"nonResourceURLs":["/a/*","/a*","x","/a b","/a//b"]}}]}}"#
-            )),
+            &rules(&json_text!({
+                ..subjects,
+                "resourceRules": [
+                    {"verbs": ["*", "get"], "apiGroups": ["*", ""], "resources": ["*"], "clusterScope": true},
+                    {"verbs": ["get"], "apiGroups": [""], "resources": ["pods"], "namespaces": ["A"]}
+                ],
+                "nonResourceRules": [
+                    {"verbs": ["Odd"], "nonResourceURLs": ["/a/*", "/a*", "x", "/a b", "/a//b"]}
+                ]
+            })),
             &[
                 "spec.rules[0].resourceRules[0].verbs: Invalid value: [\"*\",\"get\"]: if '*' is present, must not specify other verbs",
                 "spec.rules[0].resourceRules[0].apiGroups: Invalid value: [\"*\",\"\"]: if '*' is present, must not specify other api groups",

@@ -124,6 +124,7 @@ fn validate_if_mandatory(spec: &FieldValue<'_>, name: &str, errors: &mut ErrorLi
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::check_create;
+    use pintle_testkit::json_text;
 
     const KIND: &str = "flowcontrol.apiserver.k8s.io/v1/PriorityLevelConfiguration";
 
@@ -157,9 +158,9 @@ mod tests {
     #[test]
     fn hand_size_fits_number_of_queues() {
         let with_queuing = |queuing: &str| {
-            format!(
-                r#"{{"spec":{{"type":"Limited","limited":{{"limitResponse":{{"type":"Queue","queuing":{queuing}}}}}}}}}"#
-            )
+            json_text!({
+                "spec": {"type": "Limited", "limited": {"limitResponse": {"type": "Queue", "queuing": queuing}}}
+            })
         };
         let path = "spec.limited.limitResponse.queuing";
 

@@ -202,6 +202,7 @@ fn validate_load_balancer_status(
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::{check_create, check_update, create_warnings};
+    use pintle_testkit::json_text;
 
     const KIND: &str = "networking.k8s.io/v1/Ingress";
     const SUBDOMAIN: &str = r"a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')";
@@ -260,9 +261,9 @@ mod tests {
     #[test]
     fn warns_about_class_annotation() {
         let with_spec = |spec: &str| {
-            format!(
-                r#"{{"metadata":{{"name":"a","annotations":{{"kubernetes.io/ingress.class":"c"}}}},"spec":{spec}}}"#
-            )
+            json_text!({
+                "metadata": {"name": "a", "annotations": {"kubernetes.io/ingress.class": "c"}}, "spec": spec
+            })
         };
 
         assert_eq!(

@@ -98,16 +98,18 @@ pub(super) fn validate_ingress_backend(
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::check_create;
+    use pintle_testkit::{json_text, quoted};
 
     const KIND: &str = "networking.k8s.io/v1/Ingress";
 
     #[test]
     fn rejects_relative_paths_and_dot_segments() {
-        let paths = |paths: &str| format!(r#"{{"spec":{{"rules":[{{"http":{{"paths":[{paths}]}}}}]}}}}"#);
+        let paths = |paths: &str| json_text!({"spec": {"rules": [{"http": {"paths": [paths]}}]}});
         let path = |path: &str, path_type: &str| {
-            format!(
-                r#"{{"path":"{path}","pathType":"{path_type}","backend":{{"service":{{"name":"1s","port":{{"number":80}}}}}}}}"#
-            )
+            json_text!({
+                "path": quoted!("{path}"), "pathType": quoted!("{path_type}"),
+                "backend": {"service": {"name": "1s", "port": {"number": 80}}}
+            })
         };
 
         check_create(KIND, &paths(&path("/a/b", "Exact")), &[]);
@@ -155,7 +157,7 @@ mod tests {
             ),
             (r#"{"resource":{"kind":"K","name":""}}"#, "spec.defaultBackend.resource.name: Required value"),
         ] {
-            check_create(KIND, &format!(r#"{{"spec":{{"defaultBackend":{backend}}}}}"#), &[error]);
+            check_create(KIND, &json_text!({"spec": {"defaultBackend": backend}}), &[error]);
         }
     }
 }

@@ -50,15 +50,17 @@ impl Validation for IpAddress {
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::{check_create, check_update};
+    use pintle_testkit::{json_text, quoted};
 
     const KIND: &str = "networking.k8s.io/v1/IPAddress";
 
     #[test]
     fn parent_ref_is_required_and_immutable() {
         let with_parent = |name: &str| {
-            format!(
-                r#"{{"metadata":{{"name":"10.0.0.1"}},"spec":{{"parentRef":{{"resource":"services","name":"{name}"}}}}}}"#
-            )
+            json_text!({
+                "metadata": {"name": "10.0.0.1"},
+                "spec": {"parentRef": {"resource": "services", "name": quoted!("{name}")}}
+            })
         };
 
         check_create(KIND, &with_parent("s"), &[]);

@@ -223,11 +223,12 @@ fn is_strict_subset(subnet: Cidr, network: Cidr) -> bool {
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::{check_create, check_update, create_warnings};
+    use pintle_testkit::json_text;
 
     const KIND: &str = "networking.k8s.io/v1/NetworkPolicy";
 
     fn with_peers(peer: &str) -> String {
-        format!(r#"{{"spec":{{"podSelector":{{}},"ingress":[{{"from":[{peer}]}}]}}}}"#)
+        json_text!({"spec": {"podSelector": {}, "ingress": [{"from": [peer]}]}})
     }
 
     #[test]

@@ -97,6 +97,7 @@ fn validate_role_binding_subject(subject: &FieldValue<'_>, namespaced: bool, err
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::{check_create, check_update};
+    use pintle_testkit::{json_text, quoted};
 
     const KIND: &str = "rbac.authorization.k8s.io/v1/RoleBinding";
     const CLUSTER: &str = "rbac.authorization.k8s.io/v1/ClusterRoleBinding";
@@ -123,7 +124,8 @@ mod tests {
 
     #[test]
     fn role_ref_is_immutable() {
-        let bound_to = |name: &str| format!(r#"{{"roleRef":{{"kind":"ClusterRole","name":"{name}"}}}}"#);
+        let bound_to =
+            |name: &str| json_text!({"roleRef": {"kind": "ClusterRole", "name": quoted!("{name}")}});
         check_update(
             KIND,
             "",

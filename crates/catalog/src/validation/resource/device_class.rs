@@ -56,6 +56,7 @@ fn validate_device_class_spec(spec: &FieldValue<'_>, gates: FeatureGates, errors
 mod tests {
     use crate::validation::testing::{check_create, create_errors, update_errors};
     use pintle_schema::ValidationContext;
+    use pintle_testkit::{json_text, quoted};
 
     #[test]
     fn accepts_generate_name_that_is_no_subdomain() {
@@ -67,7 +68,7 @@ mod tests {
     fn long_generate_name_does_not_hide_invalid_name() {
         // Two errors that show it would exceed the size of a list of errors.
         let prefix = "\u{7f}".repeat(1_100_000);
-        let class = format!(r#"{{"metadata":{{"name":"A_","generateName":"{prefix}"}}}}"#);
+        let class = json_text!({"metadata": {"name": "A_", "generateName": quoted!("{prefix}")}});
 
         let errors = create_errors(ValidationContext::default(), "resource.k8s.io/v1/DeviceClass", &class);
         assert_eq!(errors.len(), 1);

@@ -68,6 +68,7 @@ impl Validation for ResourceClaimTemplate {
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::{check_create, check_update};
+    use pintle_testkit::{json_text, quoted};
 
     const KIND: &str = "resource.k8s.io/v1/ResourceClaim";
     const VALID: &str =
@@ -125,9 +126,9 @@ mod tests {
     #[test]
     fn template_update_validates_whole_spec() {
         let template = |name: &str| {
-            format!(
-                r#"{{"spec":{{"spec":{{"devices":{{"requests":[{{"name":"{name}","exactly":{{"deviceClassName":"c"}}}}]}}}}}}}}"#
-            )
+            json_text!({"spec": {"spec": {
+                "devices": {"requests": [{"name": quoted!("{name}"), "exactly": {"deviceClassName": "c"}}]}
+            }}})
         };
 
         let errors = crate::validation::testing::update_errors(

@@ -114,11 +114,12 @@ pub(super) fn validate_named_counters(
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::{check_create, check_update};
+    use pintle_testkit::json_text;
 
     const KIND: &str = "resource.k8s.io/v1/ResourceSlice";
 
     fn slice_with(members: &str) -> String {
-        format!(r#"{{"spec":{{"driver":"d","pool":{{"name":"p","resourceSliceCount":1}}{members}}}}}"#)
+        json_text!({"spec": {"driver": "d", "pool": {"name": "p", "resourceSliceCount": 1}, ..members}})
     }
 
     #[test]

@@ -110,11 +110,12 @@ impl SizeOf for Device {
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::check_create;
+    use pintle_testkit::{json_text, quoted};
 
     fn check(expression: &str, error: Option<&str>) {
-        let object = format!(
-            r#"{{"metadata":{{"name":"a"}},"spec":{{"selectors":[{{"cel":{{"expression":"{expression}"}}}}]}}}}"#
-        );
+        let object = json_text!({
+            "metadata": {"name": "a"}, "spec": {"selectors": [{"cel": {"expression": quoted!("{expression}")}}]}
+        });
         let error = error.map(|error| format!("spec.selectors[0].cel.expression: {error}"));
         check_create("resource.k8s.io/v1/DeviceClass", &object, error.as_deref().as_slice());
     }

@@ -66,6 +66,7 @@ impl Validation for StorageClass {
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::{check_create, check_update, create_warnings};
+    use pintle_testkit::json_text;
 
     const KIND: &str = "storage.k8s.io/v1/StorageClass";
 
@@ -74,13 +75,17 @@ mod tests {
         let term = r#"{"matchLabelExpressions":[{"key":"z","values":["a","b"]}]}"#;
         let reordered = r#"{"matchLabelExpressions":[{"key":"z","values":["b","a"]}]}"#;
 
-        check_create(KIND, &format!(r#"{{"provisioner":"A.b/C","allowedTopologies":[{term}]}}"#), &[]);
+        check_create(KIND, &json_text!({"provisioner": "A.b/C", "allowedTopologies": [term]}), &[]);
         check_create(
             KIND,
-            &format!(
-                r#"{{"provisioner":"","parameters":{{"":"x"}},"reclaimPolicy":"Recycle","volumeBindingMode":"Odd",
-                    "allowedTopologies":[{term},{reordered},{{"matchLabelExpressions":[{{"key":"a"}},{{"key":"a","values":["x","x"]}}]}}]}}"#
-            ),
+            &json_text!({
+                "provisioner": "", "parameters": {"": "x"}, "reclaimPolicy": "Recycle",
+                "volumeBindingMode": "Odd",
+                "allowedTopologies": [
+                    term, reordered,
+                    {"matchLabelExpressions": [{"key": "a"}, {"key": "a", "values": ["x", "x"]}]}
+                ]
+            }),
             &[
                 "provisioner: Required value",
                 "parameters: Invalid value: \"\": field can not be empty.",

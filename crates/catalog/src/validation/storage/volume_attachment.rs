@@ -90,6 +90,7 @@ fn validate_volume_attachment_status(status: &FieldValue<'_>, errors: &mut Error
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::{check_create, check_update};
+    use pintle_testkit::{json_text, quoted};
 
     const KIND: &str = "storage.k8s.io/v1/VolumeAttachment";
     const VALID: &str =
@@ -126,11 +127,12 @@ mod tests {
 
     #[test]
     fn status_limits_message_and_metadata() {
-        let long = format!(
-            r#"{{"spec":{{"attacher":"D.example.com","nodeName":"n","source":{{"persistentVolumeName":"v"}}}},
-                "status":{{"attached":false,"attachError":{{"message":"{}","errorCode":-1}}}}}}"#,
-            "m".repeat(1025)
-        );
+        let long = json_text!({
+            "spec": {"attacher": "D.example.com", "nodeName": "n", "source": {"persistentVolumeName": "v"}},
+            "status": {
+                "attached": false, "attachError": {"message": quoted!("{}", "m".repeat(1025)), "errorCode": -1}
+            }
+        });
 
         let errors = [
             "status.attachError.message: Too long: may not be more than 1024 bytes",

@@ -94,13 +94,14 @@ fn is_condition_true(status: &FieldValue<'_>, ty: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::{check_create, check_update};
+    use pintle_testkit::{json_text, quoted};
 
     const KIND: &str = "storagemigration.k8s.io/v1beta1/StorageVersionMigration";
 
     #[test]
     fn resource_is_required_and_immutable() {
         let of_resource =
-            |resource: &str| format!(r#"{{"spec":{{"resource":{{"resource":"{resource}"}}}}}}"#);
+            |resource: &str| json_text!({"spec": {"resource": {"resource": quoted!("{resource}")}}});
 
         check_create(KIND, &of_resource("pods"), &[]);
         check_create(
@@ -122,9 +123,13 @@ mod tests {
     #[test]
     fn terminal_conditions_are_final() {
         let ended = |ty: &str, version: &str| {
-            format!(
-                r#"{{"status":{{"resourceVersion":"{version}","conditions":[{{"type":"{ty}","status":"True","reason":"R","message":"","lastTransitionTime":"2024-01-01T00:00:00Z"}}]}}}}"#
-            )
+            json_text!({"status": {
+                "resourceVersion": quoted!("{version}"),
+                "conditions": [{
+                    "type": quoted!("{ty}"), "status": "True", "reason": "R", "message": "",
+                    "lastTransitionTime": "2024-01-01T00:00:00Z"
+                }]
+            }})
         };
         check_update(KIND, "status", "{}", &ended("Failed", "5"), &[]);
 

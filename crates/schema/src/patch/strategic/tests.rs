@@ -1,6 +1,7 @@
 use super::*;
 use crate::types::{Field, ListMarker, ListType, MapType, Patch, Type};
 use pintle_meta::value::{parse as json, to_json};
+use pintle_testkit::{json_text, quoted};
 use std::sync::Arc;
 
 fn field(name: &str, ty: Type, pointer: bool, patch: Patch) -> Field {
@@ -87,7 +88,7 @@ fn applies_directives() {
 #[test]
 fn merged_lists_follow_both_orders() {
     let items = |names: &str| {
-        let names: Vec<String> = names.chars().map(|name| format!(r#"{{"name":"{name}"}}"#)).collect();
+        let names: Vec<String> = names.chars().map(|name| json_text!({"name": quoted!("{name}")})).collect();
         format!("[{}]", names.join(","))
     };
     for (original, changes, removed, order, want) in [
@@ -106,21 +107,19 @@ fn merged_lists_follow_both_orders() {
         let mut patch_items = items(changes);
         for name in removed.chars() {
             let comma = if patch_items == "[]" { "" } else { "," };
-            patch_items.insert_str(
-                patch_items.len() - 1,
-                &format!(r#"{comma}{{"$patch":"delete","name":"{name}"}}"#),
-            );
+            let removal = json_text!({"$patch": "delete", "name": quoted!("{name}")});
+            patch_items.insert_str(patch_items.len() - 1, &format!("{comma}{removal}"));
         }
 
         let order =
             order.map_or(String::new(), |order| format!(r#""$setElementOrder/items":{},"#, items(order)));
         let patch = match patch_items.as_str() {
             "[]" => format!("{{{}}}", order.trim_end_matches(',')),
-            patch_items => format!(r#"{{{order}"items":{patch_items}}}"#),
+            patch_items => json_text!({..order, "items": patch_items}),
         };
 
-        let result = patched(&format!(r#"{{"items":{}}}"#, items(original)), &patch);
-        assert_eq!(result, Ok(format!(r#"{{"items":{}}}"#, items(want))), "{original} {patch}");
+        let result = patched(&json_text!({"items": items(original)}), &patch);
+        assert_eq!(result, Ok(json_text!({"items": items(want)})), "{original} {patch}");
     }
 }
 

@@ -4,6 +4,7 @@ use super::{json, schema};
 use crate::structural::{MalformedMetadata, coerce_embedded_metadata, prune, set_defaults};
 use crate::types::{Field, MapType, Struct, Type};
 use pintle_meta::value::to_json;
+use pintle_testkit::json_text;
 use std::sync::Arc;
 
 /// Compares the pruned object and the paths of its unknown members.
@@ -36,8 +37,8 @@ fn preserved_members_stay_whole() {
     let item = r#"{"type":"object","properties":{"d":{"type":"object","properties":{"a":{"type":"integer"}}}},
         "x-kubernetes-preserve-unknown-fields":true}"#;
     check_pruned(
-        &format!(
-            r#""p":{item},"l":{{"type":"array","x-kubernetes-preserve-unknown-fields":true,"items":{item}}}"#
+        &json_text!(
+            "p": item, "l": {"type": "array", "x-kubernetes-preserve-unknown-fields": true, "items": item}
         ),
         r#"{"p":{"u":{"v":[{"w":1}]},"d":{"a":1,"b":2}},"l":[{"u":1,"d":{"b":2}}]}"#,
         r#"{"p":{"u":{"v":[{"w":1}]},"d":{"a":1}},"l":[{"u":1,"d":{}}]}"#,

@@ -4,14 +4,14 @@ use super::{compile, errors, json, schema};
 use crate::structural::{Scope, Structural, prune, set_defaults};
 use pintle_meta::Value;
 use pintle_meta::value::STACK_SIZE;
+use pintle_testkit::{json_text, quoted};
 
 #[test]
 fn too_many_checks_stop_validation() {
-    let alternatives: Vec<String> = (0..2_000).map(|number| format!(r#"{{"maximum":{number}}}"#)).collect();
-    let schema = schema(&format!(
-        r#""a":{{"type":"array","items":{{"type":"integer","oneOf":[{}]}}}}"#,
-        alternatives.join(",")
-    ));
+    let alternatives: Vec<String> = (0..2_000).map(|number| json_text!({"maximum": number})).collect();
+    let schema = schema(
+        &json_text!("a": {"type": "array", "items": {"type": "integer", "oneOf": [alternatives.join(",")]}}),
+    );
     let list: Value = (0..50_000).map(|_| Value::Int(9_999)).collect();
 
     let messages = errors(&schema, &Value::from([("a", list)]), None, Scope::Object);
@@ -22,10 +22,10 @@ fn too_many_checks_stop_validation() {
 #[test]
 fn defaults_of_many_objects_are_rejected() {
     let long = "x".repeat(1_000);
-    let schema = schema(&format!(
-        r#""a":{{"type":"array","items":{{"type":"object",
-            "properties":{{"b":{{"type":"string","default":"{long}"}}}}}}}}"#
-    ));
+    let schema = schema(&json_text!("a": {
+        "type": "array",
+        "items": {"type": "object", "properties": {"b": {"type": "string", "default": quoted!("{long}")}}}
+    }));
     let list = |length| Value::from([("a", (0..length).map(|_| Value::map()).collect::<Value>())]);
     let mut few = list(10);
     let mut many = list(100_000);
@@ -44,9 +44,8 @@ fn defaults_that_double_on_each_level_meet_the_limit() {
     let doubling = |levels: usize| {
         let innermost = r#""z":{"type":"string","default":"x"}"#.to_owned();
         schema(&(0..levels).fold(innermost, |inner, _| {
-            format!(
-                r#""a":{{"type":"array","default":[{{}},{{}}],
-                "items":{{"type":"object","properties":{{{inner}}}}}}}"#
+            json_text!(
+                "a": {"type": "array", "default": [{}, {}], "items": {"type": "object", "properties": {..inner}}}
             )
         }))
     };
@@ -64,10 +63,10 @@ fn defaults_that_double_on_each_level_meet_the_limit() {
 #[test]
 fn names_of_defaults_count_for_their_size() {
     let name = "k".repeat(100_000);
-    let schema = schema(&format!(
-        r#""a":{{"type":"array","items":{{"type":"object",
-            "properties":{{"{name}":{{"type":"integer","default":1}}}}}}}}"#
-    ));
+    let schema = schema(&json_text!("a": {
+        "type": "array",
+        "items": {"type": "object", "properties": {(quoted!("{name}")): {"type": "integer", "default": 1}}}
+    }));
     let mut object = Value::from([("a", (0..1_000).map(|_| Value::map()).collect::<Value>())]);
     assert!(set_defaults(&schema, &mut object).is_err());
 }
@@ -80,11 +79,11 @@ fn patterns_and_required_names_count_as_checks() {
     let texts = vec![r#""""#; 100_000].join(",");
 
     for (items_schema, items) in [
-        (format!(r#"{{"type":"object","required":[{required}]}}"#), items),
-        (format!(r#"{{"type":"string","pattern":"|{pattern}"}}"#), texts),
+        (json_text!({"type": "object", "required": [required]}), items),
+        (json_text!({"type": "string", "pattern": quoted!("|{pattern}")}), texts),
     ] {
-        let schema = schema(&format!(r#""a":{{"type":"array","items":{items_schema}}}"#));
-        let messages = errors(&schema, &json(&format!(r#"{{"a":[{items}]}}"#)), None, Scope::Object);
+        let schema = schema(&json_text!("a": {"type": "array", "items": items_schema}));
+        let messages = errors(&schema, &json(&json_text!({"a": [items]})), None, Scope::Object);
         assert!(messages[0].starts_with("<nil>: Internal error: validation stopped after"), "{messages:?}");
     }
 }
@@ -117,8 +116,8 @@ fn deep_updates_take_linear_time() {
         let mut schema = r#"{"type":"object","maxProperties":0}"#.to_owned();
         let mut object = "{}".to_owned();
         for _ in 0..900 {
-            schema = format!(r#"{{"type":"object","maxProperties":1,"properties":{{"a":{schema}}}}}"#);
-            object = format!(r#"{{"a":{object},"b":1}}"#);
+            schema = json_text!({"type": "object", "maxProperties": 1, "properties": {"a": schema}});
+            object = json_text!({"a": object, "b": 1});
         }
 
         let schema = Structural::compile(&json(&schema)).unwrap();
@@ -131,7 +130,7 @@ fn deep_updates_take_linear_time() {
 #[test]
 fn deep_schemas_are_rejected() {
     let work = || {
-        let deep = (0..2_000).fold("{}".to_owned(), |inner, _| format!(r#"{{"not":{inner}}}"#));
+        let deep = (0..2_000).fold("{}".to_owned(), |inner, _| json_text!({"not": inner}));
         let error = Structural::compile(&json(&deep)).unwrap_err();
         assert_eq!(error, "OpenAPIV3Schema is nested more than 1000 levels deep");
     };

@@ -10,6 +10,7 @@ use crate::types::Struct;
 use crate::validation::{ErrorList, FieldValue};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
+use pintle_testkit::json_text;
 use std::sync::Arc;
 
 pub(super) fn json(text: &str) -> Value {
@@ -18,7 +19,7 @@ pub(super) fn json(text: &str) -> Value {
 
 /// Schema of an object with these properties, in JSON.
 pub(super) fn schema(properties: &str) -> Arc<Structural> {
-    compile(&format!(r#"{{"type":"object","properties":{{{properties}}}}}"#))
+    compile(&json_text!({"type": "object", "properties": {..properties}}))
 }
 
 pub(super) fn compile(text: &str) -> Arc<Structural> {

@@ -2,6 +2,7 @@
 
 use super::{check, compile, errors, json};
 use crate::structural::{Scope, Structural};
+use pintle_testkit::{json_text, quoted};
 
 #[test]
 fn types() {
@@ -149,10 +150,10 @@ fn alternatives() {
     );
 
     let one_required = |keyword: &str| {
-        format!(
-            r#""a":{{"type":"object","properties":{{"x":{{"type":"string"}},"y":{{"type":"string"}}}},
-                "{keyword}":[{{"required":["x"]}},{{"required":["y"]}}]}}"#
-        )
+        json_text!("a": {
+            "type": "object", "properties": {"x": {"type": "string"}, "y": {"type": "string"}},
+            (quoted!("{keyword}")): [{"required": ["x"]}, {"required": ["y"]}]
+        })
     };
     check(
         &one_required("anyOf"),
@@ -194,13 +195,23 @@ fn errors_of_best_alternative_are_returned() {
 fn duplicates_in_sets_and_maps() {
     let item = r#"{"type":"object","properties":{"n":{"type":"string"},"v":{"type":"integer"}}}"#;
     check(
-        &format!(
-            r#""a":{{"type":"array","items":{{"type":"string"}},"x-kubernetes-list-type":"set"}},
-            "b":{{"type":"object","additionalProperties":{{"type":"array","x-kubernetes-list-type":"set",
-                "items":{{"type":"object","x-kubernetes-map-type":"atomic"}}}}}},
-            "c":{{"type":"array","items":{item},"x-kubernetes-list-type":"map","x-kubernetes-list-map-keys":["n"]}},
-            "d":{{"type":"array","items":{item},"x-kubernetes-list-type":"map",
-            "x-kubernetes-list-map-keys":["n","v"]}}"#
+        &json_text!(
+            "a": {"type": "array", "items": {"type": "string"}, "x-kubernetes-list-type": "set"},
+            "b": {
+                "type": "object",
+                "additionalProperties": {
+                    "type": "array", "x-kubernetes-list-type": "set",
+                    "items": {"type": "object", "x-kubernetes-map-type": "atomic"}
+                }
+            },
+            "c": {
+                "type": "array", "items": item, "x-kubernetes-list-type": "map",
+                "x-kubernetes-list-map-keys": ["n"]
+            },
+            "d": {
+                "type": "array", "items": item, "x-kubernetes-list-type": "map",
+                "x-kubernetes-list-map-keys": ["n", "v"]
+            }
         ),
         r#"{"a":["x","y","x","x"],"b":{"k":[{"p":1,"q":2},{"q":2,"p":1}]},
             "c":[{"n":"x"},{"v":1},{"n":"x","v":2},{"v":2}],"d":[{"n":"x","v":1},{"n":"x","v":2},{"n":"x","v":1}]}"#,

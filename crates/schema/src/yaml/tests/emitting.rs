@@ -3,6 +3,7 @@
 use super::emit;
 use pintle_meta::Value;
 use pintle_meta::value::parse as parse_json;
+use pintle_testkit::{json_text, quoted};
 
 fn yaml(json: &str) -> String {
     String::from_utf8(emit(&parse_json(json.as_bytes()).unwrap())).unwrap()
@@ -32,7 +33,7 @@ fn emits_block_collections() {
     }
 
     let long = "k".repeat(129);
-    assert_eq!(yaml(&format!(r#"{{"{long}":[1]}}"#)), format!("? {long}\n: - 1\n"));
+    assert_eq!(yaml(&json_text!({(quoted!("{long}")): [1]})), format!("? {long}\n: - 1\n"));
 }
 
 #[test]
@@ -147,7 +148,7 @@ fn quotes_ambiguous_text() {
 #[test]
 fn folds_lines_after_column_80() {
     let words = "word ".repeat(40).trim_end().to_owned();
-    let printed = yaml(&format!(r#"{{"a":"{words}"}}"#));
+    let printed = yaml(&json_text!({"a": quoted!("{words}")}));
     let lines: Vec<&str> = printed.lines().collect();
     assert_eq!(lines.len(), 3, "{printed}");
     assert!(lines[0].starts_with("a: word") && lines[0].len() == 82, "{}", lines[0].len());
@@ -162,5 +163,5 @@ fn folds_lines_after_column_80() {
 
     // Keys are never folded.
     let key = "k ".repeat(60).trim_end().to_owned();
-    assert_eq!(yaml(&format!(r#"{{"{key}":1}}"#)), format!("{key}: 1\n"));
+    assert_eq!(yaml(&json_text!({(quoted!("{key}")): 1})), format!("{key}: 1\n"));
 }

@@ -82,6 +82,7 @@ fn field(annotation: &str) -> Option<Value> {
 mod tests {
     use super::*;
     use pintle_meta::value::parse;
+    use pintle_testkit::{json_text, quoted};
 
     #[test]
     fn copies_annotations_to_fields() {
@@ -92,10 +93,13 @@ mod tests {
             ("odd", "null", "null", 1),
             ("unconfined", r#"{"type":"Unconfined"}"#, "null", 0),
         ] {
-            let text = format!(
-                r#"{{"metadata":{{"annotations":{{"{ANNOTATION}c":"{annotation}"}}}},
-                    "spec":{{"securityContext":{{"appArmorProfile":{pod_profile}}},"containers":[{{"name":"c"}},{{"name":"d"}}]}}}}"#
-            );
+            let text = json_text!({
+                "metadata": {"annotations": {(quoted!("{ANNOTATION}c")): quoted!("{annotation}")}},
+                "spec": {
+                    "securityContext": {"appArmorProfile": pod_profile},
+                    "containers": [{"name": "c"}, {"name": "d"}]
+                }
+            });
             let mut pod = parse(text.as_bytes()).unwrap();
             assert_eq!(super::warnings(&pod).len(), warnings, "{annotation}");
 

@@ -81,6 +81,7 @@ fn apply_label_keys(term: &mut Value, labels: &Map) {
 mod tests {
     use super::*;
     use pintle_meta::value::{parse, to_json};
+    use pintle_testkit::{json_text, quoted};
 
     #[test]
     fn adds_requirements_for_label_keys() {
@@ -95,9 +96,13 @@ mod tests {
                 r#"{"labelSelector":{"matchExpressions":[{"key":"a","operator":"In","values":["1"]},{"key":"b","operator":"NotIn","values":["2"]}]},"matchLabelKeys":["a"],"mismatchLabelKeys":["b"]}"#,
             ),
         ] {
-            let text = format!(
-                r#"{{"metadata":{{"labels":{{"a":"1","b":"2"}}}},"spec":{{"affinity":{{"podAffinity":{{"{REQUIRED}":[{term}]}}}},"topologySpreadConstraints":[{term}]}}}}"#
-            );
+            let text = json_text!({
+                "metadata": {"labels": {"a": "1", "b": "2"}},
+                "spec": {
+                    "affinity": {"podAffinity": {(quoted!("{REQUIRED}")): [term]}},
+                    "topologySpreadConstraints": [term]
+                }
+            });
             let mut pod = parse(text.as_bytes()).unwrap();
 
             apply_to_affinity(&mut pod);

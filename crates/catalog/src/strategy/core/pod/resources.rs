@@ -121,6 +121,7 @@ fn merged(list: Option<&Value>, added: Vec<(Str, Value)>) -> Map {
 mod tests {
     use super::*;
     use pintle_meta::value::parse;
+    use pintle_testkit::json_text;
 
     #[test]
     fn requests_default_to_limits() {
@@ -148,11 +149,14 @@ mod tests {
                 r#"{"limits":{"hugepages-2Mi":"4Mi"},"requests":{"cpu":"9","hugepages-2Mi":"4Mi"}}"#,
             ),
         ] {
-            let text = format!(
-                r#"{{"spec":{{"resources":{pod_resources},"containers":[{{"resources":{{"requests":{{"cpu":"1"}},"limits":{{"hugepages-2Mi":"4Mi"}}}}}}],
-                    "initContainers":[{{"restartPolicy":"Always","resources":{{"requests":{{"cpu":"500m"}}}}}},
-                                      {{"resources":{{"requests":{{"cpu":"2500m"}}}}}}]}}}}"#
-            );
+            let text = json_text!({"spec": {
+                "resources": pod_resources,
+                "containers": [{"resources": {"requests": {"cpu": "1"}, "limits": {"hugepages-2Mi": "4Mi"}}}],
+                "initContainers": [
+                    {"restartPolicy": "Always", "resources": {"requests": {"cpu": "500m"}}},
+                    {"resources": {"requests": {"cpu": "2500m"}}}
+                ]
+            }});
             let mut pod = parse(text.as_bytes()).unwrap();
             default_pod_resources(&mut pod);
             assert_eq!(pod["spec"]["resources"], parse(expected.as_bytes()).unwrap(), "{pod_resources}");

@@ -152,15 +152,19 @@ mod tests {
     use crate::fields::definition;
     use crate::validation::testing::{check_create, check_update};
     use pintle_meta::value::parse;
+    use pintle_testkit::json_text;
 
     const KIND: &str = "batch/v1/CronJob";
 
     /// A cron job with `more` in its spec, and `job` in that of its jobs.
     fn cron_job(more: &str, job: &str) -> String {
-        format!(
-            r#"{{"spec":{{{more}"jobTemplate":{{"spec":{{{job}"template":{{"spec":{{"restartPolicy":"Never",
-                "containers":[{{"name":"c","image":"i"}}]}}}}}}}}}}}}"#
-        )
+        json_text!({"spec": {
+            ..more,
+            "jobTemplate": {"spec": {
+                ..job,
+                "template": {"spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]}}
+            }}
+        }})
     }
 
     #[test]

@@ -1,15 +1,18 @@
 //! Tests of the validation of jobs.
 
 use crate::validation::testing::{check_create, check_update, update_errors};
+use pintle_testkit::json_text;
 
 const KIND: &str = "batch/v1/Job";
 
 /// Job with `more` in its spec.
 fn job(more: &str) -> String {
-    format!(
-        r#"{{"metadata":{{"uid":"u"}},"spec":{{{more}"template":{{"spec":{{"restartPolicy":"Never",
-            "containers":[{{"name":"c","image":"i"}}]}}}}}}}}"#
-    )
+    json_text!({
+        "metadata": {"uid": "u"},
+        "spec": {
+            ..more, "template": {"spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]}}
+        }
+    })
 }
 
 /// Checks the errors of creating a job with `more` in its spec.
@@ -176,7 +179,7 @@ const DONE: &str = r#""startTime":"2024-01-01T00:00:00Z","completionTime":"2024-
 /// Checks the errors of a status update.
 #[track_caller]
 fn check_status(spec: &str, old: &str, new: &str, wanted: &[&str]) {
-    let job = |status: &str| format!(r#"{{"spec":{{{spec}}},"status":{{{status}}}}}"#);
+    let job = |status: &str| json_text!({"spec": {..spec}, "status": {..status}});
     check_update(KIND, "status", &job(old), &job(new), wanted);
 }
 
@@ -195,8 +198,9 @@ fn finished_jobs_stay_finished() {
     check_status(
         "",
         STARTED,
-        &format!(
-            r#"{DONE},"active":1,"terminating":1,"uncountedTerminatedPods":{{"succeeded":["a"],"failed":["a",""]}}"#
+        &json_text!(
+            ..DONE, "active": 1, "terminating": 1,
+            "uncountedTerminatedPods": {"succeeded": ["a"], "failed": ["a", ""]}
         ),
         &[
             "status.uncountedTerminatedPods.failed[0]: Duplicate value: \"a\"",

@@ -165,6 +165,7 @@ fn unix_seconds(time: &FieldValue<'_>) -> Option<i64> {
 mod tests {
     use crate::validation::testing::check_update;
     use pintle_meta::base64;
+    use pintle_testkit::{json_text, quoted};
     use rcgen::{CertificateParams, KeyPair, date_time_ymd};
 
     const KIND: &str = "certificates.k8s.io/v1beta1/PodCertificateRequest";
@@ -180,12 +181,19 @@ mod tests {
         let certified = if is_for_requested_key { key } else { KeyPair::generate().unwrap() };
         let chain = format!("{:?}", params.self_signed(&certified).unwrap().pem());
 
-        let spec = format!(r#""spec":{{"stubPKCS10Request":"{request}"}}"#);
-        let issued = format!(
-            r#"{{{spec},"status":{{"certificateChain":{chain},"notBefore":"1970-01-0{from}T00:00:00Z",
-            "notAfter":"1970-01-0{until}T00:00:00Z","beginRefreshAt":"1970-01-01T{refresh}Z",
-            "conditions":[{{"type":"Issued","status":"True","reason":"R","lastTransitionTime":"1970-01-01T00:00:01Z"}}]}}}}"#
-        );
+        let spec = json_text!("spec": {"stubPKCS10Request": quoted!("{request}")});
+        let issued = json_text!({
+            ..spec,
+            "status": {
+                "certificateChain": chain, "notBefore": quoted!("1970-01-0{from}T00:00:00Z"),
+                "notAfter": quoted!("1970-01-0{until}T00:00:00Z"),
+                "beginRefreshAt": quoted!("1970-01-01T{refresh}Z"),
+                "conditions": [{
+                    "type": "Issued", "status": "True", "reason": "R",
+                    "lastTransitionTime": "1970-01-01T00:00:01Z"
+                }]
+            }
+        });
         let wanted = wanted.replace("CHAIN", &chain);
         let wanted: &[&str] = if wanted.is_empty() { &[] } else { &[&wanted] };
         check_update(KIND, "status", &format!("{{{spec}}}"), &issued, wanted);

@@ -1,6 +1,7 @@
 //! Tests of the validation of nodes.
 
 use crate::validation::testing::{check_create, check_update, create_warnings};
+use pintle_testkit::{json_text, quoted};
 
 const KIND: &str = "v1/Node";
 
@@ -24,13 +25,12 @@ fn taints_are_unique_by_key_and_effect() {
         ]
     };
 
-    let spec = format!(r#"{{"spec":{{"taints":{}}}}}"#, taints.replace("Key", "key"));
+    let spec = json_text!({"spec": {"taints": taints.replace("Key", "key")}});
     check_create(KIND, &spec, &wanted("metadata.taints").each_ref().map(String::as_str));
 
-    let annotation = format!(
-        r#"{{"metadata":{{"annotations":{{"scheduler.alpha.kubernetes.io/taints":{:?}}}}}}}"#,
-        taints
-    );
+    let annotation = json_text!({
+        "metadata": {"annotations": {"scheduler.alpha.kubernetes.io/taints": format!("{:?}", taints)}}
+    });
     let path = "metadata.annotations.scheduler.alpha.kubernetes.io/taints";
     check_create(KIND, &annotation, &wanted(path).each_ref().map(String::as_str));
 }
@@ -38,7 +38,9 @@ fn taints_are_unique_by_key_and_effect() {
 #[test]
 fn invalid_annotations_are_rejected() {
     let annotated = |name: &str, text: &str| {
-        format!(r#"{{"metadata":{{"annotations":{{"scheduler.alpha.kubernetes.io/{name}":{text:?}}}}}}}"#)
+        json_text!({
+            "metadata": {"annotations": {(quoted!("scheduler.alpha.kubernetes.io/{name}")): format!("{text:?}")}}
+        })
     };
 
     check_create(

@@ -1,12 +1,13 @@
 //! Tests of the validation of persistent volumes.
 
 use crate::validation::testing::{check_create, check_update, create_warnings};
+use pintle_testkit::{json_text, quoted};
 
 const KIND: &str = "v1/PersistentVolume";
 
 /// Valid volume with `more` in its spec.
 fn volume(more: &str) -> String {
-    format!(r#"{{"spec":{{"capacity":{{"storage":"1Gi"}},"accessModes":["ReadWriteOnce"],{more}}}}}"#)
+    json_text!({"spec": {"capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"], ..more}})
 }
 
 #[test]
@@ -101,7 +102,7 @@ fn mount_options_need_supported_source() {
 
 #[test]
 fn source_is_immutable() {
-    let csi = |more: &str| volume(&format!(r#""csi":{{"driver":"d","volumeHandle":"h"{more}}}"#));
+    let csi = |more: &str| volume(&json_text!("csi": {"driver": "d", "volumeHandle": "h", ..more}));
     let secret = r#","controllerExpandSecretRef":{"name":"a","namespace":"b"}"#;
     check_update(KIND, "", &csi(""), &csi(secret), &[]);
 
@@ -121,9 +122,9 @@ fn source_is_immutable() {
 #[test]
 fn node_affinity_changes_only_beta_labels() {
     let with_affinity = |key: &str| {
-        let term = format!(r#"{{"matchExpressions":[{{"key":"{key}","operator":"Exists"}}]}}"#);
-        volume(&format!(
-            r#""hostPath":{{"path":"/a"}},"nodeAffinity":{{"required":{{"nodeSelectorTerms":[{term}]}}}}"#
+        let term = json_text!({"matchExpressions": [{"key": quoted!("{key}"), "operator": "Exists"}]});
+        volume(&json_text!(
+            "hostPath": {"path": "/a"}, "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}
         ))
     };
 

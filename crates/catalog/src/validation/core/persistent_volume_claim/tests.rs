@@ -1,14 +1,18 @@
 //! Tests of the validation of updates of persistent volume claims.
 
 use crate::validation::testing::{check_update, check_update_with_status, create_warnings};
+use pintle_testkit::{json_text, quoted};
 
 const KIND: &str = "v1/PersistentVolumeClaim";
 
 /// Claim that requests `size`, with `more` in its spec and this status.
 fn claim(size: &str, more: &str, status: &str) -> String {
-    format!(
-        r#"{{"spec":{{"accessModes":["ReadWriteOnce"],"resources":{{"requests":{{"storage":"{size}"}}}}{more}}},"status":{{{status}}}}}"#
-    )
+    json_text!({
+        "spec": {
+            "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": quoted!("{size}")}}, ..more
+        },
+        "status": {..status}
+    })
 }
 
 /// Error of a spec update with this diff.

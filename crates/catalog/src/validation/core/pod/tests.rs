@@ -1,16 +1,17 @@
 //! Tests of the validation of pods and their updates.
 
 use crate::validation::testing::{check_create, check_update};
+use pintle_testkit::{json_text, quoted};
 
 const KIND: &str = "v1/Pod";
 const IMMUTABLE_SPEC: &str = "spec: Forbidden: pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)\n";
 
 fn pod(spec: &str) -> String {
-    format!(r#"{{"spec":{{"containers":[{{"name":"c","image":"i"}}]{spec}}}}}"#)
+    json_text!({"spec": {"containers": [{"name": "c", "image": "i"}], ..spec}})
 }
 
 fn with_status(spec: &str, status: &str) -> String {
-    format!(r#"{{"spec":{{"containers":[{{"name":"c","image":"i"}}]{spec}}},"status":{{{status}}}}}"#)
+    json_text!({"spec": {"containers": [{"name": "c", "image": "i"}], ..spec}, "status": {..status}})
 }
 
 #[track_caller]
@@ -58,9 +59,10 @@ fn mirror_pod_annotation_is_immutable() {
         } else {
             format!(r#""kubernetes.io/config.mirror":"{value}""#)
         };
-        format!(
-            r#"{{"metadata":{{"annotations":{{{annotations}}}}},"spec":{{"nodeName":"n","containers":[{{"name":"c","image":"i"}}]}}}}"#
-        )
+        json_text!({
+            "metadata": {"annotations": {..annotations}},
+            "spec": {"nodeName": "n", "containers": [{"name": "c", "image": "i"}]}
+        })
     };
     let path = "metadata.annotations[kubernetes.io/config.mirror]";
 
@@ -156,8 +158,8 @@ fn other_spec_changes_are_rejected_with_diff() {
 
 #[test]
 fn gated_pods_can_add_node_requirements() {
-    let gated = |rest: &str| format!(r#","schedulingGates":[{{"name":"g"}}]{rest}"#);
-    let selector = |labels: &str| gated(&format!(r#","nodeSelector":{{{labels}}}"#));
+    let gated = |rest: &str| json_text!("schedulingGates": [{"name": "g"}], ..rest);
+    let selector = |labels: &str| gated(&json_text!("nodeSelector": {..labels}));
     check_spec(&selector(r#""a":"1""#), &selector(r#""a":"1","b":"2""#), &[]);
     check_spec(
         &selector(r#""a":"1""#),
@@ -169,14 +171,14 @@ fn gated_pods_can_add_node_requirements() {
 
     let required = "requiredDuringSchedulingIgnoredDuringExecution";
     let nodes = |terms: &str| {
-        gated(&format!(
-            r#","affinity":{{"nodeAffinity":{{"{required}":{{"nodeSelectorTerms":[{terms}]}}}}}}"#
+        gated(&json_text!(
+            "affinity": {"nodeAffinity": {(quoted!("{required}")): {"nodeSelectorTerms": [terms]}}}
         ))
     };
     let requiring = |keys: &[&str]| {
         let all: Vec<String> =
-            keys.iter().map(|key| format!(r#"{{"key":"{key}","operator":"Exists"}}"#)).collect();
-        format!(r#"{{"matchExpressions":[{}]}}"#, all.join(","))
+            keys.iter().map(|key| json_text!({"key": quoted!("{key}"), "operator": "Exists"})).collect();
+        json_text!({"matchExpressions": [all.join(",")]})
     };
 
     check_spec(&gated(""), &nodes(&requiring(&["a"])), &[]);
@@ -224,9 +226,12 @@ fn ephemeral_containers_cannot_be_removed() {
 #[test]
 fn resize_changes_only_cpu_and_memory() {
     let sized = |requests: &str, rest: &str| {
-        format!(
-            r#"{{"spec":{{"containers":[{{"name":"c","image":"i","resources":{{"requests":{{{requests}}}}}{rest}}}]}},"status":{{"qosClass":"Burstable"}}}}"#
-        )
+        json_text!({
+            "spec": {
+                "containers": [{"name": "c", "image": "i", "resources": {"requests": {..requests}}, ..rest}]
+            },
+            "status": {"qosClass": "Burstable"}
+        })
     };
     let check = |old: &str, new: &str, wanted: &[&str]| check_update(KIND, "resize", old, new, wanted);
     let old = sized(r#""cpu":"1","memory":"1Gi""#, "");
@@ -331,11 +336,11 @@ fn ips_have_different_families() {
 #[test]
 fn terminated_containers_restart_by_policy() {
     let state = |state: &str| {
-        format!(
-            r#""containerStatuses":[{{"name":"c","image":"i","imageID":"","ready":false,"restartCount":0,"state":{{{state}}}}}]"#
-        )
+        json_text!("containerStatuses": [
+            {"name": "c", "image": "i", "imageID": "", "ready": false, "restartCount": 0, "state": {..state}}
+        ])
     };
-    let terminated = |code: u8| state(&format!(r#""terminated":{{"exitCode":{code}}}"#));
+    let terminated = |code: u8| state(&json_text!("terminated": {"exitCode": code}));
     let running = state(r#""running":{}"#);
     let error =
         "status.containerStatuses[0].state: Forbidden: may not be transitioned to non-terminated state";
@@ -351,9 +356,9 @@ fn terminated_containers_restart_by_policy() {
 #[test]
 fn user_and_allocated_resources_are_validated() {
     let status = |rest: &str| {
-        format!(
-            r#""containerStatuses":[{{"name":"c","image":"i","imageID":"","ready":false,"restartCount":0,{rest}}}]"#
-        )
+        json_text!("containerStatuses": [
+            {"name": "c", "image": "i", "imageID": "", "ready": false, "restartCount": 0, ..rest}
+        ])
     };
 
     check_status(
@@ -377,14 +382,34 @@ fn user_and_allocated_resources_are_validated() {
 #[test]
 fn diff_has_line_numbers_of_unversioned_type() {
     let admitted = |container: &str, spec: &str| {
-        format!(
-            r#"{{"spec":{{"serviceAccountName":"default","volumes":[{{"name":"kube-api-access-x","projected":{{"defaultMode":420,"sources":[
-                {{"serviceAccountToken":{{"expirationSeconds":3607,"path":"token"}}}},
-                {{"configMap":{{"name":"kube-root-ca.crt","items":[{{"key":"ca.crt","path":"ca.crt"}}]}}}},
-                {{"downwardAPI":{{"items":[{{"path":"namespace","fieldRef":{{"apiVersion":"v1","fieldPath":"metadata.namespace"}}}}]}}}}]}}}}],
-                "containers":[{{"name":"c","image":"z:1","volumeMounts":[{{"name":"kube-api-access-x","readOnly":true,
-                "mountPath":"/var/run/secrets/kubernetes.io/serviceaccount"}}]{container}}}]{spec}}}}}"#
-        )
+        json_text!({"spec": {
+            "serviceAccountName": "default",
+            "volumes": [{
+                "name": "kube-api-access-x",
+                "projected": {
+                    "defaultMode": 420,
+                    "sources": [
+                        {"serviceAccountToken": {"expirationSeconds": 3607, "path": "token"}},
+                        {"configMap": {
+                            "name": "kube-root-ca.crt", "items": [{"key": "ca.crt", "path": "ca.crt"}]
+                        }},
+                        {"downwardAPI": {"items": [{
+                            "path": "namespace",
+                            "fieldRef": {"apiVersion": "v1", "fieldPath": "metadata.namespace"}
+                        }]}}
+                    ]
+                }
+            }],
+            "containers": [{
+                "name": "c", "image": "z:1",
+                "volumeMounts": [{
+                    "name": "kube-api-access-x", "readOnly": true,
+                    "mountPath": "/var/run/secrets/kubernetes.io/serviceaccount"
+                }],
+                ..container
+            }],
+            ..spec
+        }})
     };
     let old = admitted("", "");
 

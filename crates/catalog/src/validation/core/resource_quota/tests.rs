@@ -1,6 +1,7 @@
 //! Tests of the validation of resource quotas.
 
 use crate::validation::testing::{check_create, check_update};
+use pintle_testkit::json_text;
 
 const KIND: &str = "v1/ResourceQuota";
 
@@ -48,9 +49,9 @@ fn conflicting_scopes_are_rejected() {
 #[test]
 fn scope_selectors_need_matching_operators() {
     let select = |expression: &str| {
-        format!(
-            r#"{{"spec":{{"hard":{{"services":"1"}},"scopeSelector":{{"matchExpressions":[{expression}]}}}}}}"#
-        )
+        json_text!({
+            "spec": {"hard": {"services": "1"}, "scopeSelector": {"matchExpressions": [expression]}}
+        })
     };
     let path = "spec.scopeSelector.matchExpressions";
 

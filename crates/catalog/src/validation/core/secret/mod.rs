@@ -135,6 +135,7 @@ fn json_object_error(bytes: &[u8]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::{check_create, check_update};
+    use pintle_testkit::{json_text, quoted};
 
     const KIND: &str = "v1/Secret";
 
@@ -169,7 +170,11 @@ mod tests {
             ("ssh-auth", r#"{"ssh-privatekey":""}"#, &["data[ssh-privatekey]: Required value"]),
             ("tls", r#"{"tls.crt":""}"#, &["data[tls.key]: Required value"]),
         ] {
-            check_create(KIND, &format!(r#"{{"type":"kubernetes.io/{ty}","stringData":{data}}}"#), wanted);
+            check_create(
+                KIND,
+                &json_text!({"type": quoted!("kubernetes.io/{ty}"), "stringData": data}),
+                wanted,
+            );
         }
     }
 

@@ -5,11 +5,12 @@ use crate::fields::definition;
 use crate::validation::testing::{check_create, check_update, create_warnings};
 use pintle_meta::value::parse;
 use pintle_schema::validation::{FieldValue, Validation};
+use pintle_testkit::json_text;
 
 const KIND: &str = "v1/Service";
 
 fn service(spec: &str) -> String {
-    format!(r#"{{"spec":{{{spec}}}}}"#)
+    json_text!({"spec": {..spec}})
 }
 
 #[test]
@@ -74,14 +75,14 @@ fn cluster_ips_have_different_families() {
     let both = r#""clusterIP":"10.0.0.1","clusterIPs":["10.0.0.1","fd00::1"]"#;
     check_create(
         KIND,
-        &service(&format!(r#""ports":[{{"port":80}}],{both},"ipFamilies":["IPv4","IPv6"]"#)),
+        &service(&json_text!("ports": [{"port": 80}], ..both, "ipFamilies": ["IPv4", "IPv6"])),
         &[],
     );
 
     check_create(
         KIND,
-        &service(&format!(
-            r#""ports":[{{"port":80}}],{both},"ipFamilies":["IPv6"],"externalIPs":["127.0.0.1"]"#
+        &service(&json_text!(
+            "ports": [{"port": 80}], ..both, "ipFamilies": ["IPv6"], "externalIPs": ["127.0.0.1"]
         )),
         &[
             "spec.clusterIPs[0]: Invalid value: \"10.0.0.1\": expected an IPv6 value as indicated by `ipFamilies[0]`",
@@ -103,7 +104,7 @@ fn cluster_ips_have_different_families() {
 fn primary_cluster_ip_is_immutable() {
     let with_cluster_ips = |addresses: &str, more: &str| {
         let first = addresses.split(',').next().unwrap_or_default();
-        service(&format!(r#""ports":[{{"port":80}}],"clusterIP":{first},"clusterIPs":[{addresses}]{more}"#))
+        service(&json_text!("ports": [{"port": 80}], "clusterIP": first, "clusterIPs": [addresses], ..more))
     };
     let dual_stack = r#""10.0.0.1","fd00::1""#;
 
@@ -130,9 +131,10 @@ fn primary_cluster_ip_is_immutable() {
 #[test]
 fn load_balancer_status_is_validated() {
     let load_balancer = |ingress: &str| {
-        format!(
-            r#"{{"spec":{{"type":"LoadBalancer","ports":[{{"port":80}}]}},"status":{{"loadBalancer":{{"ingress":[{ingress}]}}}}}}"#
-        )
+        json_text!({
+            "spec": {"type": "LoadBalancer", "ports": [{"port": 80}]},
+            "status": {"loadBalancer": {"ingress": [ingress]}}
+        })
     };
 
     check_update(

@@ -5,6 +5,7 @@ use super::{validate_affinity, validate_tolerations, validate_topology_spread_co
 use crate::catalog;
 use pintle_meta::value::parse;
 use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext};
+use pintle_testkit::{json_text, quoted};
 
 /// Checks the errors of a pod spec, or of its update from `old`.
 #[track_caller]
@@ -35,23 +36,27 @@ const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 #[test]
 fn invalid_node_affinity_is_rejected() {
     let path = format!("affinity.nodeAffinity.{REQUIRED}.nodeSelectorTerms");
-    let nodes = |selector: &str| format!(r#"{{"affinity":{{"nodeAffinity":{{{selector}}}}}}}"#);
+    let nodes = |selector: &str| json_text!({"affinity": {"nodeAffinity": {..selector}}});
 
     check(
         None,
-        &nodes(&format!(r#""{REQUIRED}":{{"nodeSelectorTerms":[]}}"#)),
+        &nodes(&json_text!((quoted!("{REQUIRED}")): {"nodeSelectorTerms": []})),
         &[&format!("{path}: Required value: must have at least one node selector term")],
     );
 
     check(
         None,
-        &nodes(&format!(
-            r#""{REQUIRED}":{{"nodeSelectorTerms":[{{"matchExpressions":[
-                {{"key":"a","operator":"In","values":[]}},{{"key":"a","operator":"Exists","values":["x"]}},
-                {{"key":"a","operator":"Gt"}},{{"key":"a","operator":"Odd"}},{{"key":"a","operator":"In","values":["a b"]}}],
-                "matchFields":[{{"key":"metadata.name","operator":"In","values":["a"]}},{{"key":"a","operator":"In"}},
-                {{"key":"metadata.name","operator":"Gt"}}]}}]}}"#
-        )),
+        &nodes(&json_text!((quoted!("{REQUIRED}")): {"nodeSelectorTerms": [{
+            "matchExpressions": [
+                {"key": "a", "operator": "In", "values": []}, {"key": "a", "operator": "Exists", "values": ["x"]},
+                {"key": "a", "operator": "Gt"}, {"key": "a", "operator": "Odd"},
+                {"key": "a", "operator": "In", "values": ["a b"]}
+            ],
+            "matchFields": [
+                {"key": "metadata.name", "operator": "In", "values": ["a"]}, {"key": "a", "operator": "In"},
+                {"key": "metadata.name", "operator": "Gt"}
+            ]
+        }]})),
         &[
             &format!(
                 "{path}[0].matchExpressions[0].values: Required value: must be specified when `operator` is 'In' or 'NotIn'"
@@ -79,20 +84,20 @@ fn invalid_node_affinity_is_rejected() {
     let invalid = r#"{"matchExpressions":[{"key":"a","operator":"In","values":["a b"]}]}"#;
     check(
         None,
-        &nodes(&format!(r#""{PREFERRED}":[{{"weight":101,"preference":{invalid}}}]"#)),
+        &nodes(&json_text!((quoted!("{PREFERRED}")): [{"weight": 101, "preference": invalid}])),
         &[&format!(
             "affinity.nodeAffinity.{PREFERRED}[0].weight: Invalid value: 101: must be in the range 1-100"
         )],
     );
 
-    let required = nodes(&format!(r#""{REQUIRED}":{{"nodeSelectorTerms":[{invalid}]}}"#));
+    let required = nodes(&json_text!((quoted!("{REQUIRED}")): {"nodeSelectorTerms": [invalid]}));
     check(Some(&required), &required, &[]);
 }
 
 #[test]
 fn invalid_pod_affinity_is_rejected() {
     let path = format!("affinity.podAntiAffinity.{REQUIRED}[0]");
-    let pods = |terms: &str| format!(r#"{{"affinity":{{"podAntiAffinity":{{"{REQUIRED}":{terms}}}}}}}"#);
+    let pods = |terms: &str| json_text!({"affinity": {"podAntiAffinity": {(quoted!("{REQUIRED}")): terms}}});
 
     check(
         None,
@@ -160,11 +165,13 @@ fn invalid_topology_spread_constraints_are_rejected() {
 #[test]
 fn match_label_keys_of_old_constraints_use_old_rules() {
     let constraint = |keys: &str| {
-        format!(
-            r#"{{"topologySpreadConstraints":[{{"maxSkew":1,"topologyKey":"z","whenUnsatisfiable":"DoNotSchedule",
-                "matchLabelKeys":["{keys}"],"labelSelector":{{"matchLabels":{{"a":"1"}},
-                "matchExpressions":[{{"key":"a","operator":"Exists"}}]}}}}]}}"#
-        )
+        json_text!({"topologySpreadConstraints": [{
+            "maxSkew": 1, "topologyKey": "z", "whenUnsatisfiable": "DoNotSchedule",
+            "matchLabelKeys": [quoted!("{keys}")],
+            "labelSelector": {
+                "matchLabels": {"a": "1"}, "matchExpressions": [{"key": "a", "operator": "Exists"}]
+            }
+        }]})
     };
     let detail = "exists in both matchLabelKeys and labelSelector";
 

@@ -1,6 +1,7 @@
 //! Tests of the validation of containers: ports, environment, mounts, probes, restart rules.
 
 use super::{CONTAINER, check, check_container, check_ratcheted};
+use pintle_testkit::{json_text, quoted};
 
 #[test]
 fn containers_need_unique_name_and_image() {
@@ -37,10 +38,16 @@ fn duplicate_ports_are_rejected() {
     let ports =
         r#""ports":[{"containerPort":1,"hostPort":2},{"containerPort":3,"hostPort":2,"hostIP":"::1"}]"#;
     check(
-        &format!(
-            r#"{{"hostNetwork":true,"containers":[{{{CONTAINER},{ports}}},{{"name":"d","image":"i",{ports}}}],
-                "initContainers":[{{"name":"x","image":"i"}},{{"name":"e","image":"i","ports":[{{"containerPort":1,"hostPort":1}},{{"containerPort":1,"hostPort":1}}]}}]}}"#
-        ),
+        &json_text!({
+            "hostNetwork": true, "containers": [{..CONTAINER, ..ports}, {"name": "d", "image": "i", ..ports}],
+            "initContainers": [
+                {"name": "x", "image": "i"},
+                {
+                    "name": "e", "image": "i",
+                    "ports": [{"containerPort": 1, "hostPort": 1}, {"containerPort": 1, "hostPort": 1}]
+                }
+            ]
+        }),
         &[
             r#"containers[1].ports[0].hostPort: Duplicate value: "TCP//2""#,
             r#"containers[1].ports[1].hostPort: Duplicate value: "TCP/::1/2""#,
@@ -82,8 +89,7 @@ fn environment_variables_have_one_source() {
 
 #[test]
 fn field_refs_support_some_pod_fields() {
-    let field =
-        |path: &str| format!(r#""env":[{{"name":"A","valueFrom":{{"fieldRef":{{"fieldPath":"{path}"}}}}}}]"#);
+    let field = |path: &str| json_text!("env": [{"name": "A", "valueFrom": {"fieldRef": {"fieldPath": quoted!("{path}")}}}]);
     let at = |error: &str| format!("env[0].valueFrom.fieldRef{error}");
 
     check_container(&field("metadata.annotations['A/b']"), &[]);
@@ -121,19 +127,17 @@ fn field_refs_support_some_pod_fields() {
 #[test]
 fn file_key_refs_need_empty_dir_volumes() {
     let variable = |volume: &str| {
-        format!(
-            r#"{{"name":"A","valueFrom":{{"fileKeyRef":{{"key":"A","path":"a","volumeName":"{volume}"}}}}}}"#
-        )
+        json_text!({
+            "name": "A",
+            "valueFrom": {"fileKeyRef": {"key": "A", "path": "a", "volumeName": quoted!("{volume}")}}
+        })
     };
 
     check(
-        &format!(
-            r#"{{"volumes":[{{"name":"e"}},{{"name":"s","secret":{{"secretName":"s"}}}}],
-                "containers":[{{{CONTAINER},"env":[{},{},{}]}}]}}"#,
-            variable("e"),
-            variable("s"),
-            variable("x")
-        ),
+        &json_text!({
+            "volumes": [{"name": "e"}, {"name": "s", "secret": {"secretName": "s"}}],
+            "containers": [{..CONTAINER, "env": [variable("e"), variable("s"), variable("x")]}]
+        }),
         &[
             r#"containers[0].env[1].valueFrom.fileKeyRef.volumeName: Invalid value: "s": referenced volume must be of type emptyDir"#,
             r#"containers[0].env[2].valueFrom.fileKeyRef.volumeName: Not found: "x""#,
@@ -144,14 +148,25 @@ fn file_key_refs_need_empty_dir_volumes() {
 #[test]
 fn invalid_mounts_and_devices_are_rejected() {
     check(
-        &format!(
-            r#"{{"volumes":[{{"name":"e"}},{{"name":"p","persistentVolumeClaim":{{"claimName":"a"}}}}],
-            "containers":[{{{CONTAINER},"volumeMounts":[{{"name":"x","mountPath":""}},
-                {{"name":"e","mountPath":"/a","subPath":"/b","subPathExpr":"../c"}},
-                {{"name":"e","mountPath":"/a","mountPropagation":"Bidirectional","recursiveReadOnly":"Enabled"}},
-                {{"name":"p","mountPath":"/dev/a"}}],
-                "volumeDevices":[{{"name":"p","devicePath":"/dev/a"}},{{"name":"e","devicePath":"../b"}},{{"name":"p","devicePath":""}}]}}]}}"#
-        ),
+        &json_text!({
+            "volumes": [{"name": "e"}, {"name": "p", "persistentVolumeClaim": {"claimName": "a"}}],
+            "containers": [{
+                ..CONTAINER,
+                "volumeMounts": [
+                    {"name": "x", "mountPath": ""},
+                    {"name": "e", "mountPath": "/a", "subPath": "/b", "subPathExpr": "../c"},
+                    {
+                        "name": "e", "mountPath": "/a", "mountPropagation": "Bidirectional",
+                        "recursiveReadOnly": "Enabled"
+                    },
+                    {"name": "p", "mountPath": "/dev/a"}
+                ],
+                "volumeDevices": [
+                    {"name": "p", "devicePath": "/dev/a"}, {"name": "e", "devicePath": "../b"},
+                    {"name": "p", "devicePath": ""}
+                ]
+            }]
+        }),
         &[
             r#"containers[0].volumeMounts[0].name: Not found: "x""#,
             "containers[0].volumeMounts[0].mountPath: Required value",
@@ -207,9 +222,10 @@ fn probes_have_one_handler() {
 fn only_sidecars_have_probes_and_lifecycle() {
     let probe = r#""livenessProbe":{"exec":{"command":["a"]}}"#;
     check(
-        &format!(
-            r#"{{"initContainers":[{{"name":"a","image":"i",{probe},"lifecycle":{{}}}},{{"name":"b","image":"i",{probe},"restartPolicy":"Always"}}]}}"#
-        ),
+        &json_text!({"initContainers": [
+            {"name": "a", "image": "i", ..probe, "lifecycle": {}},
+            {"name": "b", "image": "i", ..probe, "restartPolicy": "Always"}
+        ]}),
         &[
             "initContainers[0].lifecycle: Forbidden: may not be set for init containers without restartPolicy=Always",
             "initContainers[0].livenessProbe: Forbidden: may not be set for init containers without restartPolicy=Always",
@@ -244,7 +260,7 @@ fn resize_policy_must_match_restart_policy() {
     let policies = r#""resizePolicy":[{"resourceName":"cpu","restartPolicy":"RestartContainer"},{"resourceName":"cpu","restartPolicy":""},
         {"resourceName":"odd","restartPolicy":"NotRequired"}]"#;
     check(
-        &format!(r#"{{"restartPolicy":"Never","containers":[{{{CONTAINER},{policies}}}]}}"#),
+        &json_text!({"restartPolicy": "Never", "containers": [{..CONTAINER, ..policies}]}),
         &[
             r#"containers[0].resizePolicy: Invalid value: "RestartContainer": must be 'NotRequired' when pod `restartPolicy` is 'Never'"#,
             r#"containers[0].resizePolicy[1]: Duplicate value: "cpu""#,

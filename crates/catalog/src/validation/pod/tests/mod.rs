@@ -8,6 +8,7 @@ mod volumes;
 
 use crate::validation::testing::{check_update, create_errors};
 use pintle_schema::validation::ValidationContext;
+use pintle_testkit::json_text;
 
 /// Fields of a valid container.
 const CONTAINER: &str = r#""name":"c","image":"i""#;
@@ -34,7 +35,7 @@ fn check_with(ctx: ValidationContext<'_>, spec: &str, wanted: &[&str]) {
 fn check_container(members: &str, wanted: &[&str]) {
     let wanted: Vec<String> = wanted.iter().map(|error| format!("containers[0].{error}")).collect();
     let wanted: Vec<&str> = wanted.iter().map(String::as_str).collect();
-    check(&format!(r#"{{"containers":[{{{CONTAINER},{members}}}]}}"#), &wanted);
+    check(&json_text!({"containers": [{..CONTAINER, ..members}]}), &wanted);
 }
 
 /// Checks that a spec is rejected on create but accepted in an update that does not change it.
@@ -49,10 +50,9 @@ fn template(spec: &str) -> String {
     let containers = if spec.contains(r#""containers":"#) {
         String::new()
     } else {
-        format!(r#""containers":[{{{CONTAINER}}}]"#)
+        json_text!("containers": [{..CONTAINER}])
     };
 
-    let rest = spec.trim().trim_start_matches('{');
-    let comma = if containers.is_empty() || rest.starts_with('}') { "" } else { "," };
-    format!(r#"{{"template":{{"spec":{{{containers}{comma}{rest}}}}}"#)
+    let members = spec.trim().strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap();
+    json_text!({"template": {"spec": {..containers, ..members}}})
 }

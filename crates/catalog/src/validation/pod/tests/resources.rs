@@ -1,6 +1,7 @@
 //! Tests of the validation of resource requests, limits and claims.
 
 use super::{CONTAINER, check, check_container, check_ratcheted};
+use pintle_testkit::json_text;
 
 #[test]
 fn invalid_resource_names_and_quantities_are_rejected() {
@@ -46,9 +47,9 @@ fn huge_pages_need_whole_pages_and_cpu_or_memory() {
         ],
     );
 
-    check_ratcheted(&format!(
-        r#"{{"containers":[{{{CONTAINER},"resources":{{"limits":{{"cpu":"1","hugepages-2Mi":"3Mi"}}}}}}]}}"#
-    ));
+    check_ratcheted(&json_text!({
+        "containers": [{..CONTAINER, "resources": {"limits": {"cpu": "1", "hugepages-2Mi": "3Mi"}}}]
+    }));
 }
 
 #[test]
@@ -61,9 +62,10 @@ fn claims_must_exist_and_be_unique() {
     };
 
     check(
-        &format!(
-            r#"{{"resourceClaims":[{{"name":"b","resourceClaimName":"b"}},{{"name":"a","resourceClaimName":"b"}}],"containers":[{{{CONTAINER},{resources}}}]}}"#
-        ),
+        &json_text!({
+            "resourceClaims": [{"name": "b", "resourceClaimName": "b"}, {"name": "a", "resourceClaimName": "b"}],
+            "containers": [{..CONTAINER, ..resources}]
+        }),
         &[
             "containers[0].resources.claims[0]: Required value",
             &unknown(": a, b"),
@@ -85,10 +87,10 @@ fn claims_must_exist_and_be_unique() {
 #[test]
 fn pod_resources_cover_container_resources() {
     check(
-        &format!(
-            r#"{{"resources":{{"requests":{{"cpu":"1","storage":"1"}},"limits":{{"cpu":"1"}}}},
-                "containers":[{{{CONTAINER},"resources":{{"requests":{{"cpu":"2"}},"limits":{{"cpu":"2"}}}}}}]}}"#
-        ),
+        &json_text!({
+            "resources": {"requests": {"cpu": "1", "storage": "1"}, "limits": {"cpu": "1"}},
+            "containers": [{..CONTAINER, "resources": {"requests": {"cpu": "2"}, "limits": {"cpu": "2"}}}]
+        }),
         &[
             r#"resources.requests[storage]: Unsupported value: "storage": supported values: "cpu", "hugepages-", "memory""#,
             r#"resources.requests[cpu]: Invalid value: "1": must be greater than or equal to aggregate container requests of 2"#,

@@ -2,6 +2,7 @@
 
 use super::{CONTAINER, check, check_container, check_ratcheted, check_with};
 use pintle_schema::validation::ValidationContext;
+use pintle_testkit::json_text;
 
 #[test]
 fn invalid_users_and_groups_are_rejected() {
@@ -63,7 +64,7 @@ fn privilege_escalation_must_match_capabilities() {
 
     check_with(
         ValidationContext::default(),
-        &format!(r#"{{"containers":[{{{CONTAINER},"securityContext":{{"privileged":true}}}}]}}"#),
+        &json_text!({"containers": [{..CONTAINER, "securityContext": {"privileged": true}}]}),
         &["containers[0].securityContext.privileged: Forbidden: disallowed by cluster policy"],
     );
 }
@@ -85,10 +86,10 @@ fn fields_of_other_operating_system_are_rejected() {
     );
 
     check(
-        &format!(
-            r#"{{"os":{{"name":"windows"}},"hostIPC":true,"securityContext":{{"runAsUser":0}},
-                "containers":[{{{CONTAINER},"securityContext":{{"capabilities":{{}}}}}}]}}"#
-        ),
+        &json_text!({
+            "os": {"name": "windows"}, "hostIPC": true, "securityContext": {"runAsUser": 0},
+            "containers": [{..CONTAINER, "securityContext": {"capabilities": {}}}]
+        }),
         &[
             "hostIPC: Forbidden: cannot be set for a windows pod",
             "securityContext.runAsUser: Forbidden: cannot be set for a windows pod",
@@ -105,16 +106,13 @@ fn fields_of_other_operating_system_are_rejected() {
 
 #[test]
 fn host_process_must_match_in_all_containers() {
-    let context = |host_process: bool| {
-        format!(r#""securityContext":{{"windowsOptions":{{"hostProcess":{host_process}}}}}"#)
-    };
+    let context =
+        |host_process: bool| json_text!("securityContext": {"windowsOptions": {"hostProcess": host_process}});
     check_with(
         ValidationContext::default(),
-        &format!(
-            r#"{{{},"containers":[{{{CONTAINER}}},{{"name":"d","image":"i",{}}}]}}"#,
-            context(true),
-            context(false)
-        ),
+        &json_text!({
+            ..context(true), "containers": [{..CONTAINER}, {"name": "d", "image": "i", ..context(false)}]
+        }),
         &[
             "containers[1].securityContext.windowsOptions.hostProcess: Invalid value: false: pod hostProcess value must be identical if both are specified, was true",
             r#"template.spec: Invalid value: "": If pod contains any hostProcess containers then all containers must be HostProcess containers"#,

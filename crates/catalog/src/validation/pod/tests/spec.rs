@@ -2,6 +2,7 @@
 
 use super::{CONTAINER, check, check_ratcheted};
 use crate::validation::testing::check_create;
+use pintle_testkit::{json_text, quoted};
 
 const SUBDOMAIN: &str = "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character";
 const LABEL: &str = "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with an alphanumeric character";
@@ -57,7 +58,7 @@ fn dns_config_is_validated() {
 
     let long = vec![r#""a""#; 33].join(",");
     check(
-        &format!(r#"{{"dnsConfig":{{"searches":[{long}]}}}}"#),
+        &json_text!({"dnsConfig": {"searches": [long]}}),
         &[&format!("dnsConfig.searches: Invalid value: [{long}]: must not have more than 32 search paths")],
     );
 }
@@ -75,18 +76,18 @@ fn host_aliases_and_hostnames_are_validated() {
 
     let long = "a".repeat(65);
     check(
-        &format!(r#"{{"hostnameOverride":"{long}"}}"#),
+        &json_text!({"hostnameOverride": quoted!("{long}")}),
         &["hostnameOverride: Too long: may not be more than 64 bytes"],
     );
 }
 
 #[test]
 fn host_users_false_excludes_host_namespaces() {
-    let spec = format!(
-        r#"{{"hostUsers":false,"hostNetwork":true,"hostPID":true,"hostIPC":true,
-            "volumes":[{{"name":"v","persistentVolumeClaim":{{"claimName":"a"}}}}],
-            "containers":[{{{CONTAINER},"volumeDevices":[{{"name":"v","devicePath":"/dev/x"}}]}}]}}"#
-    );
+    let spec = json_text!({
+        "hostUsers": false, "hostNetwork": true, "hostPID": true, "hostIPC": true,
+        "volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "a"}}],
+        "containers": [{..CONTAINER, "volumeDevices": [{"name": "v", "devicePath": "/dev/x"}]}]
+    });
 
     check(
         &spec,
@@ -132,10 +133,16 @@ fn resource_claims_have_one_source() {
 #[test]
 fn annotations_of_templates_are_validated() {
     let template = |annotations: &str, members: &str| {
-        format!(
-            r#"{{"template":{{"metadata":{{"annotations":{{{annotations}}}}},"spec":{{{members}"containers":[{{{CONTAINER},
-                "securityContext":{{"seccompProfile":{{"type":"Localhost","localhostProfile":"a"}}}}}}]}}}}}}"#
-        )
+        json_text!({"template": {
+            "metadata": {"annotations": {..annotations}},
+            "spec": {
+                ..members,
+                "containers": [{
+                    ..CONTAINER,
+                    "securityContext": {"seccompProfile": {"type": "Localhost", "localhostProfile": "a"}}
+                }]
+            }
+        }})
     };
 
     check_create(
@@ -180,11 +187,16 @@ fn annotations_of_templates_are_validated() {
 fn templates_need_valid_labels_and_no_ephemeral_containers() {
     check_create(
         "v1/PodTemplate",
-        &format!(
-            r#"{{"template":{{"metadata":{{"labels":{{"a":"b c"}}}},"spec":{{"containers":[{{{CONTAINER}}}],
-                "ephemeralContainers":[{{"name":"e","image":" i","targetContainerName":"x","ports":[{{"containerPort":1}}],
-                "resources":{{"limits":{{"cpu":"1"}}}},"lifecycle":{{}}}}]}}}}}}"#
-        ),
+        &json_text!({"template": {
+            "metadata": {"labels": {"a": "b c"}},
+            "spec": {
+                "containers": [{..CONTAINER}],
+                "ephemeralContainers": [{
+                    "name": "e", "image": " i", "targetContainerName": "x", "ports": [{"containerPort": 1}],
+                    "resources": {"limits": {"cpu": "1"}}, "lifecycle": {}
+                }]
+            }
+        }}),
         &[
             "template.labels: Invalid value: \"b c\": a valid label must be an empty string or consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyValue',  or 'my_value',  or '12345', regex used for validation is '(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?')",
             r#"template.spec.ephemeralContainers[0].image: Invalid value: " i": must not have leading or trailing whitespace"#,

@@ -1,13 +1,14 @@
 //! Tests of the validation of volumes.
 
 use super::{check, check_ratcheted};
+use pintle_testkit::json_text;
 
 /// [`check`] of one volume. Paths are relative to the volume.
 #[track_caller]
 fn check_volume(source: &str, wanted: &[&str]) {
     let wanted: Vec<String> = wanted.iter().map(|error| format!("volumes[0].{error}")).collect();
     let wanted: Vec<&str> = wanted.iter().map(String::as_str).collect();
-    check(&format!(r#"{{"volumes":[{{"name":"v",{source}}}]}}"#), &wanted);
+    check(&json_text!({"volumes": [{"name": "v", ..source}]}), &wanted);
 }
 
 #[test]

@@ -1,10 +1,11 @@
 //! Tests of the warnings about pods and pod templates.
 
 use crate::validation::testing::create_warnings;
+use pintle_testkit::json_text;
 
 #[track_caller]
 fn check(metadata: &str, containers: &str, spec: &str, wanted: &[&str]) {
-    let pod = format!(r#"{{"metadata":{{{metadata}}},"spec":{{"containers":[{containers}]{spec}}}}}"#);
+    let pod = json_text!({"metadata": {..metadata}, "spec": {"containers": [containers], ..spec}});
     assert_eq!(create_warnings("v1/Pod", &pod), wanted);
 }
 
@@ -97,10 +98,13 @@ fn duplicates_cause_warnings() {
 /// The strategy of pods replaces a negative value by 1 before warnings are computed.
 #[test]
 fn negative_grace_period_of_template_causes_warning() {
-    let deployment = format!(
-        r#"{{"spec":{{"selector":{{"matchLabels":{{"a":"b"}}}},"template":{{"metadata":{{"labels":{{"a":"b"}}}},
-            "spec":{{"terminationGracePeriodSeconds":-1,"containers":[{PLAIN}]}}}}}}}}"#
-    );
+    let deployment = json_text!({"spec": {
+        "selector": {"matchLabels": {"a": "b"}},
+        "template": {
+            "metadata": {"labels": {"a": "b"}},
+            "spec": {"terminationGracePeriodSeconds": -1, "containers": [PLAIN]}
+        }
+    }});
 
     let wanted = "spec.template.spec.terminationGracePeriodSeconds: must be >= 0; negative values are invalid and will be treated as 1";
     assert_eq!(create_warnings("apps/v1/Deployment", &deployment), [wanted]);

@@ -2,6 +2,7 @@
 
 use super::*;
 use pintle_meta::value::parse;
+use pintle_testkit::json_text;
 
 fn check(pod: &str, expected: [&str; 3]) {
     let object = parse(pod.as_bytes()).unwrap();
@@ -56,7 +57,7 @@ fn status_reflects_container_states() {
             ["1/2", "Running", "0"],
         ),
     ] {
-        check(&format!(r#"{{{spec},"status":{{{status}}}}}"#), expected);
+        check(&json_text!({..spec, "status": {..status}}), expected);
     }
 }
 
@@ -84,7 +85,7 @@ fn status_shows_progress_of_init_containers() {
         ),
     ] {
         check(
-            &format!(r#"{{{spec},"status":{{"phase":"Pending","initContainerStatuses":{statuses}}}}}"#),
+            &json_text!({..spec, "status": {"phase": "Pending", "initContainerStatuses": statuses}}),
             expected,
         );
     }
@@ -97,8 +98,7 @@ fn deleted_pods_are_terminating_unless_finished() {
         (r#"{"phase":"Running","reason":"NodeLost"}"#, "Unknown"),
         (r#"{"phase":"Succeeded"}"#, "Succeeded"),
     ] {
-        let pod =
-            format!(r#"{{"metadata":{{"deletionTimestamp":"1970-01-01T00:00:00Z"}},"status":{status}}}"#);
+        let pod = json_text!({"metadata": {"deletionTimestamp": "1970-01-01T00:00:00Z"}, "status": status});
         check(&pod, ["0/0", reason, "0"]);
     }
 }

@@ -3,6 +3,7 @@
 use super::*;
 use IpFamily::{V4, V6};
 use pintle_meta::value::parse;
+use pintle_testkit::{json_text, quoted};
 
 fn service(spec: &str) -> Value {
     Value::from([("spec", parse(spec.as_bytes()).unwrap())])
@@ -40,8 +41,9 @@ fn allocation(cluster: &[IpFamily], old: Option<&str>, spec: &str) -> String {
 fn ambiguous_cluster_ips_are_allocated_as_ipv4_and_keep_their_spelling() {
     let address = std::net::IpAddr::from([10, 0, 0, 7]);
     for text in ["10.0.0.007", "::ffff:10.0.0.7"] {
-        let sent =
-            service(&format!(r#"{{"clusterIP":"{text}","clusterIPs":["{text}"],"ipFamilies":["IPv4"]}}"#));
+        let sent = service(&json_text!({
+            "clusterIP": quoted!("{text}"), "clusterIPs": [quoted!("{text}")], "ipFamilies": ["IPv4"]
+        }));
         assert_eq!(cluster_ip_change(&sent, None).requested[0].address, Some(address));
         assert_eq!(allocated_cluster_ips(&sent), [address]);
 
@@ -273,7 +275,7 @@ fn node_ports_are_allocated_and_released() {
 
 #[test]
 fn dry_run_makes_up_node_ports_outside_of_the_range() {
-    let dry_run = |ports: &str| node_ports(None, &format!(r#"{{"type":"NodePort","ports":{ports}}}"#), true);
+    let dry_run = |ports: &str| node_ports(None, &json_text!({"type": "NodePort", "ports": ports}), true);
 
     assert_eq!(dry_run(r#"[{"port":80},{"port":81}]"#), "[32769, 32770] 0 -[]");
     assert_eq!(dry_run(r#"[{"port":80,"nodePort":99},{"port":81}]"#), "[99, 100] 0 -[]");
