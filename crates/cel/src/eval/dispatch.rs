@@ -25,12 +25,12 @@ pub(crate) fn dispatch<'a>(
 
     if has_type_guards(name) {
         let types: Vec<String> = values.iter().map(|value| value.ty().name().to_owned()).collect();
-        return Err(EvalError::new(format!("no such overload: {name}({})", types.join(", "))));
+        return Err(EvalError::NoOverloadOf(format!("{name}({})", types.join(", ")).into()));
     }
 
     match (overloads.first(), values.first()) {
         (Some(overload), Some(first)) if supports(first, name) => (overload.run)(context, values),
-        _ => Err(EvalError::new(format!("no such overload: {name}"))),
+        _ => Err(EvalError::NoOverloadOf(name.into())),
     }
 }
 

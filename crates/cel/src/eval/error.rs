@@ -11,6 +11,9 @@ pub enum EvalError {
     /// A function does not accept the types of its arguments.
     #[error("no such overload")]
     NoOverload,
+    /// Like `NoOverload`, with the name of the function and possibly those types.
+    #[error("no such overload: {0}")]
+    NoOverloadOf(Arc<str>),
     /// The evaluation is too expensive and was stopped.
     #[error("operation cancelled: actual cost limit exceeded")]
     CostLimit,
@@ -19,10 +22,7 @@ pub enum EvalError {
 impl EvalError {
     /// Whether a function does not accept the types of its arguments, with or without their names in the message.
     pub fn is_no_overload(&self) -> bool {
-        match self {
-            EvalError::Failed(message) => message.starts_with("no such overload"),
-            other => *other == EvalError::NoOverload,
-        }
+        matches!(self, EvalError::NoOverload | EvalError::NoOverloadOf(_))
     }
 
     pub(crate) fn new(message: impl Into<String>) -> EvalError {
