@@ -352,7 +352,11 @@ mod tests {
         let policy = json_text!({"spec": {..RULES, "validations": [{"expression": "true ||\n false"}]}});
         check_create(kind, &policy, &[]);
 
-        let status = |warning: &str| json_text!({"spec": {}, "status": {"typeChecking": {"expressionWarnings": [warning]}}});
+        let status = |warning: &str| {
+            json_text!({
+                "spec": {}, "status": {"typeChecking": {"expressionWarnings": [warning]}}
+            })
+        };
         check_update(
             kind,
             "status",

@@ -141,7 +141,11 @@ mod tests {
     #[test]
     fn param_ref_needs_name_or_selector() {
         let kind = "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicyBinding";
-        let with_param_ref = |parameters: &str| json_text!({"spec": {"policyName": "p", "validationActions": ["Deny"], "paramRef": parameters}});
+        let with_param_ref = |parameters: &str| {
+            json_text!({
+                "spec": {"policyName": "p", "validationActions": ["Deny"], "paramRef": parameters}
+            })
+        };
         check_create(kind, &with_param_ref(r#"{"name":"a","parameterNotFoundAction":"Deny"}"#), &[]);
         check_create(
             kind,

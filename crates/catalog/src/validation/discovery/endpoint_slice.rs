@@ -150,7 +150,11 @@ mod tests {
 
     #[test]
     fn update_keeps_invalid_endpoints_that_did_not_change() {
-        let slice = |ty: &str, more: &str| json_text!({"addressType": quoted!("{ty}"), "endpoints": [{"addresses": ["0.0.0.0"], ..more}]});
+        let slice = |ty: &str, more: &str| {
+            json_text!({
+                "addressType": quoted!("{ty}"), "endpoints": [{"addresses": ["0.0.0.0"], ..more}]
+            })
+        };
 
         check_update(KIND, "", &slice("IPv4", ""), &slice("IPv4", ""), &[]);
         check_update(

@@ -89,7 +89,11 @@ fn environment_variables_have_one_source() {
 
 #[test]
 fn field_refs_support_some_pod_fields() {
-    let field = |path: &str| json_text!("env": [{"name": "A", "valueFrom": {"fieldRef": {"fieldPath": quoted!("{path}")}}}]);
+    let field = |path: &str| {
+        json_text!(
+            "env": [{"name": "A", "valueFrom": {"fieldRef": {"fieldPath": quoted!("{path}")}}}]
+        )
+    };
     let at = |error: &str| format!("env[0].valueFrom.fieldRef{error}");
 
     check_container(&field("metadata.annotations['A/b']"), &[]);
