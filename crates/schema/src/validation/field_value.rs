@@ -5,6 +5,7 @@
 use super::go_value::{self, Shape};
 use crate::types::{Struct, Type};
 use pintle_meta::field::FieldErrorKind;
+use pintle_meta::time::Time;
 use pintle_meta::{FieldError, Value};
 
 /// Value of a field, and its path for errors. A missing value is null.
@@ -151,6 +152,11 @@ impl<'a> FieldValue<'a> {
         self.value.as_int().unwrap_or_default()
     }
 
+    /// Unix time in seconds; `None` for other values than times.
+    pub fn unix_seconds(&self) -> Option<i64> {
+        Time::from_value(self.value).map(Time::unix)
+    }
+
     /// Boolean; false for other values.
     pub fn flag(&self) -> bool {
         self.value.as_bool().unwrap_or_default()
@@ -212,6 +218,11 @@ impl<'a> FieldValue<'a> {
     /// Malformed value.
     pub fn invalid(&self, detail: impl Into<String>) -> FieldError {
         self.error(FieldErrorKind::Invalid, detail).showing(&self.go_value())
+    }
+
+    /// Malformed value that the error does not show.
+    pub fn invalid_without_value(&self, detail: impl Into<String>) -> FieldError {
+        self.error(FieldErrorKind::Invalid, detail)
     }
 
     /// Malformed value, with an error for each message of a name rule.

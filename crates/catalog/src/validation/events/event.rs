@@ -32,7 +32,7 @@ impl Validation for Event {
 
         let ty = object.get("type");
         if !matches!(ty.text(), "Normal" | "Warning") {
-            errors.push(invalid_without_value(&ty, &format!("has invalid value: {}", ty.text())));
+            errors.push(invalid_with_empty_value(&ty, &format!("has invalid value: {}", ty.text())));
         }
 
         let source = object.get("source");
@@ -42,7 +42,7 @@ impl Validation for Event {
         };
         for name in ["firstTimestamp", "lastTimestamp", "count", "source"] {
             if !is_unset(name) {
-                errors.push(invalid_without_value(&object.get(name), "needs to be unset"));
+                errors.push(invalid_with_empty_value(&object.get(name), "needs to be unset"));
             }
         }
     }
@@ -96,15 +96,15 @@ fn validate_event_series(event: &FieldValue<'_>, errors: &mut ErrorList) {
     }
 
     if series.get("count").int() < 2 {
-        errors.push(invalid_without_value(&series.get("count"), "should be at least 2"));
+        errors.push(invalid_with_empty_value(&series.get("count"), "should be at least 2"));
     }
     if !series.get("lastObservedTime").is_set() {
         errors.push(series.get("lastObservedTime").required(""));
     }
 }
 
-/// Invalid value that the error does not show.
-fn invalid_without_value(field: &FieldValue<'_>, detail: &str) -> pintle_meta::FieldError {
+/// Error that shows `""` in place of the value.
+fn invalid_with_empty_value(field: &FieldValue<'_>, detail: &str) -> pintle_meta::FieldError {
     field.with_value(&Value::from("")).invalid(detail)
 }
 

@@ -1,6 +1,5 @@
 //! `podFailurePolicy` of a Job: actions by exit codes or pod conditions.
 
-use super::invalid_without_value;
 use pintle_meta::{Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -73,7 +72,7 @@ fn validate_rule(
         (false, false) => "specifying one of OnExitCodes and OnPodConditions is required",
         _ => return,
     };
-    errors.push(invalid_without_value(rule, detail));
+    errors.push(rule.invalid_without_value(detail));
 }
 
 /// Upstream: batch.validatePodFailurePolicyRuleOnExitCodes

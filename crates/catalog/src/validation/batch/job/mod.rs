@@ -14,7 +14,6 @@ pub(super) use spec::validate_job_spec;
 use crate::validation::apps::selector::{validate_matches_template, validate_ratcheted_selector};
 use crate::validation::apps::warnings::{is_new_generation, name_warning, template_warnings};
 use crate::validation::pod::PodOptions;
-use pintle_meta::field::FieldErrorKind;
 use pintle_meta::{FieldError, LabelSelector, Object, names};
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
@@ -160,11 +159,6 @@ pub(super) fn job_warnings(object: &FieldValue<'_>, path: &str, old: Option<&Fie
 
     warnings.extend(template_warnings(object, &format!("{path}.template"), old));
     warnings
-}
-
-/// Invalid value that the error does not show.
-fn invalid_without_value(field: &FieldValue<'_>, detail: &str) -> FieldError {
-    FieldError::new(FieldErrorKind::Invalid, field.path(), detail)
 }
 
 #[cfg(test)]

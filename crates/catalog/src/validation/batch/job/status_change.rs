@@ -4,9 +4,8 @@
 //! Each rule applies only if the update changes its fields, so that an invalid old status does not block updates.
 
 use super::status::{has_condition, is_condition_true, is_job_finished, validate_uncounted_pods};
-use super::{indexes, invalid_without_value, spec};
+use super::{indexes, spec};
 use crate::validation::apps::counts::non_negative_each;
-use pintle_meta::time::Time;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Status of `job` as an update of that of `old`.
@@ -58,14 +57,14 @@ impl StatusUpdate<'_> {
 
         if self.changes_condition(&["Complete", "Failed"]) && is_complete && self.is_true("Failed") {
             let detail = "cannot set Complete=True and Failed=true conditions";
-            errors.push(invalid_without_value(&conditions, detail));
+            errors.push(conditions.invalid_without_value(detail));
         }
         if self.changes_condition(&["Complete", "FailureTarget"])
             && is_complete
             && self.is_true("FailureTarget")
         {
             let detail = "cannot set Complete=True and FailureTarget=true conditions";
-            errors.push(invalid_without_value(&conditions, detail));
+            errors.push(conditions.invalid_without_value(detail));
         }
 
         if self.changes_condition(&["Complete"]) || self.changes(&["completionTime"]) {
@@ -78,7 +77,7 @@ impl StatusUpdate<'_> {
             }
         }
         if self.changes(&["startTime", "completionTime"])
-            && unix_seconds(&completion_time) < unix_seconds(&start_time)
+            && completion_time.unix_seconds() < start_time.unix_seconds()
             && completion_time.is_set()
         {
             errors.push(completion_time.invalid("must be equal to or after `startTime`"));
@@ -89,14 +88,14 @@ impl StatusUpdate<'_> {
             && !self.is_true("FailureTarget")
         {
             let detail = "cannot set Failed=True condition without the FailureTarget=true condition";
-            errors.push(invalid_without_value(&conditions, detail));
+            errors.push(conditions.invalid_without_value(detail));
         }
         if self.changes_condition(&["Complete", "SuccessCriteriaMet"])
             && is_complete
             && !self.is_true("SuccessCriteriaMet")
         {
             let detail = "cannot set Complete=True condition without the SuccessCriteriaMet=true condition";
-            errors.push(invalid_without_value(&conditions, detail));
+            errors.push(conditions.invalid_without_value(detail));
         }
     }
 
@@ -194,15 +193,15 @@ impl StatusUpdate<'_> {
 
         if is_met && self.is_true("Failed") {
             let detail = "cannot set SuccessCriteriaMet=True and Failed=true conditions";
-            errors.push(invalid_without_value(&conditions, detail));
+            errors.push(conditions.invalid_without_value(detail));
         }
         if is_met && self.is_true("FailureTarget") {
             let detail = "cannot set SuccessCriteriaMet=True and FailureTarget=true conditions";
-            errors.push(invalid_without_value(&conditions, detail));
+            errors.push(conditions.invalid_without_value(detail));
         }
         if self.spec.get("successPolicy").is_set() && !is_met && self.is_true("Complete") {
             let detail = "cannot set Complete=True for Job with SuccessPolicy unless SuccessCriteriaMet=True";
-            errors.push(invalid_without_value(&conditions, detail));
+            errors.push(conditions.invalid_without_value(detail));
         }
     }
 
@@ -214,7 +213,7 @@ impl StatusUpdate<'_> {
         for condition in ["Failed", "Complete", "FailureTarget"] {
             if is_condition_true(old, condition) && !self.is_true(condition) {
                 let detail = format!("cannot disable the terminal {condition}=True condition");
-                errors.push(invalid_without_value(&conditions, &detail));
+                errors.push(conditions.invalid_without_value(detail));
             }
         }
 
@@ -234,11 +233,11 @@ impl StatusUpdate<'_> {
         let was_met = is_condition_true(old, "SuccessCriteriaMet");
         if was_met && !is_met {
             let detail = "cannot disable the SuccessCriteriaMet=True condition";
-            errors.push(invalid_without_value(&conditions, detail));
+            errors.push(conditions.invalid_without_value(detail));
         }
         if is_condition_true(old, "Complete") && !was_met && is_met {
             let detail = "cannot set SuccessCriteriaMet=True for Job already has Complete=true conditions";
-            errors.push(invalid_without_value(&conditions, detail));
+            errors.push(conditions.invalid_without_value(detail));
         }
     }
 
@@ -262,9 +261,4 @@ impl StatusUpdate<'_> {
             errors.push(start_time.invalid("field is immutable for unsuspended job once set"));
         }
     }
-}
-
-/// Unix time in seconds; `None` if there is none.
-fn unix_seconds(time: &FieldValue<'_>) -> Option<i64> {
-    Time::from_value(time.value()).map(Time::unix)
 }

@@ -3,7 +3,6 @@
 use super::HOUR;
 use super::key::requested_key;
 use crate::validation::certificates::pkcs10::parse_certificate_der;
-use pintle_meta::time::Time;
 use pintle_meta::{FieldError, Value};
 use pintle_schema::structural::Format;
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -103,7 +102,7 @@ fn check_validity(
     now_unix_seconds: i64,
 ) -> Result<(), FieldError> {
     let not_before = status.get("notBefore");
-    if unix_seconds(&not_before) != Some(leaf.not_before) {
+    if not_before.unix_seconds() != Some(leaf.not_before) {
         return Err(not_before.invalid("must be set to the NotBefore time encoded in the leaf certificate"));
     }
     if (leaf.not_before - now_unix_seconds).abs() >= CLOCK_SKEW {
@@ -111,7 +110,7 @@ fn check_validity(
     }
 
     let not_after = status.get("notAfter");
-    if unix_seconds(&not_after) != Some(leaf.not_after) {
+    if not_after.unix_seconds() != Some(leaf.not_after) {
         return Err(not_after.invalid("must be set to the NotAfter time encoded in the leaf certificate"));
     }
     Ok(())
@@ -133,10 +132,10 @@ fn check_lifetime(leaf: &Certificate, max_seconds: i64, chain: &FieldValue<'_>) 
 }
 
 fn check_refresh(leaf: &Certificate, begin_refresh_at: &FieldValue<'_>) -> Result<(), FieldError> {
-    if unix_seconds(begin_refresh_at) < Some(leaf.not_before + REFRESH_MARGIN) {
+    if begin_refresh_at.unix_seconds() < Some(leaf.not_before + REFRESH_MARGIN) {
         return Err(begin_refresh_at.invalid("must be at least 10 minutes after status.notBefore"));
     }
-    if unix_seconds(begin_refresh_at) > Some(leaf.not_after - REFRESH_MARGIN) {
+    if begin_refresh_at.unix_seconds() > Some(leaf.not_after - REFRESH_MARGIN) {
         return Err(begin_refresh_at.invalid("must be at least 10 minutes before status.notAfter"));
     }
     Ok(())
@@ -155,10 +154,6 @@ fn check_intermediates(chain: &FieldValue<'_>) -> Result<(), FieldError> {
         }
     }
     Ok(())
-}
-
-fn unix_seconds(time: &FieldValue<'_>) -> Option<i64> {
-    Time::from_value(time.value()).map(Time::unix)
 }
 
 #[cfg(test)]

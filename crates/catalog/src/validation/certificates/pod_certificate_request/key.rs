@@ -1,6 +1,5 @@
 //! The key of a PodCertificateRequest, and the proof that the requester has its private part.
 
-use super::invalid_without_value;
 use crate::validation::certificates::certificate_signing_request::decode_bytes;
 use crate::validation::certificates::pkcs10::parse_request_der;
 use pintle_meta::FieldError;
@@ -25,7 +24,7 @@ pub(super) fn validate_proof_of_possession(spec: &FieldValue<'_>) -> Result<(), 
         _ => {
             let detail =
                 "exactly one of (stubPKCS10Request) or (pkixPublicKey, proofOfPossession) must be set";
-            Err(invalid_without_value(spec, detail))
+            Err(spec.invalid_without_value(detail))
         }
     }
 }
@@ -38,17 +37,17 @@ pub(super) fn requested_key(spec: &FieldValue<'_>) -> Result<PublicKey, FieldErr
     }
 
     let key = spec.get("pkixPublicKey");
-    PublicKey::parse(&decode_bytes(&key)).map_err(|_| invalid_without_value(&key, NOT_A_KEY))
+    PublicKey::parse(&decode_bytes(&key)).map_err(|_| key.invalid_without_value(NOT_A_KEY))
 }
 
 /// Upstream: certificates.validateStubPKCS10Request
 fn validate_stub_pkcs10_request(field: &FieldValue<'_>) -> Result<(), FieldError> {
     let request = parse_request(field)?;
     if request.key == PublicKey::Unsupported {
-        return Err(invalid_without_value(field, UNKNOWN_TYPE));
+        return Err(field.invalid_without_value(UNKNOWN_TYPE));
     }
     check_key_strength(&request.key, field, "P256, P384, or P521")?;
-    request.check_signature().map_err(|_| invalid_without_value(field, "invalid signature"))
+    request.check_signature().map_err(|_| field.invalid_without_value("invalid signature"))
 }
 
 /// Upstream: certificates.validateDeprecatedPKIXPublicKey
@@ -71,7 +70,7 @@ fn validate_deprecated_pkix_public_key(
         PublicKey::Unsupported => return Err(key_field.invalid(UNKNOWN_TYPE)),
     };
     if !is_verified {
-        return Err(invalid_without_value(proof, "could not verify proof-of-possession signature"));
+        return Err(proof.invalid_without_value("could not verify proof-of-possession signature"));
     }
     Ok(())
 }
@@ -94,7 +93,7 @@ fn check_key_strength(key: &PublicKey, field: &FieldValue<'_>, curves: &str) -> 
 
 fn parse_request(field: &FieldValue<'_>) -> Result<CertificateRequest, FieldError> {
     parse_request_der(&decode_limited(field)?)
-        .ok_or_else(|| invalid_without_value(field, "must be a valid PKCS#10 CSR"))
+        .ok_or_else(|| field.invalid_without_value("must be a valid PKCS#10 CSR"))
 }
 
 fn decode_limited(field: &FieldValue<'_>) -> Result<Vec<u8>, FieldError> {

@@ -5,7 +5,7 @@ mod key;
 mod status;
 
 use super::signer_name::validate_signer_name;
-use pintle_meta::{FieldError, FieldErrorKind, names};
+use pintle_meta::names;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
     validate_object_meta_update,
@@ -112,9 +112,4 @@ pub(in crate::validation) fn validate_user_annotations(annotations: &FieldValue<
     if size > ANNOTATIONS_MAX {
         errors.push(annotations.too_long(ANNOTATIONS_MAX));
     }
-}
-
-/// Error that does not show the value.
-fn invalid_without_value(field: &FieldValue<'_>, detail: &str) -> FieldError {
-    FieldError::new(FieldErrorKind::Invalid, field.path(), detail)
 }

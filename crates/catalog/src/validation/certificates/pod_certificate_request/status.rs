@@ -1,6 +1,6 @@
 //! Status of a PodCertificateRequest: it changes once, to Issued, Denied or Failed.
 
-use super::{invalid_without_value, issued};
+use super::issued;
 use pintle_meta::FieldError;
 use pintle_schema::validation::{ErrorList, FieldValue, validate_conditions};
 
@@ -42,7 +42,7 @@ pub(super) fn validate_status_update(
         }
         _ => return,
     };
-    errors.push(invalid_without_value(&status, detail));
+    errors.push(status.invalid_without_value(detail));
 }
 
 /// At most one condition, which is true.
