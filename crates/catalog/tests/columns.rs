@@ -7,23 +7,27 @@ use std::collections::BTreeMap;
 #[test]
 fn columns_match_kube_apiserver() {
     let printers = printers(include_str!("data/printers.tsv"));
-    let mut own = 0;
+    let mut with_own_columns = 0;
     let mut problems = Vec::new();
+
     for resource in catalog().resources() {
         let kind = resource.names.kind.as_str();
-        own += usize::from(printers.contains_key(kind));
+        with_own_columns += usize::from(printers.contains_key(kind));
         let published = printers.get(kind).unwrap_or_else(|| &printers["*"]);
+
         for version in &resource.versions {
             // Printers use the internal type, where this field has another name.
             let internal = |line: String| match resource.group.as_str() {
                 "events.k8s.io" => line.replace(".regarding", ".involvedObject"),
                 _ => line,
             };
+
             let ours: Vec<String> = version.columns.iter().map(|column| internal(line(column))).collect();
             if ours != *published {
                 let name = format!("{}/{}", version.kind.group_version(), resource.names.plural);
                 problems.push(format!("{name}:\n  ours {ours:?}\n  published {published:?}"));
             }
+
             for view in version.subresources.iter().filter(|sub| !sub.columns.is_empty()) {
                 let ours: Vec<String> = view.columns.iter().map(line).collect();
                 assert_eq!(
@@ -36,13 +40,15 @@ fn columns_match_kube_apiserver() {
             }
         }
     }
+
     assert!(problems.is_empty(), "{}", problems.join("\n"));
-    assert!(own > 50, "only {own} resources have columns of their own");
+    assert!(with_own_columns > 50, "only {with_own_columns} resources have columns of their own");
 }
 
 #[test]
 fn all_columns_have_descriptions() {
     let mut missing = Vec::new();
+
     for version in catalog().resources().iter().flat_map(|resource| &resource.versions) {
         let of_subresources = version.subresources.iter().flat_map(|subresource| &subresource.columns);
         for column in version.columns.iter().chain(of_subresources) {
@@ -51,6 +57,7 @@ fn all_columns_have_descriptions() {
             }
         }
     }
+
     assert!(missing.is_empty(), "{}", missing.join("\n"));
 }
 
@@ -75,6 +82,7 @@ fn cell_paths_exist_in_schema() {
             }
         }
     }
+
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
@@ -101,6 +109,7 @@ fn line(column: &Column) -> String {
         Cell::Computed => ("code", &Vec::new()),
         Cell::JsonPath(_) => panic!("only columns of custom resources have a JSON path: {column:?}"),
     };
+
     let path: String = path.iter().map(|member| format!(".{member}")).collect();
     let Column { name, ty, format, priority, .. } = column;
     format!("{name}|{ty}|{format}|{priority}|{prefix}{path}")

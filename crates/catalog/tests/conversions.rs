@@ -4,18 +4,14 @@
 
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};
-use pintle_meta::{GroupVersionKind, Object, Value};
-use pintle_samples::recordings;
+use pintle_meta::{Object, Value};
+use pintle_samples::recordings::{self, without_system_metadata};
+use pintle_samples::resources;
 use pintle_schema::resource::{Resource, Version};
 use pintle_schema::{decode, form};
-use std::sync::Arc;
 
 /// Groups whose kinds other tests cover; events are in two groups.
 const ELSEWHERE: [&str; 3] = ["", "apps", "batch"];
-
-/// Metadata that the server sets.
-const SYSTEM: [&str; 6] =
-    ["namespace", "uid", "resourceVersion", "generation", "creationTimestamp", "managedFields"];
 
 /// Fields that admission, strategies or controllers add or remove: part of the key, prefix of the path.
 const ADDED: &[(&str, &str)] = &[
@@ -37,14 +33,16 @@ fn conversions_match_kube_apiserver() {
     for entry in recorded() {
         let forms = entry["get_in_each_version"].as_map().unwrap();
         let posted = entry.text_at(&["request_version"]);
-        for (from, given) in forms.iter().filter(|(from, given)| *from == posted || is_stored(given)) {
-            for (to, wanted) in forms.iter() {
+        for (from, source) in forms.iter().filter(|(from, source)| *from == posted || is_stored(source)) {
+            for (to, expected) in forms.iter() {
                 compared += 1;
-                let made = through_storage(&decoded(given), to);
-                note(&mut problems, &format!("{}: {from} -> {to}", entry.text_at(&["key"])), &made, wanted);
+                let actual = through_storage(&decoded(source), to);
+                let name = format!("{}: {from} -> {to}", entry.text_at(&["key"]));
+                report(&mut problems, &name, &actual, expected);
             }
         }
     }
+
     assert!(problems.is_empty(), "{}", problems.join("\n"));
     assert!(compared > 80, "only {compared} pairs");
 }
@@ -55,13 +53,15 @@ fn posted_objects_are_read_as_by_kube_apiserver() {
     for entry in recorded() {
         let mut request = decoded(&entry["request"]);
         let (resource, version) = resource_of(&request);
-        form::default(&resource, named(&resource, &version), &mut request);
-        for (to, wanted) in entry["get_in_each_version"].as_map().unwrap().iter() {
-            let made = without_system(through_storage(&request, to));
+        form::default(resource, version, &mut request);
+
+        for (to, expected) in entry["get_in_each_version"].as_map().unwrap().iter() {
+            let actual = without_system_metadata(through_storage(&request, to));
             let name = format!("{}: request -> {to}", entry.text_at(&["key"]));
-            note(&mut problems, &name, &made, &without_system(wanted.clone()));
+            report(&mut problems, &name, &actual, &without_system_metadata(expected.clone()));
         }
     }
+
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
@@ -70,49 +70,47 @@ fn posted_objects_are_read_as_by_kube_apiserver() {
 fn stored_crds_match_kube_apiserver() {
     let mut problems = Vec::new();
     for entry in recorded() {
-        let Some(wanted) = entry.get("stored_json") else { continue };
+        let Some(expected) = entry.get("stored_json") else { continue };
         let name = format!("{} stored", entry.text_at(&["key"]));
+
         for form in entry["get_in_each_version"].as_map().unwrap().values().map(decoded) {
             let (resource, version) = resource_of(&form);
             let storage = resource.storage.as_ref().unwrap();
-            let stored = form::to_stored(&resource, storage, named(&resource, &version), form.clone());
-            note(&mut problems, &name, &stored, wanted);
+            let stored = form::to_stored(resource, storage, version, form.clone());
+            report(&mut problems, &name, &stored, expected);
+
             let revision = form.text_at(&["metadata", "resourceVersion"]).parse().unwrap();
-            let served =
-                form::from_stored(&resource, storage, named(&resource, &version), &to_json(wanted), revision);
-            note(&mut problems, &name, &served.unwrap(), &form);
+            let served = form::from_stored(resource, storage, version, &to_json(expected), revision);
+            report(&mut problems, &name, &served.unwrap(), &form);
         }
     }
+
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
 /// Objects with all fields set are the same after a write and a read.
 #[test]
 fn storage_keeps_all_fields() {
-    let Some(fixtures) = recordings::fixtures() else { return };
+    let Some(files) = recordings::fixture_files("json") else { return };
     let mut compared = 0;
     let mut problems = Vec::new();
-    for file in std::fs::read_dir(fixtures).unwrap() {
-        let path = file.unwrap().path();
-        let document = std::fs::read(&path).unwrap();
-        let Some(document) =
-            parse(&document).ok().filter(|_| path.extension().is_some_and(|of| of == "json"))
-        else {
-            continue;
-        };
+    for path in files {
+        let Ok(document) = parse(&std::fs::read(path).unwrap()) else { continue };
         let kind = document.group_version_kind().unwrap();
-        let is = |known: &&Arc<Resource>| known.group == kind.group && known.names.kind == kind.kind;
-        let Some(resource) = catalog().resources().iter().find(is) else { continue };
+        let Some(resource) = resources::by_kind(&kind.group, &kind.kind) else { continue };
         let (Some(version), Some(_)) = (resource.version(&kind.version), &resource.storage) else { continue };
         compared += 1;
+
         let mut object = decoded(&document);
         form::default(resource, version, &mut object);
         let once = object.clone();
         form::default(resource, version, &mut object);
-        note(&mut problems, &format!("{kind} defaulted twice"), &object, &once);
-        let made = through_storage(&object, &version.group_version().to_string());
-        note(&mut problems, &kind.to_string(), &without_system(made), &without_system(object));
+        report(&mut problems, &format!("{kind} defaulted twice"), &object, &once);
+
+        let actual = without_system_metadata(through_storage(&object, &version.group_version().to_string()));
+        report(&mut problems, &kind.to_string(), &actual, &without_system_metadata(object));
     }
+
     assert!(problems.is_empty(), "{}", problems.join("\n"));
     assert!(compared > 60, "only {compared} fixtures");
 }
@@ -140,40 +138,28 @@ fn decoded(document: &Value) -> Value {
 fn through_storage(object: &Value, to: &str) -> Value {
     let (resource, version) = resource_of(object);
     let storage = resource.storage.as_ref().unwrap();
-    let stored = form::to_stored(&resource, storage, named(&resource, &version), object.clone());
+    let stored = form::to_stored(resource, storage, version, object.clone());
     let stored = decode::json(&to_json(&stored), &storage.schema).unwrap().value;
+
     let (group, version) = to.rsplit_once('/').unwrap_or(("", to));
-    let shown = resource_named(group, &object.group_version_kind().unwrap());
+    let target = resources::by_kind(group, object.kind()).unwrap();
     let revision = object.text_at(&["metadata", "resourceVersion"]).parse().unwrap_or(0);
-    form::serve(&shown, shown.storage.as_ref().unwrap(), named(&shown, version), stored, revision)
+    form::serve(target, target.storage.as_ref().unwrap(), target.version(version).unwrap(), stored, revision)
 }
 
-fn resource_of(object: &Value) -> (Arc<Resource>, String) {
+fn resource_of(object: &Value) -> (&'static Resource, &'static Version) {
     let kind = object.group_version_kind().unwrap();
-    (resource_named(&kind.group, &kind), kind.version.to_string())
+    let resource = resources::by_kind(&kind.group, &kind.kind).unwrap();
+    (resource, resource.version(&kind.version).unwrap())
 }
 
-fn resource_named(group: &str, kind: &GroupVersionKind) -> Arc<Resource> {
-    let is = |known: &&Arc<Resource>| known.group == group && known.names.kind == kind.kind;
-    Arc::clone(catalog().resources().iter().find(is).unwrap())
-}
-
-fn named<'a>(resource: &'a Resource, version: &str) -> &'a Version {
-    resource.version(version).unwrap()
-}
-
-fn without_system(mut object: Value) -> Value {
-    for name in SYSTEM {
-        object.take_at(&["metadata", name]);
-    }
-    object
-}
-
-fn note(problems: &mut Vec<String>, name: &str, made: &Value, wanted: &Value) {
-    let mut found = recordings::differences(made, wanted);
-    found.retain(|path| !ADDED.iter().any(|(of, added)| name.contains(of) && path.starts_with(added)));
-    if made == wanted && to_json(made) != to_json(wanted) {
+fn report(problems: &mut Vec<String>, name: &str, actual: &Value, expected: &Value) {
+    if actual == expected && to_json(actual) != to_json(expected) {
         problems.push(format!("{name}: fields are in another order"));
     }
-    problems.extend(found.iter().map(|difference| format!("{name}: {difference}")));
+
+    let mut differences = recordings::differences(actual, expected);
+    differences
+        .retain(|path| !ADDED.iter().any(|(key, added)| name.contains(key) && path.starts_with(added)));
+    problems.extend(differences.iter().map(|difference| format!("{name}: {difference}")));
 }

@@ -13,7 +13,7 @@ use pintle_schema::{Resource, ValidationContext, decode, form};
 use std::path::Path;
 
 /// Path from the root of an object.
-type Way = Vec<Step>;
+type FieldPath = Vec<Step>;
 
 #[derive(Clone, Debug)]
 enum Step {
@@ -25,41 +25,48 @@ enum Step {
 fn each_field_is_accepted_or_rejected_with_path() {
     let Some(fixtures) = recordings::fixtures() else { return };
     let only = std::env::var("KIND").ok();
-    let mut taken = 0;
+    let mut accepted = 0;
     let mut rejected = 0;
+
     for entry in &recordings::examples() {
         let kind = Kind::of(entry);
         if only.as_ref().is_some_and(|only| *only != kind.version.kind.kind) {
             continue;
         }
+
         let Some(fixture) = kind.fixture(&fixtures) else { continue };
-        let fine = kind.created(entry["object"].clone()).expect("the example has the right types");
-        for (way, value) in ways(&fixture) {
+        let valid = kind.created(entry["object"].clone()).expect("the example has the right types");
+
+        for (path, value) in fields(&fixture) {
             let mut document = entry["object"].clone();
-            graft(&mut document, &way, value);
+            graft(&mut document, &path, value);
             // Fixtures have generated strings, which are not always valid quantities, times or numbers.
             let Some(object) = kind.created(document) else { continue };
-            let errors = kind.validation_errors(&object, &fine);
-            if matches!(way.first(), Some(Step::Member(name)) if name == "metadata") {
-                kind.compare_checked_roots(object.clone(), &fine);
+
+            let errors = kind.validation_errors(&object, &valid);
+            if matches!(path.first(), Some(Step::Member(name)) if name == "metadata") {
+                kind.compare_checked_roots(object.clone(), &valid);
             }
+
             if errors.is_empty() {
-                taken += 1;
-                let again = kind.written_again(object);
+                accepted += 1;
+                let update_errors = kind.written_again(object);
                 assert!(
-                    again.is_empty(),
-                    "{way:?} is accepted, but an unchanged update is rejected: {again:?}"
+                    update_errors.is_empty(),
+                    "{path:?} is accepted, but an unchanged update is rejected: {update_errors:?}"
                 );
             } else {
-                rejected += 1
+                rejected += 1;
             }
+
             if only.is_some() {
-                println!("{way:?}: {errors:?}");
+                println!("{path:?}: {errors:?}");
             }
         }
     }
-    println!("{taken} fields are accepted, {rejected} rejected");
-    assert!(only.is_some() || taken > 1_000, "only {taken} fields are accepted");
+
+    println!("{accepted} fields are accepted, {rejected} rejected");
+    assert!(only.is_some() || accepted > 1_000, "only {accepted} fields are accepted");
 }
 
 /// Kind with the resource that stores it.
@@ -73,7 +80,8 @@ impl Kind {
         let (group_version, plural) = entry.text_at(&["resource"]).rsplit_once('/').unwrap();
         let group_version = GroupVersion::parse(group_version).unwrap();
         let mut resources = catalog().resources().iter();
-        let found = resources.find(|one| one.group == group_version.group && one.names.plural == plural);
+        let found = resources
+            .find(|resource| resource.group == group_version.group && resource.names.plural == plural);
         let resource = found.unwrap();
         Kind { resource, version: resource.version(&group_version.version).unwrap() }
     }
@@ -98,35 +106,41 @@ impl Kind {
         if self.resource.scope == Scope::Namespaced && document.namespace().is_empty() {
             document.set_meta("namespace", "ns1");
         }
+
         let mut object = decode::value(document, &self.version.schema).ok()?.value;
         form::default(self.resource, self.version, &mut object);
         self.resource.strategy.prepare_for_create(&mut object, &self.validation_context());
+
         let storage = self.resource.storage.as_ref()?;
         Some(form::to_validated_version(self.resource, storage, self.version, &object).into_owned())
     }
 
     /// Errors of creating the object, and of updating `fine` to it through each subresource.
-    fn validation_errors(&self, object: &Value, fine: &Value) -> Vec<String> {
+    fn validation_errors(&self, object: &Value, valid: &Value) -> Vec<String> {
         let schema = &self.resource.storage.as_ref().unwrap().schema;
-        let place = FieldValue::root(object, schema);
-        let before = FieldValue::root(fine, schema);
+        let field = FieldValue::root(object, schema);
+        let old = FieldValue::root(valid, schema);
+
         let mut errors = ErrorList::new();
-        self.resource.validation.validate(&place, &self.validation_context(), &mut errors);
-        self.resource.validation.warnings(&place, Some(&before));
+        self.resource.validation.validate(&field, &self.validation_context(), &mut errors);
+        self.resource.validation.warnings(&field, Some(&old));
         let created: Vec<String> = errors.iter().map(ToString::to_string).collect();
+
         let subresources = self.version.subresources.iter().map(|sub| sub.name.as_str());
         for subresource in subresources.chain([""]) {
             let ctx = ValidationContext { subresource, ..self.validation_context() };
-            self.resource.validation.validate_update(&place, &before, &ctx, &mut errors);
-            self.resource.validation.validate_update(&before, &place, &ctx, &mut errors);
+            self.resource.validation.validate_update(&field, &old, &ctx, &mut errors);
+            self.resource.validation.validate_update(&old, &field, &ctx, &mut errors);
         }
-        let placed = errors.iter().all(|error| !error.path.starts_with('.') && !error.to_string().is_empty());
-        assert!(placed, "{errors:?}");
+
+        let have_paths =
+            errors.iter().all(|error| !error.path.starts_with('.') && !error.to_string().is_empty());
+        assert!(have_paths, "{errors:?}");
         created
     }
 
     /// Asserts that the checks of metadata which are skipped for a checked root would find nothing.
-    fn compare_checked_roots(&self, mut object: Value, fine: &Value) {
+    fn compare_checked_roots(&self, mut object: Value, valid: &Value) {
         object.set_meta("resourceVersion", "1");
         let schema = &self.resource.storage.as_ref().unwrap().schema;
         let ctx = self.validation_context();
@@ -139,7 +153,7 @@ impl Kind {
             errors.into_vec()
         };
 
-        for old in [None, Some(fine)] {
+        for old in [None, Some(valid)] {
             let common = object_meta::common_errors(&object, old, ctx.namespaced);
             let mut separate = object_meta::validate(&object, ctx.namespaced, names::name_is_path_segment);
             separate.extend(old.into_iter().flat_map(|old| object_meta::validate_update(&object, old)));
@@ -159,19 +173,19 @@ impl Kind {
     /// Errors of an update that changes nothing.
     fn written_again(&self, mut object: Value) -> Vec<String> {
         object.set_meta("resourceVersion", "1");
-        let place = FieldValue::root(&object, &self.resource.storage.as_ref().unwrap().schema);
+        let field = FieldValue::root(&object, &self.resource.storage.as_ref().unwrap().schema);
         let mut errors = ErrorList::new();
-        self.resource.validation.validate_update(&place, &place, &self.validation_context(), &mut errors);
+        self.resource.validation.validate_update(&field, &field, &self.validation_context(), &mut errors);
         errors.iter().map(ToString::to_string).collect()
     }
 }
 
 /// Each field with its value and path.
-fn ways(fixture: &Value) -> Vec<(Way, Value)> {
+fn fields(fixture: &Value) -> Vec<(FieldPath, Value)> {
     let mut found = Vec::new();
-    let mut pending = vec![(Way::new(), fixture.clone())];
-    while let Some((way, value)) = pending.pop() {
-        let step = |step: Step| way.iter().cloned().chain([step]).collect::<Way>();
+    let mut pending = vec![(FieldPath::new(), fixture.clone())];
+    while let Some((path, value)) = pending.pop() {
+        let step = |step: Step| path.iter().cloned().chain([step]).collect::<FieldPath>();
         match &value {
             Value::Map(map) => {
                 pending.extend(
@@ -183,28 +197,29 @@ fn ways(fixture: &Value) -> Vec<(Way, Value)> {
             }
             _ => {}
         }
-        if !way.is_empty() {
-            found.push((way, value));
+
+        if !path.is_empty() {
+            found.push((path, value));
         }
     }
     found
 }
 
 /// Sets the value at the path and creates missing parents.
-fn graft(place: &mut Value, way: &[Step], value: Value) {
-    match way.split_first() {
-        None => *place = value,
+fn graft(target: &mut Value, path: &[Step], value: Value) {
+    match path.split_first() {
+        None => *target = value,
         Some((Step::Member(name), rest)) => {
-            if !matches!(place, Value::Map(_)) {
-                *place = Value::map();
+            if !matches!(target, Value::Map(_)) {
+                *target = Value::map();
             }
-            graft(place.as_map_mut().unwrap().entry(name), rest, value);
+            graft(target.as_map_mut().unwrap().entry(name), rest, value);
         }
         Some((Step::First, rest)) => {
-            if !matches!(place, Value::List(list) if !list.is_empty()) {
-                *place = Value::List(List::from_iter([Value::Null]));
+            if !matches!(target, Value::List(list) if !list.is_empty()) {
+                *target = Value::List(List::from_iter([Value::Null]));
             }
-            graft(&mut place.as_list_mut().unwrap().make_mut()[0], rest, value);
+            graft(&mut target.as_list_mut().unwrap().make_mut()[0], rest, value);
         }
     }
 }

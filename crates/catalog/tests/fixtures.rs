@@ -8,14 +8,10 @@ use pintle_schema::decode;
 
 #[test]
 fn fixtures_are_decoded_without_loss() {
-    let Some(fixtures) = recordings::fixtures() else { return };
+    let Some(files) = recordings::fixture_files("json") else { return };
     let mut read = 0;
     let mut problems = Vec::new();
-    for file in std::fs::read_dir(fixtures).unwrap() {
-        let path = file.unwrap().path();
-        if path.extension().is_none_or(|extension| extension != "json") {
-            continue;
-        }
+    for path in files {
         let bytes = std::fs::read(&path).unwrap();
         let name = path.file_stem().unwrap().to_string_lossy().into_owned();
         let document = parse(&bytes).unwrap();
@@ -24,12 +20,14 @@ fn fixtures_are_decoded_without_loss() {
             continue;
         };
         read += 1;
+
         match decode::json(&bytes, schema) {
             Ok(decoded) => {
                 problems.extend(decoded.strict.iter().map(|finding| format!("{name}: {finding}")));
                 if let Some(path) = lost(&document, &decoded.value, "") {
                     problems.push(format!("{name}: lost {path}"));
                 }
+
                 let again = decode::json(&to_json(&decoded.value), schema).unwrap().value;
                 if again != decoded.value {
                     problems.push(format!("{name}: decoding the canonical form changes it"));
@@ -38,6 +36,7 @@ fn fixtures_are_decoded_without_loss() {
             Err(error) => problems.push(format!("{name}: {error}")),
         }
     }
+
     assert!(problems.is_empty(), "{}", problems.join("\n"));
     assert!(read > 90, "only {read} fixtures are of a known kind");
 }

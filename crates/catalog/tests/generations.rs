@@ -1,9 +1,9 @@
 //! Tests of metadata.generation.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
-use pintle_catalog::catalog;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
+use pintle_samples::resources;
 use pintle_schema::object_meta::bump_generation;
 use pintle_testkit::{json_text, quoted};
 
@@ -20,10 +20,10 @@ fn deployment(memory: &str, image: &str, labels: &str) -> Value {
 
 #[test]
 fn only_semantic_changes_increment_generation() {
-    let resource =
-        catalog().resources().iter().find(|resource| resource.names.plural == "deployments").unwrap();
+    let resource = resources::by_plural("deployments");
     let schema = &resource.version("v1").unwrap().schema;
     let old = deployment("1Ki", "a", "{}");
+
     for (mut new, generation) in [
         (deployment("1Ki", "a", r#"{"a":"b"}"#), 3),
         (deployment("1024", "a", "{}"), 3),

@@ -15,24 +15,28 @@ fn v3_documents_match_published_ones() {
     let types = openapi_types();
     let api = Api { resources: catalog().resources(), types: &types, version: "1.36" };
     let names = v3_names(&api);
+
     let mut problems = Vec::new();
     for name in published(&directory) {
         if !names.contains(&name) {
             problems.push(format!("{name}: not made"));
         }
     }
+
     for name in names {
         let file = directory.join(format!("{}.json", name.replace('/', "__")));
-        let Ok(wanted) = std::fs::read(file) else {
+        let Ok(expected) = std::fs::read(file) else {
             problems.push(format!("{name}: not published"));
             continue;
         };
-        let wanted = parse(&wanted).unwrap();
-        let made = v3_document(&api, &name).unwrap();
+
+        let expected = parse(&expected).unwrap();
+        let actual = v3_document(&api, &name).unwrap();
         let mut found = Vec::new();
-        compare(&comparable(&wanted, &wanted), &comparable(&made, &made), "", &mut found);
+        compare(&comparable(&expected, &expected), &comparable(&actual, &actual), "", &mut found);
         problems.extend(found.into_iter().map(|problem| format!("{name}{problem}")));
     }
+
     assert!(problems.is_empty(), "{} differences\n{}", problems.len(), problems.join("\n"));
 }
 
@@ -41,11 +45,12 @@ fn v2_document_matches_published_one() {
     let Some(file) = pintle_skip::external_data("kubernetes/openapi-v2.json") else { return };
     let types = openapi_types();
     let api = Api { resources: catalog().resources(), types: &types, version: "1.36" };
-    let wanted = parse(&std::fs::read(file).unwrap()).unwrap();
-    let made = v2_document(&api);
-    assert_eq!(shared_parameters(&wanted), shared_parameters(&made));
+    let expected = parse(&std::fs::read(file).unwrap()).unwrap();
+    let actual = v2_document(&api);
+
+    assert_eq!(shared_parameters(&expected), shared_parameters(&actual));
     let mut found = Vec::new();
-    compare(&comparable(&wanted, &wanted), &comparable(&made, &made), "", &mut found);
+    compare(&comparable(&expected, &expected), &comparable(&actual, &actual), "", &mut found);
     assert!(found.is_empty(), "{} differences\n{}", found.len(), found.join("\n"));
 }
 
@@ -53,6 +58,7 @@ fn v2_document_matches_published_one() {
 fn protobuf_documents_equal_json() {
     let types = openapi_types();
     let api = Api { resources: catalog().resources(), types: &types, version: "1.36" };
+
     let mut problems = Vec::new();
     let mut check = |form: Form, name: &str, bytes: &[u8], document: &Value| {
         let again = proto::decode(form, bytes, &read_yaml).unwrap();
@@ -60,10 +66,12 @@ fn protobuf_documents_equal_json() {
         compare(document, &again, "", &mut found);
         problems.extend(found.into_iter().map(|problem| format!("{name}{problem}")));
     };
+
     for name in v3_names(&api) {
         let document = v3_document(&api, &name).unwrap();
         check(Form::V3, &name, &proto::v3(&document), &document);
     }
+
     let document = v2_document(&api);
     check(Form::V2, "v2", &proto::v2(&document), &document);
     assert!(problems.is_empty(), "{} differences\n{}", problems.len(), problems.join("\n"));
@@ -100,6 +108,7 @@ fn comparable(document: &Value, part: &Value) -> Value {
             if let Some(name) = shared {
                 return comparable(document, &document["parameters"][name]);
             }
+
             let kept: Vec<(Str, Value)> = map
                 .iter()
                 .filter(|(key, value)| *key != "description" || value.as_str().is_none())
@@ -117,26 +126,26 @@ fn comparable(document: &Value, part: &Value) -> Value {
 }
 
 /// Collects the differences between `made` and `wanted`.
-fn compare(wanted: &Value, made: &Value, path: &str, found: &mut Vec<String>) {
-    match (wanted, made) {
-        (Value::Map(wanted), Value::Map(made)) => {
-            for (key, value) in wanted.iter() {
-                match made.get(key) {
+fn compare(expected: &Value, actual: &Value, path: &str, found: &mut Vec<String>) {
+    match (expected, actual) {
+        (Value::Map(expected), Value::Map(actual)) => {
+            for (key, value) in expected.iter() {
+                match actual.get(key) {
                     Some(now) => compare(value, now, &format!("{path} > {key}"), found),
                     None => found.push(format!("{path} > {key}: missing {}", text(value))),
                 }
             }
-            for (key, value) in made.iter().filter(|(key, _)| !wanted.contains_key(key)) {
+            for (key, value) in actual.iter().filter(|(key, _)| !expected.contains_key(key)) {
                 found.push(format!("{path} > {key}: unexpected {}", text(value)));
             }
         }
-        (Value::List(wanted), Value::List(made)) if wanted.len() == made.len() => {
-            for at in 0..wanted.len() {
-                compare(&wanted[at], &made[at], &format!("{path}[{at}]"), found);
+        (Value::List(expected), Value::List(actual)) if expected.len() == actual.len() => {
+            for at in 0..expected.len() {
+                compare(&expected[at], &actual[at], &format!("{path}[{at}]"), found);
             }
         }
-        (wanted, made) if wanted == made => {}
-        (wanted, made) => found.push(format!("{path}: wanted {}, made {}", text(wanted), text(made))),
+        (expected, actual) if expected == actual => {}
+        (expected, actual) => found.push(format!("{path}: wanted {}, made {}", text(expected), text(actual))),
     }
 }
 
@@ -148,17 +157,20 @@ fn text(value: &Value) -> String {
 fn descriptions_of_enums_explain_the_values_that_published_ones_explain() {
     let Some(file) = pintle_skip::external_data("kubernetes/openapi-v2.json") else { return };
     let types = openapi_types();
-    let made = v2_document(&Api { resources: catalog().resources(), types: &types, version: "1.36" });
-    let wanted = parse(&std::fs::read(file).unwrap()).unwrap();
+    let actual = v2_document(&Api { resources: catalog().resources(), types: &types, version: "1.36" });
+    let expected = parse(&std::fs::read(file).unwrap()).unwrap();
 
-    for (name, definition) in wanted["definitions"].as_map().unwrap().iter() {
-        for (field, wanted) in definition["properties"].as_map().into_iter().flat_map(|map| map.iter()) {
-            let made = enum_lines(&made["definitions"][name.as_str()]["properties"][field.as_str()]);
-            let wanted = enum_lines(wanted);
-            assert_eq!(made.len(), wanted.len(), "{name} {field}");
-            for ((made, meaning), (wanted, published)) in made.into_iter().zip(wanted) {
-                assert_eq!(made, wanted, "{name} {field}");
-                assert!(published.is_empty() || !meaning.is_empty(), "{name} {field} {made} has no meaning");
+    for (name, definition) in expected["definitions"].as_map().unwrap().iter() {
+        for (field, expected) in definition["properties"].as_map().into_iter().flat_map(|map| map.iter()) {
+            let actual = enum_lines(&actual["definitions"][name.as_str()]["properties"][field.as_str()]);
+            let expected = enum_lines(expected);
+            assert_eq!(actual.len(), expected.len(), "{name} {field}");
+            for ((actual, meaning), (expected, published)) in actual.into_iter().zip(expected) {
+                assert_eq!(actual, expected, "{name} {field}");
+                assert!(
+                    published.is_empty() || !meaning.is_empty(),
+                    "{name} {field} {actual} has no meaning"
+                );
             }
         }
     }

@@ -5,10 +5,11 @@
 
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};
-use pintle_meta::{Object, Str, Value, base64};
+use pintle_meta::{Object, Value, base64};
 use pintle_samples::recordings;
 use pintle_schema::protobuf::{self, Envelope};
 use pintle_schema::{Resource, Struct, decode, form};
+use pintle_testkit::xorshift;
 use std::sync::Arc;
 
 /// Recorded objects that are decoded correctly but encoded differently.
@@ -33,22 +34,27 @@ fn fixtures_round_trip() {
     for Fixture { name, schema, json, protobuf } in &fixtures {
         // Raw JSON keeps its white space, and only the JSON file is indented.
         let compact = to_json(&parse(json).unwrap());
-        let wanted = decode::json(&compact, schema).unwrap().value;
-        let written = protobuf::encode_with_envelope(schema, &wanted).unwrap();
+        let expected = decode::json(&compact, schema).unwrap().value;
+        let written = protobuf::encode_with_envelope(schema, &expected).unwrap();
+
         match read(schema, protobuf) {
-            Ok(made) if to_json(&made) != to_json(&wanted) => {
-                let found = recordings::differences(&made, &wanted);
+            Ok(actual) if to_json(&actual) != to_json(&expected) => {
+                let found = recordings::differences(&actual, &expected);
                 problems.push(format!("{name}: reads differently: {found:?}"));
             }
-            Ok(made) => assert_eq!(protobuf::encode_with_envelope(schema, &made).unwrap(), written, "{name}"),
+            Ok(actual) => {
+                assert_eq!(protobuf::encode_with_envelope(schema, &actual).unwrap(), written, "{name}")
+            }
             Err(error) => problems.push(format!("{name}: {error}")),
         }
+
         if written == *protobuf {
             exact += 1;
         } else {
             problems.push(format!("{name}: {}", first_difference(&written, protobuf)));
         }
     }
+
     eprintln!("{exact} of {} fixtures are encoded byte for byte", fixtures.len());
     assert!(problems.is_empty(), "{} of {}\n{}", problems.len(), fixtures.len(), problems.join("\n"));
 }
@@ -58,13 +64,18 @@ fn stored_objects_round_trip() {
     let mut compared = 0;
     let mut others = 0;
     let mut problems = Vec::new();
-    for (name, bytes) in stored() {
+    for (name, bytes) in recordings::stored_values() {
+        if !bytes.starts_with(protobuf::MAGIC) {
+            continue;
+        }
+
         compared += 1;
         let envelope = Envelope::read(&bytes).unwrap();
         let kind =
             pintle_meta::GroupVersion::parse(&envelope.api_version).unwrap().with_kind(&*envelope.kind);
         let schema = catalog().kind(&kind).unwrap();
         let object = envelope.document(schema).unwrap();
+
         // Decoding its JSON gives the same object.
         let again = decode::json(&to_json(&object), schema).unwrap().value;
         if again != object {
@@ -73,6 +84,7 @@ fn stored_objects_round_trip() {
                 recordings::differences(&object, &again)
             ));
         }
+
         let written = protobuf::encode_with_envelope(schema, &object).unwrap();
         let excused = OTHER_BYTES.iter().any(|(part, _)| name.contains(part));
         if written != bytes && excused {
@@ -82,6 +94,7 @@ fn stored_objects_round_trip() {
             problems.push(format!("{name}: {}", first_difference(&written, &bytes)));
         }
     }
+
     eprintln!("{} of {compared} recorded objects are encoded byte for byte", compared - others);
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
@@ -91,6 +104,7 @@ fn stored_objects_round_trip() {
 fn decoded_stored_objects_match_responses() {
     let mut compared = 0;
     let mut problems = Vec::new();
+
     let stored = recordings::recorded("stored.json");
     let conversions = recordings::recorded("conversions.json");
     let one = stored.iter().map(|entry| (&entry["value_base64"], vec![&entry["get_json"]]));
@@ -98,28 +112,32 @@ fn decoded_stored_objects_match_responses() {
         let forms = entry["get_in_each_version"].as_map().unwrap().values().collect();
         (&entry["stored_base64"], forms)
     });
+
     for (bytes, responses) in one.chain(each) {
         let bytes = base64::decode(bytes.as_str().unwrap_or_default().as_bytes()).unwrap();
         if !bytes.starts_with(protobuf::MAGIC) {
             continue;
         }
-        for wanted in responses {
-            let kind = wanted.group_version_kind().unwrap();
+
+        for expected in responses {
+            let kind = expected.group_version_kind().unwrap();
             let is = |known: &&Arc<Resource>| {
                 known.version(&kind.version).is_some_and(|version| version.kind == kind)
             };
             let resource = catalog().resources().iter().find(is).unwrap();
             let storage = resource.storage.as_ref().unwrap();
             let version = resource.version(&kind.version).unwrap();
-            let revision = wanted.text_at(&["metadata", "resourceVersion"]).parse().unwrap();
-            let made = form::from_stored(resource, storage, version, &bytes, revision).unwrap();
+
+            let revision = expected.text_at(&["metadata", "resourceVersion"]).parse().unwrap();
+            let actual = form::from_stored(resource, storage, version, &bytes, revision).unwrap();
             compared += 1;
-            if to_json(&made) != to_json(wanted) {
-                let found = recordings::differences(&made, wanted);
-                problems.push(format!("{kind} {}: {found:?}", wanted.text_at(&["metadata", "name"])));
+            if to_json(&actual) != to_json(expected) {
+                let found = recordings::differences(&actual, expected);
+                problems.push(format!("{kind} {}: {found:?}", expected.text_at(&["metadata", "name"])));
             }
         }
     }
+
     eprintln!("{} of {compared} responses match", compared - problems.len());
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
@@ -128,13 +146,9 @@ fn decoded_stored_objects_match_responses() {
 #[test]
 fn damaged_messages_do_not_panic() {
     let mut seed = 0x9e37_79b9_7f4a_7c15_u64;
-    let mut next = move || {
-        seed ^= seed << 13;
-        seed ^= seed >> 7;
-        seed ^= seed << 17;
-        seed as usize
-    };
-    let mut read_all_the_same = 0;
+    let mut next = move || xorshift::advance(&mut seed) as usize;
+
+    let mut accepted = 0;
     let mut rejected = 0;
     for Fixture { schema, protobuf, .. } in fixtures() {
         for _ in 0..60 {
@@ -154,9 +168,10 @@ fn damaged_messages_do_not_panic() {
                     damaged.splice(from..from, piece);
                 }
             }
+
             match read(&schema, &damaged) {
                 Ok(object) => {
-                    read_all_the_same += 1;
+                    accepted += 1;
                     let written = protobuf::encode_with_envelope(&schema, &object).unwrap();
                     assert!(written.len() < damaged.len() * 4 + 4096);
                 }
@@ -164,7 +179,8 @@ fn damaged_messages_do_not_panic() {
             }
         }
     }
-    eprintln!("{read_all_the_same} damaged messages are decoded, {rejected} rejected");
+
+    eprintln!("{accepted} damaged messages are decoded, {rejected} rejected");
 }
 
 fn read(schema: &Struct, bytes: &[u8]) -> Result<Value, String> {
@@ -173,13 +189,8 @@ fn read(schema: &Struct, bytes: &[u8]) -> Result<Value, String> {
 }
 
 fn fixtures() -> Vec<Fixture> {
-    let Some(directory) = recordings::fixtures() else { return Vec::new() };
     let mut found = Vec::new();
-    for file in std::fs::read_dir(directory).unwrap() {
-        let path = file.unwrap().path();
-        if path.extension().is_none_or(|extension| extension != "json") {
-            continue;
-        }
+    for path in recordings::fixture_files("json").unwrap_or_default() {
         let json = std::fs::read(&path).unwrap();
         let kind = parse(&json).unwrap().group_version_kind().unwrap();
         let Some(schema) = catalog().kind(&kind).cloned() else { continue };
@@ -190,29 +201,15 @@ fn fixtures() -> Vec<Fixture> {
     found
 }
 
-/// Values that kube-apiserver stored in protobuf, with their keys.
-fn stored() -> Vec<(Str, Vec<u8>)> {
-    let mut found = Vec::new();
-    for (file, member) in [("stored.json", "value_base64"), ("conversions.json", "stored_base64")] {
-        for entry in recordings::recorded(file) {
-            let bytes = base64::decode(entry.text_at(&[member]).as_bytes()).unwrap();
-            if bytes.starts_with(protobuf::MAGIC) {
-                found.push((entry.text_at(&["key"]).into(), bytes));
-            }
-        }
-    }
-    found
-}
-
-fn first_difference(made: &[u8], wanted: &[u8]) -> String {
-    let at = made.iter().zip(wanted).take_while(|(one, other)| one == other).count();
+fn first_difference(actual: &[u8], expected: &[u8]) -> String {
+    let at = actual.iter().zip(expected).take_while(|(one, other)| one == other).count();
     let around =
         |bytes: &[u8]| bytes[at.saturating_sub(24)..bytes.len().min(at + 24)].escape_ascii().to_string();
     format!(
         "byte {at} of {} and {}: {} instead of {}",
-        made.len(),
-        wanted.len(),
-        around(made),
-        around(wanted)
+        actual.len(),
+        expected.len(),
+        around(actual),
+        around(expected)
     )
 }

@@ -42,6 +42,7 @@ fn errors_match_kube_apiserver() {
     ] {
         assert_eq!(json(pod, bytes).unwrap_err().to_string(), text, "{bytes:x?}");
     }
+
     let list = definition("io.k8s.api.core.v1.ResourceRequirements");
     let bad = message(|out| {
         out.message(1, |out| {
@@ -49,8 +50,9 @@ fn errors_match_kube_apiserver() {
             out.text(1, b"cpu");
         });
     });
-    let words = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'";
-    assert_eq!(json(list, &bad).unwrap_err().to_string(), words);
+    let expected =
+        "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'";
+    assert_eq!(json(list, &bad).unwrap_err().to_string(), expected);
 }
 
 #[test]
@@ -74,6 +76,7 @@ fn packed_and_single_numbers_are_decoded() {
         out.text(4, &[0xac, 0x02, 0x03]);
         out.number(4, 1);
     });
+
     let expected = "{\"supplementalGroups\":[1,300,3]}";
     assert_eq!(json(context, &one_by_one).unwrap(), expected);
     assert_eq!(json(context, &packed).unwrap(), expected);
@@ -95,6 +98,7 @@ fn fragments_are_merged_and_last_scalar_wins() {
             out.number(7, 5);
         });
     });
+
     let value = protobuf::decode(pod, &pieces).unwrap();
     assert_eq!(value.text_at(&["metadata", "name"]), "second");
     assert_eq!(value.text_at(&["metadata", "namespace"]), "space");
@@ -146,6 +150,7 @@ fn deepest_schemas_need_at_most_half_the_stack() {
             let written = protobuf::encode(schema, &document).unwrap();
             assert!(protobuf::decode(schema, &written).is_ok(), "{open}");
         }
+
         // Nested `not` schemas: a tag and a length for each level.
         let mut bomb = Vec::new();
         for _ in 0..NESTING_MAX + 1 {

@@ -5,8 +5,8 @@
 
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};
-use pintle_meta::{GroupVersion, Str, Value, base64};
-use pintle_samples::recordings;
+use pintle_meta::{GroupVersion, Str, Value};
+use pintle_samples::{recordings, resources};
 use pintle_schema::protobuf::{self, Envelope};
 use pintle_schema::resource::Version;
 use pintle_schema::serve::{StoredObject, TypeMeta, Verdict};
@@ -20,8 +20,8 @@ const VARIANTS_MAX: usize = 80;
 
 #[derive(Default)]
 struct Tally {
-    straight: usize,
-    the_long_way: usize,
+    fast_path: usize,
+    decoded: usize,
     /// Objects whose write would respond with the stored message.
     written: usize,
     problems: Vec<String>,
@@ -30,21 +30,17 @@ struct Tally {
 #[test]
 fn fast_path_equals_decoding() {
     let mut tally = Tally::default();
-    for file in recordings::fixtures().iter().flat_map(|directory| directory.read_dir().unwrap()) {
-        let path = file.unwrap().path();
-        if path.extension().is_some_and(|extension| extension == "pb") {
-            compare_all(&std::fs::read(&path).unwrap(), &mut tally);
-        }
+    for path in recordings::fixture_files("pb").unwrap_or_default() {
+        compare_all(&std::fs::read(path).unwrap(), &mut tally);
     }
-    for (file, member) in [("stored.json", "value_base64"), ("conversions.json", "stored_base64")] {
-        for entry in recordings::recorded(file) {
-            compare_all(&base64::decode(entry.text_at(&[member]).as_bytes()).unwrap(), &mut tally);
-        }
+    for (_, bytes) in recordings::stored_values() {
+        compare_all(&bytes, &mut tally);
     }
-    let Tally { straight, the_long_way, written, problems } = tally;
-    eprintln!("{straight} objects use the fast path, {the_long_way} are decoded");
+
+    let Tally { fast_path, decoded, written, problems } = tally;
+    eprintln!("{fast_path} objects use the fast path, {decoded} are decoded");
     assert!(problems.is_empty(), "{} differ\n{}", problems.len(), problems.join("\n"));
-    assert!(straight > the_long_way, "most stored objects use the fast path");
+    assert!(fast_path > decoded, "most stored objects use the fast path");
     assert!(written > 0, "some writes use the fast path");
 }
 
@@ -58,12 +54,14 @@ fn compare_all(stored: &[u8], tally: &mut Tally) {
     });
     let Some((resource, version)) = found else { return };
     compare(resource, version, stored, &format!("{kind}"), tally);
+
     let object = envelope.document(&version.schema).unwrap();
     let mut paths = Vec::new();
     collect(&object, &mut Vec::new(), &mut paths);
     let step = paths.len().div_ceil(VARIANTS_MAX).max(1);
     // The envelope always has kind and apiVersion.
     paths.retain(|path| !matches!(path[..], [ref name] if name == "kind" || name == "apiVersion"));
+
     for path in paths.iter().step_by(step) {
         let mut without = object.clone();
         remove(&mut without, path);
@@ -74,21 +72,23 @@ fn compare_all(stored: &[u8], tally: &mut Tally) {
 
 fn compare(resource: &Resource, version: &Version, stored: &[u8], what: &str, tally: &mut Tally) {
     let storage = resource.storage.as_ref().unwrap();
-    let long = form::from_stored(resource, storage, version, stored, 77).unwrap();
+    let expected = form::from_stored(resource, storage, version, stored, 77).unwrap();
     match serve::json(resource, version, stored, 77) {
-        None => tally.the_long_way += 1,
-        Some(json) if json == to_json(&long) => tally.straight += 1,
+        None => tally.decoded += 1,
+        Some(json) if json == to_json(&expected) => tally.fast_path += 1,
         Some(json) => {
-            let found = recordings::differences(&parse(&json).unwrap(), &long);
+            let found = recordings::differences(&parse(&json).unwrap(), &expected);
             tally.problems.push(format!("{what}: {found:?}"));
         }
     }
+
     compare_repeated_reads(resource, version, stored, what);
     compare_write(resource, version, stored, what, tally);
+
     if let Some(served) = serve::protobuf(resource, version, stored, 77) {
         let served = Envelope::read(&served).unwrap().document(&version.schema).unwrap();
-        if served != long {
-            let found = recordings::differences(&served, &long);
+        if served != expected {
+            let found = recordings::differences(&served, &expected);
             tally.problems.push(format!("{what}, protobuf: {found:?}"));
         }
     }
@@ -125,14 +125,9 @@ fn compare_repeated_reads(resource: &Resource, version: &Version, bytes: &[u8], 
     assert!(first == object.to_json(), "{what}");
 }
 
-fn resource(plural: &str) -> &'static Resource {
-    let is_wanted = |resource: &&std::sync::Arc<Resource>| resource.names.plural == plural;
-    catalog().resources().iter().find(is_wanted).unwrap()
-}
-
 /// A pod with all defaults, and with texts that JSON has to escape or that have to be made canonical.
 fn stored_pod(note: &str) -> Value {
-    let pods = resource("pods");
+    let pods = resources::by_plural("pods");
     let json = json_text!({
         "kind": "Pod", "apiVersion": "v1",
         "metadata": {
@@ -156,7 +151,7 @@ fn stored_pod(note: &str) -> Value {
 
 #[test]
 fn repeated_reads_escape_texts_at_any_position() {
-    let pods = resource("pods");
+    let pods = resources::by_plural("pods");
     let version = &pods.versions[0];
     for special in ["", "<", r#"\""#, "\u{e9}", r"\u2028", r"\n"] {
         for length in (0..70).chain([200, 5000]) {
@@ -180,7 +175,7 @@ fn repeated_reads_escape_texts_at_any_position() {
 
 #[test]
 fn damaged_messages_are_decoded_or_served_alike() {
-    let pods = resource("pods");
+    let pods = resources::by_plural("pods");
     let version = &pods.versions[0];
     let stored = protobuf::encode_with_envelope(&version.schema, &stored_pod("note")).unwrap();
     for position in 0..stored.len() {
@@ -202,7 +197,7 @@ fn damaged_messages_are_decoded_or_served_alike() {
 
 #[test]
 fn protobuf_has_the_bytes_of_the_encoder_for_any_length_of_the_metadata() {
-    let pods = resource("pods");
+    let pods = resources::by_plural("pods");
     let version = &pods.versions[0];
     for length in (0..40).chain(8140..8180) {
         let bytes =
@@ -216,7 +211,7 @@ fn protobuf_has_the_bytes_of_the_encoder_for_any_length_of_the_metadata() {
 
 #[test]
 fn stored_json_is_copied_once_it_has_been_compared() {
-    let pods = resource("pods");
+    let pods = resources::by_plural("pods");
     let version = &pods.versions[0];
     let decode = |bytes: &[u8], revision| {
         form::from_stored(pods, pods.storage.as_ref().unwrap(), version, bytes, revision).unwrap()
@@ -249,6 +244,7 @@ fn collect(value: &Value, path: &mut Vec<Str>, paths: &mut Vec<Vec<Str>>) {
     if path.len() == DEPTH {
         return;
     }
+
     let members = match value {
         Value::Map(map) => map,
         Value::List(items) => match items.first() {
@@ -267,11 +263,16 @@ fn collect(value: &Value, path: &mut Vec<Str>, paths: &mut Vec<Vec<Str>>) {
 
 fn remove(value: &mut Value, path: &[Str]) {
     if let Value::List(items) = value {
-        return items.get_mut(0).map(|item| remove(item, path)).unwrap_or_default();
+        if let Some(item) = items.get_mut(0) {
+            remove(item, path);
+        }
+        return;
     }
+
     let (Some(map), Some((name, rest))) = (value.as_map_mut(), path.split_first()) else { return };
-    match map.get_mut(name).filter(|_| !rest.is_empty()) {
-        Some(member) => remove(member, rest),
-        None => drop(map.remove(name)),
+    if rest.is_empty() {
+        map.remove(name);
+    } else if let Some(member) = map.get_mut(name) {
+        remove(member, rest);
     }
 }

@@ -5,10 +5,10 @@ use pintle_meta::value::parse;
 use pintle_schema::validation::FieldValue;
 
 #[track_caller]
-fn check(ty: &str, object: &str, look: impl Fn(&FieldValue<'_>) -> String, wanted: &str) {
+fn check(ty: &str, object: &str, print: impl Fn(&FieldValue<'_>) -> String, expected: &str) {
     let ty = catalog().definition(ty).expect(ty);
     let object = parse(object.as_bytes()).expect(object);
-    assert_eq!(look(&FieldValue::root(&object, ty)), wanted);
+    assert_eq!(print(&FieldValue::root(&object, ty)), expected);
 }
 
 #[test]

@@ -1,16 +1,12 @@
 //! Compares recorded objects, after decoding, defaulting and storing them here, with the responses of kube-apiserver.
 #![allow(clippy::unwrap_used, reason = "a test without its facts fails")]
 
-use pintle_catalog::catalog;
 use pintle_meta::value::to_json;
 use pintle_meta::{Object, ObjectMut, Value};
-use pintle_samples::recordings;
+use pintle_samples::recordings::{self, without_system_metadata};
+use pintle_samples::resources;
 use pintle_schema::form::StoredAs;
 use pintle_schema::{ValidationContext, decode, form};
-
-/// Metadata that the server sets.
-const SYSTEM: [&str; 6] =
-    ["namespace", "uid", "resourceVersion", "creationTimestamp", "generation", "managedFields"];
 
 /// Fields that admission, allocation or controllers add: suffix of the resource, prefix of the path.
 const ADDED: &[(&str, &str)] = &[
@@ -44,18 +40,20 @@ fn stored_objects_match_responses() {
     for entry in recordings::recorded("stored.json") {
         let resource = entry.text_at(&["resource"]);
         compared += 1;
-        let made = without_system(read_back(&entry["request"], &entry["get_json"]));
-        let wanted = without_system(entry["get_json"].clone());
+        let actual = without_system_metadata(read_back(&entry["request"], &entry["get_json"]));
+        let expected = without_system_metadata(entry["get_json"].clone());
+
         let added = |difference: &String| {
             ADDED.iter().any(|(of, path)| resource.ends_with(of) && difference.starts_with(path))
         };
-        let found = recordings::differences(&made, &wanted);
+        let found = recordings::differences(&actual, &expected);
         let name = entry.text_at(&["key"]);
-        if made == wanted && to_json(&made) != to_json(&wanted) {
+        if actual == expected && to_json(&actual) != to_json(&expected) {
             problems.push(format!("{name}: fields are in another order"));
         }
         problems.extend(found.iter().filter(|found| !added(found)).map(|found| format!("{name}: {found}")));
     }
+
     assert!(problems.is_empty(), "{}", problems.join("\n"));
     assert!(compared > 140, "only {compared} objects");
 }
@@ -63,11 +61,12 @@ fn stored_objects_match_responses() {
 /// Document after decoding, defaulting, creation with the uid and time of `response`, storing and reading.
 fn read_back(request: &Value, response: &Value) -> Value {
     let kind = request.group_version_kind().unwrap();
-    let mut resources = catalog().resources().iter();
-    let resource = resources.find(|one| one.group == kind.group && one.names.kind == kind.kind).unwrap();
+    let resource = resources::by_kind(&kind.group, &kind.kind).unwrap();
     let version = resource.version(&kind.version).unwrap();
+
     let mut object = decode::value(request.clone(), &version.schema).unwrap().value;
     form::default(resource, version, &mut object);
+
     // Managed fields have their own tests.
     object.remove_meta("managedFields");
     object.set_meta("uid", response.uid());
@@ -78,6 +77,7 @@ fn read_back(request: &Value, response: &Value) -> Value {
         *object.entry_at(&["status"]).unwrap() = decode::zero(&version.schema)["status"].clone();
     }
     resource.strategy.prepare_for_create(&mut object, &ValidationContext::default());
+
     let storage = resource.storage.as_ref().unwrap();
     let stored = form::to_stored(resource, storage, version, object);
     let [json, protobuf] = [StoredAs::Json, StoredAs::Protobuf].map(|form| {
@@ -86,11 +86,4 @@ fn read_back(request: &Value, response: &Value) -> Value {
     });
     assert_eq!(to_json(&json), to_json(&protobuf), "JSON and protobuf give the same object");
     protobuf
-}
-
-fn without_system(mut object: Value) -> Value {
-    for name in SYSTEM {
-        object.take_at(&["metadata", name]);
-    }
-    object
 }

@@ -17,10 +17,10 @@ fn objects_get_the_defaults_and_conversions_of_their_version() {
         let stored = &case["stored"];
         let served = read_in_both_encodings(stored);
 
-        for (path, wanted) in case["served"].as_map().unwrap().iter() {
+        for (path, expected) in case["served"].as_map().unwrap().iter() {
             let keys: Vec<&str> = path.split('.').collect();
             let found = served.at(&keys).unwrap_or(&Value::Null);
-            let differences = recordings::differences(found, wanted);
+            let differences = recordings::differences(found, expected);
             assert!(
                 differences.is_empty(),
                 "{} {}: {path}: {differences:?}",
@@ -94,10 +94,10 @@ fn other_kinds_and_versions_are_errors() {
         ("", "Deployment"),
     ] {
         let stored = Value::from([("kind", kind.into()), ("apiVersion", api_version.into())]);
-        let wanted = format!("no kind {kind:?} is registered for version {api_version:?} of this resource");
+        let expected = format!("no kind {kind:?} is registered for version {api_version:?} of this resource");
 
         for bytes in [to_json(&stored), protobuf::encode_with_envelope(schema, &stored).unwrap().to_vec()] {
-            assert_eq!(read(deployments, &bytes).unwrap_err().to_string(), wanted);
+            assert_eq!(read(deployments, &bytes).unwrap_err().to_string(), expected);
             assert_eq!(serve::protobuf(deployments, &deployments.versions[0], &bytes, 1), None);
         }
     }
@@ -108,7 +108,7 @@ fn signer_of_a_v1beta1_request_follows_from_its_content() {
     const CLIENT: &str = "kubernetes.io/kube-apiserver-client-kubelet";
     const SERVING: &str = "kubernetes.io/kubelet-serving";
     const UNKNOWN: &str = "kubernetes.io/legacy-unknown";
-    for (organization, name, hosts, usages, wanted) in [
+    for (organization, name, hosts, usages, expected) in [
         ("system:nodes", "system:node:a", &[][..], "client auth", CLIENT),
         ("system:nodes", "system:node:a", &[], "client auth, key encipherment", CLIENT),
         ("system:nodes", "system:node:a", &["192.0.2.1"], "server auth", SERVING),
@@ -126,7 +126,7 @@ fn signer_of_a_v1beta1_request_follows_from_its_content() {
               spec: {{request: {request}, usages: [digital signature, {usages}]}}}}"
         ));
         let served = read_in_both_encodings(&stored);
-        assert_eq!(served.text_at(&["spec", "signerName"]), wanted, "{organization} {name} {usages}");
+        assert_eq!(served.text_at(&["spec", "signerName"]), expected, "{organization} {name} {usages}");
     }
 }
 

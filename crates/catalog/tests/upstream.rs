@@ -22,6 +22,7 @@ fn ported_functions_exist_upstream() {
     for module in MODULES {
         collect(&Path::new(env!("CARGO_MANIFEST_DIR")).join(module), &mut ported);
     }
+
     let unknown: Vec<_> = ported.iter().filter(|(name, _)| !upstream.contains(name.as_str())).collect();
     assert!(unknown.is_empty(), "kube-apiserver has no such validation function: {unknown:#?}");
 
@@ -38,6 +39,7 @@ fn collect(path: &Path, ported: &mut BTreeMap<String, String>) {
         }
         return;
     }
+
     let text = fs::read_to_string(path).expect("a readable source file");
     for names in text.lines().filter_map(|line| line.trim_start().strip_prefix(MARKER)) {
         ported.extend(names.split(", ").map(|name| (name.to_owned(), path.display().to_string())));

@@ -84,7 +84,7 @@ fn is_break(byte: u8) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::xorshift::pick;
+    use pintle_testkit::xorshift::pick;
 
     #[test]
     fn encoded_bytes_decode_to_the_same_bytes() {

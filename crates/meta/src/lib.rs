@@ -19,8 +19,6 @@ pub mod strfmt;
 pub mod time;
 pub mod url;
 pub mod value;
-#[cfg(test)]
-mod xorshift;
 
 pub use field::{FieldError, FieldErrorKind};
 pub use group::{GroupResource, GroupVersion, GroupVersionKind, GroupVersionResource};

@@ -45,8 +45,8 @@ impl Choices<'_> {
     }
 
     /// One of these values.
-    pub fn one_of<T: Clone>(&mut self, of: &[T]) -> T {
-        of[self.below(of.len())].clone()
+    pub fn one_of<T: Clone>(&mut self, values: &[T]) -> T {
+        values[self.below(values.len())].clone()
     }
 
     fn is_over(&self) -> bool {
@@ -68,6 +68,7 @@ pub fn document(choices: &mut Choices<'_>, version: &Version) -> Value {
     let Value::Map(mut map) = members(choices, &version.schema, 0) else { return Value::Null };
     map.insert("apiVersion", version.group_version().to_string());
     map.insert("kind", version.kind.kind.clone());
+
     let metadata = map.entry("metadata");
     if !matches!(metadata, Value::Map(_)) {
         *metadata = Value::map();
@@ -91,15 +92,16 @@ fn members(choices: &mut Choices<'_>, ty: &Struct, depth: usize) -> Value {
     let mut map = Map::new();
     let fields = ty.fields();
     let count = if fields.is_empty() { 0 } else { choices.below(if depth < 2 { 6 } else { 4 }) };
+
     for _ in 0..count {
         let field = &fields[choices.below(fields.len())];
-        if let Some(made) = value(choices, &field.ty, depth + 1) {
+        if let Some(field_value) = value(choices, &field.ty, depth + 1) {
             // A list that patches merge by a key must not have two items with the same key.
-            let made = match made {
+            let field_value = match field_value {
                 Value::List(items) if field.patch.merge => Value::List(once_each(items, &field.patch.key)),
                 other => other,
             };
-            map.insert(field.name.clone(), made);
+            map.insert(field.name.clone(), field_value);
         }
     }
     Value::Map(map)
@@ -109,6 +111,7 @@ fn value(choices: &mut Choices<'_>, ty: &Type, depth: usize) -> Option<Value> {
     if depth > DEPTH_MAX && matches!(ty, Type::Struct(_) | Type::List(_) | Type::Map(_)) {
         return None;
     }
+
     Some(match ty {
         Type::Bool => Value::Bool(choices.byte().is_multiple_of(2)),
         Type::Int(_) => Value::Int([1, 0, 2, 3, 80, 127][choices.below(6)]),
@@ -119,14 +122,14 @@ fn value(choices: &mut Choices<'_>, ty: &Type, depth: usize) -> Option<Value> {
         Type::Struct(ty) => members(choices, ty, depth),
         Type::List(list) => items(choices, list, depth),
         Type::Map(map) => {
-            let mut made = Map::new();
+            let mut entries = Map::new();
             for _ in 0..choices.below(4) {
                 let key = choices.one_of(&["a", "b", "c", "d.example/e", "ü"]);
                 if let Some(value) = value(choices, &map.value, depth + 1) {
-                    made.insert(key, value);
+                    entries.insert(key, value);
                 }
             }
-            Value::Map(made)
+            Value::Map(entries)
         }
     })
 }
@@ -140,8 +143,9 @@ fn special_value(choices: &mut Choices<'_>, special: Special) -> Value {
         0 => Value::from("a"),
         1 => Value::Int(2),
         2 => [Value::from("a"), Value::Int(3)].into_iter().collect(),
-        _ => Value::Map([("a".into(), Value::Int(1)), ("b".into(), text(choices))].into_iter().collect()),
+        _ => Value::from([("a", Value::Int(1)), ("b", text(choices))]),
     };
+
     match special {
         Special::Time => choices.one_of(&["2026-01-02T03:04:05Z", "2027-01-02T03:04:05Z"]).into(),
         Special::MicroTime => "2026-01-02T03:04:05.000006Z".into(),
@@ -152,39 +156,37 @@ fn special_value(choices: &mut Choices<'_>, special: Special) -> Value {
             _ => Value::from("http"),
         },
         Special::RawExtension | Special::FieldsV1 => {
-            let mut map = Map::new();
-            map.insert("f:a", Value::map());
-            map.insert("f:b", Value::map());
-            Value::Map(map)
+            Value::from([("f:a", Value::map()), ("f:b", Value::map())])
         }
         Special::Json => any(choices),
-        Special::SchemaOrArray => Value::Map([("type".into(), Value::from("string"))].into_iter().collect()),
+        Special::SchemaOrArray => Value::from([("type", Value::from("string"))]),
         Special::SchemaOrBool => Value::Bool(choices.byte().is_multiple_of(2)),
         Special::SchemaOrStrings => [Value::from("a"), Value::from("b")].into_iter().collect(),
     }
 }
 
 fn items(choices: &mut Choices<'_>, ty: &ListType, depth: usize) -> Value {
-    let mut made: Vec<Value> = Vec::new();
+    let mut list: Vec<Value> = Vec::new();
     for _ in 0..choices.below(4) {
         let Some(mut item) = value(choices, &ty.item, depth + 1) else { break };
-        if choices.is_over() && !made.is_empty() {
+        if choices.is_over() && !list.is_empty() {
             break;
         }
+
         match &ty.list_marker {
             ListMarker::Map(keys) => {
                 set_keys(choices, ty, keys, &mut item);
-                let known = |item: &Value| keys.iter().map(|key| item.get(key).cloned()).collect::<Vec<_>>();
-                if made.iter().any(|other| known(other) == known(&item)) {
+                let key_of = |item: &Value| keys.iter().map(|key| item.get(key).cloned()).collect::<Vec<_>>();
+                if list.iter().any(|other| key_of(other) == key_of(&item)) {
                     continue;
                 }
             }
-            ListMarker::Set if made.contains(&item) => continue,
+            ListMarker::Set if list.contains(&item) => continue,
             _ => {}
         }
-        made.push(item);
+        list.push(item);
     }
-    made.into_iter().collect()
+    list.into_iter().collect()
 }
 
 /// Sets the keys that identify a list item, even those with a default.
@@ -201,23 +203,19 @@ fn set_keys(choices: &mut Choices<'_>, ty: &ListType, keys: &[Str], item: &mut V
     }
 }
 
+/// The items without those that repeat an earlier one, or its value of `key`. Maps without that key are dropped too.
 fn once_each(items: List, key: &str) -> List {
     let mut kept: Vec<Value> = Vec::new();
     for item in items.iter() {
-        let known = item.get(key);
-        let is_map = item.as_map().is_some();
-        let doubled = match is_map {
-            true => known.is_none() || kept.iter().any(|other| other.get(key) == known),
-            false => kept.contains(item),
+        let is_dropped = match item.as_map() {
+            Some(map) => !map.contains_key(key) || kept.iter().any(|other| other.get(key) == map.get(key)),
+            None => kept.contains(item),
         };
-        if !doubled {
+        if !is_dropped {
             kept.push(item.clone());
         }
     }
-    match kept.into_iter().collect() {
-        Value::List(list) => list,
-        _ => List::new(),
-    }
+    kept.into_iter().collect()
 }
 
 /// Removes empty members: Go omits most of them, although they are in the managed fields of the manager that applies

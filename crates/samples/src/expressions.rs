@@ -197,18 +197,19 @@ pub fn expression(choices: &mut Choices<'_>) -> String {
     text
 }
 
-fn write(choices: &mut Choices<'_>, depth: usize, to: &mut String) {
+fn write(choices: &mut Choices<'_>, depth: usize, text: &mut String) {
     let form = if depth < DEPTH_MAX { choices.below(20) } else { 0 };
     let mut part = |choices: &mut Choices<'_>, before: &str| {
-        to.push_str(before);
-        write(choices, depth + 1, to);
+        text.push_str(before);
+        write(choices, depth + 1, text);
     };
+
     match form {
         8 | 9 => {
             part(choices, "(");
             let operator = choices.one_of(&OPERATORS);
             part(choices, &format!(" {operator} "));
-            to.push(')');
+            text.push(')');
         }
         10 => {
             let sign = choices.one_of(&["!", "-", "!!", "- -"]);
@@ -218,31 +219,31 @@ fn write(choices: &mut Choices<'_>, depth: usize, to: &mut String) {
             part(choices, "(");
             part(choices, " ? ");
             part(choices, " : ");
-            to.push(')');
+            text.push(')');
         }
         12 => {
             let optional = choices.one_of(&["", "", "?"]);
             part(choices, &format!("[{optional}"));
             part(choices, ", ");
-            to.push(']');
+            text.push(']');
         }
         13 => {
             part(choices, "{");
             part(choices, ": ");
-            to.push('}');
+            text.push('}');
         }
         14 => {
             part(choices, "");
             let name = choices.one_of(&MACROS);
             let variable = choices.one_of(&["x", "y"]);
             part(choices, &format!(".{name}({variable}, "));
-            to.push(')');
+            text.push(')');
         }
         15 => {
             part(choices, "");
             let name = choices.one_of(&TWO_VARIABLE_MACROS);
             part(choices, &format!(".{name}(x, y, "));
-            to.push(')');
+            text.push(')');
         }
         16 => {
             part(choices, "");
@@ -250,7 +251,7 @@ fn write(choices: &mut Choices<'_>, depth: usize, to: &mut String) {
             part(choices, &format!(".{name}("));
             let more = choices.below(3);
             (0..more).for_each(|_| part(choices, ", "));
-            to.push(')');
+            text.push(')');
         }
         17 => {
             let name = choices.one_of(&FUNCTIONS);
@@ -258,25 +259,25 @@ fn write(choices: &mut Choices<'_>, depth: usize, to: &mut String) {
             if choices.below(4) == 0 {
                 part(choices, ", ");
             }
-            to.push(')');
+            text.push(')');
         }
         18 => {
             part(choices, "");
             let optional = choices.one_of(&["", "?"]);
             part(choices, &format!("[{optional}"));
-            to.push(']');
+            text.push(']');
         }
         19 => {
             part(choices, "");
-            to.push_str(choices.one_of(&[".", ".", ".?"]));
-            to.push_str(choices.one_of(&FIELDS));
+            text.push_str(choices.one_of(&[".", ".", ".?"]));
+            text.push_str(choices.one_of(&FIELDS));
         }
         // Methods without arguments.
         7 => {
             part(choices, "");
-            to.push_str(&format!(".{}()", choices.one_of(&METHODS)));
+            text.push_str(&format!(".{}()", choices.one_of(&METHODS)));
         }
-        _ => to.push_str(choices.one_of(&LEAVES)),
+        _ => text.push_str(choices.one_of(&LEAVES)),
     }
 }
 
@@ -293,6 +294,7 @@ pub fn check(text: &str) {
             return;
         }
     };
+
     program.estimate_cost(ty);
     let variables =
         [("self", ty.read(object).expect("the object is valid")), ("old", Val::from_json(object))];
@@ -300,6 +302,7 @@ pub fn check(text: &str) {
         let mut left = limit;
         (program.evaluate(&variables, &mut left), limit - left)
     };
+
     let (result, cost) = evaluate(COST_MAX);
     match result {
         Err(EvalError::CostLimit) => return,
@@ -307,6 +310,7 @@ pub fn check(text: &str) {
         // Some values have no form in JSON.
         Ok(value) => assert!(value.to_json().is_ok() || !value.to_string().is_empty(), "{text}"),
     }
+
     if let Some(less) = cost.checked_sub(1) {
         assert_eq!(evaluate(less).0.err(), Some(EvalError::CostLimit), "{text} costs {cost}");
     }

@@ -7,4 +7,5 @@ pub mod expressions;
 pub mod object;
 pub mod ownership;
 pub mod recordings;
+pub mod resources;
 pub mod schemas;

@@ -109,6 +109,7 @@ impl Kind {
         let applied = self.as_writer(manager, |write| managed_fields::apply(write, live, config, force));
         let applied = applied.map_err(|error| error.to_string())?;
         let Some(applied) = applied else { return Ok(live.clone()) };
+
         let mut object = match applied.document {
             Some(merged) => self.try_normal(merged)?,
             None => live.clone(),
@@ -124,17 +125,21 @@ impl Kind {
         let storage = resource.storage.as_ref().expect("chosen among the stored ones");
         let namespaced = resource.scope == Scope::Namespaced;
         let ctx = ValidationContext { namespaced, ..ValidationContext::default() };
+
         let mut new = object.clone();
         resource.strategy.prepare_for_create(&mut new, &ctx);
-        let hub =
+
+        let validated =
             |object: &Value| form::to_validated_version(resource, storage, version, object).into_owned();
-        let new = hub(&new);
-        let old_hub = hub(old);
-        let before = FieldValue::root(&old_hub, &storage.schema);
+        let new = validated(&new);
+        let validated_old = validated(old);
+        let old_root = FieldValue::root(&validated_old, &storage.schema);
+
         let mut created = ErrorList::new();
         let mut updated = ErrorList::new();
         resource.validation.validate(&FieldValue::root(&new, &storage.schema), &ctx, &mut created);
         resource.validation.warnings(&FieldValue::root(&new, &storage.schema), None);
+
         for subresource in version.subresources.iter().map(|sub| sub.name.as_str()).chain([""]) {
             let ctx = ValidationContext { subresource, ..ctx };
             let mut changed = object.clone();
@@ -142,10 +147,11 @@ impl Kind {
                 "" => resource.strategy.prepare_for_update(&mut changed, old, &ctx),
                 _ => resource.strategy.prepare_for_subresource_update(&mut changed, old, &ctx),
             }
-            let changed = hub(&changed);
-            let place = FieldValue::root(&changed, &storage.schema);
-            resource.validation.validate_update(&place, &before, &ctx, &mut updated);
-            resource.validation.warnings(&place, Some(&before));
+
+            let changed = validated(&changed);
+            let root = FieldValue::root(&changed, &storage.schema);
+            resource.validation.validate_update(&root, &old_root, &ctx, &mut updated);
+            resource.validation.warnings(&root, Some(&old_root));
         }
         (created, updated)
     }

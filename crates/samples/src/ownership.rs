@@ -42,6 +42,7 @@ pub fn set_but_not_owned(
     let set = pintle_schema::managed_fields::fields_of(schema, sent);
     let set = set.difference(&FieldSet::of_names(UNOWNED)).recursive_difference(cannot_change);
     let untouched = pintle_schema::decode::zero(schema);
+
     let mut missing = Vec::new();
     set.each_path(&mut |path| {
         let value = value_at(object, path);

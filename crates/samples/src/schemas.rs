@@ -35,14 +35,15 @@ pub fn schema(choices: &mut Choices<'_>) -> Value {
 }
 
 fn schema_at(choices: &mut Choices<'_>, depth: usize) -> Value {
-    let mut made = Map::new();
+    let mut schema = Map::new();
     let types = ["object", "object", "array", "string", "integer", "number", "boolean", "", "thing"];
     // Zeros, which follow the last choice, end it.
     let ty =
         if depth == 0 { "object" } else { choices.one_of(&types[if depth < DEPTH_MAX { 0 } else { 3 }..]) };
     if !ty.is_empty() {
-        made.insert("type", ty);
+        schema.insert("type", ty);
     }
+
     match ty {
         "object" => {
             let mut properties = Map::new();
@@ -50,21 +51,22 @@ fn schema_at(choices: &mut Choices<'_>, depth: usize) -> Value {
                 properties.insert(choices.one_of(&NAMES), schema_at(choices, depth + 1));
             }
             match choices.below(8) {
-                0 => made.insert("additionalProperties", schema_at(choices, depth + 1)),
-                1 => made.insert("additionalProperties", Value::Bool(choices.below(2) == 0)),
-                _ => made.insert("properties", Value::Map(properties)),
+                0 => schema.insert("additionalProperties", schema_at(choices, depth + 1)),
+                1 => schema.insert("additionalProperties", Value::Bool(choices.below(2) == 0)),
+                _ => schema.insert("properties", Value::Map(properties)),
             };
         }
         "array" => {
-            made.insert("items", schema_at(choices, depth + 1));
+            schema.insert("items", schema_at(choices, depth + 1));
         }
         _ => {}
     }
+
     for _ in 0..choices.below(4) {
         let (name, value) = keyword(choices, depth);
-        made.insert(name, value);
+        schema.insert(name, value);
     }
-    Value::Map(made)
+    Value::Map(schema)
 }
 
 fn keyword(choices: &mut Choices<'_>, depth: usize) -> (&'static str, Value) {
@@ -136,17 +138,20 @@ pub fn check(schema: &Value, object: &Value) {
         assert!(!is_accepted, "a CRD with an unusable schema was accepted");
         return;
     };
+
     let mut object = object.clone();
     prune(&schema, &mut object, None);
     let mut unknown = Vec::new();
     let pruned = object.clone();
     prune(&schema, &mut object, Some(&mut unknown));
     assert!(unknown.is_empty() && object == pruned);
+
     if set_defaults(&schema, &mut object).is_err() {
         return;
     }
     let complete = object.clone();
     assert!(set_defaults(&schema, &mut object).is_ok() && object == complete);
+
     let rules = ValidationRules::compile(&schema);
     let ty = Struct::new("Fuzz", "v1.Fuzz", "com.example.v1.Fuzz", false);
     for (old, scope) in
@@ -191,9 +196,11 @@ fn is_accepted(schema: &Value) -> bool {
         ("metadata", Value::from([("name", "foos.example.com".into())])),
         ("spec", spec),
     ]);
+
     let Ok(decoded) = decode::value(crd, kind.schema()) else { return false };
     let crd = kind.created(decoded.value, "writer");
     let (created, _) = kind.rejections(&crd, &crd);
+
     for error in created.iter() {
         assert!(!error.path.is_empty() && !error.to_string().is_empty());
     }

@@ -52,9 +52,9 @@ impl Types for Custom {
 }
 
 fn laid_out(name: &str, definition: &str, fields: Vec<Field>) -> Arc<Struct> {
-    let made = Struct::new(name, format!("v1.{name}"), definition, false);
-    made.lay_out(fields, Vec::new());
-    Arc::new(made)
+    let ty = Struct::new(name, format!("v1.{name}"), definition, false);
+    ty.lay_out(fields, Vec::new());
+    Arc::new(ty)
 }
 
 fn limit() -> Field {
@@ -75,6 +75,7 @@ fn tabs(strategy: Arc<dyn Strategy>, validation: Arc<dyn Validation>) -> Arc<Res
         view: View::Action,
         columns: Vec::new(),
     };
+
     Arc::new(Resource {
         group: kind.group.clone(),
         names: Names {
@@ -118,6 +119,7 @@ fn v3_document_of_custom_group_names_its_kinds() {
 
     let document = v3_document(&api, "apis/stable.example.com/v1").unwrap();
     assert_eq!(document.text_at(&["info", "title"]), "Kubernetes CRD Swagger");
+
     let keys = |at: &[&str]| -> Vec<Str> {
         document.at(at).and_then(Value::as_map).into_iter().flat_map(|map| map.keys().cloned()).collect()
     };
@@ -131,9 +133,11 @@ fn v3_document_of_custom_group_names_its_kinds() {
         ]
     );
     assert_eq!(keys(&["components", "schemas"]), [TAB, "com.example.stable.v1.TabList"]);
+
     let collection = &document["paths"]["/apis/stable.example.com/v1/namespaces/{namespace}/tabs"];
     let id = collection.text_at(&["delete", "operationId"]);
     assert_eq!(id, "deleteStableExampleComV1CollectionNamespacedTab");
+
     let item = ["paths", "/apis/stable.example.com/v1/namespaces/{namespace}/tabs/{name}"];
     let patches = keys(&[&item[..], &["patch", "requestBody", "content"]].concat());
     assert!(!patches.iter().any(|media| media.contains("strategic")), "{patches:?}");
@@ -146,6 +150,7 @@ fn v2_document_includes_custom_resources() {
     let types = Custom { options: laid_out("ListOptions", LIST_OPTIONS, vec![limit()]) };
     let resources = [tabs(Arc::new(DefaultStrategy), Arc::new(MetadataValidation))];
     let document = v2_document(&Api { resources: &resources, types: &types, version: "1.36" });
+
     let list = &document["paths"]["/apis/stable.example.com/v1/tabs"]["get"];
     let schema = list.text_at(&["responses", "200", "schema", "$ref"]);
     assert_eq!(schema, "#/definitions/com.example.stable.v1.TabList");
@@ -193,12 +198,14 @@ fn strategy_and_validation_can_be_made_at_run_time() {
         let strategy = FieldDefault { name: name.to_owned(), value: default.into() };
         let resource = tabs(Arc::new(strategy), Arc::new(Maximum { name: name.to_owned(), value: maximum }));
         let mut object = Value::from([("metadata", Value::from([("name", "a".into())]))]);
+
         resource.strategy.set_defaults("v1", &mut object);
         let mut errors = ErrorList::new();
         let root = FieldValue::root(&object, &resource.versions[0].schema);
         resource.validation.validate(&root, &ValidationContext::default(), &mut errors);
         errors.iter().map(ToString::to_string).collect::<Vec<_>>()
     };
+
     assert_eq!(serve("width", 3, 4), [""; 0]);
     assert_eq!(serve("height", 5, 4), ["height: Invalid value: 5: should be less than or equal to 4"]);
 }

@@ -13,3 +13,4 @@ pub mod polling;
 pub mod process;
 pub mod published_metrics;
 pub mod random;
+pub mod xorshift;

@@ -1,7 +1,7 @@
 //! Seeded random numbers for tests, so that each run has the same inputs.
 
 /// Advances `seed` and returns it (Marsaglia's xorshift64).
-pub(crate) fn advance(seed: &mut u64) -> u64 {
+pub fn advance(seed: &mut u64) -> u64 {
     *seed ^= *seed << 13;
     *seed ^= *seed >> 7;
     *seed ^= *seed << 17;
@@ -9,6 +9,6 @@ pub(crate) fn advance(seed: &mut u64) -> u64 {
 }
 
 /// A random one of `choices`.
-pub(crate) fn pick<T: Copy>(seed: &mut u64, choices: &[T]) -> T {
+pub fn pick<T: Copy>(seed: &mut u64, choices: &[T]) -> T {
     choices[(advance(seed) % choices.len() as u64) as usize]
 }

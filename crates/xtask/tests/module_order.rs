@@ -434,7 +434,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
             &["names", "object", "status", "strfmt", "url"],
             &["field", "group", "netip", "quantity", "time"],
             &["value"],
-            &["base64", "go_quote", "net", "regexp", "resource_version", "xorshift"],
+            &["base64", "go_quote", "net", "regexp", "resource_version"],
         ],
     },
 ];

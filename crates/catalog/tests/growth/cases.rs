@@ -3,12 +3,12 @@
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{FieldSelector, GroupVersionKind, LabelSelector, Object, Value};
+use pintle_samples::resources;
 use pintle_schema::managed_fields::{self, FieldSet};
 use pintle_schema::patch::{json, merge, strategic};
 use pintle_schema::resource::Resource;
 use pintle_schema::{Struct, decode, form, yaml};
 use pintle_testkit::{json_text, quoted};
-use std::fmt::Write;
 use std::sync::Arc;
 
 /// Measured operation. Its result is dropped afterwards.
@@ -47,12 +47,7 @@ pub(crate) const CASES: [Case; 13] = [
 
 /// `part` for each number below `size`, separated by commas.
 pub(crate) fn each(size: usize, part: impl Fn(usize) -> String) -> String {
-    let mut text = String::new();
-    for at in 0..size {
-        let comma = if at == 0 { "" } else { "," };
-        write!(text, "{comma}{}", part(at)).unwrap();
-    }
-    text
+    (0..size).map(part).collect::<Vec<_>>().join(",")
 }
 
 pub(crate) fn document(text: &str) -> Value {
@@ -78,9 +73,8 @@ fn schema(object: &Value) -> &'static Arc<Struct> {
     catalog().kind(&object.group_version_kind().unwrap()).unwrap()
 }
 
-pub(crate) fn resource(kind: &GroupVersionKind) -> &'static Arc<Resource> {
-    let is = |known: &&Arc<Resource>| known.group == kind.group && known.names.kind == kind.kind;
-    catalog().resources().iter().find(is).unwrap()
+pub(crate) fn resource(kind: &GroupVersionKind) -> &'static Resource {
+    resources::by_kind(&kind.group, &kind.kind).unwrap()
 }
 
 fn json_patch(target: Value, operations: String) -> Work {
@@ -137,6 +131,7 @@ fn strategic_texts(size: usize) -> Work {
     let target = json_text!({
         "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a", "finalizers": [texts(0)]}
     });
+
     let added = texts(size / 2);
     let removed = texts(size / 4);
     let patch = json_text!({"metadata": {"finalizers": [added]}});
@@ -156,7 +151,7 @@ fn apply(before: &Value, after: Value) -> Work {
     let kind = after.group_version_kind().unwrap();
     let apply = move |live: &Value, wanted: &Value| {
         let write = managed_fields::Write {
-            versions: &**resource(&kind),
+            versions: resource(&kind),
             schema,
             api_version: &kind.group_version().to_string(),
             manager: "git",
@@ -169,6 +164,7 @@ fn apply(before: &Value, after: Value) -> Work {
         applied.managers.write_to(schema, &mut document);
         document
     };
+
     let live = apply(&decode::zero(schema), before);
     let sent = to_json(&after);
     Box::new(move || apply(&live, &yaml::parse(&sent).unwrap().value))
@@ -210,6 +206,7 @@ fn convert(size: usize, from: &str, to: &str) -> Work {
         "apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler", "metadata": {"name": "a"},
         "spec": {"metrics": [metrics]}
     }));
+
     let resource = resource(&object.group_version_kind().unwrap());
     let [from, to, v2] = [from, to, "v2"].map(|name| resource.version(name).unwrap());
     let object = decode::value(object, &v2.schema).unwrap().value;

@@ -28,16 +28,19 @@ fn main() -> ExitCode {
         pintle_skip::skip(format_args!("install valgrind to measure the growth of work ({error})"));
         return ExitCode::SUCCESS;
     }
+
     let counts = counts();
     assert_eq!(counts.len(), 2 * cases().count(), "valgrind counts once for each case and size");
-    let mut is_good = true;
+
+    let mut all_pass = true;
     for (case, counts) in cases().zip(counts.chunks_exact(2)) {
         let growth = counts[1] as f64 / counts[0] as f64;
         let verdict = if growth <= GROWTH_MAX { "ok" } else { "FAILED" };
-        is_good &= growth <= GROWTH_MAX;
+        all_pass &= growth <= GROWTH_MAX;
         println!("{verdict}: {} at {} and 4 times that: {counts:?}, {growth:.1} times", case.name, case.size);
     }
-    if is_good { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+
+    if all_pass { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 fn cases() -> impl Iterator<Item = Case> {
@@ -50,9 +53,9 @@ fn work() {
         for size in [case.size, 4 * case.size] {
             let work = (case.prepare)(size);
             boundary();
-            let made = work();
+            let result = work();
             boundary();
-            drop(black_box(made));
+            drop(black_box(result));
         }
     }
 }
@@ -75,9 +78,11 @@ fn counts() -> Vec<u64> {
         .output()
         .unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+
     // Every other file is of preparations.
     let files = (1..).step_by(2).map(|at| directory.join(format!("counts.{}", at + 1)));
     let counts = files.map_while(|file| total(&file)).collect();
+
     std::fs::remove_dir_all(&directory).unwrap();
     counts
 }

@@ -57,6 +57,7 @@ proptest! {
         let kind = Kind::chosen(&mut choices);
         let config = kind.document(&mut choices);
         let live = kind.created(kind.document(&mut choices), "creator");
+
         for live in [kind.nothing(), live] {
             let once = kind.applied(&live, &config, "applier", true).unwrap();
             let twice = kind.applied(&once, &config, "applier", force).unwrap();
@@ -71,6 +72,7 @@ proptest! {
         let kind = Kind::chosen(&mut choices).without_defaults();
         let mut object = kind.created(kind.full_document(&mut choices), "creator");
         prop_assert_eq!(absent(&kind, &object), Vec::<String>::new());
+
         for manager in ["a", "b", "a", "c", "b"] {
             let document = kind.full_document(&mut choices);
             object = match choices.below(3) {
@@ -87,25 +89,31 @@ proptest! {
     fn apply_removes_omitted_fields_without_other_managers(bytes in bytes()) {
         let mut choices = Choices(&bytes);
         let kind = Kind::chosen(&mut choices).without_defaults();
-        let (config, bare) = (kind.full_document(&mut choices), kind.document(&mut Choices(&[])));
+        let config = kind.full_document(&mut choices);
+        let bare = kind.document(&mut Choices(&[]));
+
         let once = kind.applied(&kind.nothing(), &config, "applier", false).unwrap();
         let after = kind.applied(&once, &bare, "applier", false).unwrap();
-        let begun = kind.applied(&kind.nothing(), &bare, "applier", false).unwrap();
-        prop_assert_eq!(without_managed_fields(after), without_managed_fields(begun));
+        let fresh = kind.applied(&kind.nothing(), &bare, "applier", false).unwrap();
+        prop_assert_eq!(without_managed_fields(after), without_managed_fields(fresh));
     }
 
     #[test]
     fn applies_of_disjoint_fields_commute(bytes in bytes()) {
         let mut choices = Choices(&bytes);
         let kind = Kind::chosen(&mut choices).without_defaults();
-        let (one, other) = (kind.full_document(&mut choices), kind.full_document(&mut choices));
+        let one = kind.full_document(&mut choices);
+        let other = kind.full_document(&mut choices);
         let other = without(kind.schema(), &other, &one);
+
         let both = |first: (&str, &Value), second: (&str, &Value)| {
             let object = kind.applied(&kind.nothing(), first.1, first.0, false).unwrap();
             kind.applied(&object, second.1, second.0, false)
+                .map_err(|error| TestCaseError::fail(format!("{error}: {} and {}", text(first.1), text(second.1))))
         };
-        let ab = both(("a", &one), ("b", &other)).map_err(|error| TestCaseError::fail(format!("{error}: {} and {}", text(&one), text(&other))))?;
-        let ba = both(("b", &other), ("a", &one)).map_err(|error| TestCaseError::fail(format!("{error}: {} and {}", text(&other), text(&one))))?;
+        let ab = both(("a", &one), ("b", &other))?;
+        let ba = both(("b", &other), ("a", &one))?;
+
         prop_assert_eq!(fields_by_manager(&ab), fields_by_manager(&ba));
         let in_order = |object| text(&in_order(kind.schema(), without_managed_fields(object)));
         prop_assert_eq!(in_order(ab), in_order(ba));
@@ -115,16 +123,20 @@ proptest! {
     fn forced_apply_sets_all_its_fields(bytes in bytes()) {
         let mut choices = Choices(&bytes);
         let kind = Kind::chosen(&mut choices).without_defaults();
-        let (config, live) = (kind.full_document(&mut choices), kind.created(kind.full_document(&mut choices), "creator"));
+        let config = kind.full_document(&mut choices);
+        let live = kind.created(kind.full_document(&mut choices), "creator");
+
         let object = kind.applied(&live, &config, "applier", true).unwrap();
         let missing =
             ownership::set_but_not_owned(kind.schema(), &config, &object, "applier", &FieldSet::new());
         prop_assert!(missing.is_empty(), "{missing:?} of {}", text(&object));
+
         let wanted = kind.normal(config.clone());
         fields_of(kind.schema(), &config).each_path(&mut |path| {
-            let (wanted, there) = (ownership::value_at(&wanted, path), ownership::value_at(&object, path));
+            let expected = ownership::value_at(&wanted, path);
+            let actual = ownership::value_at(&object, path);
             let is_scalar = |value: &Value| value.as_map().is_none() && value.as_list().is_none();
-            assert!(wanted == there || !wanted.is_some_and(is_scalar), "{wanted:?} at {path:?}, not {there:?}");
+            assert!(expected == actual || !expected.is_some_and(is_scalar), "{expected:?} at {path:?}, not {actual:?}");
         });
     }
 }
@@ -151,6 +163,7 @@ fn without(ty: &Struct, document: &Value, other: &Value) -> Value {
             map.insert(name, value.clone());
         }
     }
+
     let mut metadata =
         kept.take_at(&["metadata"]).filter(|value| value.as_map().is_some()).unwrap_or_else(Value::map);
     if let Some(map) = metadata.as_map_mut() {
@@ -164,6 +177,7 @@ fn rest_of_struct(ty: &Struct, value: &Value, other: &Value, keys: &[Str]) -> Op
     if ty.atomic {
         return None;
     }
+
     let map = value.as_map()?;
     let theirs = other.as_map()?;
     let mut kept = Map::new();
@@ -199,10 +213,10 @@ fn rest(ty: &Type, value: &Value, other: &Value) -> Option<Value> {
         (Type::List(list), Value::List(items), Value::List(theirs)) => {
             match (&list.list_marker, &list.item) {
                 (ListMarker::Map(keys), Type::Struct(item)) => {
-                    let known =
+                    let key_of =
                         |item: &Value| keys.iter().map(|key| item.get(key).cloned()).collect::<Vec<_>>();
                     let kept = items.iter().filter_map(|ours| {
-                        match theirs.iter().find(|theirs| known(theirs) == known(ours)) {
+                        match theirs.iter().find(|theirs| key_of(theirs) == key_of(ours)) {
                             Some(theirs) => rest_of_struct(item, ours, theirs, keys),
                             None => Some(ours.clone()),
                         }
@@ -223,8 +237,8 @@ fn rest(ty: &Type, value: &Value, other: &Value) -> Option<Value> {
 /// Sorts the items of lists with keys, whose order depends on the order of the applies.
 fn in_order(ty: &Struct, document: Value) -> Value {
     let Value::Map(map) = &document else { return document };
-    let made = map.replaced(|name, value| Some(sorted(&ty.field(name)?.1.ty, value.clone())));
-    made.map_or(document, Value::Map)
+    let replaced = map.replaced(|name, value| Some(sorted(&ty.field(name)?.1.ty, value.clone())));
+    replaced.map_or(document, Value::Map)
 }
 
 fn sorted(ty: &Type, value: Value) -> Value {
@@ -264,5 +278,6 @@ fn random_documents_have_managed_fields() {
                 .each_path(&mut |path| owned += usize::from(matches!(path[0], PathElement::Field(_))));
         }
     }
+
     assert!(owned > 500, "only {owned} managed fields");
 }

@@ -1,11 +1,11 @@
 //! Canonical form: independent of the encoding of a document, and idempotent.
 
 use super::patches::{sorted, text};
-use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Map, Value};
 use pintle_samples::documents::Choices;
 use pintle_samples::object::Kind;
+use pintle_samples::resources;
 use pintle_schema::{decode, yaml};
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -19,6 +19,7 @@ proptest! {
         let kind = Kind::chosen(&mut choices);
         let document = shuffled(kind.document(&mut choices), &mut choices);
         let json = to_json(&document);
+
         let outcome = |decoded: Result<decode::Decoded, decode::DecodeError>| match decoded {
             Ok(mut decoded) => {
                 decoded.strict.sort();
@@ -26,6 +27,7 @@ proptest! {
             }
             Err(error) => Err(error.to_string()),
         };
+
         let as_json = outcome(decode::json(&json, kind.schema()));
         prop_assert_eq!(&outcome(decode::value(document, kind.schema())), &as_json);
         // YAML members are sorted, so that another one of several errors may be found first.
@@ -38,6 +40,7 @@ proptest! {
         let mut choices = Choices(&bytes);
         let kind = Kind::chosen(&mut choices);
         let normal = kind.normal(kind.document(&mut choices));
+
         let again = decode::value(normal.clone(), kind.schema()).unwrap();
         prop_assert_eq!(to_json(&again.value), to_json(&normal));
         prop_assert_eq!(to_json(&kind.normal(normal.clone())), to_json(&normal));
@@ -81,10 +84,11 @@ fn shuffled(document: Value, choices: &mut Choices<'_>) -> Value {
 /// As in Go, a repeated member is decoded into the existing value.
 #[test]
 fn duplicate_member_is_merged_into_the_first() {
-    let pods = catalog().resources().iter().find(|resource| &*resource.names.plural == "pods").unwrap();
+    let pods = resources::by_plural("pods");
     let text =
         br#"{"metadata":{"name":"a","labels":{"a":"b","x":"1"}},"spec":{"nodeName":"n","hostname":"h"},
         "metadata":{"labels":{"c":"d","x":"2"},"name":null},"spec":{"hostname":"i","containers":[]}}"#;
+
     let decoded = decode::json(text, &pods.versions[0].schema).unwrap();
     let wanted = r#"{"metadata":{"name":"a","labels":{"a":"b","c":"d","x":"2"}},"spec":{"containers":[],"nodeName":"n","hostname":"i"},"status":{}}"#;
     assert_eq!(String::from_utf8(to_json(&decoded.value)).unwrap(), wanted);

@@ -1,15 +1,16 @@
 //! JSON patches, merge patches and strategic merge patches.
 
 use super::reverse;
-use pintle_catalog::catalog;
 use pintle_meta::Value;
 use pintle_meta::value::{parse, to_json};
 use pintle_samples::documents::Choices;
 use pintle_samples::object::Kind;
+use pintle_samples::resources;
 use pintle_schema::patch::{json, merge, strategic};
 use pintle_schema::{Struct, decode};
 use proptest::collection::vec;
 use proptest::prelude::*;
+use proptest::sample::select;
 
 pub(crate) fn text(value: &Value) -> String {
     String::from_utf8_lossy(&to_json(value)).into_owned()
@@ -84,6 +85,7 @@ proptest! {
         let schema = kind.schema();
         let object = kind.created(one, "creator");
         let patch = to_json(&patch);
+
         let outcomes = [
             json::JsonPatch::parse(&patch).and_then(|patch| patch.apply(&object)),
             merge::parse(&patch).and_then(|patch| merge::apply(&object, &patch)),
@@ -105,27 +107,10 @@ fn is_opaque(error: &str) -> bool {
 
 /// Random JSON that often resembles a patch.
 fn documents() -> impl Strategy<Value = Value> {
-    let name = prop_oneof![
-        Just("spec"),
-        Just("metadata"),
-        Just("labels"),
-        Just("template"),
-        Just("containers"),
-        Just("name"),
-        Just("ports"),
-        Just("status"),
-        Just("data"),
-        Just("a"),
-        Just("$patch"),
-        Just("$retainKeys"),
-        Just("$setElementOrder/containers"),
-        Just("$deleteFromPrimitiveList/finalizers"),
-        Just("finalizers"),
-        Just("op"),
-        Just("path"),
-        Just("from"),
-        Just("value"),
-    ];
+    let names = "spec metadata labels template containers name ports status data a $patch $retainKeys \
+        $setElementOrder/containers $deleteFromPrimitiveList/finalizers finalizers op path from value";
+    let name = select(names.split(' ').collect::<Vec<_>>());
+
     let leaf = prop_oneof![
         Just(Value::Null),
         any::<bool>().prop_map(Value::Bool),
@@ -148,6 +133,7 @@ fn documents() -> impl Strategy<Value = Value> {
         ]
         .prop_map(Value::from),
     ];
+
     leaf.prop_recursive(6, 64, 6, move |inner| {
         prop_oneof![
             vec(inner.clone(), 0..5).prop_map(|items| items.into_iter().collect::<Value>()),
@@ -173,9 +159,7 @@ pub(crate) fn sorted(value: &Value) -> Value {
 
 #[test]
 fn strategic_merge_patch_replaces_members_with_the_replace_strategy() {
-    let budgets =
-        catalog().resources().iter().find(|resource| &*resource.names.plural == "poddisruptionbudgets");
-    let schema = &budgets.unwrap().versions[0].schema;
+    let schema = &resources::by_plural("poddisruptionbudgets").versions[0].schema;
     let document = |text: &str| parse(text.as_bytes()).unwrap();
     let live = document(r#"{"spec":{"minAvailable":1,"selector":{"matchLabels":{"a":"b"}}}}"#);
     let patch = document(r#"{"spec":{"selector":{"matchLabels":{"c":"d"}}}}"#);

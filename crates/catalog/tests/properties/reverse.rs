@@ -22,15 +22,16 @@ fn operate(from: &Value, to: &Value, path: &str, found: &mut Vec<Value>) {
         found.push(Value::Map(operation));
     };
     let below = |key: &str| format!("{path}/{}", key.replace('~', "~0").replace('/', "~1"));
+
     match (from, to) {
         _ if from == to => {}
         (Value::Map(from), Value::Map(to)) => {
-            from.keys()
-                .filter(|key| !to.contains_key(key))
-                .for_each(|key| add_operation("remove", below(key), None));
-            to.iter().filter(|(key, _)| !from.contains_key(key)).for_each(|(key, value)| {
+            for key in from.keys().filter(|key| !to.contains_key(key)) {
+                add_operation("remove", below(key), None);
+            }
+            for (key, value) in to.iter().filter(|(key, _)| !from.contains_key(key)) {
                 add_operation("add", below(key), Some(value));
-            });
+            }
             for (key, value) in to.iter() {
                 if let Some(old) = from.get(key) {
                     operate(old, value, &below(key), found);
@@ -38,10 +39,12 @@ fn operate(from: &Value, to: &Value, path: &str, found: &mut Vec<Value>) {
             }
         }
         (Value::List(from), Value::List(to)) => {
-            (to.len()..from.len()).rev().for_each(|at| add_operation("remove", format!("{path}/{at}"), None));
-            to.iter()
-                .skip(from.len())
-                .for_each(|value| add_operation("add", format!("{path}/-"), Some(value)));
+            for at in (to.len()..from.len()).rev() {
+                add_operation("remove", format!("{path}/{at}"), None);
+            }
+            for value in to.iter().skip(from.len()) {
+                add_operation("add", format!("{path}/-"), Some(value));
+            }
             for (at, (old, new)) in from.iter().zip(to.iter()).enumerate() {
                 operate(old, new, &format!("{path}/{at}"), found);
             }
@@ -53,12 +56,17 @@ fn operate(from: &Value, to: &Value, path: &str, found: &mut Vec<Value>) {
 /// Merge patch (RFC 7396).
 pub(crate) fn merge(from: &Value, to: &Value) -> Value {
     let (Value::Map(old), Value::Map(new)) = (from, to) else { return to.clone() };
-    let gone = old.keys().filter(|key| !new.contains_key(key)).map(|key| (key.clone(), Value::Null));
+    let removed = removals(old, new);
     let changed = new.iter().filter(|(key, value)| old.get(key) != Some(value)).map(|(key, value)| {
         let change = old.get(key).map_or_else(|| value.clone(), |old| merge(old, value));
         (key.clone(), change)
     });
-    Value::Map(gone.chain(changed).collect())
+    Value::Map(removed.chain(changed).collect())
+}
+
+/// A null for each key that only `old` has.
+fn removals<'a>(old: &'a Map, new: &'a Map) -> impl Iterator<Item = (Str, Value)> + 'a {
+    old.keys().filter(move |key| !new.contains_key(key)).map(|key| (key.clone(), Value::Null))
 }
 
 /// Strategic merge patch, as kubectl generates it.
@@ -66,8 +74,8 @@ pub(crate) fn strategic(ty: &Struct, from: &Value, to: &Value) -> Value {
     let empty = Map::new();
     let old = from.as_map().unwrap_or(&empty);
     let new = to.as_map().unwrap_or(&empty);
-    let mut patch: Map =
-        old.keys().filter(|key| !new.contains_key(key)).map(|key| (key.clone(), Value::Null)).collect();
+
+    let mut patch: Map = removals(old, new).collect();
     for (key, value) in new.iter() {
         let (_, field) = ty.field(key).expect("made by its type");
         match old.get(key) {
@@ -79,18 +87,14 @@ pub(crate) fn strategic(ty: &Struct, from: &Value, to: &Value) -> Value {
     Value::Map(patch)
 }
 
-fn member(patch: &mut Map, key: &Str, (ty, how): (&Type, &Patch), old: &Value, new: &Value) {
+fn member(patch: &mut Map, key: &Str, (ty, strategy): (&Type, &Patch), old: &Value, new: &Value) {
     match (ty, old, new) {
-        (Type::Struct(_) | Type::Map(_), _, new) if how.replace => {
+        (Type::Struct(_) | Type::Map(_), _, new) if strategy.replace => {
             drop(patch.insert(key.clone(), new.clone()))
         }
         (Type::Struct(ty), old, new) => drop(patch.insert(key.clone(), strategic(ty, old, new))),
         (Type::Map(ty), Value::Map(old), Value::Map(new)) => {
-            let mut below: Map = old
-                .keys()
-                .filter(|key| !new.contains_key(key))
-                .map(|key| (key.clone(), Value::Null))
-                .collect();
+            let mut below: Map = removals(old, new).collect();
             for (key, value) in new.iter() {
                 match old.get(key) {
                     Some(old) if old == value => {}
@@ -100,8 +104,8 @@ fn member(patch: &mut Map, key: &Str, (ty, how): (&Type, &Patch), old: &Value, n
             }
             patch.insert(key.clone(), Value::Map(below));
         }
-        (Type::List(list), Value::List(old), Value::List(new)) if how.merge => match &list.item {
-            Type::Struct(item) => objects(patch, key, (item, &how.key), old, new),
+        (Type::List(list), Value::List(old), Value::List(new)) if strategy.merge => match &list.item {
+            Type::Struct(item) => objects(patch, key, (item, &strategy.key), old, new),
             _ => primitives(patch, key, old, new),
         },
         _ => drop(patch.insert(key.clone(), new.clone())),
@@ -116,6 +120,7 @@ fn objects(patch: &mut Map, key: &Str, (item, name): (&Struct, &str), old: &List
         map.insert(name, value.get(name).cloned().unwrap_or_default());
         map
     };
+
     let mut changes: Vec<Value> = Vec::new();
     for value in new.iter() {
         match find(old, value) {
@@ -128,11 +133,13 @@ fn objects(patch: &mut Map, key: &Str, (item, name): (&Struct, &str), old: &List
             }
         }
     }
+
     for value in old.iter().filter(|value| find(new, value).is_none()) {
-        let mut gone = named(value);
-        gone.insert("$patch", "delete");
-        changes.push(Value::Map(gone));
+        let mut removed = named(value);
+        removed.insert("$patch", "delete");
+        changes.push(Value::Map(removed));
     }
+
     patch.insert(
         format!("$setElementOrder/{key}"),
         new.iter().map(|item| Value::Map(named(item))).collect::<Value>(),

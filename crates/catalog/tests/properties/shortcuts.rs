@@ -5,6 +5,7 @@ use pintle_meta::{List, Str, Value};
 use pintle_samples::documents::{self, Choices};
 use pintle_schema::resource::Version;
 use pintle_schema::{FieldMask, Resource, decode, defaults, form, protobuf};
+use pintle_testkit::xorshift;
 
 const CASES: usize = 1_500;
 
@@ -112,12 +113,7 @@ fn without_marks(value: &Value) -> Value {
 /// Calls `check` with seeded documents of all stored kinds, half of them with odd values.
 fn for_each_document(check: impl Fn(&Resource, &Version, Value, &mut Choices<'_>)) {
     let mut seed = 0x7157_beef_7157_beef_u64;
-    let mut next_byte = || {
-        seed ^= seed << 13;
-        seed ^= seed >> 7;
-        seed ^= seed << 17;
-        seed.to_le_bytes()[3]
-    };
+    let mut next_byte = || xorshift::advance(&mut seed).to_le_bytes()[3];
 
     for case in 0..CASES {
         let bytes: Vec<u8> = (0..600).map(|_| next_byte()).collect();

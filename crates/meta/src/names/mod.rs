@@ -55,7 +55,7 @@ pub fn range_message(low: i64, high: i64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::xorshift::pick;
+    use pintle_testkit::xorshift::pick;
 
     #[test]
     fn no_rule_panics_on_random_text() {

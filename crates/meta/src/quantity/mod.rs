@@ -200,7 +200,7 @@ impl Ord for Quantity {
 mod tests {
     use super::*;
     use crate::value::parse as json;
-    use crate::xorshift::advance;
+    use pintle_testkit::xorshift::advance;
 
     fn quantity(text: &str) -> Quantity {
         Quantity::parse(text).unwrap()

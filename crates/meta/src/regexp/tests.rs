@@ -1,7 +1,7 @@
 //! Syntax, matches and limits. The expected values are those of Go.
 
 use super::*;
-use crate::xorshift::pick;
+use pintle_testkit::xorshift::pick;
 
 #[track_caller]
 fn check(pattern: &str, matches: &[&str], others: &[&str]) {

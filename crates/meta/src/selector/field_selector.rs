@@ -188,7 +188,7 @@ impl fmt::Display for FieldSelector {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::xorshift::pick;
+    use pintle_testkit::xorshift::pick;
 
     #[test]
     fn printing_is_canonical() {

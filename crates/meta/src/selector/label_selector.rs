@@ -94,7 +94,7 @@ impl fmt::Display for LabelSelector {
 mod tests {
     use super::*;
     use crate::value::parse;
-    use crate::xorshift::pick;
+    use pintle_testkit::xorshift::pick;
     use pintle_testkit::{json_text, quoted};
 
     fn labels(text: &str) -> Map {

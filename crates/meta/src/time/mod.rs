@@ -182,7 +182,7 @@ impl fmt::Display for MicroTime {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::xorshift::advance;
+    use pintle_testkit::xorshift::advance;
 
     #[test]
     fn times_print_in_utc() {

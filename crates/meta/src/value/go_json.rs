@@ -271,7 +271,7 @@ fn is_space(byte: u8) -> bool {
 mod tests {
     use super::*;
     use crate::value::parse;
-    use crate::xorshift::pick;
+    use pintle_testkit::xorshift::pick;
 
     #[test]
     fn errors_match_go() {

@@ -168,7 +168,7 @@ impl<'de> Visitor<'de> for ValueVisitor {
 mod tests {
     use super::*;
     use crate::value::to_json;
-    use crate::xorshift::advance;
+    use pintle_testkit::xorshift::advance;
 
     /// Seeded variants of `json`, each with up to three pieces inserted or removed.
     fn variants(json: &str) -> impl Iterator<Item = Vec<u8>> {

@@ -2,6 +2,7 @@
 
 use super::{emit, json, parse};
 use pintle_meta::value::DEPTH_MAX;
+use pintle_testkit::xorshift;
 use std::time::Duration;
 
 /// Runs on a small stack; fails when it takes unreasonably long.
@@ -155,10 +156,7 @@ fn round_trips_random_input() {
 
     let mut seed = 0x9e37_79b9_7f4a_7c15_u64;
     let mut next = |below: usize| {
-        seed ^= seed << 13;
-        seed ^= seed >> 7;
-        seed ^= seed << 17;
-        (seed.wrapping_mul(0x2545_f491_4f6c_dd1d) >> 33) as usize % below
+        (xorshift::advance(&mut seed).wrapping_mul(0x2545_f491_4f6c_dd1d) >> 33) as usize % below
     };
 
     let mut accepted = 0;
