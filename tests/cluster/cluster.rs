@@ -23,7 +23,7 @@ pub(crate) const CTL_VARIABLES: &str = "export ETCDCTL_ENDPOINTS=https://127.0.0
     ETCDCTL_KEY=/etc/kubernetes/pki/etcd/healthcheck-client.key";
 
 /// Checks of the machine's kernel and size.
-const IGNORED_CHECKS: &str = "--ignore-preflight-errors=SystemVerification,NumCPU";
+pub(crate) const IGNORED_CHECKS: &str = "--ignore-preflight-errors=SystemVerification,NumCPU";
 
 #[derive(Clone, Copy)]
 pub(crate) struct Topology {
@@ -59,6 +59,17 @@ impl Cluster {
 
     /// Turns the hosts into a cluster whose nodes are ready.
     pub(crate) async fn create(&self) {
+        self.prepare_nodes().await;
+
+        self.init().await;
+        for node in &self.nodes[1..] {
+            self.join(node).await;
+        }
+        self.wait_for_addons().await;
+    }
+
+    /// Connects the hosts, and gives each node a running containerd with all images.
+    pub(crate) async fn prepare_nodes(&self) {
         self.start_network().await;
 
         step("Importing the images");
@@ -66,12 +77,6 @@ impl Cluster {
         self.nodes[0].write("config.yaml", &kubeadm_config(&version, self.topology.control_planes)).await;
         let images = self.nodes[0].run("kubeadm config images list --config config.yaml").await;
         join_all(self.nodes.iter().map(|node| import_images(node, &images))).await;
-
-        self.init().await;
-        for node in &self.nodes[1..] {
-            self.join(node).await;
-        }
-        self.wait_for_addons().await;
     }
 
     async fn start_network(&self) {
@@ -93,9 +98,14 @@ impl Cluster {
 
         let first = &self.nodes[0];
         first.run(&format!("{} {IGNORED_CHECKS}", command_of_manual("kubeadm init "))).await;
-        first.run("cp /etc/kubernetes/admin.conf /shared").await;
-        self.gateway.run("install -D --mode=0600 /shared/admin.conf .kube/config").await;
+        self.copy_kubeconfig().await;
         self.wait_for_node(first).await;
+    }
+
+    /// Makes kubectl on the gateway the administrator of the first node's cluster.
+    pub(crate) async fn copy_kubeconfig(&self) {
+        self.nodes[0].run("cp /etc/kubernetes/admin.conf /shared").await;
+        self.gateway.run("install -D --mode=0600 /shared/admin.conf .kube/config").await;
     }
 
     /// Adds a node other than the first, and waits until it is ready.
@@ -162,10 +172,10 @@ impl Cluster {
 
     /// Prints what most often explains a failure, since CI keeps no files.
     pub(crate) async fn print_state(&self) {
-        let logs =
-            "cd /var/log; tail --lines 10 kubelet.log pods/*/{etcd,kube-apiserver}/*.log | cut -c -300";
+        let files = "kubelet.log systemd.log pods/*/{etcd,kube-apiserver}/*.log";
+        let logs = format!("cd /var/log; tail --lines 10 {files} | cut -c -300");
         for node in &self.nodes {
-            eprintln!("--- {}\n{}", node.name, node.try_run(logs).await.stdout);
+            eprintln!("--- {}\n{}", node.name, node.try_run(&logs).await.stdout);
         }
 
         let pods = self.gateway.try_run("timeout 20 kubectl get pods --all-namespaces").await;

@@ -65,10 +65,8 @@ async fn test(args: &TestArgs) -> Fallible<ExitCode> {
     for scenario in args.scenarios() {
         println!("=== {scenario}");
         let cluster = Cluster::boot(&files, scenario.topology())?;
-        let has_passed =
-            passes(&cluster, cluster.create()).await && passes(&cluster, scenario.run(&cluster)).await;
 
-        if !has_passed {
+        if !passes(&cluster, scenario.run(&cluster)).await {
             eprintln!("error: the scenario {scenario} has failed");
             if args.keep {
                 keep_running(&cluster).await;

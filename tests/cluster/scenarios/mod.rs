@@ -6,6 +6,7 @@ mod high_availability;
 mod migration;
 mod pods;
 mod restore;
+mod systemd;
 
 use crate::cluster::{Cluster, Topology};
 use clap::ValueEnum;
@@ -26,6 +27,8 @@ pub(crate) enum Scenario {
     Chart,
     /// The upgrade of the Helm chart from an earlier release
     ChartUpgrade,
+    /// From empty hosts to a cluster, with Pintle under systemd
+    Systemd,
 }
 
 impl Scenario {
@@ -39,10 +42,17 @@ impl Scenario {
             Scenario::Chart | Scenario::ChartUpgrade => {
                 Topology { control_planes: 1, workers: 2, implementation: Pintle }
             }
+            Scenario::Systemd => Topology { control_planes: 1, workers: 1, implementation: Pintle },
         }
     }
 
+    /// Takes hosts that have just booted.
     pub(crate) async fn run(self, cluster: &Cluster) {
+        match self {
+            Scenario::Systemd => cluster.prepare_nodes().await,
+            _ => cluster.create().await,
+        }
+
         match self {
             Scenario::Pods => pods::run(cluster).await,
             Scenario::HighAvailability => high_availability::run(cluster).await,
@@ -50,6 +60,7 @@ impl Scenario {
             Scenario::Restore => restore::run(cluster).await,
             Scenario::Chart => chart::run(cluster).await,
             Scenario::ChartUpgrade => chart_upgrade::run(cluster).await,
+            Scenario::Systemd => systemd::run(cluster).await,
         }
     }
 }

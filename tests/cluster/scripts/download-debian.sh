@@ -10,7 +10,7 @@ packages=(
     # Without it, apt would add Perl to merge /usr.
     usr-is-merged
     # Nodes.
-    containerd runc containernetworking-plugins conntrack iproute2 iptables nftables mount util-linux
+    containerd runc containernetworking-plugins conntrack iproute2 iptables nftables mount systemd util-linux
     # Scripts.
     bash coreutils dash diffutils findutils grep libc-bin mawk openssl procps sed tar
     # Images, and the load balancer.
