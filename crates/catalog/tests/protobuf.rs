@@ -9,7 +9,7 @@ use pintle_meta::{Object, Value, base64};
 use pintle_samples::recordings;
 use pintle_schema::protobuf::{self, Envelope};
 use pintle_schema::{Resource, Struct, decode, form};
-use pintle_testkit::xorshift;
+use pintle_testkit::random::Rng;
 use std::sync::Arc;
 
 /// Recorded objects that are decoded correctly but encoded differently.
@@ -145,8 +145,8 @@ fn decoded_stored_objects_match_responses() {
 /// Truncated and corrupted messages cause no panic, and no result that is much larger than the message.
 #[test]
 fn damaged_messages_do_not_panic() {
-    let mut seed = 0x9e37_79b9_7f4a_7c15_u64;
-    let mut next = move || xorshift::advance(&mut seed) as usize;
+    let mut rng = Rng::new(1);
+    let mut next = move || rng.next_u64() as usize;
 
     let mut accepted = 0;
     let mut rejected = 0;

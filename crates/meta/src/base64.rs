@@ -84,7 +84,7 @@ fn is_break(byte: u8) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pintle_testkit::xorshift::pick;
+    use pintle_testkit::random::Rng;
 
     #[test]
     fn encoded_bytes_decode_to_the_same_bytes() {
@@ -126,10 +126,10 @@ mod tests {
     #[test]
     fn decoding_fails_when_there_is_an_error_offset() {
         let alphabet = b"AZaz09+/=\n !\xff";
-        let mut seed = 0x1234_5678_9abc_def1_u64;
+        let mut rng = Rng::new(1);
 
         for turn in 0..20_000_usize {
-            let bytes: Vec<u8> = (0..turn % 10).map(|_| pick(&mut seed, alphabet)).collect();
+            let bytes: Vec<u8> = (0..turn % 10).map(|_| rng.choose(alphabet)).collect();
             let failed = decode(&bytes).is_err();
             assert_eq!(failed, first_error(&bytes).is_some(), "{:?}", String::from_utf8_lossy(&bytes));
         }

@@ -13,4 +13,3 @@ pub mod polling;
 pub mod process;
 pub mod published_metrics;
 pub mod random;
-pub mod xorshift;

@@ -5,7 +5,7 @@ use pintle_meta::{List, Str, Value};
 use pintle_samples::documents::{self, Choices};
 use pintle_schema::resource::Version;
 use pintle_schema::{FieldMask, Resource, decode, defaults, form, protobuf};
-use pintle_testkit::xorshift;
+use pintle_testkit::random::Rng;
 
 const CASES: usize = 1_500;
 
@@ -112,8 +112,8 @@ fn without_marks(value: &Value) -> Value {
 
 /// Calls `check` with seeded documents of all stored kinds, half of them with odd values.
 fn for_each_document(check: impl Fn(&Resource, &Version, Value, &mut Choices<'_>)) {
-    let mut seed = 0x7157_beef_7157_beef_u64;
-    let mut next_byte = || xorshift::advance(&mut seed).to_le_bytes()[3];
+    let mut rng = Rng::new(1);
+    let mut next_byte = || rng.below(256) as u8;
 
     for case in 0..CASES {
         let bytes: Vec<u8> = (0..600).map(|_| next_byte()).collect();

@@ -55,15 +55,15 @@ pub fn range_message(low: i64, high: i64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pintle_testkit::xorshift::pick;
+    use pintle_testkit::random::Rng;
 
     #[test]
     fn no_rule_panics_on_random_text() {
         let alphabet = ['a', 'Z', '0', '-', '_', '.', '/', '%', '*', '=', ':', ' ', 'é', '\0'];
-        let mut seed = 0xdead_beef_cafe_f00d_u64;
+        let mut rng = Rng::new(1);
 
         for turn in 0..20_000 {
-            let text: String = (0..turn % 9).map(|_| pick(&mut seed, &alphabet)).collect();
+            let text: String = (0..turn % 9).map(|_| rng.choose(&alphabet)).collect();
 
             for rule in [
                 dns1035_label,

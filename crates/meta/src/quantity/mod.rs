@@ -200,7 +200,7 @@ impl Ord for Quantity {
 mod tests {
     use super::*;
     use crate::value::parse as json;
-    use pintle_testkit::xorshift::advance;
+    use pintle_testkit::random::Rng;
 
     fn quantity(text: &str) -> Quantity {
         Quantity::parse(text).unwrap()
@@ -421,14 +421,13 @@ mod tests {
     #[test]
     fn printed_quantities_parse_to_equal_quantities() {
         let alphabet = b"0123456789.+-eEinumkKMGTP";
-        let mut seed = 0x0051_a17e_0051_a17e_u64;
+        let mut rng = Rng::new(1);
 
         for turn in 0..100_000_usize {
             let text: String = (0..turn % 14)
                 .map(|_| {
-                    advance(&mut seed);
-                    let limit = if seed & 64 == 0 { alphabet.len() } else { 11 };
-                    char::from(alphabet[(seed >> 8) as usize % limit])
+                    let limit = if rng.one_in(2) { alphabet.len() } else { 11 };
+                    char::from(rng.choose(&alphabet[..limit]))
                 })
                 .collect();
 

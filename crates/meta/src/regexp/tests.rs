@@ -1,7 +1,7 @@
 //! Syntax, matches and limits. The expected values are those of Go.
 
 use super::*;
-use pintle_testkit::xorshift::pick;
+use pintle_testkit::random::Rng;
 
 #[track_caller]
 fn check(pattern: &str, matches: &[&str], others: &[&str]) {
@@ -188,10 +188,9 @@ fn random_expressions_match_as_in_the_regex_crate() {
         "a", "b", "é", ".", "[^a]", r"\pL", "(", "(?i:", ")", ")", "|", "^", "$", "*", "+", "?", "{2}",
         "{1,2}", "{2,}",
     ];
-    let mut seed = 0x9e37_79b9_7f4a_7c15_u64;
-    let mut random = |choices: &[&str], length: usize| -> String {
-        (0..length).map(|_| pick(&mut seed, choices)).collect()
-    };
+    let mut rng = Rng::new(1);
+    let mut random =
+        |choices: &[&str], length: usize| -> String { (0..length).map(|_| rng.choose(choices)).collect() };
 
     let mut compared = 0;
     for turn in 0..3_000 {

@@ -188,7 +188,7 @@ impl fmt::Display for FieldSelector {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pintle_testkit::xorshift::pick;
+    use pintle_testkit::random::Rng;
 
     #[test]
     fn printing_is_canonical() {
@@ -260,10 +260,10 @@ mod tests {
     #[test]
     fn printed_selectors_can_be_parsed() {
         let alphabet = ['a', '\\', ',', '=', '!', 'é'];
-        let mut seed = 0x00c0_ffee_00c0_ffee_u64;
+        let mut rng = Rng::new(1);
 
         for turn in 0..20_000_usize {
-            let text: String = (0..turn % 10).map(|_| pick(&mut seed, &alphabet)).collect();
+            let text: String = (0..turn % 10).map(|_| rng.choose(&alphabet)).collect();
             if let Ok(selector) = FieldSelector::parse(&text) {
                 let reparsed = FieldSelector::parse(&selector.to_string()).unwrap();
                 assert_eq!(reparsed.requirements().len(), selector.requirements().len(), "{text:?}");

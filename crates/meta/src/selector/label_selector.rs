@@ -94,7 +94,7 @@ impl fmt::Display for LabelSelector {
 mod tests {
     use super::*;
     use crate::value::parse;
-    use pintle_testkit::xorshift::pick;
+    use pintle_testkit::random::Rng;
     use pintle_testkit::{json_text, quoted};
 
     fn labels(text: &str) -> Map {
@@ -251,10 +251,10 @@ mod tests {
     fn printed_selectors_can_be_parsed() {
         let words =
             ["in", "notin", "a", "b", "=", "==", "!", "!=", ">", "<", "(", ")", ",", " ", "1", "\0", "é"];
-        let mut seed = 0x0bad_5eed_0bad_5eed_u64;
+        let mut rng = Rng::new(1);
 
         for turn in 0..50_000_usize {
-            let text: String = (0..turn % 12).map(|_| pick(&mut seed, &words)).collect();
+            let text: String = (0..turn % 12).map(|_| rng.choose(&words)).collect();
             if let Ok(selector) = LabelSelector::parse(&text) {
                 let canonical = selector.to_string();
                 assert_eq!(LabelSelector::parse(&canonical).unwrap().to_string(), canonical, "{text:?}");

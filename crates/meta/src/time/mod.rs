@@ -182,7 +182,7 @@ impl fmt::Display for MicroTime {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pintle_testkit::xorshift::advance;
+    use pintle_testkit::random::Rng;
 
     #[test]
     fn times_print_in_utc() {
@@ -269,13 +269,12 @@ mod tests {
     #[test]
     fn random_text_does_not_panic() {
         let good = "2024-02-28T12:30:45.123456+01:00";
-        let mut seed = 0x7157_beef_7157_beef_u64;
+        let mut rng = Rng::new(1);
 
         for _ in 0..50_000 {
-            advance(&mut seed);
             let mut text: Vec<char> = good.chars().collect();
-            text[(seed % 32) as usize] = ['0', '9', ':', 'é', '-', 'Z', '+', '.'][(seed >> 8) as usize % 8];
-            text.truncate((seed >> 16) as usize % 34);
+            text[rng.below(32) as usize] = rng.choose(&['0', '9', ':', 'é', '-', 'Z', '+', '.']);
+            text.truncate(rng.below(34) as usize);
             let text: String = text.into_iter().collect();
             let _ = (Time::parse(&text), MicroTime::parse(&text), Duration::parse(&text));
         }

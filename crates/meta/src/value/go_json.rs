@@ -271,7 +271,7 @@ fn is_space(byte: u8) -> bool {
 mod tests {
     use super::*;
     use crate::value::parse;
-    use pintle_testkit::xorshift::pick;
+    use pintle_testkit::random::Rng;
 
     #[test]
     fn errors_match_go() {
@@ -343,14 +343,13 @@ mod tests {
     #[test]
     fn go_accepts_what_our_parser_accepts() {
         let alphabet = b"{}[]:,\"\\ut1e-.0nulfasr \n\x01\xc3";
-        let mut seed = 0x9e37_79b9_7f4a_7c15_u64;
+        let mut rng = Rng::new(1);
 
         for _ in 0..50_000 {
             let mut bytes = Vec::new();
-            for _ in 0..(seed % 12) {
-                bytes.push(pick(&mut seed, alphabet));
+            for _ in 0..rng.below(12) {
+                bytes.push(rng.choose(alphabet));
             }
-            seed = seed.wrapping_mul(0x2545_f491_4f6c_dd1d).wrapping_add(1);
 
             let error = syntax_error(&bytes);
             if parse(&bytes).is_ok() {

@@ -168,14 +168,14 @@ impl<'de> Visitor<'de> for ValueVisitor {
 mod tests {
     use super::*;
     use crate::value::to_json;
-    use pintle_testkit::xorshift::advance;
+    use pintle_testkit::random::Rng;
 
     /// Seeded variants of `json`, each with up to three pieces inserted or removed.
     fn variants(json: &str) -> impl Iterator<Item = Vec<u8>> {
         let pieces: Vec<&str> =
             r#"" \ \" \\ \n \u00e9 \ud83d é < , : { } {} [ ] 0 - . e 9 a b null "a":{}, "#.split(' ').collect();
-        let mut seed = 0x7157_beef_7157_beef_u64;
-        let mut below = move |limit: usize| (advance(&mut seed) >> 8) as usize % limit;
+        let mut rng = Rng::new(1);
+        let mut below = move |limit: usize| rng.below(limit as u64) as usize;
 
         (0..20_000).map(move |_| {
             let mut bytes = json.as_bytes().to_vec();

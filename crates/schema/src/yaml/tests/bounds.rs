@@ -2,7 +2,7 @@
 
 use super::{emit, json, parse};
 use pintle_meta::value::DEPTH_MAX;
-use pintle_testkit::xorshift;
+use pintle_testkit::random::Rng;
 use std::time::Duration;
 
 /// Runs on a small stack; fails when it takes unreasonably long.
@@ -154,10 +154,8 @@ fn round_trips_random_input() {
         "1.5",
     ];
 
-    let mut seed = 0x9e37_79b9_7f4a_7c15_u64;
-    let mut next = |below: usize| {
-        (xorshift::advance(&mut seed).wrapping_mul(0x2545_f491_4f6c_dd1d) >> 33) as usize % below
-    };
+    let mut rng = Rng::new(1);
+    let mut next = |below: usize| rng.below(below as u64) as usize;
 
     let mut accepted = 0;
     for _ in 0..60_000 {
