@@ -6,8 +6,10 @@ use crate::directory::Directory;
 use crate::http::{Connection, Protocol, Reply, request};
 use crate::program;
 use crate::tls::{Tls, dial};
+use pintle_meta::Value;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
+use std::fmt::Display;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -22,6 +24,8 @@ const LOG_POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Administrator's token as the value of an Authorization header, and the token file that defines it.
 pub const TOKEN: &str = "Bearer a-token-for-tests";
 const TOKENS: &str = "a-token-for-tests,admin,1,system:masters\n";
+/// Flag for embedded storage in memory.
+pub const MEMORY: &str = "--embedded-storage=memory";
 /// Log message before the listen address, as text and as JSON.
 const LISTENING: [&str; 2] = ["listening address=", r#""listening","address":""#];
 
@@ -38,6 +42,18 @@ impl Apiserver {
     /// ready yet.
     pub fn start(flags: &[&str]) -> Apiserver {
         Apiserver::start_program(binary::pintle(), flags)
+    }
+
+    /// Like `start`, and waits until the server is ready.
+    pub async fn ready(flags: &[&str]) -> Apiserver {
+        let server = Apiserver::start(flags);
+        server.until("/readyz", 200).await;
+        server
+    }
+
+    /// Like `ready`, with the storage in memory.
+    pub async fn in_memory(flags: &[&str]) -> Apiserver {
+        Apiserver::ready(&[&[MEMORY], flags].concat()).await
     }
 
     /// Like `start`, with this program, which may be an earlier release.
@@ -64,6 +80,7 @@ impl Apiserver {
     fn wait_for_address(&mut self) -> SocketAddr {
         let begun = Instant::now();
         loop {
+            // Checked before the log is read, so that a server that listens and exits at once is not missed.
             let has_ended = self.process.has_ended();
             if let Some(address) = self.log().lines().find_map(listen_address) {
                 return address;
@@ -121,6 +138,11 @@ impl Apiserver {
         self.send("POST", path, body).await
     }
 
+    /// Creates an object as the administrator on a new connection, and returns it as stored.
+    pub async fn create(&self, path: &str, object: &(impl Display + ?Sized)) -> Value {
+        self.post(path, object.to_string()).await.into_created(path)
+    }
+
     async fn send(&self, method: &str, path: &str, body: impl Into<bytes::Bytes>) -> Reply {
         let headers = [("authorization", TOKEN), ("content-type", "application/json")];
         self.connect(Protocol::H2).await.send(request(method, path, &headers, body)).await.unwrap()
@@ -171,18 +193,29 @@ impl Apiserver {
     }
 }
 
+impl Connection {
+    /// Sends a request with [`TOKEN`] and a body in JSON; that of a PATCH is a merge patch.
+    pub async fn send_as_admin(&mut self, method: &str, path: &str, body: &(impl Display + ?Sized)) -> Reply {
+        let content_type =
+            if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
+        let headers = [("authorization", TOKEN), ("content-type", content_type)];
+        self.send(request(method, path, &headers, body.to_string())).await.unwrap()
+    }
+}
+
 fn command(program: &Path, directory: &Directory, flags: &[&str]) -> std::process::Command {
-    let tokens = directory.write("tokens.csv", TOKENS);
     let mut command = std::process::Command::new(program);
     command.args(["apiserver", "--bind-address=127.0.0.1", "--secure-port=0", "--v=4"]);
-    let sets_authorizers = |flag: &&str| {
-        ["--authorization-mode", "--authorization-config"].iter().any(|own| flag.starts_with(own))
-    };
-    if !flags.iter().any(sets_authorizers) {
+
+    let has_flag = |name: &str| flags.iter().any(|flag| flag.starts_with(name));
+    if !has_flag("--authorization-mode") && !has_flag("--authorization-config") {
         command.arg("--authorization-mode=RBAC");
     }
+
     command.arg("--advertise-address=127.0.0.1").arg(format!("--cert-dir={}", directory.path().display()));
-    command.arg(format!("--token-auth-file={}", tokens.display())).args(flags);
+    command.arg(directory.write_flag("--token-auth-file", "tokens.csv", TOKENS));
+    // The flags of the test come last, because the last value of a flag counts.
+    command.args(flags);
     command
 }
 

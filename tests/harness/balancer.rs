@@ -29,6 +29,7 @@ impl Balancer {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let servers = Arc::new(Servers::default());
+
         let mut work = JoinSet::new();
         work.spawn(accept(listener, Arc::clone(&servers)));
         Balancer { address, servers, _work: work }
@@ -70,7 +71,8 @@ async fn accept(listener: TcpListener, servers: Arc<Servers>) {
         let servers = Arc::clone(&servers);
         connections.spawn(async move {
             if let Some(mut server) = servers.connect().await {
-                let _ = (client.set_nodelay(true), server.set_nodelay(true));
+                let _ = client.set_nodelay(true);
+                let _ = server.set_nodelay(true);
                 // Either side may reset its connection; the other one is then closed.
                 let _ = copy_bidirectional(&mut client, &mut server).await;
             }

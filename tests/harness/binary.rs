@@ -40,6 +40,7 @@ fn build(program: &str) -> PathBuf {
     if !cfg!(feature = "jemalloc") {
         command.arg("--no-default-features");
     }
+
     command.current_dir(env!("CARGO_MANIFEST_DIR"));
     assert!(command.status().unwrap().success(), "`cargo build` failed");
     target.join("debug").join(program)

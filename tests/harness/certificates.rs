@@ -22,6 +22,7 @@ pub fn issue(directory: &Path, hosts: &[&str]) {
 pub fn acceptor(directory: &Path, host: &str) -> TlsAcceptor {
     let certificate = CertificateDer::from_pem_file(directory.join(format!("{host}.crt"))).unwrap();
     let key = PrivateKeyDer::from_pem_file(directory.join(format!("{host}.key"))).unwrap();
+
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let config = builder.unwrap().with_no_client_auth().with_single_cert(vec![certificate], key).unwrap();

@@ -1,10 +1,10 @@
 //! API server with a connection of its administrator, for tests that write objects and look at the results.
 
-use crate::apiserver::{Apiserver, TOKEN};
+use crate::apiserver::{Apiserver, MEMORY, TOKEN};
 use crate::http::{Connection, Protocol, Reply, request};
 use pintle_meta::Value;
-use pintle_meta::value::parse;
 use pintle_testkit::eventually;
+use std::fmt::Display;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -23,13 +23,17 @@ pub struct Cluster<S = Apiserver> {
 impl Cluster {
     /// Starts a server with its storage in memory, and waits until it is ready.
     pub async fn start() -> Cluster {
-        Cluster::start_with(&["--embedded-storage=memory"]).await
+        Cluster::in_memory(&[]).await
+    }
+
+    /// Like `start`, with these flags.
+    pub async fn in_memory(flags: &[&str]) -> Cluster {
+        Cluster::start_with(&[&[MEMORY], flags].concat()).await
     }
 
     /// Starts a server with these flags, and waits until it is ready.
     pub async fn start_with(flags: &[&str]) -> Cluster {
-        let server = Apiserver::start(flags);
-        server.until("/readyz", 200).await;
+        let server = Apiserver::ready(flags).await;
         let client = server.connect(Protocol::H2).await;
         Cluster { server, client }
     }
@@ -37,7 +41,7 @@ impl Cluster {
 
 impl<S> Cluster<S> {
     /// Sends a request, again if the server asks for that, as client libraries do.
-    pub async fn send(&mut self, method: &str, path: &str, body: &str) -> Reply {
+    pub async fn send(&mut self, method: &str, path: &str, body: &(impl Display + ?Sized)) -> Reply {
         loop {
             let reply = self.send_once(method, path, body).await;
             if reply.status != 503 || reply.header("retry-after").is_empty() {
@@ -48,29 +52,38 @@ impl<S> Cluster<S> {
     }
 
     /// Sends a request with a body in JSON; that of a PATCH is a merge patch.
-    pub async fn send_once(&mut self, method: &str, path: &str, body: &str) -> Reply {
-        let content_type =
-            if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
-        let headers = [("authorization", TOKEN), ("content-type", content_type)];
-        self.client.send(request(method, path, &headers, body.to_owned())).await.unwrap()
+    pub async fn send_once(&mut self, method: &str, path: &str, body: &(impl Display + ?Sized)) -> Reply {
+        self.client.send_as_admin(method, path, body).await
+    }
+
+    /// Sends a server-side apply. The query of `path` names the field manager.
+    pub async fn apply(&mut self, path: &str, object: &(impl Display + ?Sized)) -> Reply {
+        let headers = [("authorization", TOKEN), ("content-type", "application/apply-patch+yaml")];
+        self.client.send(request("PATCH", path, &headers, object.to_string())).await.unwrap()
     }
 
     /// Sends a request that has to succeed, and returns the document of the response.
-    pub async fn ok(&mut self, method: &str, path: &str, body: &str) -> Value {
+    pub async fn ok(&mut self, method: &str, path: &str, body: &(impl Display + ?Sized)) -> Value {
         let reply = self.send(method, path, body).await;
         assert!(reply.status < 300, "{method} {path}: {} {}", reply.status, reply.text());
-        parse(&reply.body).unwrap()
+        reply.json()
     }
 
     /// Sends a request that has to fail with this status code, and returns the message.
-    pub async fn error(&mut self, status: u16, method: &str, path: &str, body: &str) -> String {
+    pub async fn error(
+        &mut self,
+        status: u16,
+        method: &str,
+        path: &str,
+        body: &(impl Display + ?Sized),
+    ) -> String {
         let reply = self.send(method, path, body).await;
         assert_eq!(reply.status, status, "{method} {path}: {}", reply.text());
-        parse(&reply.body).unwrap().text_at(&["message"]).to_owned()
+        reply.message()
     }
 
     /// Sends a request, and returns the status code.
-    pub async fn status(&mut self, method: &str, path: &str, body: &str) -> u16 {
+    pub async fn status(&mut self, method: &str, path: &str, body: &(impl Display + ?Sized)) -> u16 {
         self.send(method, path, body).await.status
     }
 
@@ -84,7 +97,7 @@ impl<S> Cluster<S> {
     pub async fn until(&mut self, path: &str, condition: impl Fn(&Value) -> bool) -> Value {
         eventually!({
             let reply = self.send("GET", path, "").await;
-            let document = parse(&reply.body).ok().filter(&condition);
+            let document = pintle_meta::value::parse(&reply.body).ok().filter(&condition);
             document.ok_or_else(|| format!("{path} does not change: {}", reply.text()))
         })
         .await

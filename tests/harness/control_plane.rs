@@ -192,11 +192,13 @@ impl ControlPlane {
             Implementation::Pintle => self.pintle_command(&["apiserver"]),
             Implementation::Stock => self.kube_apiserver_command(),
         };
+
         command.args(APISERVER_FLAGS).arg(format!("--etcd-servers=https://{}", self.storage_client));
         command.args(["--bind-address=127.0.0.1", &format!("--secure-port={}", address.port())]);
         // A loopback address can't be an endpoint of the Service `kubernetes`.
         command.args(["--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none"]);
         command.arg("--token-auth-file=tokens.csv").args(flags);
+
         let process = self.spawn(command, &format!("apiserver-{implementation:?}-{}", address.port()));
 
         let connect = async || self.connect_to_apiserver(address, None).await;

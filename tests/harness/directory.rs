@@ -26,6 +26,8 @@ impl Directory {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let count = COUNT.fetch_add(1, Ordering::Relaxed);
         let path = parent.join(format!("pintle-tests-{}-{count}", std::process::id()));
+
+        // A failed test of an earlier process with the same ID may have left it.
         let _ = std::fs::remove_dir_all(&path);
         std::fs::create_dir_all(&path).unwrap();
         Directory { path }
@@ -46,6 +48,17 @@ impl Directory {
         let path = self.path.join(name);
         std::fs::write(&path, text).unwrap();
         path
+    }
+
+    /// `FLAG=PATH` for a file in the directory.
+    pub fn flag(&self, flag: &str, name: &str) -> String {
+        format!("{flag}={}", self.path.join(name).display())
+    }
+
+    /// Writes a file in the directory, and returns `FLAG=PATH` for it.
+    pub fn write_flag(&self, flag: &str, name: &str, text: &str) -> String {
+        self.write(name, text);
+        self.flag(flag, name)
     }
 }
 

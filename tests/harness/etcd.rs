@@ -31,11 +31,11 @@ enum Listener {
 impl Etcd {
     /// Whether etcd is installed; prints `SKIPPED` when it is not.
     pub fn is_here() -> bool {
-        let here = program::exists(&binary().to_string_lossy());
-        if !here {
+        let is_installed = program::exists(&binary().to_string_lossy());
+        if !is_installed {
             crate::skip("install etcd (Debian: etcd-server), or set PINTLE_TEST_ETCD");
         }
-        here
+        is_installed
     }
 
     /// Starts a member with an empty data directory. It may not serve yet.
@@ -51,7 +51,7 @@ impl Etcd {
     }
 
     fn start_in(directory: Directory, listener: Listener) -> Etcd {
-        Etcd { member: member(&directory, &listener), directory, listener }
+        Etcd { member: spawn_member(&directory, &listener), directory, listener }
     }
 
     /// Starts a member on the data directory that etcd's `snapshot restore` creates from a file.
@@ -61,24 +61,22 @@ impl Etcd {
     pub fn restored(snapshot: &Path) -> Etcd {
         let directory = Directory::new();
         let mut command = Command::new(restorer().expect("`can_be_restored` returned true"));
-        command
-            .env("ETCDCTL_API", "3")
-            .current_dir(directory.path())
-            .args(["snapshot", "restore"])
-            .arg(snapshot);
+        command.env("ETCDCTL_API", "3").current_dir(directory.path());
+        command.args(["snapshot", "restore"]).arg(snapshot);
         command.args(["--data-dir", "data", "--initial-advertise-peer-urls", "http://127.0.0.1:1"]);
         let output = command.args(["--initial-cluster", "default=http://127.0.0.1:1"]).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+
         Etcd::start_in(directory, Listener::Socket)
     }
 
     /// Whether a program that restores snapshots is installed; prints `SKIPPED` when it is not.
     pub fn can_be_restored() -> bool {
-        let here = restorer().is_some();
-        if !here {
+        let is_installed = restorer().is_some();
+        if !is_installed {
             crate::skip("install etcdutl or an etcdctl before 3.6 (Debian: etcd-client), or set ETCDUTL");
         }
-        here
+        is_installed
     }
 
     /// Kills the member with SIGKILL.
@@ -88,7 +86,7 @@ impl Etcd {
 
     /// Restarts the member on its data after `kill`.
     pub fn restart(&mut self) {
-        self.member = member(&self.directory, &self.listener);
+        self.member = spawn_member(&self.directory, &self.listener);
     }
 
     /// Client URL.
@@ -102,22 +100,21 @@ impl Etcd {
 
 /// Starts etcd. As a unix socket it takes no path, only a name with a port; it creates the socket in its working
 /// directory.
-fn member(directory: &Directory, listener: &Listener) -> Process {
+fn spawn_member(directory: &Directory, listener: &Listener) -> Process {
     // A killed member leaves its socket, and etcd 3.4 does not replace it.
     let _ = std::fs::remove_file(directory.path().join("etcd:1"));
+
     let mut command = command();
     let url = match listener {
         Listener::Socket => "unix://etcd:1",
         Listener::Tls { url, pki } => {
-            command
-                .arg("--cert-file")
-                .arg(pki.join("server.crt"))
-                .arg("--key-file")
-                .arg(pki.join("server.key"));
+            command.arg("--cert-file").arg(pki.join("server.crt"));
+            command.arg("--key-file").arg(pki.join("server.key"));
             command.arg("--client-cert-auth").arg("--trusted-ca-file").arg(pki.join("ca.crt"));
             url.as_str()
         }
     };
+
     command
         .current_dir(directory.path())
         .args(["--data-dir", "data", "--logger", "zap"])

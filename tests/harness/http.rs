@@ -8,6 +8,9 @@ use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::client::conn::{http1, http2};
 use hyper_util::rt::{TokioExecutor, TokioIo};
+use pintle_meta::Value;
+use pintle_meta::value::parse;
+use std::fmt::Display;
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -34,6 +37,14 @@ pub enum Protocol {
 impl Protocol {
     /// Both versions.
     pub const ALL: [Protocol; 2] = [Protocol::H1, Protocol::H2];
+
+    /// ALPN protocol name.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Protocol::H1 => "http/1.1",
+            Protocol::H2 => "h2",
+        }
+    }
 }
 
 /// Connection that sends one request after the other.
@@ -77,15 +88,11 @@ impl Server {
     pub async fn connect(&self, who: Who, protocol: Protocol) -> Connection {
         Connection::over(self.tls(who, &[protocol.name()]).await, protocol).await.unwrap()
     }
-}
 
-impl Protocol {
-    /// ALPN protocol name.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Protocol::H1 => "http/1.1",
-            Protocol::H2 => "h2",
-        }
+    /// The server, and an HTTP/2 connection of its administrator.
+    pub async fn with_admin(self) -> (Server, Connection) {
+        let connection = self.connect(Who::Admin, Protocol::H2).await;
+        (self, connection)
     }
 }
 
@@ -112,8 +119,8 @@ impl Connection {
         certificate: &Path,
         protocol: Protocol,
     ) -> io::Result<Connection> {
-        let shown = (certificate.to_owned(), certificate.with_extension("key"));
-        let tls = dial(address, trusted, Some(shown), &[protocol.name()]).await?;
+        let identity = (certificate.to_owned(), certificate.with_extension("key"));
+        let tls = dial(address, trusted, Some(identity), &[protocol.name()]).await?;
         Connection::over(tls, protocol).await.map_err(io::Error::other)
     }
 
@@ -136,6 +143,7 @@ impl Connection {
     ) -> hyper::Result<Connection> {
         let io = TokioIo::new(stream);
         let mut driver = JoinSet::new();
+
         let sender = match protocol {
             Protocol::H1 => {
                 let (sender, connection) = http1::handshake(io).await?;
@@ -148,6 +156,7 @@ impl Connection {
                 Sender::H2(sender)
             }
         };
+
         Ok(Connection { sender, _driver: driver, target: None, last_request: Instant::now() })
     }
 
@@ -185,6 +194,7 @@ impl Connection {
             Sender::H1(sender) => sender.is_closed(),
             Sender::H2(sender) => sender.is_closed(),
         };
+
         if is_closed
             && self.last_request.elapsed() >= IDLE_MAX
             && let Some(target) = &self.target
@@ -203,6 +213,11 @@ impl Connection {
     pub async fn post(&mut self, path: &str, body: impl Into<Bytes>) -> Reply {
         self.send(request("POST", path, &[("content-type", "application/json")], body)).await.unwrap()
     }
+
+    /// Creates an object as the user of the client certificate, and returns it as stored.
+    pub async fn create(&mut self, path: &str, object: &(impl Display + ?Sized)) -> Value {
+        self.post(path, object.to_string()).await.into_created(path)
+    }
 }
 
 impl Reply {
@@ -214,6 +229,61 @@ impl Reply {
     /// Body as text.
     pub fn text(&self) -> &str {
         std::str::from_utf8(&self.body).unwrap()
+    }
+
+    /// Body as a JSON document.
+    #[track_caller]
+    pub fn json(&self) -> Value {
+        parse(&self.body).unwrap()
+    }
+
+    /// Message of the Status in the body.
+    #[track_caller]
+    pub fn message(&self) -> String {
+        self.json().text_at(&["message"]).to_owned()
+    }
+
+    /// Asserts the status code, and that the body contains this part.
+    #[track_caller]
+    pub fn assert_contains(&self, status: u16, part: &str) {
+        let is_expected = self.status == status && self.text().contains(part);
+        assert!(is_expected, "expected {status} with {part:?}, got {} {}", self.status, self.text());
+    }
+
+    /// Asserts that a POST to `path` has created an object, and returns it.
+    pub(crate) fn into_created(self, path: &str) -> Value {
+        assert_eq!(self.status, 201, "{path}: {}", self.text());
+        self.json()
+    }
+}
+
+/// Streamed response body with one JSON document in each line, such as the events of a watch.
+#[derive(Debug)]
+pub struct JsonLines {
+    body: Incoming,
+    unread: Vec<u8>,
+}
+
+impl JsonLines {
+    /// Reads the body of this response.
+    pub fn new(response: Response<Incoming>) -> JsonLines {
+        JsonLines { body: response.into_body(), unread: Vec::new() }
+    }
+
+    /// Next document; `None` when the server has ended the stream.
+    ///
+    /// # Errors
+    /// When the connection breaks.
+    pub async fn next(&mut self) -> hyper::Result<Option<Value>> {
+        loop {
+            if let Some(end) = self.unread.iter().position(|byte| *byte == b'\n') {
+                let line: Vec<u8> = self.unread.drain(..=end).collect();
+                return Ok(Some(parse(&line).unwrap()));
+            }
+
+            let Some(frame) = self.body.frame().await else { return Ok(None) };
+            self.unread.extend_from_slice(&frame?.into_data().unwrap_or_default());
+        }
     }
 }
 
@@ -238,9 +308,9 @@ pub fn was_not_processed(error: &hyper::Error) -> bool {
     let mut source = std::error::Error::source(error);
     while let Some(cause) = source {
         if let Some(h2) = cause.downcast_ref::<h2::Error>() {
-            let refused = h2.reason() == Some(h2::Reason::REFUSED_STREAM);
-            let leaving = h2.is_go_away() && h2.reason() == Some(h2::Reason::NO_ERROR);
-            return refused || leaving;
+            let is_refused = h2.reason() == Some(h2::Reason::REFUSED_STREAM);
+            let is_shutdown = h2.is_go_away() && h2.reason() == Some(h2::Reason::NO_ERROR);
+            return is_refused || is_shutdown;
         }
         source = cause.source();
     }

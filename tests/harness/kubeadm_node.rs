@@ -188,14 +188,15 @@ impl KubeadmNode {
             Command::new(self.path(&format!("image/{component}")))
         } else if component == "etcd" {
             arguments.retain(|flag| !NEWER_ETCD_FLAGS.iter().any(|newer| flag.starts_with(newer)));
-            if let Some(all) = self.initial_cluster.take() {
+            if let Some(members) = self.initial_cluster.take() {
                 arguments
-                    .extend([format!("--initial-cluster={all}"), "--initial-cluster-state=new".to_owned()]);
+                    .extend([format!("--initial-cluster={members}"), "--initial-cluster-state=new".into()]);
             }
             crate::etcd::command()
         } else {
             stock_command(component)
         };
+
         process.args(arguments);
         process
     }
@@ -222,6 +223,7 @@ impl KubeadmNode {
                 fs::copy(first.path("pki").join(name), self.path("pki").join(name)).unwrap();
             }
         }
+
         let token = TOKEN.trim_start_matches("Bearer ");
         self.directory.write("pki/tokens.csv", &format!("{token},admin,1,system:masters\n"));
         self.directory.write("kubeadm.yaml", &self.kubeadm_config());
@@ -238,21 +240,15 @@ impl KubeadmNode {
             self.localize(&format!("dry-run/{component}.yaml"), &self.manifest(component));
             self.edit(component, "  hostNetwork:", &format!("{SIDECAR}  hostNetwork:"));
         }
-        self.edit(
-            "etcd",
-            &format!(" path: {}", self.path_text(MOUNTED_DATA)),
-            &format!(" path: {}", self.path_text(DATA)),
-        );
+        let host_path = |name: &str| format!(" path: {}", self.path_text(name));
+        self.edit("etcd", &host_path(MOUNTED_DATA), &host_path(DATA));
 
         // As `kubeadm join` writes it.
         if first.is_some() {
-            let own = format!("--initial-cluster=node-{}={}", self.number, self.peer_url());
+            let alone = format!("--initial-cluster=node-{}={}", self.number, self.peer_url());
             let earlier = members(self.number, self.ports.peer);
-            self.edit(
-                "etcd",
-                &own,
-                &format!("--initial-cluster={earlier}\n    - --initial-cluster-state=existing"),
-            );
+            let joining = format!("--initial-cluster={earlier}\n    - --initial-cluster-state=existing");
+            self.edit("etcd", &alone, &joining);
         }
     }
 

@@ -47,15 +47,14 @@ macro_rules! kubectl_here {
 impl<'a> Kubectl<'a> {
     /// Whether a recent kubectl is installed; prints `SKIPPED` when it is not.
     pub async fn is_here() -> bool {
-        let program = program();
-        let mut command = Command::new(&program);
+        let mut command = Command::new(program());
         command.args(["version", "--client", "--output=json"]);
         let version = match command.output().await {
             Ok(output) => String::from_utf8_lossy(&output.stdout).into_owned(),
             Err(error) => error.to_string(),
         };
-        let minor: Option<u32> = minor(&version);
-        if minor.is_some_and(|minor| minor >= OLDEST_MINOR) {
+
+        if minor(&version).is_some_and(|minor| minor >= OLDEST_MINOR) {
             return true;
         }
         crate::skip(format_args!("install kubectl 1.{OLDEST_MINOR} or newer, or set KUBECTL"));

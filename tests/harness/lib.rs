@@ -46,11 +46,11 @@ mod tls;
 mod turn;
 mod webhook;
 
-pub use crate::apiserver::{Apiserver, TOKEN};
+pub use crate::apiserver::{Apiserver, MEMORY, TOKEN};
 pub use crate::balancer::Balancer;
 pub use crate::cluster::Cluster;
 pub use crate::etcd::Etcd;
-pub use crate::http::{Connection, Protocol, Reply, request, was_not_processed};
+pub use crate::http::{Connection, JsonLines, Protocol, Reply, request, was_not_processed};
 pub use binary::{pintle, pintle_chaos, pintle_load, target, xtask};
 pub use certificates::{acceptor, issue, issue_clients};
 pub use control_plane::{ControlPlane, ControlPlaneServer, Implementation};

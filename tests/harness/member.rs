@@ -57,6 +57,11 @@ impl Plan {
         members.map(|(index, url)| format!("{}={url}", Plan::name(index))).collect::<Vec<_>>().join(",")
     }
 
+    /// Flag that connects an API server to all members.
+    pub fn etcd_servers(&self) -> String {
+        format!("--etcd-servers={}", self.clients.join(","))
+    }
+
     /// Value of `--initial-cluster-token`.
     pub fn token(&self) -> &str {
         &self.token
@@ -77,6 +82,7 @@ impl Plan {
         let log = directory.with_extension("log");
         let peer = &self.peers[index];
         let client = &self.clients[index];
+
         let mut command = Command::new(program);
         command.args(["storage", "--name", &Plan::name(index), "--data-dir"]).arg(directory);
         command.args(["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer]);

@@ -21,14 +21,17 @@ pub struct Ended {
 pub async fn run(mut command: Command, input: &str, limit: Duration) -> Ended {
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
     let mut child = command.spawn().unwrap_or_else(|error| panic!("{command:?}: {error}"));
+
     let mut stdin = child.stdin.take().unwrap();
-    let given = async {
+    let write_input = async {
         // The program may have closed its standard input.
         let _ = stdin.write_all(input.as_bytes()).await;
         drop(stdin);
     };
-    let ended = async { tokio::join!(given, child.wait_with_output()).1.unwrap() };
+    // Both at once: a program may fill the pipe of its output before it reads its input.
+    let ended = async { tokio::join!(write_input, child.wait_with_output()).1.unwrap() };
     let output = timeout(limit, ended).await.unwrap_or_else(|_| panic!("{command:?} timed out"));
+
     let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
     Ended { code: output.status.code(), stdout: text(output.stdout), stderr: text(output.stderr) }
 }

@@ -75,9 +75,9 @@ fn build(commit: &str, source: &Path, program: &Path) {
     if source.exists() {
         fs::remove_dir_all(source).unwrap();
     }
-    run(Command::new("git")
-        .args(["clone", "--quiet", "--shared", "--no-checkout"])
-        .args([repository(), source]));
+
+    let clone = ["clone", "--quiet", "--shared", "--no-checkout"];
+    run(Command::new("git").args(clone).args([repository(), source]));
     run(Command::new("git").args(["checkout", "--quiet", "--detach", commit]).current_dir(source));
 
     let mut cargo = binary::cargo();

@@ -7,7 +7,6 @@ use bytes::Bytes;
 use http::Request;
 use http_body_util::Full;
 use pintle_meta::Value;
-use pintle_meta::value::parse;
 
 /// Paths that are no resources.
 const OTHER_PATHS: [&str; 10] = [
@@ -60,26 +59,20 @@ impl Apiserver {
     pub async fn routes(&self) -> Vec<Route> {
         let mut routes: Vec<Route> = OTHER_PATHS.map(Route::other).into();
         let mut versions = vec!["/api/v1".to_owned()];
-        for group in items(&self.document("/apis").await, "groups") {
+        for group in self.get("/apis").await.json().items_at(&["groups"]) {
             routes.push(Route::other(&format!("/apis/{}", group.text_at(&["name"]))));
-            let served = items(&group, "versions");
-            versions
-                .extend(served.iter().map(|version| format!("/apis/{}", version.text_at(&["groupVersion"]))));
+            for version in group.items_at(&["versions"]) {
+                versions.push(format!("/apis/{}", version.text_at(&["groupVersion"])));
+            }
         }
+
         for version in versions {
-            for resource in items(&self.document(&version).await, "resources") {
-                let verbs = items(&resource, "verbs");
-                routes.extend(
-                    verbs.iter().filter_map(Value::as_str).map(|verb| route(&version, &resource, verb)),
-                );
+            for resource in self.get(&version).await.json().items_at(&["resources"]) {
+                routes.extend(resource.texts_at(&["verbs"]).map(|verb| route(&version, resource, verb)));
             }
             routes.push(Route::other(&version));
         }
         routes
-    }
-
-    async fn document(&self, path: &str) -> Value {
-        parse(&self.get(path).await.body).unwrap()
     }
 }
 
@@ -90,6 +83,7 @@ fn route(version: &str, resource: &Value, verb: &str) -> Route {
     let namespace = if is_namespaced { "/namespaces/default" } else { "" };
     let collection = format!("{version}{namespace}/{plural}");
     let object = format!("{collection}/{NAME}");
+
     let (method, target) = match verb {
         _ if !subresource.is_empty() => (method(verb), format!("{object}/{subresource}")),
         "create" | "list" => (method(verb), collection),
@@ -109,8 +103,4 @@ fn method(verb: &str) -> &'static str {
         "delete" => "DELETE",
         _ => "GET",
     }
-}
-
-fn items(document: &Value, list: &str) -> Vec<Value> {
-    document.get(list).and_then(Value::as_list).map(|list| list.iter().cloned().collect()).unwrap_or_default()
 }

@@ -54,10 +54,9 @@ impl Server {
 
         let mut server = Server { process, directory, address: ([127, 0, 0, 1], 0).into() };
         let chosen = flags.iter().find_map(|flag| flag.strip_prefix("--kubeconfig="));
-        assert_eq!(
-            line,
-            format!("export KUBECONFIG={}", chosen.map_or(server.kubeconfig(), PathBuf::from).display())
-        );
+        let kubeconfig = chosen.map_or(server.kubeconfig(), PathBuf::from);
+        assert_eq!(line, format!("export KUBECONFIG={}", kubeconfig.display()));
+
         server.address = address(&std::fs::read_to_string(server.kubeconfig()).unwrap());
         server
     }

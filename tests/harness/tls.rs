@@ -27,20 +27,22 @@ pub enum Who {
 impl Server {
     /// Opens a TLS connection that offers these ALPN protocols; the caller speaks the protocol.
     pub async fn tls(&self, who: Who, protocols: &[&str]) -> TlsStream<TcpStream> {
-        let admin = || (self.pki("admin.crt"), self.pki("admin.key"));
-        let shown = (who == Who::Admin).then(admin);
-        dial(self.address, &self.pki("ca.crt"), shown, protocols).await.unwrap()
+        let identity = match who {
+            Who::Admin => Some((self.pki("admin.crt"), self.pki("admin.key"))),
+            Who::Nobody => None,
+        };
+        dial(self.address, &self.pki("ca.crt"), identity, protocols).await.unwrap()
     }
 }
 
-/// Connects with one trusted certificate, and with a client certificate and key when `shown` has them.
+/// Connects with one trusted certificate, and with a client certificate and key when `identity` has them.
 ///
 /// # Errors
 /// When the connection or the TLS handshake fails.
 pub(crate) async fn dial(
     address: SocketAddr,
     trusted: &Path,
-    shown: Option<(PathBuf, PathBuf)>,
+    identity: Option<(PathBuf, PathBuf)>,
     protocols: &[&str],
 ) -> io::Result<TlsStream<TcpStream>> {
     let mut roots = RootCertStore::empty();
@@ -48,7 +50,8 @@ pub(crate) async fn dial(
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let builder = builder.unwrap().with_root_certificates(roots);
-    let mut config = match shown {
+
+    let mut config = match identity {
         None => builder.with_no_client_auth(),
         Some((certificate, key)) => {
             let chain = CertificateDer::pem_file_iter(certificate).unwrap();
@@ -57,6 +60,7 @@ pub(crate) async fn dial(
         }
     };
     config.alpn_protocols = protocols.iter().map(|name| name.as_bytes().to_vec()).collect();
+
     let tcp = TcpStream::connect(address).await?;
     TlsConnector::from(Arc::new(config)).connect(ServerName::from(address.ip()), tcp).await
 }

@@ -25,7 +25,7 @@ use tokio_rustls::TlsAcceptor;
 pub enum Planned {
     /// Status code and body.
     Body(u16, String),
-    /// Body that is made of that of the request.
+    /// Body that a function computes from that of the request.
     Made(fn(&str) -> String),
     /// No response at all.
     Never,
@@ -62,6 +62,7 @@ impl WebhookServer {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let state = Arc::new(Mutex::new(State { received: Vec::new(), planned: [first].into() }));
+
         let mut work = JoinSet::new();
         work.spawn(accept(listener, tls, Arc::clone(&state)));
         WebhookServer { address, state, _work: work }
@@ -126,12 +127,14 @@ async fn respond(
 ) -> Result<Response<Full<Bytes>>, Infallible> {
     let body = request.into_body().collect().await.map(|body| body.to_bytes()).unwrap_or_default();
     let text = String::from_utf8_lossy(&body).into_owned();
+
     let planned = {
         let mut state = state.lock();
         state.received.push(text.clone());
         let is_last = state.planned.len() == 1;
         if is_last { state.planned.front().cloned() } else { state.planned.pop_front() }
     };
+
     match planned {
         Some(Planned::Body(code, text)) => {
             let mut response = Response::new(Full::new(text.into()));
