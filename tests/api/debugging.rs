@@ -1,20 +1,18 @@
 //! The log of requests, `/statusz`, `/flagz` and `/debug/pprof`.
 
-use pintle_meta::value::parse;
+use crate::fixtures::{CONFIG_MAPS, WEBHOOKS, webhook_configuration, webhook_for};
 use pintle_testkit::eventually;
 use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN};
+use serde_json::json;
 use tokio::net::TcpListener;
 
 const USER_TOKEN: &str = "Bearer token-of-alice";
-const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
 /// Starts a server with the administrator, and the user `alice` without rights.
 async fn start(directory: &Directory, flags: &[&str]) -> Apiserver {
     let users = "a-token-for-tests,admin,1,system:masters\ntoken-of-alice,alice,2\n";
-    let users = format!("--token-auth-file={}", directory.write("users.csv", users).display());
-    let server = Apiserver::start(&[&["--embedded-storage=memory", &users], flags].concat());
-    server.until("/readyz", 200).await;
-    server
+    let users = directory.write_flag("--token-auth-file", "users.csv", users);
+    Apiserver::in_memory(&[&[users.as_str()], flags].concat()).await
 }
 
 async fn get(server: &Apiserver, path: &str, token: &str, header: (&str, &str)) -> Reply {
@@ -73,7 +71,7 @@ async fn pages_are_served_to_authorized_users() {
     let reply = get(&server, "/flagz", TOKEN, ("accept", media_type)).await;
     assert_eq!(reply.header("content-type"), media_type);
     assert!(reply.header("warning").contains("deprecated"));
-    assert_eq!(parse(&reply.body).unwrap().text_at(&["flags", "secure-port"]), "0");
+    assert_eq!(reply.json().text_at(&["flags", "secure-port"]), "0");
 
     // A profile is long-running: the timeout of requests does not end it.
     let profile = server.get("/debug/pprof/profile?seconds=1&timeout=1ms").await;
@@ -94,14 +92,11 @@ async fn slow_webhook_is_named_in_the_log_and_left_out_of_the_sli() {
     let directory = Directory::new();
     let server = start(&directory, &["--webhook-circuit-breaker=false"]).await;
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let configuration = format!(
-        r#"{{"metadata":{{"name":"a"}},"webhooks":[{{"name":"silent.example.com","clientConfig":{{"url":"https://{}/"}},
-        "rules":[{{"apiGroups":[""],"apiVersions":["v1"],"operations":["CREATE"],"resources":["configmaps"]}}],
-        "timeoutSeconds":1,"failurePolicy":"Ignore","sideEffects":"None","admissionReviewVersions":["v1"]}}]}}"#,
-        silent.local_addr().unwrap()
-    );
-    let path = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
-    assert_eq!(server.post(path, configuration).await.status, 201);
+    let client = json!({"url": format!("https://{}/", silent.local_addr().unwrap())});
+    let settings = json!({
+        "name": "silent.example.com", "clientConfig": client, "timeoutSeconds": 1, "failurePolicy": "Ignore",
+    });
+    server.create(WEBHOOKS, &webhook_configuration("a", webhook_for("configmaps", &settings))).await;
 
     let line =
         ["slow request", "user=\"admin\"", "address=127.0.0.1:", "slowest_webhook=\"silent.example.com\""];

@@ -1,48 +1,50 @@
 //! API Priority and Fairness as clients and operators see it. The administrator impersonates the other users.
 
-use pintle_meta::{Object, Value, base64};
+use crate::fixtures::{CONFIG_MAPS, WEBHOOKS, ca_bundle, find_condition, webhook_configuration, webhook_for};
+use pintle_meta::{Object, Value};
 use pintle_testkit::eventually;
 use pintle_tests::{
-    Apiserver, Cluster, Connection, Directory, Planned, Protocol, Reply, TOKEN, WebhookServer,
+    Apiserver, Cluster, Connection, Directory, MEMORY, Planned, Protocol, Reply, TOKEN, Tls, WebhookServer,
+    member, request,
 };
-use pintle_tests::{Tls, member, request};
+use serde_json::{Value as Json, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::task::JoinSet;
 
 const SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
 const LEVELS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations";
 const DUMPS: &str = "/debug/api_priority_and_fairness";
-const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const SCHEMA_UID: &str = "x-kubernetes-pf-flowschema-uid";
 const LEVEL_UID: &str = "x-kubernetes-pf-prioritylevel-uid";
 const TOO_MANY: &str = "Too many requests, please try again later.\n";
 
 /// Creates a FlowSchema that sends all requests of a user to the level of the same name.
 async fn create_schema(cluster: &mut Cluster, user: &str) -> Value {
-    let schema = format!(
-        r#"{{"metadata":{{"name":"{user}"}},"spec":{{"priorityLevelConfiguration":{{"name":"{user}"}},
-        "distinguisherMethod":{{"type":"ByUser"}},"rules":[{{"subjects":[{{"kind":"User","user":{{"name":"{user}"}}}}],
-        "resourceRules":[{{"verbs":["*"],"apiGroups":["*"],"resources":["*"],"clusterScope":true,"namespaces":["*"]}}],
-        "nonResourceRules":[{{"verbs":["*"],"nonResourceURLs":["*"]}}]}}]}}}}"#
-    );
-    cluster.ok("POST", SCHEMAS, &schema).await
+    let resources = json!({
+        "verbs": ["*"], "apiGroups": ["*"], "resources": ["*"], "clusterScope": true, "namespaces": ["*"],
+    });
+    let rule = json!({
+        "subjects": [{"kind": "User", "user": {"name": user}}],
+        "resourceRules": [resources], "nonResourceRules": [{"verbs": ["*"], "nonResourceURLs": ["*"]}],
+    });
+    let spec = json!({
+        "priorityLevelConfiguration": {"name": user}, "distinguisherMethod": {"type": "ByUser"}, "rules": [rule],
+    });
+    cluster.ok("POST", SCHEMAS, &json!({"metadata": {"name": user}, "spec": spec})).await
 }
 
 /// Creates a level that has no seats and borrows none, and waits until the FlowSchema of its name has found it.
-async fn create_level(cluster: &mut Cluster, name: &str, limit_response: &str) -> Value {
-    let level = format!(
-        r#"{{"metadata":{{"name":"{name}"}},"spec":{{"type":"Limited","limited":{{"nominalConcurrencyShares":0,
-        "borrowingLimitPercent":0,"limitResponse":{limit_response}}}}}}}"#
-    );
+async fn create_level(cluster: &mut Cluster, name: &str, limit_response: Json) -> Value {
+    let limited =
+        json!({"nominalConcurrencyShares": 0, "borrowingLimitPercent": 0, "limitResponse": limit_response});
+    let level = json!({"metadata": {"name": name}, "spec": {"type": "Limited", "limited": limited}});
     let level = cluster.ok("POST", LEVELS, &level).await;
     until_dangling(cluster, name, "False").await;
     level
 }
 
 async fn until_dangling(cluster: &mut Cluster, name: &str, status: &str) -> Value {
-    let has_status = |schema: &Value| {
-        schema.items_at(&["status", "conditions"]).iter().any(|found| found.text_at(&["status"]) == status)
-    };
+    let has_status = |schema: &Value| find_condition(schema, "status", status).is_some();
     cluster.until(&format!("{SCHEMAS}/{name}"), has_status).await
 }
 
@@ -87,7 +89,7 @@ fn managers(object: &Value) -> Vec<&str> {
 #[tokio::test]
 async fn flow_schemas_and_levels_take_effect() {
     // A request then waits for a minute.
-    let flags = ["--embedded-storage=memory", "--request-timeout=10m", "--authorization-mode=AlwaysAllow"];
+    let flags = [MEMORY, "--request-timeout=10m", "--authorization-mode=AlwaysAllow"];
     let mut cluster = Cluster::start_with(&flags).await;
 
     check_classification(&mut cluster).await;
@@ -102,20 +104,19 @@ async fn check_classification(cluster: &mut Cluster) {
         dangling.items_at(&["status", "conditions"])[0].text_at(&["message"]),
         r#"This FlowSchema references the PriorityLevelConfiguration object named "ann" but there is no such object"#
     );
+
     let fallback = cluster.ok("GET", &format!("{SCHEMAS}/global-default"), "").await;
     let reply = send_as(&mut cluster.client, "ann", "GET", "/version", "").await;
     assert_eq!(reply.header(SCHEMA_UID), fallback.uid());
 
-    let level = create_level(cluster, "ann", r#"{"type":"Reject"}"#).await;
+    let level = create_level(cluster, "ann", json!({"type": "Reject"})).await;
     for path in ["/version", "/no/such/path", CONFIG_MAPS, &format!("{CONFIG_MAPS}?watch=1&timeoutSeconds=1")]
     {
         let reply = send_as(&mut cluster.client, "ann", "GET", path, "").await;
-        assert_eq!(
-            [reply.header(SCHEMA_UID), reply.header(LEVEL_UID)],
-            [schema.uid(), level.uid()],
-            "{path}"
-        );
+        assert_eq!(reply.header(SCHEMA_UID), schema.uid(), "{path}");
+        assert_eq!(reply.header(LEVEL_UID), level.uid(), "{path}");
     }
+
     let log = send_as(&mut cluster.client, "ann", "GET", "/api/v1/namespaces/default/pods/web/log", "").await;
     assert!(!log.headers.contains_key(SCHEMA_UID));
 
@@ -125,18 +126,14 @@ async fn check_classification(cluster: &mut Cluster) {
 
 async fn check_rejections(cluster: &mut Cluster) {
     let schema = create_schema(cluster, "bob").await;
-    let one_place = r#"{"type":"Queue","queuing":{"queues":1,"handSize":1,"queueLengthLimit":1}}"#;
-    create_level(cluster, "bob", one_place).await;
+    let queuing = json!({"queues": 1, "handSize": 1, "queueLengthLimit": 1});
+    create_level(cluster, "bob", json!({"type": "Queue", "queuing": queuing})).await;
 
     let mut connection = cluster.server.connect(Protocol::H2).await;
     let mut queued = JoinSet::new();
     queued.spawn(async move { send_as(&mut connection, "bob", "GET", CONFIG_MAPS, "").await });
-    let line = until_line(
-        cluster,
-        &format!("{DUMPS}/dump_requests?includeRequestDetails=1"),
-        "bob, bob, 0, 0, bob, ",
-    )
-    .await;
+    let requests = format!("{DUMPS}/dump_requests?includeRequestDetails=1");
+    let line = until_line(cluster, &requests, "bob, bob, 0, 0, bob, ").await;
     let details =
         format!("1, 0, 0s, 0001-01-01T00:00:00Z, bob, list, {CONFIG_MAPS}, default, , v1, configmaps,");
     assert!(line.ends_with(&details), "{line}");
@@ -178,16 +175,9 @@ async fn check_waits_hold_no_seat(cluster: &mut Cluster) {
 
     let directory = Directory::new();
     let webhook = WebhookServer::start_with_tls(Planned::Never, directory.path()).await;
-    let configuration = format!(
-        r#"{{"metadata":{{"name":"slow"}},"webhooks":[{{"name":"slow.example.com","sideEffects":"None",
-        "admissionReviewVersions":["v1"],"timeoutSeconds":30,"clientConfig":{{"url":"https://{}/","caBundle":"{}"}},
-        "rules":[{{"operations":["CREATE"],"apiGroups":[""],"apiVersions":["v1"],"resources":["configmaps"]}}]}}]}}"#,
-        webhook.address(),
-        base64::encode(&std::fs::read(directory.path().join("ca.crt")).unwrap())
-    );
-    cluster
-        .ok("POST", "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations", &configuration)
-        .await;
+    let client = json!({"url": format!("https://{}/", webhook.address()), "caBundle": ca_bundle(&directory)});
+    let entry = webhook_for("configmaps", &json!({"timeoutSeconds": 30, "clientConfig": client}));
+    cluster.ok("POST", WEBHOOKS, &webhook_configuration("slow", entry)).await;
 
     let mut connection = cluster.server.connect(Protocol::H2).await;
     let write = send_as(&mut connection, "ann", "POST", CONFIG_MAPS, r#"{"metadata":{"name":"slow"}}"#);
@@ -206,24 +196,23 @@ async fn check_waits_hold_no_seat(cluster: &mut Cluster) {
 async fn restart_restores_the_default_objects_that_are_not_taken_over() {
     let directory = Directory::new();
     let (plan, _member) = member::one(&directory).await;
-    let storage = format!("--etcd-servers={}", plan.clients[0]);
+    let storage = plan.etcd_servers();
     let mut cluster = Cluster::start_with(&[&storage]).await;
 
     let untouched = until_dangling(&mut cluster, "exempt", "False").await;
     let upstream = ["consumer", "producer"].map(|role| format!("api-priority-and-fairness-config-{role}-v1"));
     assert_eq!(managers(&untouched), upstream);
 
-    let annotated =
-        |value: &str| format!(r#""annotations":{{"apf.kubernetes.io/autoupdate-spec":"{value}"}}"#);
-    let patch =
-        |value| format!(r#"{{"metadata":{{{}}},"spec":{{"matchingPrecedence":77}}}}"#, annotated(value));
+    let annotations = |value: &str| json!({"apf.kubernetes.io/autoupdate-spec": value});
+    let patch = |value: &str| {
+        let metadata = json!({"annotations": annotations(value)});
+        json!({"metadata": metadata, "spec": {"matchingPrecedence": 77}})
+    };
     cluster.ok("PATCH", &format!("{SCHEMAS}/system-nodes"), &patch("true")).await;
     cluster.ok("PATCH", &format!("{SCHEMAS}/kube-scheduler"), &patch("false")).await;
     cluster.ok("DELETE", &format!("{SCHEMAS}/probes"), "").await;
-    let obsolete = format!(
-        r#"{{"metadata":{{"name":"obsolete",{}}},"spec":{{"priorityLevelConfiguration":{{"name":"system"}}}}}}"#,
-        annotated("true")
-    );
+    let metadata = json!({"name": "obsolete", "annotations": annotations("true")});
+    let obsolete = json!({"metadata": metadata, "spec": {"priorityLevelConfiguration": {"name": "system"}}});
     cluster.ok("POST", SCHEMAS, &obsolete).await;
     cluster.server.kill();
 
@@ -250,11 +239,11 @@ async fn check_plain_limit(cluster: &mut Cluster) {
     let dump = cluster.send("GET", &format!("{DUMPS}/dump_queues"), "").await;
     assert_eq!((dump.status, dump.headers.contains_key(SCHEMA_UID)), (404, false));
 
-    let mut one = BufReader::new(post_without_body(&cluster.server).await).lines();
-    let mut other = BufReader::new(post_without_body(&cluster.server).await).lines();
+    let mut first = BufReader::new(post_without_body(&cluster.server).await).lines();
+    let mut second = BufReader::new(post_without_body(&cluster.server).await).lines();
     let status_line = tokio::select! {
-        line = one.next_line() => line,
-        line = other.next_line() => line,
+        line = first.next_line() => line,
+        line = second.next_line() => line,
     };
     assert_eq!(status_line.unwrap().unwrap(), "HTTP/1.1 429 Too Many Requests");
 

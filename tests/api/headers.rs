@@ -1,8 +1,8 @@
 //! Response headers that clients, caches and audit logs depend on, over HTTP/1.1 and HTTP/2.
 
+use crate::fixtures::{AGGREGATED, CONFIG_MAPS};
 use pintle_tests::{Connection, Protocol, Reply, Server, Who, request};
 
-const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 const V2_PROTOBUF: &str = "application/com.github.proto-openapi.spec.v2@v1.0+protobuf";
 
 /// Starts a server, and opens a connection with each protocol.
@@ -96,6 +96,7 @@ async fn openapi_supports_if_none_match_and_immutable_urls() {
             assert_eq!(first.header("vary"), "Accept");
         }
         revalidated(&mut connection, "/openapi/v3/apis/apps/v1", "application/json").await;
+
         let index = connection.get("/openapi/v3", &[]).await;
         let (_, rest) = index.text().split_once("/openapi/v3/apis/apps/v1?hash=").unwrap();
         let hash = rest.split('"').next().unwrap();
@@ -112,11 +113,11 @@ async fn openapi_supports_if_none_match_and_immutable_urls() {
 async fn unknown_and_duplicate_fields_return_warning_headers() {
     let (server, connections) = each(Who::Admin).await;
     for (number, mut connection) in connections.into_iter().enumerate() {
-        let body = format!(
-            r#"{{"apiVersion":"v1","kind":"ConfigMap","metadata":{{"name":"w{number}"}},
-                "dat":{{}},"data":{{"a":"1","a":"2"}}}}"#
-        );
-        let reply = connection.post("/api/v1/namespaces/default/configmaps", body).await;
+        // Text, because it has a key twice.
+        let body = r#"{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"NAME"},
+            "dat":{},"data":{"a":"1","a":"2"}}"#;
+        let body = body.replace("NAME", &format!("w{number}"));
+        let reply = connection.post(CONFIG_MAPS, body).await;
         let warnings = reply.headers.get_all("warning").iter().map(|value| value.to_str().unwrap());
         let expected = [r#"299 - "unknown field \"dat\"""#, r#"299 - "duplicate field \"data.a\"""#];
         assert_eq!((reply.status, warnings.collect::<Vec<_>>()), (201, expected.to_vec()));
@@ -167,6 +168,7 @@ async fn content_type_depends_on_the_accept_header() {
             let reply = connection.get(path, &[("accept", accept)]).await;
             assert_eq!(reply.header("content-type"), content_type, "{path} as {accept}");
         }
+
         // Routes don't support `application/*`; documents without a route do.
         let available = "application/json, application/yaml, application/vnd.kubernetes.protobuf";
         let by_route = format!("406: Not Acceptable\\n\\nAvailable representations: {available}");
@@ -185,6 +187,7 @@ async fn content_type_depends_on_the_accept_header() {
             assert_eq!(reply.status, code, "{path} as {accept}");
             assert!(reply.text().contains(words), "{path} as {accept}: {}", reply.text());
         }
+
         let neither = connection.get("/api/v1/namespaces", &[("accept", "image/png")]).await;
         assert_eq!((neither.status, neither.header("content-type")), (406, "application/json"));
     }

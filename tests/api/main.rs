@@ -1,8 +1,10 @@
 //! Behavior of the API, tested with requests to running servers.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
-
-mod distributions;
-mod egress;
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "`json!` uses another JSON library than the server"
+)]
 
 mod access;
 mod admission;
@@ -13,7 +15,10 @@ mod controllers;
 mod custom_resources;
 mod debugging;
 mod deletes;
+mod distributions;
+mod egress;
 mod feature_gates;
+mod fixtures;
 mod flow_control;
 mod headers;
 mod kinds;

@@ -2,8 +2,7 @@
 //! of 16 MiB, as beside a large cache. The server then also closes each connection that leaves a large response
 //! unread for a second, as a test on a starved machine may.
 
-#![allow(clippy::disallowed_methods, reason = "`json!` calls them")]
-
+use crate::fixtures::CONFIG_MAPS;
 use http_body_util::BodyExt;
 use pintle_testkit::eventually;
 use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, Tls, request};
@@ -15,7 +14,6 @@ use tokio::time::timeout;
 const TOKENS: &str = "a-token-for-tests,admin,1,system:masters\nheavy,heavy,2\nlight,light,3\n";
 const HEAVY: &str = "Bearer heavy";
 const LIGHT: &str = "Bearer light";
-const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 /// Keeps the response to a large write small.
 const ONLY_METADATA: &str = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
 /// Number of responses of 1 MB that are more than the window of a client's connection, and less than the budget.
@@ -25,14 +23,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 async fn start() -> Apiserver {
     let directory = Directory::new();
-    let tokens = format!("--token-auth-file={}", directory.write("tokens.csv", TOKENS).display());
-    let server = Apiserver::start(&[
-        "--embedded-storage=memory",
-        "--authorization-mode=AlwaysAllow",
-        "--memory-limit-bytes=1",
-        &tokens,
-    ]);
-    server.until("/readyz", 200).await;
+    let tokens = directory.write_flag("--token-auth-file", "tokens.csv", TOKENS);
+    let server =
+        Apiserver::in_memory(&["--authorization-mode=AlwaysAllow", "--memory-limit-bytes=1", &tokens]).await;
 
     // Until the FlowSchemas are in effect, the administrator and the two users may share a flow.
     let schema = server.until("/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas/global-default", 200).await;
@@ -58,7 +51,7 @@ async fn create(server: &Apiserver, token: &str, body: String) -> u16 {
 }
 
 fn config_map(name: &str, length: usize) -> String {
-    format!(r#"{{"metadata":{{"name":"{name}"}},"data":{{"text":"{}"}}}}"#, "x".repeat(length))
+    json!({"metadata": {"name": name}, "data": {"text": "x".repeat(length)}}).to_string()
 }
 
 /// Small YAML document with aliases that make a ConfigMap of 1 MB.
@@ -134,8 +127,9 @@ async fn heaviest_flow_gets_429_while_others_go_on() {
 #[tokio::test]
 async fn object_without_room_to_be_decoded_is_not_deleted_as_corrupt() {
     let server = start().await;
-    let held = config_map("held", 1_000_000).replacen(r#""name""#, r#""finalizers":["a.b/c"],"name""#, 1);
-    assert_eq!(create(&server, TOKEN, held).await, 201);
+    let metadata = json!({"name": "held", "finalizers": ["a.b/c"]});
+    let with_finalizer = json!({"metadata": metadata, "data": {"text": "x".repeat(1_000_000)}});
+    assert_eq!(create(&server, TOKEN, with_finalizer.to_string()).await, 201);
     let path = format!("{CONFIG_MAPS}/held");
 
     // While there is room, this is an ordinary delete, and the finalizer keeps the object.

@@ -1,25 +1,23 @@
 //! Flags that change how the API is served: its address in discovery, headers for browsers, protocols, shared
 //! ports, deletes and metrics.
 
+use crate::fixtures::{CONFIG_MAPS, named};
 use crate::metrics::scrape::Scrape;
 use pintle_meta::Value;
-use pintle_meta::value::parse;
 use pintle_testkit::eventually;
 use pintle_testkit::pki::private_key;
-use pintle_tests::{Apiserver, Cluster, Directory, Protocol, TOKEN, request};
+use pintle_tests::{Apiserver, Cluster, Directory, MEMORY, Protocol, TOKEN, request};
 use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
 use rustls::crypto::{CryptoProvider, SupportedKxGroup};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConfig, RootCertStore, SupportedProtocolVersion};
+use serde_json::json;
 use std::io;
 use std::sync::Arc;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
-
-const MEMORY: &str = "--embedded-storage=memory";
-const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
 /// Connects with one key exchange, offers both versions of HTTP, and returns the one that the server chooses.
 async fn handshake(
@@ -66,8 +64,7 @@ async fn tls_12_needs_a_classical_key_exchange() {
 async fn clients_are_told_the_external_address_and_browsers_their_rules() {
     let directory = Directory::new();
     let key = directory.write("sa.key", &private_key());
-    let mut cluster = Cluster::start_with(&[
-        MEMORY,
+    let mut cluster = Cluster::in_memory(&[
         "--external-hostname=api.example.com",
         "--advertise-port=8443",
         "--service-account-issuer=https://kubernetes.test",
@@ -94,7 +91,8 @@ async fn clients_are_told_the_external_address_and_browsers_their_rules() {
         ("GET", "https://example.com.test", TOKEN, 200),
     ] {
         for protocol in Protocol::ALL {
-            let request = request(method, MAPS, &[("origin", origin), ("authorization", credential)], "");
+            let request =
+                request(method, CONFIG_MAPS, &[("origin", origin), ("authorization", credential)], "");
             let reply = cluster.server.connect(protocol).await.send(request).await.unwrap();
             assert_eq!(reply.status, status, "{method} {origin}");
             assert_eq!(reply.header("strict-transport-security"), "max-age=60; includeSubDomains");
@@ -110,7 +108,7 @@ async fn clients_are_told_the_external_address_and_browsers_their_rules() {
 async fn servers_that_share_a_port_are_different_candidates_in_elections() {
     let holder = async |server: &Apiserver| {
         let path = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/pintle-controllers";
-        let lease = parse(&server.until(path, 200).await.body).unwrap();
+        let lease = server.until(path, 200).await.json();
         assert_eq!(lease["spec"]["leaseDurationSeconds"].as_int(), Some(15));
         lease.text_at(&["spec", "holderIdentity"]).to_owned()
     };
@@ -127,36 +125,34 @@ async fn servers_that_share_a_port_are_different_candidates_in_elections() {
 #[tokio::test]
 async fn deletes_follow_their_flags() {
     let mut cluster =
-        Cluster::start_with(&[MEMORY, "--enable-garbage-collector=false", "--delete-collection-workers=2"])
-            .await;
+        Cluster::in_memory(&["--enable-garbage-collector=false", "--delete-collection-workers=2"]).await;
     let mut uids = Vec::new();
     for name in ["a", "b", "c", "d", "e", "f"] {
-        let created = cluster.ok("POST", MAPS, &format!(r#"{{"metadata":{{"name":"{name}"}}}}"#)).await;
+        let created = cluster.ok("POST", CONFIG_MAPS, &named(name)).await;
         uids.push(created.text_at(&["metadata", "uid"]).to_owned());
     }
 
     // No finalizer waits for a garbage collector.
-    cluster.ok("DELETE", &format!("{MAPS}/f"), r#"{"propagationPolicy":"Foreground"}"#).await;
-    assert_eq!(cluster.names(MAPS).await, ["a", "b", "c", "d", "e"]);
+    cluster.ok("DELETE", &format!("{CONFIG_MAPS}/f"), r#"{"propagationPolicy":"Foreground"}"#).await;
+    assert_eq!(cluster.names(CONFIG_MAPS).await, ["a", "b", "c", "d", "e"]);
     cluster.ok("POST", "/api/v1/namespaces", r#"{"metadata":{"name":"n"}}"#).await;
     let namespace = cluster.ok("DELETE", "/api/v1/namespaces/n", r#"{"propagationPolicy":"Orphan"}"#).await;
     assert_eq!(namespace.items_at(&["metadata", "finalizers"]), [Value::from("orphan")]);
 
     // The precondition fails for all other objects. One failure leaves a worker, and two end both.
-    let only = |index: usize| format!(r#"{{"preconditions":{{"uid":"{}"}}}}"#, uids[index]);
-    cluster.error(409, "DELETE", MAPS, &only(1)).await;
-    assert_eq!(cluster.names(MAPS).await, ["a", "c", "d", "e"]);
-    cluster.error(409, "DELETE", MAPS, &only(4)).await;
-    assert_eq!(cluster.names(MAPS).await, ["a", "c", "d", "e"]);
+    let only = |index: usize| json!({"preconditions": {"uid": uids[index]}});
+    cluster.error(409, "DELETE", CONFIG_MAPS, &only(1)).await;
+    assert_eq!(cluster.names(CONFIG_MAPS).await, ["a", "c", "d", "e"]);
+    cluster.error(409, "DELETE", CONFIG_MAPS, &only(4)).await;
+    assert_eq!(cluster.names(CONFIG_MAPS).await, ["a", "c", "d", "e"]);
 
-    assert_eq!(cluster.ok("DELETE", MAPS, "").await.items_at(&["items"]).len(), 4);
-    assert!(cluster.names(MAPS).await.is_empty());
+    assert_eq!(cluster.ok("DELETE", CONFIG_MAPS, "").await.items_at(&["items"]).len(), 4);
+    assert!(cluster.names(CONFIG_MAPS).await.is_empty());
 }
 
 #[tokio::test]
 async fn metrics_and_label_values_are_selected() {
-    let mut cluster = Cluster::start_with(&[
-        MEMORY,
+    let mut cluster = Cluster::in_memory(&[
         "--disabled-metrics=apiserver_request_duration_seconds",
         "--allow-metric-labels=apiserver_request_total,resource=pods,secrets",
     ])
@@ -181,7 +177,7 @@ async fn metrics_and_label_values_are_selected() {
 #[tokio::test]
 async fn plain_git_version_is_a_valid_image_tag() {
     let mut usual = Cluster::start().await;
-    let mut plain = Cluster::start_with(&[MEMORY, "--plain-git-version"]).await;
+    let mut plain = Cluster::in_memory(&["--plain-git-version"]).await;
 
     let usual = usual.ok("GET", "/version", "").await;
     let plain = plain.ok("GET", "/version", "").await;

@@ -1,28 +1,29 @@
 //! `--authorization-config`: validation at start, and reloads.
 
-use super::authorization_webhook::{TOKENS, get};
-use super::{MEMORY, ready};
+use super::authorization_webhook::{HEAD, TOKENS, get};
 use pintle_testkit::eventually;
-use pintle_tests::{Apiserver, Directory};
+use pintle_tests::{Apiserver, Directory, MEMORY, member};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// Time limit for the server to read a changed file.
 const RELOAD_MAX: Duration = Duration::from_secs(30);
-const HEAD: &str = "apiVersion: apiserver.config.k8s.io/v1\nkind: AuthorizationConfiguration\n";
 const ALLOW: &str = "authorizers: [{type: RBAC, name: rbac}, {type: AlwaysAllow, name: alwaysallow}]";
 const RBAC: &str = "authorizers: [{type: RBAC, name: rbac}]";
 
 #[tokio::test]
 async fn authorizers_are_reloaded_from_the_file() {
     let directory = Directory::new();
-    let tokens = format!("--token-auth-file={}", directory.write("tokens.csv", TOKENS).display());
+    let tokens = directory.write_flag("--token-auth-file", "tokens.csv", TOKENS);
     let write = |text: &str| directory.write("config.yaml", &format!("{HEAD}{text}"));
     let file = write(RBAC);
-    let server = ready(&[&format!("--authorization-config={}", file.display()), &tokens]).await;
+    let server =
+        Apiserver::in_memory(&[&format!("--authorization-config={}", file.display()), &tokens]).await;
     assert_eq!(get(&server, "/api/v1/nodes").await.status, 403);
+
     write(ALLOW);
     eventually!(within = RELOAD_MAX, get(&server, "/api/v1/nodes").await.status == 200).await;
+
     // Each is invalid: a type that was not there at the start, a missing type, an unknown field.
     for (text, error) in [
         (
@@ -63,7 +64,6 @@ async fn server_exits_on_an_invalid_configuration() {
     ] {
         let file = directory.write("config.yaml", &format!("{HEAD}{text}"));
         let ended = Apiserver::run(&[MEMORY, &format!("--authorization-config={}", file.display())]).await;
-        assert_eq!(ended.code, Some(1), "{ended:?}");
-        assert!(ended.stderr.contains(error), "{ended:?}");
+        member::fails(&ended, error);
     }
 }

@@ -1,9 +1,7 @@
 //! Rotation of the serving certificate and of the client CA while the server runs.
 
-use super::MEMORY;
 use pintle_testkit::eventually;
-use pintle_tests::{Apiserver, Connection, Directory, Protocol, issue};
-use std::path::Path;
+use pintle_tests::{Apiserver, Connection, Directory, MEMORY, Protocol, issue};
 use std::time::Duration;
 
 /// Time limit for the server to load changed files.
@@ -18,14 +16,10 @@ fn authorities() -> [Directory; 2] {
     })
 }
 
-fn start(files: &Path) -> Apiserver {
-    let file = |flag: &str, name: &str| format!("--{flag}={}", files.join(name).display());
-    Apiserver::start(&[
-        MEMORY,
-        &file("tls-cert-file", "server.crt"),
-        &file("tls-private-key-file", "server.key"),
-        &file("client-ca-file", "ca.crt"),
-    ])
+fn start(files: &Directory) -> Apiserver {
+    let certificate = files.flag("--tls-cert-file", "server.crt");
+    let key = files.flag("--tls-private-key-file", "server.key");
+    Apiserver::start(&[MEMORY, &certificate, &key, &files.flag("--client-ca-file", "ca.crt")])
 }
 
 fn copy(from: &Directory, to: &Directory, names: &[&str]) {
@@ -37,12 +31,13 @@ fn copy(from: &Directory, to: &Directory, names: &[&str]) {
 #[tokio::test]
 async fn serving_certificate_is_reloaded_without_a_restart() {
     let [used, next] = authorities();
-    let server = start(used.path());
+    let server = start(&used);
     let old = used.path().join("trusted.crt");
     let new = next.path().join("ca.crt");
     std::fs::copy(used.path().join("ca.crt"), &old).unwrap();
     assert!(Connection::to(server.address(), &old, Protocol::H1).await.is_ok());
     assert!(Connection::to(server.address(), &new, Protocol::H1).await.is_err());
+
     copy(&next, &used, &["server.crt", "server.key"]);
     eventually!(within = RELOAD_MAX, Connection::to(server.address(), &new, Protocol::H1).await.is_ok())
         .await;
@@ -53,9 +48,10 @@ async fn serving_certificate_is_reloaded_without_a_restart() {
 #[tokio::test]
 async fn client_ca_rotation_rejects_old_certificates_on_open_connections() {
     let [used, next] = authorities();
-    let server = start(used.path());
+    let server = start(&used);
     let trusted = used.path().join("trusted.crt");
     std::fs::copy(used.path().join("ca.crt"), &trusted).unwrap();
+
     for protocol in Protocol::ALL {
         std::fs::copy(&trusted, used.path().join("ca.crt")).unwrap();
         let certificate = used.path().join("client.crt");
@@ -65,6 +61,7 @@ async fn client_ca_rotation_rejects_old_certificates_on_open_connections() {
             if status == 200 { Ok(client) } else { Err(status) }
         })
         .await;
+
         copy(&next, &used, &["ca.crt"]);
         eventually!(within = RELOAD_MAX, client.get("/version", &[]).await.status == 401).await;
     }

@@ -1,11 +1,12 @@
 //! `--service-account-signing-endpoint`: another process signs the tokens of service accounts.
 
 use super::jwt::{self, SigningKey};
-use super::{MEMORY, user};
+use super::user;
+use crate::fixtures::SERVICE_ACCOUNTS;
 use parking_lot::Mutex;
-use pintle_meta::value::parse;
 use pintle_testkit::grpc::{self, Call, Message};
-use pintle_tests::{Apiserver, Directory, Reply};
+use pintle_tests::{Apiserver, Directory, MEMORY, Reply};
+use serde_json::json;
 use std::sync::Arc;
 
 const ACCOUNT: &str = "system:serviceaccount:default:a";
@@ -25,6 +26,7 @@ struct Signer {
 async fn respond(mut call: Call, signer: Arc<Mutex<Signer>>) {
     let Some(request) = call.receive().await else { return };
     let signer = signer.lock();
+
     let response = match call.method.as_str() {
         "/v1.ExternalJWTSigner/Metadata" => Message::default().number(1, MAX_SECONDS as u64),
         "/v1.ExternalJWTSigner/FetchKeys" => {
@@ -35,15 +37,19 @@ async fn respond(mut call: Call, signer: Arc<Mutex<Signer>>) {
             }
             response.message(2, Message::default().number(1, 1000)).number(3, 600)
         }
-        "/v1.ExternalJWTSigner/Sign" if signer.is_locked => return call.finish(PERMISSION_DENIED, "locked"),
+        "/v1.ExternalJWTSigner/Sign" if signer.is_locked => {
+            call.finish(PERMISSION_DENIED, "locked");
+            return;
+        }
         "/v1.ExternalJWTSigner/Sign" => {
             let (id, key) = signer.keys.last().unwrap();
-            let header = jwt::encode(format!(r#"{{"alg":"ES256","kid":"{id}","typ":"JWT"}}"#).as_bytes());
+            let header = jwt::encode(json!({"alg": "ES256", "kid": id, "typ": "JWT"}).to_string().as_bytes());
             let signature = key.signature(&format!("{header}.{}", request.text(1)));
             Message::default().bytes(1, header).bytes(2, signature)
         }
         other => panic!("unknown method {other}"),
     };
+
     call.send(response);
     call.finish(0, "");
 }
@@ -57,13 +63,13 @@ async fn request_token(server: &Apiserver) -> Reply {
 async fn verified_token(server: &Apiserver) -> (String, Vec<String>) {
     let reply = request_token(server).await;
     assert_eq!(reply.status, 201, "{}", reply.text());
-    let token = parse(&reply.body).unwrap().text_at(&["status", "token"]).to_owned();
+    let token = reply.json().text_at(&["status", "token"]).to_owned();
 
     let published = server.get("/openid/v1/jwks").await;
     let max_age = published.header("cache-control").strip_prefix("public, max-age=").unwrap();
     assert!(max_age.parse::<u32>().unwrap() <= 600, "{max_age}");
 
-    let key_set = parse(&published.body).unwrap();
+    let key_set = published.json();
     let keys = key_set.items_at(&["keys"]);
     let claims = jwt::verified_claims(&token, keys);
     assert_eq!(claims["exp"].as_int().unwrap() - claims["iat"].as_int().unwrap(), MAX_SECONDS);
@@ -73,7 +79,7 @@ async fn verified_token(server: &Apiserver) -> (String, Vec<String>) {
 async fn error_of_request(server: &Apiserver) -> String {
     let reply = request_token(server).await;
     assert_eq!(reply.status, 500, "{}", reply.text());
-    parse(&reply.body).unwrap().text_at(&["message"]).to_owned()
+    reply.message()
 }
 
 #[tokio::test]
@@ -92,7 +98,7 @@ async fn tokens_are_signed_and_verified_with_the_keys_of_the_signer() {
     let _serving = grpc::serve(&socket, move |call| respond(call, Arc::clone(&shared)));
     server.until("/readyz", 200).await;
 
-    server.post("/api/v1/namespaces/default/serviceaccounts", r#"{"metadata":{"name":"a"}}"#).await;
+    server.post(SERVICE_ACCOUNTS, r#"{"metadata":{"name":"a"}}"#).await;
     let (old_token, published) = verified_token(&server).await;
     assert_eq!(published, ["first"]);
 
@@ -119,6 +125,7 @@ async fn tokens_are_signed_and_verified_with_the_keys_of_the_signer() {
         error.ends_with("key used for signing JWT (kid: third) is excluded from OIDC discovery docs"),
         "{error}"
     );
+
     signer.lock().is_locked = true;
     assert_eq!(
         error_of_request(&server).await,

@@ -1,7 +1,7 @@
 //! Users that an authenticating proxy names in headers.
 
-use super::{MEMORY, ready, user_in};
-use pintle_tests::{Apiserver, Directory, Protocol, issue};
+use super::user_in;
+use pintle_tests::{Apiserver, Directory, MEMORY, Protocol, issue, member};
 
 /// Common name of all certificates of [`issue`].
 const NAME: &str = "rcgen self signed cert";
@@ -12,12 +12,15 @@ const HEADERS: [&str; 3] = [
 ];
 const ZED: [(&str, &str); 1] = [("x-remote-user", "zed")];
 
-fn flags(directory: &Directory, allowed: &str) -> Vec<String> {
-    let ca = directory.path().join("ca.crt");
-    let mut flags = HEADERS.map(str::to_owned).to_vec();
-    flags.push(format!("--requestheader-client-ca-file={}", ca.display()));
-    flags.push(format!("--requestheader-allowed-names={allowed}"));
-    flags
+/// Flags of a server whose proxy has a certificate of the CA in `directory`, and the common name `allowed`.
+fn flags(directory: &Directory, allowed: &str) -> [String; 2] {
+    let ca = directory.flag("--requestheader-client-ca-file", "ca.crt");
+    [ca, format!("--requestheader-allowed-names={allowed}")]
+}
+
+async fn start(directory: &Directory, allowed: &str) -> Apiserver {
+    let [ca, names] = flags(directory, allowed);
+    Apiserver::in_memory(&[&HEADERS[..], &[ca.as_str(), names.as_str()]].concat()).await
 }
 
 /// Without `--client-ca-file`, the server asks for certificates all the same.
@@ -27,9 +30,9 @@ async fn only_the_proxy_can_name_a_user() {
     let strangers = Directory::new();
     issue(ours.path(), &["proxy"]);
     issue(strangers.path(), &["proxy"]);
-    let flags = flags(&ours, NAME);
-    let server = ready(&flags.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    let server = start(&ours, NAME).await;
     let [proxy, stranger] = [&ours, &strangers].map(|directory| directory.path().join("proxy.crt"));
+
     for protocol in Protocol::ALL {
         let mut client = server.connect_as(&proxy, protocol).await;
         assert_eq!(user_in(&client.get("/api/v1/namespaces", &ZED).await), "zed");
@@ -37,6 +40,7 @@ async fn only_the_proxy_can_name_a_user() {
         assert_eq!(client.get("/api/v1/namespaces", &masters).await.status, 200);
         // Without a name, the certificate is no credential.
         assert_eq!(user_in(&client.get("/api/v1/namespaces", &[]).await), "system:anonymous");
+
         let mut client = server.connect(protocol).await;
         assert_eq!(user_in(&client.get("/api/v1/namespaces", &ZED).await), "system:anonymous");
         let mut client = server.connect_as(&stranger, protocol).await;
@@ -49,8 +53,8 @@ async fn only_the_proxy_can_name_a_user() {
 async fn proxy_needs_an_allowed_name() {
     let directory = Directory::new();
     issue(directory.path(), &["proxy"]);
-    let flags = flags(&directory, "other");
-    let server = ready(&flags.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    let server = start(&directory, "other").await;
+
     let mut client = server.connect_as(&directory.path().join("proxy.crt"), Protocol::H1).await;
     assert_eq!(client.get("/api/v1/namespaces", &ZED).await.status, 401);
     server.stop().await;
@@ -60,10 +64,9 @@ async fn proxy_needs_an_allowed_name() {
 async fn server_exits_if_every_client_could_be_the_proxy() {
     let directory = Directory::new();
     issue(directory.path(), &[]);
-    let mut flags = flags(&directory, "");
-    flags.push(format!("--client-ca-file={}", directory.path().join("ca.crt").display()));
-    let flags: Vec<&str> = std::iter::once(MEMORY).chain(flags.iter().map(String::as_str)).collect();
-    let ended = Apiserver::run(&flags).await;
-    assert_eq!(ended.code, Some(1), "{ended:?}");
-    assert!(ended.stderr.contains("--requestheader-allowed-names must be specified"), "{ended:?}");
+    let [ca, names] = flags(&directory, "");
+    let client_ca = directory.flag("--client-ca-file", "ca.crt");
+
+    let ended = Apiserver::run(&[&[MEMORY, ca.as_str(), &names, &client_ca], &HEADERS[..]].concat()).await;
+    member::fails(&ended, "--requestheader-allowed-names must be specified");
 }

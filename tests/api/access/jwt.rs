@@ -10,6 +10,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use pintle_meta::Value;
 use pintle_meta::value::{parse, to_json};
+use serde_json::json;
 
 /// First byte of an uncompressed point, before its coordinates.
 const UNCOMPRESSED: u8 = 4;
@@ -53,7 +54,7 @@ impl SigningKey {
 
     /// Token with these claims.
     pub(crate) fn sign(&self, claims: &Value) -> String {
-        let header = format!(r#"{{"alg":"ES256","kid":"{}"}}"#, self.id());
+        let header = json!({"alg": "ES256", "kid": self.id()}).to_string();
         let message = message(&header, claims);
         format!("{message}.{}", self.signature(&message))
     }

@@ -1,32 +1,20 @@
 //! Faults that API servers and proxies had: a test for each.
 
-use super::ready;
+use crate::fixtures::{CONFIG_MAPS, PODS, named, role, role_binding, rule};
 use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, request};
+use serde_json::{Value as Json, json};
 
 const ROLES: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/roles";
 const BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings";
 const JANE: &str = "Bearer jane";
+const TOKENS: &str = "a-token-for-tests,admin,1,system:masters\njane,jane,2\n";
 
-/// Server with the user `jane`, who has these rules in the namespace `default`.
-async fn with_rights(files: &Directory, rules: &str, flags: &[&str]) -> Apiserver {
-    let tokens = files.write("tokens.csv", "a-token-for-tests,admin,1,system:masters\njane,jane,2\n");
-    let tokens = format!("--token-auth-file={}", tokens.display());
-    let server = ready(&[&[tokens.as_str()], flags].concat()).await;
-    create(&server, ROLES, &format!(r#"{{"metadata":{{"name":"jane"}},"rules":[{rules}]}}"#)).await;
-    create(&server, BINDINGS, &binding("jane")).await;
+/// Server with the user `jane`, who has this rule in the namespace `default`.
+async fn with_rights(files: &Directory, rule: &Json) -> Apiserver {
+    let server = Apiserver::in_memory(&[&files.write_flag("--token-auth-file", "tokens.csv", TOKENS)]).await;
+    server.create(ROLES, &role("jane", rule)).await;
+    server.create(BINDINGS, &role_binding("jane", "Role", "jane", "jane")).await;
     server
-}
-
-fn binding(name: &str) -> String {
-    format!(
-        r#"{{"metadata":{{"name":"{name}"}},"roleRef":{{"apiGroup":"rbac.authorization.k8s.io","kind":"Role","name":"jane"}},
-            "subjects":[{{"apiGroup":"rbac.authorization.k8s.io","kind":"User","name":"jane"}}]}}"#
-    )
-}
-
-async fn create(server: &Apiserver, path: &str, object: &str) {
-    let created = server.post(path, object.to_owned()).await;
-    assert_eq!(created.status, 201, "{path}: {}", created.text());
 }
 
 async fn send(server: &Apiserver, method: &str, path: &str, headers: &[(&str, &str)], body: &str) -> Reply {
@@ -39,14 +27,12 @@ async fn send(server: &Apiserver, method: &str, path: &str, headers: &[(&str, &s
 #[tokio::test]
 async fn exec_needs_the_verb_create() {
     let files = Directory::new();
-    let rules =
-        r#"{"apiGroups":[""],"resources":["pods/exec","pods/attach","pods/portforward"],"verbs":["get"]}"#;
-    let server = with_rights(&files, rules, &[]).await;
+    let server = with_rights(&files, &rule("get", "", "pods/exec,pods/attach,pods/portforward", "")).await;
+
     for subresource in ["exec", "attach", "portforward"] {
-        let path = format!("/api/v1/namespaces/default/pods/p/{subresource}?command=id&stdout=true&ports=1");
+        let path = format!("{PODS}/p/{subresource}?command=id&stdout=true&ports=1");
         let rejected = send(&server, "GET", &path, &[("authorization", JANE)], "").await;
-        assert_eq!(rejected.status, 403, "{}", rejected.text());
-        assert!(rejected.text().contains(r#"pods \"p\" is forbidden: ","#), "{}", rejected.text());
+        rejected.assert_contains(403, r#"pods \"p\" is forbidden: ","#);
     }
     server.stop().await;
 }
@@ -56,9 +42,9 @@ async fn exec_needs_the_verb_create() {
 #[tokio::test]
 async fn rights_in_a_namespace_do_not_reach_other_objects() {
     let files = Directory::new();
-    let rules = r#"{"apiGroups":["*"],"resources":["*"],"verbs":["*"]}"#;
-    let server = with_rights(&files, rules, &[]).await;
-    create(&server, "/api/v1/nodes", r#"{"metadata":{"name":"n"}}"#).await;
+    let server = with_rights(&files, &rule("*", "*", "*", "")).await;
+    server.create("/api/v1/nodes", &named("n")).await;
+
     for (path, status) in [
         ("/api/v1/namespaces/default/configmaps", 200),
         ("/api/v1/namespaces/default/nodes/n", 404),
@@ -79,8 +65,8 @@ async fn rights_in_a_namespace_do_not_reach_other_objects() {
 #[tokio::test]
 async fn impersonation_headers_can_not_be_hidden() {
     let files = Directory::new();
-    let server = with_rights(&files, r#"{"apiGroups":[""],"resources":["pods"],"verbs":["get"]}"#, &[]).await;
-    let path = "/api/v1/namespaces/default/configmaps";
+    let server = with_rights(&files, &rule("get", "", "pods", "")).await;
+
     for headers in [
         &[("impersonate-user", "bob"), ("connection", "impersonate-user")][..],
         &[("impersonate-user", "bob"), ("impersonate-user", "admin")],
@@ -90,12 +76,14 @@ async fn impersonation_headers_can_not_be_hidden() {
             ("connection", "Impersonate-Group, Impersonate-User"),
         ],
     ] {
-        let reply = send(&server, "GET", path, &[&[("authorization", TOKEN)], headers].concat(), "").await;
-        assert!(reply.status == 403 && reply.text().contains("User \\\"bob\\\""), "{}", reply.text());
+        let reply =
+            send(&server, "GET", CONFIG_MAPS, &[&[("authorization", TOKEN)], headers].concat(), "").await;
+        reply.assert_contains(403, "User \\\"bob\\\"");
     }
+
     // Only the first user name is checked and used.
     let twice = [("authorization", JANE), ("impersonate-user", "jane"), ("impersonate-user", "admin")];
-    let reply = send(&server, "GET", path, &twice, "").await;
+    let reply = send(&server, "GET", CONFIG_MAPS, &twice, "").await;
     assert!(reply.text().contains("User \\\"jane\\\" cannot impersonate"), "{}", reply.text());
     server.stop().await;
 }
@@ -105,12 +93,11 @@ async fn impersonation_headers_can_not_be_hidden() {
 #[tokio::test]
 async fn finalizers_of_powerful_roles_can_be_removed() {
     let files = Directory::new();
-    let rules =
-        r#"{"apiGroups":["rbac.authorization.k8s.io"],"resources":["roles"],"verbs":["get","patch"]}"#;
-    let server = with_rights(&files, rules, &[]).await;
-    let role = r#"{"metadata":{"name":"power","finalizers":["example.com/a"]},
-        "rules":[{"apiGroups":["*"],"resources":["*"],"verbs":["*"]}]}"#;
-    create(&server, ROLES, role).await;
+    let server = with_rights(&files, &rule("get,patch", "rbac.authorization.k8s.io", "roles", "")).await;
+    let mut powerful = role("power", &rule("*", "*", "*", ""));
+    powerful["metadata"]["finalizers"] = json!(["example.com/a"]);
+    server.create(ROLES, &powerful).await;
+
     let headers = [("authorization", JANE), ("content-type", "application/merge-patch+json")];
     let path = format!("{ROLES}/power");
     for (patch, status) in
@@ -127,26 +114,22 @@ async fn finalizers_of_powerful_roles_can_be_removed() {
 async fn users_keep_their_rights_while_the_server_starts() {
     const COUNT: usize = 300;
     let files = Directory::new();
-    let storage = format!("--embedded-storage={}", files.path().join("storage").display());
-    let tokens = files.write("tokens.csv", "a-token-for-tests,admin,1,system:masters\njane,jane,2\n");
-    let flags = [storage, format!("--token-auth-file={}", tokens.display())];
-    let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
-    let server = Apiserver::start(&flags);
-    server.until("/readyz", 200).await;
-    let rules = r#"{"apiGroups":[""],"resources":["configmaps"],"verbs":["list"]}"#;
-    create(&server, ROLES, &format!(r#"{{"metadata":{{"name":"jane"}},"rules":[{rules}]}}"#)).await;
+    let storage = files.flag("--embedded-storage", "storage");
+    let tokens = files.write_flag("--token-auth-file", "tokens.csv", TOKENS);
+    let server = Apiserver::ready(&[&storage, &tokens]).await;
+
+    server.create(ROLES, &role("jane", &rule("list", "", "configmaps", ""))).await;
     let mut client = server.connect(Protocol::H2).await;
-    let headers = [("authorization", TOKEN), ("content-type", "application/json")];
-    for at in 0..COUNT {
-        let created =
-            client.send(request("POST", BINDINGS, &headers, binding(&format!("b{at}")))).await.unwrap();
+    for index in 0..COUNT {
+        let binding = role_binding(&format!("b{index}"), "Role", "jane", "jane");
+        let created = client.send_as_admin("POST", BINDINGS, &binding).await;
         assert_eq!(created.status, 201, "{}", created.text());
     }
     server.stop().await;
-    let server = Apiserver::start(&flags);
+
+    let server = Apiserver::start(&[&storage, &tokens]);
     loop {
-        let path = "/api/v1/namespaces/default/configmaps";
-        let reply = send(&server, "GET", path, &[("authorization", JANE)], "").await;
+        let reply = send(&server, "GET", CONFIG_MAPS, &[("authorization", JANE)], "").await;
         // Clients repeat the request after the other statuses.
         assert!([200, 429, 503].contains(&reply.status), "{}: {}", reply.status, reply.text());
         if reply.status == 200 {

@@ -20,17 +20,7 @@ mod tls;
 mod token_webhook;
 mod tokens;
 
-use pintle_meta::value::parse;
 use pintle_tests::{Apiserver, Protocol, Reply};
-
-const MEMORY: &str = "--embedded-storage=memory";
-
-/// Starts a server with storage in memory and these flags, and waits until it is ready.
-async fn ready(flags: &[&str]) -> Apiserver {
-    let server = Apiserver::start(&[&[MEMORY], flags].concat());
-    server.until("/readyz", 200).await;
-    server
-}
 
 /// Name of the user that a token has; "" if the token is rejected, and `system:masters` for members of this
 /// group.
@@ -46,7 +36,7 @@ fn user_in(reply: &Reply) -> String {
         401 => String::new(),
         200 => "system:masters".to_owned(),
         _ => {
-            let message = parse(&reply.body).unwrap().text_at(&["message"]).to_owned();
+            let message = reply.message();
             let name = message.split('"').nth(1);
             name.unwrap_or_else(|| panic!("{}: {message}", reply.status)).to_owned()
         }

@@ -1,11 +1,10 @@
 //! Kubelets: what their certificates allow under `--authorization-mode=Node,RBAC`, and who signs them.
 
-use super::ready;
+use crate::fixtures::{PODS, RBAC, SECRETS, SERVICE_ACCOUNTS, named, role, role_binding, rule};
 use pintle_testkit::pki::{Subject, private_key};
 use pintle_tests::{Apiserver, Directory, Protocol, Reply, issue_clients, request};
+use serde_json::{Value as Json, json};
 
-const PODS: &str = "/api/v1/namespaces/default/pods";
-const SECRETS: &str = "/api/v1/namespaces/default/secrets";
 const REQUESTS: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
 
 /// Server with two kubelets, and a user without rights.
@@ -22,15 +21,16 @@ impl Cluster {
             files.path(),
             &[("n1", "system:node:n1", nodes), ("n2", "system:node:n2", nodes), ("bob", "bob", "dev")],
         );
+
         let key = files.write("tokens.key", &private_key());
-        let server = ready(&[
+        let server = Apiserver::in_memory(&[
             "--service-account-issuer=https://kubernetes.test",
             &format!("--service-account-key-file={}", key.display()),
             &format!("--service-account-signing-key-file={}", key.display()),
             "--authorization-mode=Node,RBAC",
             "--enable-admission-plugins=NodeRestriction",
             "--disable-admission-plugins=ServiceAccount",
-            &format!("--client-ca-file={}", files.path().join("ca.crt").display()),
+            &files.flag("--client-ca-file", "ca.crt"),
         ])
         .await;
         Cluster { server, files }
@@ -52,19 +52,12 @@ impl Cluster {
         assert!(reply.text().contains(text), "{client} {request}: {}", reply.text());
         reply
     }
-
-    /// Creates an object as the administrator.
-    async fn create(&self, path: &str, object: &str) {
-        let created = self.server.post(path, object.to_owned()).await;
-        assert_eq!(created.status, 201, "{path}: {}", created.text());
-    }
 }
 
-fn pod(name: &str, node: &str, secret: &str) -> String {
-    format!(
-        r#"{{"metadata":{{"name":"{name}"}},"spec":{{"nodeName":"{node}","containers":[{{"name":"c","image":"i",
-            "envFrom":[{{"secretRef":{{"name":"{secret}"}}}}]}}]}}}}"#
-    )
+/// Pod on a node that uses a Secret.
+fn pod(name: &str, node: &str, secret: &str) -> Json {
+    let container = json!({"name": "c", "image": "i", "envFrom": [{"secretRef": {"name": secret}}]});
+    json!({"metadata": {"name": name}, "spec": {"nodeName": node, "containers": [container]}})
 }
 
 #[tokio::test]
@@ -73,28 +66,30 @@ async fn kubelet_certificate_works_for_its_node() {
     let lease = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
     let csi = "/apis/storage.k8s.io/v1/csinodes";
     cluster.expect("n1", "GET /apis", "", 200, "").await;
+
     cluster.expect("n1", "GET /api/v1/nodes/n1", "", 404, "not found").await;
     cluster.expect("n1", "POST /api/v1/nodes", r#"{"metadata":{"name":"n1"}}"#, 201, "").await;
     cluster.expect("n1", "GET /api/v1/nodes?fieldSelector=metadata.name%3Dn1", "", 200, "").await;
     let ready = r#"{"status":{"conditions":[{"type":"Ready","status":"True"}]}}"#;
     cluster.expect("n1", "PATCH /api/v1/nodes/n1/status", ready, 200, "").await;
+
     cluster.expect("n1", &format!("POST {lease}"), r#"{"metadata":{"name":"n1"}}"#, 201, "").await;
     cluster.expect("n1", &format!("GET {lease}/n1"), "", 200, "").await;
-    cluster
-        .expect("n1", &format!("POST {csi}"), r#"{"metadata":{"name":"n1"},"spec":{"drivers":[]}}"#, 201, "")
-        .await;
+    let csi_node = r#"{"metadata":{"name":"n1"},"spec":{"drivers":[]}}"#;
+    cluster.expect("n1", &format!("POST {csi}"), csi_node, 201, "").await;
     cluster.expect("n1", "GET /api/v1/services", "", 200, "").await;
+
     // A new pod's secret is readable at once, which the graph of kube-apiserver does not guarantee.
     for name in ["a", "b", "c"] {
-        cluster.create(SECRETS, &format!(r#"{{"metadata":{{"name":"{name}"}}}}"#)).await;
-        cluster.create(PODS, &pod(name, "n1", name)).await;
+        cluster.server.create(SECRETS, &named(name)).await;
+        cluster.server.create(PODS, &pod(name, "n1", name)).await;
         cluster.expect("n1", &format!("GET {SECRETS}/{name}"), "", 200, "").await;
     }
+
     cluster.expect("n1", "GET /api/v1/pods?fieldSelector=spec.nodeName%3Dn1", "", 200, "PodList").await;
     cluster.expect("n1", &format!("GET {PODS}/a"), "", 200, "").await;
-    cluster
-        .expect("n1", &format!("PATCH {PODS}/a/status"), r#"{"status":{"phase":"Running"}}"#, 200, "")
-        .await;
+    let running = r#"{"status":{"phase":"Running"}}"#;
+    cluster.expect("n1", &format!("PATCH {PODS}/a/status"), running, 200, "").await;
     cluster.expect("n1", &format!("DELETE {PODS}/a?gracePeriodSeconds=0"), "", 200, "").await;
     cluster.expect("n1", &format!("GET {SECRETS}/a"), "", 403, "no relationship found").await;
     cluster.server.stop().await;
@@ -103,31 +98,35 @@ async fn kubelet_certificate_works_for_its_node() {
 #[tokio::test]
 async fn kubelet_has_no_access_to_other_nodes() {
     let cluster = Cluster::start().await;
-    cluster.create("/api/v1/nodes", r#"{"metadata":{"name":"n2"}}"#).await;
-    cluster.create(SECRETS, r#"{"metadata":{"name":"s"}}"#).await;
-    cluster.create(PODS, &pod("p", "n2", "s")).await;
+    cluster.server.create("/api/v1/nodes", r#"{"metadata":{"name":"n2"}}"#).await;
+    cluster.server.create(SECRETS, r#"{"metadata":{"name":"s"}}"#).await;
+    cluster.server.create(PODS, &pod("p", "n2", "s")).await;
     cluster.expect("n2", &format!("GET {SECRETS}/s"), "", 200, "").await;
+
     let rejected = "no relationship found between node 'n1' and this object";
     cluster.expect("n1", &format!("GET {SECRETS}/s"), "", 403, rejected).await;
     cluster.expect("n1", &format!("GET {SECRETS}"), "", 403, "No Object name found").await;
     cluster.expect("n1", &format!("GET {PODS}/p"), "", 403, rejected).await;
+
     let selector = "can only list/watch pods with spec.nodeName field selector";
     cluster.expect("n1", "GET /api/v1/pods", "", 403, selector).await;
     cluster.expect("n1", "GET /api/v1/pods?fieldSelector=spec.nodeName%3Dn2", "", 403, selector).await;
     // Selectors of this old form of a watch are not used.
     cluster.expect("n1", "GET /api/v1/watch/pods?fieldSelector=spec.nodeName%3Dn1", "", 403, selector).await;
+
     cluster.expect("n1", "GET /api/v1/nodes/n2", "", 403, "only its own Node object").await;
     cluster.expect("n1", "DELETE /api/v1/nodes/n1", "", 403, "cannot delete").await;
     let label = r#"{"metadata":{"labels":{"a":"b"}}}"#;
     cluster.expect("n1", "PATCH /api/v1/nodes/n2", label, 403, "is not allowed to modify node").await;
+
     let status = r#"{"status":{"phase":"Failed"}}"#;
     cluster.expect("n1", &format!("PATCH {PODS}/p/status"), status, 403, "can only update pod status").await;
     cluster.expect("n1", &format!("DELETE {PODS}/p"), "", 403, "can only delete pods").await;
     let eviction = r#"{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":"p"}}"#;
     cluster.expect("n1", &format!("POST {PODS}/p/eviction"), eviction, 403, "can only evict pods").await;
-    cluster
-        .expect("n1", &format!("POST {PODS}"), &pod("q", "n1", "s"), 403, "can only create mirror pods")
-        .await;
+    let own_pod = pod("q", "n1", "s").to_string();
+    cluster.expect("n1", &format!("POST {PODS}"), &own_pod, 403, "can only create mirror pods").await;
+
     cluster.expect("bob", "GET /api/v1/services", "", 403, "bob").await;
     cluster.server.stop().await;
 }
@@ -135,26 +134,30 @@ async fn kubelet_has_no_access_to_other_nodes() {
 #[tokio::test]
 async fn kubelet_gets_tokens_for_its_pods() {
     let cluster = Cluster::start().await;
-    cluster.create("/api/v1/namespaces/default/serviceaccounts", r#"{"metadata":{"name":"sa"}}"#).await;
+    cluster.server.create(SERVICE_ACCOUNTS, r#"{"metadata":{"name":"sa"}}"#).await;
     let mut uids = Vec::new();
     for node in ["n1", "n2"] {
-        let spec = format!(
-            r#""serviceAccountName":"sa","volumes":[{{"name":"t","projected":{{"sources":[{{
-            "serviceAccountToken":{{"path":"t","audience":"vault"}}}}]}}}}],"nodeName":"{node}""#
+        let source = json!({"serviceAccountToken": {"path": "t", "audience": "vault"}});
+        let mut pod = pod(node, node, "s");
+        pod["spec"]["serviceAccountName"] = json!("sa");
+        pod["spec"]["volumes"] = json!([{"name": "t", "projected": {"sources": [source]}}]);
+        cluster.server.create(PODS, &pod).await;
+        uids.push(
+            cluster
+                .server
+                .get(&format!("{PODS}/{node}"))
+                .await
+                .json()
+                .text_at(&["metadata", "uid"])
+                .to_owned(),
         );
-        let pod = pod(node, node, "s").replace(&format!(r#""nodeName":"{node}""#), &spec);
-        cluster.create(PODS, &pod).await;
-        let stored = cluster.server.get(&format!("{PODS}/{node}")).await;
-        uids.push(pintle_meta::value::parse(&stored.body).unwrap().text_at(&["metadata", "uid"]).to_owned());
     }
+
     let path = "POST /api/v1/namespaces/default/serviceaccounts/sa/token";
     let token = |audience: &str, pod: usize| {
-        format!(
-            r#"{{"spec":{{"audiences":["{audience}"],"boundObjectRef":{{"apiVersion":"v1","kind":"Pod","name":"n{}",
-                "uid":"{}"}}}}}}"#,
-            pod + 1,
-            uids[pod]
-        )
+        let bound =
+            json!({"apiVersion": "v1", "kind": "Pod", "name": format!("n{}", pod + 1), "uid": uids[pod]});
+        json!({"spec": {"audiences": [audience], "boundObjectRef": bound}}).to_string()
     };
     cluster.expect("n1", path, &token("vault", 0), 201, "\"token\"").await;
     cluster.expect("n1", path, &token("vault", 1), 403, "bound to a pod scheduled on a different node").await;
@@ -170,10 +173,9 @@ async fn kubelet_can_not_delete_its_node_through_an_owner() {
     let cluster = Cluster::start().await;
     cluster.expect("n1", "POST /api/v1/nodes", r#"{"metadata":{"name":"n1"}}"#, 201, "").await;
     let owner = r#"{"metadata":{"ownerReferences":[{"apiVersion":"v1","kind":"ConfigMap","name":"gone","uid":"1"}]}}"#;
+    let error = "is not allowed to modify ownerReferences";
     for path in ["/api/v1/nodes/n1", "/api/v1/nodes/n1/status"] {
-        cluster
-            .expect("n1", &format!("PATCH {path}"), owner, 403, "is not allowed to modify ownerReferences")
-            .await;
+        cluster.expect("n1", &format!("PATCH {path}"), owner, 403, error).await;
     }
     cluster.server.stop().await;
 }
@@ -183,30 +185,28 @@ async fn certificates_are_approved_and_signed_with_rights_for_the_signer() {
     let cluster = Cluster::start().await;
     let csr = Subject::default().request().pem;
     let csr = pintle_meta::base64::encode(csr.as_bytes());
-    let object = format!(
-        r#"{{"metadata":{{"name":"c"}},"spec":{{"request":"{csr}","signerName":"example.com/signer","usages":["client auth"],
-            "username":"admin","groups":["system:masters"]}},"status":{{"conditions":[{{"type":"Approved","status":"True"}}]}}}}"#
-    );
-    let roles = "/apis/rbac.authorization.k8s.io/v1";
-    let role = |name: &str, rule: &str| format!(r#"{{"metadata":{{"name":"{name}"}},"rules":[{rule}]}}"#);
-    let binding = |name: &str| {
-        format!(
-            r#"{{"metadata":{{"name":"{name}"}},"roleRef":{{"apiGroup":"rbac.authorization.k8s.io","kind":"ClusterRole",
-                "name":"{name}"}},"subjects":[{{"apiGroup":"rbac.authorization.k8s.io","kind":"User","name":"bob"}}]}}"#
-        )
+    let spec = json!({
+        "request": csr, "signerName": "example.com/signer", "usages": ["client auth"],
+        "username": "admin", "groups": ["system:masters"],
+    });
+    let status = json!({"conditions": [{"type": "Approved", "status": "True"}]});
+    let object = json!({"metadata": {"name": "c"}, "spec": spec, "status": status}).to_string();
+
+    let grant_to_bob = async |name: &str, verbs: &str, resources: &str, names: &str| {
+        let role = role(name, &rule(verbs, "certificates.k8s.io", resources, names));
+        cluster.server.create(&format!("{RBAC}/clusterroles"), &role).await;
+        let binding = role_binding(name, "ClusterRole", name, "bob");
+        cluster.server.create(&format!("{RBAC}/clusterrolebindings"), &binding).await;
     };
-    let writes = r#"{"apiGroups":["certificates.k8s.io"],"resources":["certificatesigningrequests",
-        "certificatesigningrequests/approval","certificatesigningrequests/status"],"verbs":["create","patch"]}"#;
-    cluster.create(&format!("{roles}/clusterroles"), &role("writer", writes)).await;
-    cluster.create(&format!("{roles}/clusterrolebindings"), &binding("writer")).await;
+    let resources = ["", "/approval", "/status"].map(|part| format!("certificatesigningrequests{part}"));
+    grant_to_bob("writer", "create,patch", &resources.join(","), "").await;
+
     // The requesting user is not what the client claims, and a new request is not approved.
     let created =
         cluster.expect("bob", &format!("POST {REQUESTS}"), &object, 201, r#""username":"bob""#).await;
-    assert!(
-        !created.text().contains("system:masters") && !created.text().contains("Approved"),
-        "{}",
-        created.text()
-    );
+    let text = created.text();
+    assert!(!text.contains("system:masters") && !text.contains("Approved"), "{text}");
+
     let approved =
         r#"{"status":{"conditions":[{"type":"Approved","status":"True","reason":"R","message":"M"}]}}"#;
     let failed =
@@ -216,11 +216,10 @@ async fn certificates_are_approved_and_signed_with_rights_for_the_signer() {
     let rejected = "user not permitted to approve requests with signerName";
     cluster.expect("bob", &approve, approved, 403, rejected).await;
     cluster.expect("bob", &sign, failed, 403, "user not permitted to sign requests with signerName").await;
-    let signer = r#"{"apiGroups":["certificates.k8s.io"],"resources":["signers"],"resourceNames":["example.com/*"],
-        "verbs":["approve","sign"]}"#;
-    cluster.create(&format!("{roles}/clusterroles"), &role("signer", signer)).await;
-    cluster.create(&format!("{roles}/clusterrolebindings"), &binding("signer")).await;
+
+    grant_to_bob("signer", "approve,sign", "signers", "example.com/*").await;
     cluster.expect("bob", &approve, approved, 200, "lastTransitionTime").await;
+
     // A condition of the approval can't be removed or added through the status.
     cluster.expect("bob", &sign, failed, 422, "may not remove a condition of type").await;
     cluster.server.stop().await;

@@ -2,22 +2,19 @@
 
 use super::jwt::{self, SigningKey, forged};
 use super::provider::Provider;
-use super::{MEMORY, ready, user};
+use super::user;
+use crate::fixtures::with;
 use pintle_testkit::eventually;
-use pintle_tests::{Apiserver, Directory, Protocol};
+use pintle_tests::{Apiserver, Directory, MEMORY, Protocol, member};
+use serde_json::{Value as Json, json};
 use std::path::{Path, PathBuf};
 
 /// Starts a server with the `--oidc-*` flags for a provider, and further ones.
 async fn start(provider: &Provider, flags: &[&str]) -> Apiserver {
-    let url = provider.url();
-    let ca = provider.ca();
-    let url = format!("--oidc-issuer-url={url}");
-    let ca = format!("--oidc-ca-file={}", ca.display());
-    ready(
-        &[&[url.as_str(), &ca, "--oidc-client-id=kubernetes", "--oidc-signing-algs=RS256,ES256"], flags]
-            .concat(),
-    )
-    .await
+    let url = format!("--oidc-issuer-url={}", provider.url());
+    let ca = format!("--oidc-ca-file={}", provider.ca().display());
+    let common = [url.as_str(), &ca, "--oidc-client-id=kubernetes", "--oidc-signing-algs=RS256,ES256"];
+    Apiserver::in_memory(&[&common, flags].concat()).await
 }
 
 /// Polls until the user of a token is `name`; "" for a rejected token.
@@ -35,21 +32,23 @@ async fn invalid_tokens_have_the_same_response() {
     let other = SigningKey::generate();
     let provider = Provider::start(Some(&[&key])).await;
     let server = start(&provider, &[]).await;
-    until(&server, &provider.token(&key, ""), &format!("{}#me", provider.url())).await;
+    until(&server, &provider.token(&key), &format!("{}#me", provider.url())).await;
+
     let now = jwt::now();
-    let valid = provider.claims("");
-    let claim = |name: &str, value: i64| format!(r#","{name}":{value}"#);
-    assert_ne!(user(&server, &provider.token(&key, &claim("nbf", now + 30))).await, "");
-    let header = |algorithm: &str| format!(r#"{{"alg":"{algorithm}","kid":"{}"}}"#, key.id());
+    let valid = provider.claims(&json!({}));
+    let with_claims = |claims: Json| provider.token_with(&key, &claims);
+    assert_ne!(user(&server, &with_claims(json!({"nbf": now + 30}))).await, "");
+
+    let header = |algorithm: &str| json!({"alg": algorithm, "kid": key.id()}).to_string();
     let mut responses = Vec::new();
     for (what, token) in [
         ("not a token", "nonsense".to_owned()),
-        ("expired", provider.token(&key, &claim("exp", now - 10))),
-        ("not valid yet", provider.token(&key, &claim("nbf", now + 120))),
-        ("wrong audience", provider.token(&key, r#","aud":["other"]"#)),
-        ("wrong issuer", provider.token(&key, r#","iss":"https://127.0.0.1""#)),
-        ("wrong type", provider.token(&key, r#","sub":7"#)),
-        ("unknown key", provider.token(&other, "")),
+        ("expired", with_claims(json!({"exp": now - 10}))),
+        ("not valid yet", with_claims(json!({"nbf": now + 120}))),
+        ("wrong audience", with_claims(json!({"aud": ["other"]}))),
+        ("wrong issuer", with_claims(json!({"iss": "https://127.0.0.1"}))),
+        ("wrong type", with_claims(json!({"sub": 7}))),
+        ("unknown key", provider.token(&other)),
         ("no signature", forged(&header("none"), &valid, b"")),
         ("wrong type of key", forged(&header("RS256"), &valid, &[1; 256])),
         ("public key as a secret", forged(&header("HS256"), &valid, &[1; 32])),
@@ -58,10 +57,12 @@ async fn invalid_tokens_have_the_same_response() {
         let mut client = server.connect(Protocol::H1).await;
         let reply = client.get("/api/v1/namespaces", &[("authorization", &bearer)]).await;
         assert_eq!(reply.status, 401, "{what}: {}", reply.text());
+
         let names: Vec<String> = reply.headers.keys().map(ToString::to_string).collect();
         responses.push((names, reply.text().to_owned()));
         assert!(!server.log().contains(&token) || token == "nonsense", "{what}: the log has the token");
     }
+
     assert!(responses.iter().all(|response| *response == responses[0]), "{responses:?}");
     server.stop().await;
 }
@@ -72,11 +73,12 @@ async fn keys_of_a_provider_can_be_replaced() {
     let new = SigningKey::generate();
     let provider = Provider::start(Some(&[&old])).await;
     let server = start(&provider, &["--oidc-username-prefix=-"]).await;
-    until(&server, &provider.token(&old, ""), "me").await;
+    until(&server, &provider.token(&old), "me").await;
+
     provider.publish(&[&new]);
-    assert_eq!(user(&server, &provider.token(&new, "")).await, "me");
+    assert_eq!(user(&server, &provider.token(&new)).await, "me");
     // Another token than before, which may be cached.
-    assert_eq!(user(&server, &provider.token(&old, r#","jti":"second""#)).await, "");
+    assert_eq!(user(&server, &provider.token_with(&old, &json!({"jti": "second"}))).await, "");
     server.stop().await;
 }
 
@@ -85,20 +87,21 @@ async fn groups_can_be_distributed_claims() {
     let key = SigningKey::generate();
     let provider = Provider::start(Some(&[&key])).await;
     let server = start(&provider, &["--oidc-groups-claim=groups", "--oidc-username-claim=email"]).await;
-    let email = r#","email":"a@b.example""#;
-    until(&server, &provider.token(&key, email), "a@b.example").await;
-    assert_eq!(user(&server, &provider.token(&key, r#","email":"a@b","email_verified":false"#)).await, "");
+    let token = |more: Json| provider.token_with(&key, &with(json!({"email": "a@b.example"}), &more));
+    until(&server, &token(json!({})), "a@b.example").await;
+    assert_eq!(user(&server, &token(json!({"email": "a@b", "email_verified": false}))).await, "");
+
     // Members of this group can do everything.
-    let masters = r#","groups":["system:masters"]"#;
-    let claims = format!("{email}{}", provider.distributed_groups());
-    assert_eq!(user(&server, &provider.token(&key, &format!("{email}{masters}"))).await, "system:masters");
-    assert_eq!(user(&server, &provider.token(&key, &claims)).await, "");
-    provider.publish_groups(provider.token(&key, masters));
-    assert_eq!(user(&server, &provider.token(&key, &claims)).await, "system:masters");
+    let masters = json!({"groups": ["system:masters"]});
+    assert_eq!(user(&server, &token(masters.clone())).await, "system:masters");
+    assert_eq!(user(&server, &token(provider.distributed_groups())).await, "");
+    provider.publish_groups(provider.token_with(&key, &masters));
+    assert_eq!(user(&server, &token(provider.distributed_groups())).await, "system:masters");
+
     // Groups that somebody else signed.
-    provider.publish_groups(provider.token(&SigningKey::generate(), masters));
-    let claims = format!(r#"{claims},"jti":"second""#);
-    assert_eq!(user(&server, &provider.token(&key, &claims)).await, "");
+    provider.publish_groups(provider.token_with(&SigningKey::generate(), &masters));
+    let claims = with(provider.distributed_groups(), &json!({"jti": "second"}));
+    assert_eq!(user(&server, &token(claims)).await, "");
     server.stop().await;
 }
 
@@ -133,11 +136,13 @@ async fn authentication_configuration_is_reloaded_when_its_issuers_respond() {
     let second = Provider::start(None).await;
     let anonymous = "anonymous: {enabled: true, conditions: [{path: /livez}, {path: /readyz}]}\n";
     let path = write(&directory, &first, anonymous);
-    let server = ready(&[&flag(&path)]).await;
-    until(&server, &first.token(&key, ""), "sso:me").await;
+    let server = Apiserver::in_memory(&[&flag(&path)]).await;
+
+    until(&server, &first.token(&key), "sso:me").await;
     for (path, status) in [("/livez", 200), ("/version", 401), ("/livez/ping", 401)] {
         assert_eq!(server.connect(Protocol::H1).await.get(path, &[]).await.status, status, "{path}");
     }
+
     // An invalid file, then one with other conditions, then an issuer that does not respond.
     replace(&directory, "kind: Other");
     server.until_logged("Object 'apiVersion' is missing", 1).await;
@@ -145,10 +150,11 @@ async fn authentication_configuration_is_reloaded_when_its_issuers_respond() {
     server.until_logged("anonymous: Forbidden: changed from initial configuration file", 1).await;
     write(&directory, &second, anonymous);
     server.until_logged("OpenID Connect discovery failed", 1).await;
-    assert_eq!(user(&server, &first.token(&key, r#","jti":"second""#)).await, "sso:me");
+    assert_eq!(user(&server, &first.token_with(&key, &json!({"jti": "second"}))).await, "sso:me");
+
     second.publish(&[&key]);
-    until(&server, &second.token(&key, ""), "sso:me").await;
-    assert_eq!(user(&server, &first.token(&key, r#","jti":"third""#)).await, "");
+    until(&server, &second.token(&key), "sso:me").await;
+    assert_eq!(user(&server, &first.token_with(&key, &json!({"jti": "third"}))).await, "");
     server.stop().await;
 }
 
@@ -157,6 +163,7 @@ async fn server_exits_on_an_invalid_authentication_configuration() {
     let directory = Directory::new();
     let provider = Provider::start(None).await;
     let expression = "  userValidationRules: [{expression: user.name == 'a'}]\n";
+
     for (more, flags, error) in [
         (
             expression,
@@ -168,7 +175,6 @@ async fn server_exits_on_an_invalid_authentication_configuration() {
     ] {
         let flag = flag(&write(&directory, &provider, more));
         let ended = Apiserver::run(&[&[MEMORY, flag.as_str()], flags].concat()).await;
-        assert_eq!(ended.code, Some(1), "{ended:?}");
-        assert!(ended.stderr.contains(error), "{ended:?}");
+        member::fails(&ended, error);
     }
 }

@@ -1,25 +1,21 @@
 //! `--authorization-mode=ABAC` with a policy file.
 
-use super::{MEMORY, ready};
-use pintle_tests::{Apiserver, Directory, Protocol, issue_clients, request};
+use pintle_tests::{Apiserver, Directory, MEMORY, Protocol, issue_clients, member, request};
+use serde_json::json;
 
 #[tokio::test]
 async fn policies_of_the_file_allow_requests() {
     let files = Directory::new();
     issue_clients(files.path(), &[("alice", "alice", "dev")]);
-    let policies = files.write(
-        "policies.jsonl",
-        "# Developers\n\
-         {\"apiVersion\":\"abac.authorization.kubernetes.io/v1beta1\",\"kind\":\"Policy\",\"spec\":{\"group\":\"dev\",\
-         \"namespace\":\"default\",\"resource\":\"configmaps\",\"readonly\":true}}\n\
-         {\"user\":\"alice\",\"namespace\":\"default\",\"resource\":\"secrets\"}\n",
-    );
-    let server = ready(&[
-        "--authorization-mode=ABAC",
-        &format!("--authorization-policy-file={}", policies.display()),
-        &format!("--client-ca-file={}", files.path().join("ca.crt").display()),
-    ])
-    .await;
+    let spec = json!({"group": "dev", "namespace": "default", "resource": "configmaps", "readonly": true});
+    let versioned =
+        json!({"apiVersion": "abac.authorization.kubernetes.io/v1beta1", "kind": "Policy", "spec": spec});
+    let unversioned = json!({"user": "alice", "namespace": "default", "resource": "secrets"});
+    let policies = format!("# Developers\n{versioned}\n{unversioned}\n");
+    let policies = files.write_flag("--authorization-policy-file", "policies.jsonl", &policies);
+    let client_ca = files.flag("--client-ca-file", "ca.crt");
+    let server = Apiserver::in_memory(&["--authorization-mode=ABAC", &policies, &client_ca]).await;
+
     let mut alice = server.connect_as(&files.path().join("alice.crt"), Protocol::H2).await;
     for (method, resource, status) in [
         ("GET", "configmaps", 200),
@@ -40,9 +36,7 @@ async fn policies_of_the_file_allow_requests() {
 #[tokio::test]
 async fn server_exits_on_an_invalid_policy_file() {
     let files = Directory::new();
-    let policies = files.write("policies.jsonl", "{}\n{\"user\":1}\n");
-    let flag = format!("--authorization-policy-file={}", policies.display());
+    let flag = files.write_flag("--authorization-policy-file", "policies.jsonl", "{}\n{\"user\":1}\n");
     let ended = Apiserver::run(&[MEMORY, "--authorization-mode=ABAC", &flag]).await;
-    assert_eq!(ended.code, Some(1), "{ended:?}");
-    assert!(ended.stderr.contains("line 2: user must be a string"), "{ended:?}");
+    member::fails(&ended, "line 2: user must be a string");
 }

@@ -1,6 +1,7 @@
 //! OpenID Connect provider of a test, and its tokens.
 
 use super::jwt::{self, SigningKey};
+use crate::fixtures::{json_text, to_meta, with};
 use bytes::Bytes;
 use http::{Request, Response};
 use http_body_util::Full;
@@ -10,8 +11,8 @@ use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use pintle_meta::Value;
-use pintle_meta::value::{parse, to_json};
 use pintle_tests::{Directory, acceptor, issue};
+use serde_json::{Value as Json, json};
 use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -46,6 +47,7 @@ impl Provider {
         issue(directory.path(), &["server"]);
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("https://{}", listener.local_addr().unwrap());
+
         let state = State { url: url.clone(), keys: keys.map(key_set), groups: String::new() };
         let state = Arc::new(Mutex::new(state));
         let mut work = JoinSet::new();
@@ -73,34 +75,37 @@ impl Provider {
     }
 
     /// Claims of a valid token for the audience `kubernetes`, with `more` members, which win.
-    pub(crate) fn claims(&self, more: &str) -> Value {
-        let expires = jwt::now() + 3600;
-        let url = &self.url;
-        let claims = format!(r#"{{"iss":"{url}","aud":"kubernetes","exp":{expires},"sub":"me"{more}}}"#);
-        parse(claims.as_bytes()).unwrap()
+    pub(crate) fn claims(&self, more: &Json) -> Value {
+        let claims = json!({"iss": self.url, "aud": "kubernetes", "exp": jwt::now() + 3600, "sub": "me"});
+        to_meta(&with(claims, more))
     }
 
-    /// Valid token with `more` claims.
-    pub(crate) fn token(&self, key: &SigningKey, more: &str) -> String {
+    /// Valid token.
+    pub(crate) fn token(&self, key: &SigningKey) -> String {
+        self.token_with(key, &json!({}))
+    }
+
+    /// Token with `more` claims.
+    pub(crate) fn token_with(&self, key: &SigningKey, more: &Json) -> String {
         key.sign(&self.claims(more))
     }
 
     /// Claims that refer to the endpoint with the groups.
-    pub(crate) fn distributed_groups(&self) -> String {
-        let endpoint = format!(r#"{{"endpoint":"{}/groups","access_token":"{ACCESS_TOKEN}"}}"#, self.url);
-        format!(r#","_claim_names":{{"groups":"a"}},"_claim_sources":{{"a":{endpoint}}}"#)
+    pub(crate) fn distributed_groups(&self) -> Json {
+        let endpoint = json!({"endpoint": format!("{}/groups", self.url), "access_token": ACCESS_TOKEN});
+        json!({"_claim_names": {"groups": "a"}, "_claim_sources": {"a": endpoint}})
     }
 }
 
 impl State {
     fn response(&self, request: &Request<Incoming>) -> (u16, String) {
-        let (url, Some(keys)) = (&self.url, &self.keys) else { return (503, "down".to_owned()) };
+        let Some(keys) = &self.keys else { return (503, "down".to_owned()) };
         let access = request.headers().get("authorization").map(|value| value.to_str().unwrap());
         match request.uri().path() {
             "/.well-known/openid-configuration" => {
-                (200, format!(r#"{{"issuer":"{url}","jwks_uri":"{url}/keys"}}"#))
+                (200, json!({"issuer": self.url, "jwks_uri": format!("{}/keys", self.url)}).to_string())
             }
-            "/keys" => (200, String::from_utf8(to_json(keys)).unwrap()),
+            "/keys" => (200, json_text(keys)),
             "/groups" if access == Some(&format!("Bearer {ACCESS_TOKEN}")) => (200, self.groups.clone()),
             _ => (404, String::new()),
         }

@@ -1,11 +1,10 @@
 //! Paths that need no credentials.
 
-use super::ready;
-use pintle_tests::Protocol;
+use pintle_tests::{Apiserver, Protocol};
 
 #[tokio::test]
 async fn health_and_version_need_no_credentials_under_rbac() {
-    let server = ready(&[]).await;
+    let server = Apiserver::in_memory(&[]).await;
     for (path, status) in [
         ("/livez", 200),
         ("/livez?verbose", 200),
@@ -24,7 +23,8 @@ async fn health_and_version_need_no_credentials_under_rbac() {
         }
     }
     server.stop().await;
-    let closed = ready(&["--anonymous-auth=false"]).await;
+
+    let closed = Apiserver::in_memory(&["--anonymous-auth=false"]).await;
     assert_eq!(closed.connect(Protocol::H1).await.get("/livez", &[]).await.status, 401);
     closed.stop().await;
 }

@@ -1,7 +1,6 @@
 //! Every route is forbidden for a user without rights, before anything is read or changed.
 
-use super::ready;
-use pintle_tests::{Directory, Protocol, TOKEN};
+use pintle_tests::{Apiserver, Directory, Protocol, TOKEN};
 
 /// What the default roles allow to every authenticated user.
 const FOR_ALL_USERS: [&str; 4] =
@@ -12,10 +11,12 @@ const FOR_ADMINISTRATORS: [&str; 2] = ["/", "/metrics"];
 #[tokio::test]
 async fn user_without_rights_is_forbidden_on_every_route() {
     let directory = Directory::new();
-    let tokens = directory.write("tokens.csv", "a-token-for-tests,admin,1,system:masters\nnobody,nobody,2\n");
-    let server = ready(&[&format!("--token-auth-file={}", tokens.display())]).await;
+    let tokens = "a-token-for-tests,admin,1,system:masters\nnobody,nobody,2\n";
+    let server =
+        Apiserver::in_memory(&[&directory.write_flag("--token-auth-file", "tokens.csv", tokens)]).await;
     let routes = server.routes().await;
     assert!(routes.len() > 500, "{}", routes.len());
+
     let mut client = server.connect(Protocol::H2).await;
     for route in &routes {
         let reply = client.send(route.request(&[("authorization", "Bearer nobody")])).await.unwrap();
@@ -27,6 +28,7 @@ async fn user_without_rights_is_forbidden_on_every_route() {
         // looked.
         let is_forbidden = reply.status == 403 && reply.text().contains("User \\\"nobody\\\" cannot ");
         assert_eq!(is_forbidden, !is_open, "{route:?}: {} {}", reply.status, reply.text());
+
         let allowed = client.send(route.request(&[("authorization", TOKEN)])).await.unwrap();
         let is_allowed = allowed.status != 501 && !allowed.text().contains("User \\\"admin\\\" cannot ");
         assert!(is_allowed, "{route:?}: {}", allowed.text());

@@ -1,7 +1,6 @@
 //! Certificates by server name, TLS versions and cipher suites.
 
-use super::MEMORY;
-use pintle_tests::{Apiserver, Directory, issue};
+use pintle_tests::{Apiserver, Directory, MEMORY, issue};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{CipherSuite, ClientConfig, ProtocolVersion, RootCertStore, SupportedProtocolVersion};
@@ -26,9 +25,11 @@ async fn handshake(
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let builder = ClientConfig::builder_with_provider(provider).with_protocol_versions(versions).unwrap();
     let config = builder.with_root_certificates(roots).with_no_client_auth();
+
     let tcp = TcpStream::connect(server.address()).await?;
     let name = ServerName::try_from(name.to_owned()).unwrap();
     let tls = TlsConnector::from(Arc::new(config)).connect(name, tcp).await?;
+
     let connection = tls.get_ref().1;
     Ok((
         connection.peer_certificates().unwrap()[0].clone(),
@@ -44,22 +45,24 @@ async fn certificate_is_chosen_by_the_server_name() {
     let file = |name: &str| directory.path().join(name).display().to_string();
     let pair = |name: &str| format!("{},{}", file(&format!("{name}.crt")), file(&format!("{name}.key")));
     let flags = [
-        format!("--tls-cert-file={}", file("main.crt")),
-        format!("--tls-private-key-file={}", file("main.key")),
+        directory.flag("--tls-cert-file", "main.crt"),
+        directory.flag("--tls-private-key-file", "main.key"),
         format!("--tls-sni-cert-key={}", pair("a")),
         format!("--tls-sni-cert-key={}:127.0.0.1,c.local", pair("b")),
         format!("--tls-sni-cert-key={}", pair("c")),
     ];
     let server = Apiserver::start(&[&[MEMORY], &flags.each_ref().map(String::as_str)[..]].concat());
+
     let trusted = directory.path().join("ca.crt");
-    let of =
+    let certificate_of =
         |name: &str| CertificateDer::from_pem_file(directory.path().join(format!("{name}.crt"))).unwrap();
     for (name, certificate) in
         [("main.local", "main"), ("a.local", "a"), ("A.local", "a"), ("127.0.0.1", "b")]
     {
         let chosen = handshake(&server, &trusted, name, rustls::ALL_VERSIONS).await.unwrap();
-        assert_eq!(chosen.0, of(certificate), "{name}");
+        assert_eq!(chosen.0, certificate_of(certificate), "{name}");
     }
+
     // The names of the flag have precedence over those of certificates.
     let wrong = handshake(&server, &trusted, "c.local", rustls::ALL_VERSIONS).await.unwrap_err();
     assert!(wrong.to_string().contains("not valid for name"), "{wrong}");
@@ -72,23 +75,21 @@ async fn versions_and_cipher_suites_are_limited() {
     let new = &[&rustls::version::TLS13][..];
     let directory = Directory::new();
     issue(directory.path(), &["main"]);
-    let file = |name: &str| directory.path().join(name).display().to_string();
-    let files = [
-        format!("--tls-cert-file={}", file("main.crt")),
-        format!("--tls-private-key-file={}", file("main.key")),
-    ];
+    let files =
+        [directory.flag("--tls-cert-file", "main.crt"), directory.flag("--tls-private-key-file", "main.key")];
     let trusted = directory.path().join("ca.crt");
     let start = |flag: &'static str| Apiserver::start(&[MEMORY, &files[0], &files[1], flag]);
+
     let server = start("--tls-min-version=VersionTLS13");
     assert!(handshake(&server, &trusted, "main.local", old).await.is_err());
     assert_eq!(handshake(&server, &trusted, "main.local", new).await.unwrap().1, ProtocolVersion::TLSv1_3);
+
     let server = start("--tls-cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256");
     let chosen = handshake(&server, &trusted, "main.local", old).await.unwrap();
     assert_eq!(chosen.2, CipherSuite::TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256);
+
     let server = start("--tls-cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256");
-    assert!(
-        handshake(&server, &trusted, "main.local", old).await.is_err(),
-        "the certificate has an ECDSA key"
-    );
+    let with_rsa_suite = handshake(&server, &trusted, "main.local", old).await;
+    assert!(with_rsa_suite.is_err(), "the certificate has an ECDSA key");
     assert!(handshake(&server, &trusted, "main.local", new).await.is_ok());
 }

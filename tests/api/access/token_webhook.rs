@@ -1,45 +1,50 @@
 //! Webhook that reviews tokens.
-#![allow(clippy::disallowed_methods, reason = "`json!` uses another JSON library than the server")]
 
-use super::{ready, user};
+use super::user;
+use crate::fixtures::with;
 use pintle_testkit::eventually;
 use pintle_tests::{Apiserver, Directory, Planned, WebhookServer};
-use serde_json::json;
+use serde_json::{Value as Json, json};
 
 async fn start(directory: &Directory, webhook: &WebhookServer, flags: &[&str]) -> Apiserver {
     let config = webhook.kubeconfig(directory.path(), "webhook.yaml");
     let flag = format!("--authentication-token-webhook-config-file={}", config.display());
-    ready(&[&[flag.as_str()], flags].concat()).await
+    Apiserver::in_memory(&[&[flag.as_str()], flags].concat()).await
 }
 
 /// TokenReview with this status.
-fn review(version: &str, status: &str) -> Planned {
-    let head = format!(r#""apiVersion":"authentication.k8s.io/{version}","kind":"TokenReview""#);
-    Planned::Body(200, format!(r#"{{{head},"status":{{{status}}}}}"#))
+fn review(version: &str, status: Json) -> Planned {
+    let api_version = format!("authentication.k8s.io/{version}");
+    let review = json!({"apiVersion": api_version, "kind": "TokenReview", "status": status});
+    Planned::Body(200, review.to_string())
 }
 
-const JANE: &str = r#""authenticated":true,"user":{"username":"jane"}"#;
+/// Status that accepts a token as that of this user.
+fn accepted(user: &str) -> Json {
+    json!({"authenticated": true, "user": {"username": user}})
+}
 
 #[tokio::test]
 async fn only_valid_responses_accept_a_token() {
     let directory = Directory::new();
-    let webhook = WebhookServer::start(review("v1", JANE)).await;
+    let webhook = WebhookServer::start(review("v1", accepted("jane"))).await;
     let flags = ["--authentication-token-webhook-version=v1", "--api-audiences=kubernetes"];
     let server = start(&directory, &webhook, &flags).await;
+
     assert_eq!(user(&server, "good").await, "jane");
-    let question = r#""spec":{"token":"good","audiences":["kubernetes"]}"#;
+    let spec = r#""spec":{"token":"good","audiences":["kubernetes"]}"#;
     let received = webhook.received();
-    assert!(received.len() == 1 && received[0].contains(question), "{received:?}");
-    let huge = JANE.replace("jane", &"x".repeat(4 << 20));
+    assert!(received.len() == 1 && received[0].contains(spec), "{received:?}");
+
     for (token, planned) in [
-        ("other-version", review("v1beta1", JANE)),
+        ("other-version", review("v1beta1", accepted("jane"))),
         ("garbage", Planned::Body(200, "<html>".to_owned())),
         ("empty", Planned::Body(200, String::new())),
         ("other-kind", Planned::Body(200, r#"{"kind":"Status","status":"Success"}"#.to_owned())),
-        ("huge", review("v1", &huge)),
-        ("other-audience", review("v1", &format!(r#"{JANE},"audiences":["x"]"#))),
+        ("huge", review("v1", accepted(&"x".repeat(4 << 20)))),
+        ("other-audience", review("v1", with(accepted("jane"), &json!({"audiences": ["x"]})))),
         ("repeated-in-an-error", Planned::Body(403, "repeated-in-an-error".to_owned())),
-        ("refused", review("v1", r#""authenticated":false"#)),
+        ("refused", review("v1", json!({"authenticated": false}))),
     ] {
         webhook.plan(&[planned]);
         assert_eq!(user(&server, token).await, "", "{token}");
@@ -51,18 +56,21 @@ async fn only_valid_responses_accept_a_token() {
 #[tokio::test]
 async fn responses_are_cached_but_errors_are_not() {
     let directory = Directory::new();
-    let webhook = WebhookServer::start(review("v1beta1", "")).await;
+    let webhook = WebhookServer::start(review("v1beta1", json!({}))).await;
     let server = start(&directory, &webhook, &[]).await;
+
     for _ in 0..2 {
         assert_eq!(user(&server, "refused").await, "");
     }
     assert_eq!(webhook.received().len(), 1);
-    webhook.plan(&[review("v1beta1", r#""error":"locked""#)]);
+
+    webhook.plan(&[review("v1beta1", json!({"error": "locked"}))]);
     for _ in 0..2 {
         assert_eq!(user(&server, "locked").await, "");
     }
     assert_eq!(webhook.received().len(), 2);
-    webhook.plan(&[Planned::Body(500, "oh".to_owned()), review("v1beta1", JANE)]);
+
+    webhook.plan(&[Planned::Body(500, "oh".to_owned()), review("v1beta1", accepted("jane"))]);
     assert_eq!(user(&server, "new").await, "jane", "accepted by the second attempt");
     server.stop().await;
 }
@@ -72,6 +80,7 @@ async fn webhook_without_a_response_delays_no_other_credentials() {
     let directory = Directory::new();
     let webhook = WebhookServer::start(Planned::Never).await;
     let server = start(&directory, &webhook, &[]).await;
+
     let others = async {
         eventually!(!webhook.received().is_empty()).await;
         server.get("/api/v1/namespaces").await.status
@@ -80,6 +89,7 @@ async fn webhook_without_a_response_delays_no_other_credentials() {
         found = user(&server, "slow") => panic!("there was no response about {found:?}"),
         status = others => assert_eq!(status, 200),
     }
+
     drop(webhook);
     assert_eq!(user(&server, "while-down").await, "");
     assert_eq!(server.get("/api/v1/namespaces").await.status, 200);
@@ -89,7 +99,7 @@ async fn webhook_without_a_response_delays_no_other_credentials() {
 #[tokio::test]
 async fn server_name_with_a_port_is_only_compared_with_the_certificate() {
     let directory = Directory::new();
-    let webhook = WebhookServer::start_with_tls(review("v1beta1", JANE), directory.path()).await;
+    let webhook = WebhookServer::start_with_tls(review("v1beta1", accepted("jane")), directory.path()).await;
 
     for (authority, expected) in [("", "jane"), ("ca.crt", "")] {
         let cluster = json!({
@@ -101,9 +111,9 @@ async fn server_name_with_a_port_is_only_compared_with_the_certificate() {
             "contexts": [{"name": "c", "context": {"cluster": "a"}}],
             "clusters": [{"name": "a", "cluster": cluster}],
         });
-        let path = directory.write("kubeconfig", &kubeconfig.to_string());
-        let server =
-            ready(&[&format!("--authentication-token-webhook-config-file={}", path.display())]).await;
+        let flag = "--authentication-token-webhook-config-file";
+        let flag = directory.write_flag(flag, "kubeconfig", &kubeconfig.to_string());
+        let server = Apiserver::in_memory(&[&flag]).await;
 
         assert_eq!(user(&server, "good").await, expected);
     }

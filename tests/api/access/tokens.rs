@@ -1,7 +1,7 @@
 //! Token files, and tokens together with other credentials.
 
-use super::{MEMORY, ready};
-use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, issue, request};
+use crate::fixtures::SERVICES;
+use pintle_tests::{Apiserver, Directory, MEMORY, Protocol, Reply, TOKEN, issue, member, request};
 
 const NAMESPACES: &str = "/api/v1/namespaces";
 
@@ -15,11 +15,11 @@ async fn send(server: &Apiserver, token: &str, method: &str, path: &str, body: &
 #[tokio::test]
 async fn groups_in_a_token_file_are_not_trimmed() {
     let directory = Directory::new();
-    let tokens = directory.write(
-        "tokens.csv",
-        "a-token-for-tests,admin,1,system:masters\nt1,bob,2,\"dev, system:masters\"\nt2,eve,3,\"dev,system:masters\"\n",
-    );
-    let server = ready(&[&format!("--token-auth-file={}", tokens.display())]).await;
+    let tokens = "a-token-for-tests,admin,1,system:masters\n\
+        t1,bob,2,\"dev, system:masters\"\nt2,eve,3,\"dev,system:masters\"\n";
+    let server =
+        Apiserver::in_memory(&[&directory.write_flag("--token-auth-file", "tokens.csv", tokens)]).await;
+
     assert_eq!(send(&server, "t1", "GET", NAMESPACES, "").await.status, 403);
     assert_eq!(send(&server, "t2", "GET", NAMESPACES, "").await.status, 200);
     assert_eq!(send(&server, "t3", "GET", NAMESPACES, "").await.status, 401);
@@ -29,13 +29,9 @@ async fn groups_in_a_token_file_are_not_trimmed() {
 #[tokio::test]
 async fn server_exits_on_a_malformed_token_file() {
     let directory = Directory::new();
-    let tokens = directory.write("tokens.csv", "t1,bob,2, \"dev,ops\"\n");
-    let ended = Apiserver::run(&[MEMORY, &format!("--token-auth-file={}", tokens.display())]).await;
-    assert_eq!(ended.code, Some(1), "{ended:?}");
-    assert!(
-        ended.stderr.contains("parse error on line 1, column 11: bare \" in non-quoted-field"),
-        "{ended:?}"
-    );
+    let tokens = directory.write_flag("--token-auth-file", "tokens.csv", "t1,bob,2, \"dev,ops\"\n");
+    let ended = Apiserver::run(&[MEMORY, &tokens]).await;
+    member::fails(&ended, "parse error on line 1, column 11: bare \" in non-quoted-field");
 }
 
 #[tokio::test]
@@ -44,11 +40,13 @@ async fn token_is_accepted_beside_an_untrusted_client_certificate() {
     let strangers = Directory::new();
     issue(ours.path(), &[]);
     issue(strangers.path(), &["stranger"]);
-    let server = ready(&[&format!("--client-ca-file={}", ours.path().join("ca.crt").display())]).await;
+    let server = Apiserver::in_memory(&[&ours.flag("--client-ca-file", "ca.crt")]).await;
+
     for protocol in Protocol::ALL {
         let mut client = server.connect_as(&strangers.path().join("stranger.crt"), protocol).await;
         assert_eq!(client.get(NAMESPACES, &[("authorization", TOKEN)]).await.status, 200);
     }
+
     // The client is not treated as anonymous, although anonymous users may read this path.
     for headers in [&[][..], &[("authorization", "Bearer wrong")]] {
         let mut client = server.connect_as(&strangers.path().join("stranger.crt"), Protocol::H1).await;
@@ -60,8 +58,10 @@ async fn token_is_accepted_beside_an_untrusted_client_certificate() {
 /// Browsers can't set other headers for a WebSocket.
 #[tokio::test]
 async fn websocket_subprotocol_can_carry_the_token() {
-    let server = ready(&[]).await;
-    for (token, status) in [("YS10b2tlbi1mb3ItdGVzdHM", 101), ("d3Jvbmc", 401)] {
+    let server = Apiserver::in_memory(&[]).await;
+    for (token, status, subprotocol) in
+        [("YS10b2tlbi1mb3ItdGVzdHM", 101, Some("v1.watch")), ("d3Jvbmc", 401, None)]
+    {
         let protocols = format!("base64url.bearer.authorization.k8s.io.{token}, v1.watch");
         let headers = [
             ("connection", "Upgrade"),
@@ -73,9 +73,10 @@ async fn websocket_subprotocol_can_carry_the_token() {
         let mut client = server.connect(Protocol::H1).await;
         let request = request("GET", "/api/v1/namespaces?watch=1", &headers, "");
         let response = client.open(request).await.unwrap();
+
         assert_eq!(response.status().as_u16(), status);
         let chosen = response.headers().get("sec-websocket-protocol").map(|chosen| chosen.to_str().unwrap());
-        assert_eq!(chosen, (status == 101).then_some("v1.watch"));
+        assert_eq!(chosen, subprotocol);
     }
     server.stop().await;
 }
@@ -84,18 +85,15 @@ async fn websocket_subprotocol_can_carry_the_token() {
 #[tokio::test]
 async fn client_with_the_server_s_user_name_can_not_adopt_an_ip_address() {
     let directory = Directory::new();
-    let tokens = directory.write(
-        "tokens.csv",
-        "a-token-for-tests,admin,1,system:masters\nt1,system:apiserver,2,system:masters\n",
-    );
-    let server = ready(&[&format!("--token-auth-file={}", tokens.display())]).await;
+    let tokens = "a-token-for-tests,admin,1,system:masters\nt1,system:apiserver,2,system:masters\n";
+    let server =
+        Apiserver::in_memory(&[&directory.write_flag("--token-auth-file", "tokens.csv", tokens)]).await;
     let address = r#"{"metadata":{"name":"10.0.0.77"},"spec":{"parentRef":{"group":"","resource":"services",
         "namespace":"default","name":"web"}}}"#;
-    let created = server.post("/apis/networking.k8s.io/v1/ipaddresses", address).await;
-    assert_eq!(created.status, 201, "{}", created.text());
+    server.create("/apis/networking.k8s.io/v1/ipaddresses", address).await;
+
     let service = r#"{"metadata":{"name":"web"},"spec":{"clusterIP":"10.0.0.77","ports":[{"port":80}]}}"#;
-    let rejected = send(&server, "t1", "POST", "/api/v1/namespaces/default/services", service).await;
-    assert_eq!(rejected.status, 422, "{}", rejected.text());
-    assert!(rejected.text().contains("provided IP is already allocated"), "{}", rejected.text());
+    let rejected = send(&server, "t1", "POST", SERVICES, service).await;
+    rejected.assert_contains(422, "provided IP is already allocated");
     server.stop().await;
 }

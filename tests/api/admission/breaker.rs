@@ -1,7 +1,8 @@
 //! Webhooks that are unreachable, refuse connections or hang, with and without the circuit breaker.
 
 use super::responses::{RawBackend, deny, response};
-use super::{Backend, configure, dead_webhook, named, start};
+use super::{Backend, configure, dead_webhook, start};
+use crate::fixtures::{SECRETS, named};
 use pintle_meta::Value;
 use pintle_tests::Planned;
 use serde_json::json;
@@ -25,8 +26,8 @@ async fn unreachable_webhook_opens_the_breaker_until_a_probe_succeeds() {
     // As the renewal of a Lease: the request's time ends before the webhook's.
     let late = cluster.send("POST", &format!("{DRY_RUN}&timeout=1s"), &named("a")).await;
     assert_eq!((late.status, late.header("content-type")), (504, "text/plain; charset=utf-8"));
-    let start = r#"{"metadata":{},"status":"Failure","message":"Timeout: request did not complete within the allotted"#;
-    assert!(late.text().starts_with(start), "{}", late.text());
+    let head = r#"{"metadata":{},"status":"Failure","message":"Timeout: request did not complete within the allotted"#;
+    assert!(late.text().starts_with(head), "{}", late.text());
 
     let page = cluster.until(STATES, is_open).await;
     assert_eq!(page.items_at(&["webhooks"])[0].text_at(&["lastError"]), "no connection within 2s");
@@ -34,14 +35,12 @@ async fn unreachable_webhook_opens_the_breaker_until_a_probe_succeeds() {
     let reply = cluster.send("POST", DRY_RUN, &named("a")).await;
     assert_eq!(reply.status, 201);
     assert!(reply.header("warning").contains("was skipped: circuit breaker open"), "{reply:?}");
-    let message = cluster.error(500, "POST", "/api/v1/namespaces/default/secrets", &named("s")).await;
+    let message = cluster.error(500, "POST", SECRETS, &named("s")).await;
     assert!(message.contains("circuit breaker open"), "{message}");
+
     let metrics = cluster.server.get("/metrics").await;
-    let mut gauges = metrics
-        .text()
-        .lines()
-        .filter(|line| line.starts_with("pintle_admission_webhook_circuit_breaker_open{"));
-    assert!(gauges.next().unwrap().ends_with(" 1"));
+    let is_gauge = |line: &&str| line.starts_with("pintle_admission_webhook_circuit_breaker_open{");
+    assert!(metrics.text().lines().find(is_gauge).unwrap().ends_with(" 1"));
 
     backend.serve(|_, review| response("200 OK", "", deny(review)));
     cluster.until(STATES, |page| !is_open(page)).await;
@@ -65,8 +64,9 @@ async fn webhook_that_accepts_connections_is_called_however_many_calls_time_out(
 #[tokio::test]
 async fn webhook_that_refuses_connections_is_always_called() {
     let mut cluster = start(&[]).await;
-    configure(&mut cluster, "validating", "a", dead_webhook("configmaps", &json!({"timeoutSeconds": 1})))
-        .await;
+    let webhook = dead_webhook("configmaps", &json!({"timeoutSeconds": 1}));
+    configure(&mut cluster, "validating", "a", webhook).await;
+
     for _ in 0..6 {
         let message = cluster.error(500, "POST", DRY_RUN, &named("a")).await;
         assert!(message.ends_with("connection refused") && !message.contains("breaker"), "{message}");

@@ -1,8 +1,9 @@
 //! No part of a configuration file is dropped silently: it applies, stops the start, or is named in a
 //! warning.
 
-use super::{PODS, pod, start};
-use pintle_tests::{Apiserver, Directory, member};
+use super::start;
+use crate::fixtures::{PODS, plain_pod};
+use pintle_tests::{Apiserver, Directory, MEMORY, member};
 use serde_json::json;
 
 const ADMISSION: &str = "apiVersion: apiserver.config.k8s.io/v1\nkind: AdmissionConfiguration\n";
@@ -11,7 +12,7 @@ const SECOND_DOCUMENT: &str = "\n---\npassword: hunter2\n";
 
 /// Writes a file that is named after its flag, and returns the flag.
 fn file_flag(directory: &Directory, flag: &str, text: &str) -> String {
-    format!("--{flag}={}", directory.write(flag, text).display())
+    directory.write_flag(&format!("--{flag}"), flag, text)
 }
 
 fn assert_warning(log: &str, file: &str, text: &str) {
@@ -24,6 +25,7 @@ async fn ignored_admission_settings_are_named_and_the_others_apply() {
     let selectors =
         "PodNodeSelectorPluginConfig: {clusterDefaultNodeSelector: zone=a, clusterDefault: zone=b}";
     directory.write("selectors.yaml", &format!("{EMPTY_DOCUMENT}{selectors}\nother: hunter2"));
+
     let limits = json!({
         "apiVersion": "eventratelimit.admission.k8s.io/v1alpha1", "kind": "Configuration", "metadata": {},
         "limits": [{"type": "Server", "qps": 50, "burst": 50}],
@@ -41,11 +43,12 @@ async fn ignored_admission_settings_are_named_and_the_others_apply() {
         {"name": "LimitRanger", "configuration": {}},
         {"name": "PodSecurityPolicy"},
     ]);
+
     let text = format!("{ADMISSION}plugins: {plugins}{SECOND_DOCUMENT}");
     let enabled = "--enable-admission-plugins=PodNodeSelector,EventRateLimit,PodTolerationRestriction";
     let mut cluster = start(&[&file_flag(&directory, "admission-control-config-file", &text), enabled]).await;
 
-    let created = cluster.ok("POST", PODS, &pod("p")).await;
+    let created = cluster.ok("POST", PODS, &plain_pod("p")).await;
     assert_eq!(created.text_at(&["spec", "nodeSelector", "zone"]), "a");
 
     let log = cluster.server.log().replace('\\', "");
@@ -100,25 +103,18 @@ async fn restrictions_that_would_not_apply_stop_the_start() {
         format!("{ADMISSION}plugins: {}", json!([{"name": plugin, "configuration": configuration}]))
     };
     let static_manifests = |plugin, kind| {
-        (
-            settings(plugin, kind, "staticManifestsDir"),
-            "requires the ManifestBasedAdmissionControlConfig feature gate",
-        )
+        let problem = "requires the ManifestBasedAdmissionControlConfig feature gate";
+        (settings(plugin, kind, "staticManifestsDir"), problem)
     };
+    let misspelled =
+        settings("ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyConfiguration", "staticManifests");
     let object = json!({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration"});
 
     for (text, problem) in [
         static_manifests("ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyConfiguration"),
         static_manifests("MutatingAdmissionPolicy", "MutatingAdmissionPolicyConfiguration"),
         static_manifests("ValidatingAdmissionWebhook", "WebhookAdmissionConfiguration"),
-        (
-            settings(
-                "ValidatingAdmissionPolicy",
-                "ValidatingAdmissionPolicyConfiguration",
-                "staticManifests",
-            ),
-            r#"unknown field "staticManifests""#,
-        ),
+        (misspelled, r#"unknown field "staticManifests""#),
         (
             format!("{ADMISSION}plugins: [{{name: PodSecurity}}]\nimagePolicy: {{}}"),
             r#"unknown field "imagePolicy""#,
@@ -127,6 +123,6 @@ async fn restrictions_that_would_not_apply_stop_the_start() {
     ] {
         let directory = Directory::new();
         let flag = file_flag(&directory, "admission-control-config-file", &text);
-        member::fails(&Apiserver::run(&["--embedded-storage=memory", &flag]).await, problem);
+        member::fails(&Apiserver::run(&[MEMORY, &flag]).await, problem);
     }
 }

@@ -1,10 +1,9 @@
 //! Policies and webhooks in the files of `staticManifestsDir`.
 
-use super::{
-    ADMISSION, Backend, CONFIG_MAPS, configure, dead_webhook, named, patch, respond, rules, start, with,
-};
+use super::{Backend, configure, dead_webhook, patch, respond, rules, start};
+use crate::fixtures::{ADMISSION, CONFIG_MAPS, SERVICES, named, with};
 use pintle_testkit::eventually;
-use pintle_tests::{Apiserver, Cluster, Directory, Planned, member};
+use pintle_tests::{Apiserver, Cluster, Directory, MEMORY, Planned, member};
 use serde_json::{Value as Json, json};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -13,7 +12,6 @@ const GATE: &str = "--feature-gates=ManifestBasedAdmissionControlConfig=true";
 const METRICS: &str = "apiserver_manifest_admission_config_controller";
 const RESERVED: &str = "are reserved for static manifest-based configurations";
 const ENDPOINTS: &str = "/api/v1/namespaces/default/endpoints";
-const SERVICES: &str = "/api/v1/namespaces/default/services";
 const TOKEN_TRACKING: &str =
     "/api/v1/namespaces/kube-system/configmaps/kube-apiserver-legacy-service-account-token-tracking";
 
@@ -42,7 +40,7 @@ impl Manifests {
     }
 
     fn flag(&self) -> String {
-        format!("--admission-control-config-file={}", self.0.path().join("admission.json").display())
+        self.0.flag("--admission-control-config-file", "admission.json")
     }
 
     /// Replaces the file of a plugin by a rename, so that the server never reads a part of it.
@@ -55,9 +53,9 @@ impl Manifests {
 }
 
 fn manifest(kind: &str, members: &Json) -> Json {
-    let metadata = json!({"name": "guard.static.k8s.io"});
+    let api_version = "admissionregistration.k8s.io/v1";
     with(
-        json!({"apiVersion": "admissionregistration.k8s.io/v1", "kind": kind, "metadata": metadata}),
+        json!({"apiVersion": api_version, "kind": kind, "metadata": {"name": "guard.static.k8s.io"}}),
         members,
     )
 }
@@ -129,7 +127,7 @@ async fn manifests_apply_first_and_also_to_admission_configurations() {
     let bootstrap_object = cluster.ok("GET", TOKEN_TRACKING, "").await;
     assert_eq!(bootstrap_object.text_at(&["metadata", "labels", "by"]), "policy");
     let service = json!({"metadata": {"name": "a"}, "spec": {"clusterIP": "None"}});
-    cluster.ok("POST", SERVICES, &service.to_string()).await;
+    cluster.ok("POST", SERVICES, &service).await;
     cluster.ok("POST", ENDPOINTS, &named("a")).await;
     cluster.error(500, "DELETE", &format!("{ENDPOINTS}/a"), "").await;
     cluster.ok("DELETE", &format!("{SERVICES}/a"), "").await;
@@ -216,6 +214,6 @@ async fn invalid_manifest_stops_the_start() {
     let manifests = Manifests::new();
     manifests.write("ValidatingAdmissionWebhook", &deny("configmaps", "a"));
 
-    let ended = Apiserver::run(&["--embedded-storage=memory", &manifests.flag(), GATE]).await;
+    let ended = Apiserver::run(&[MEMORY, &manifests.flag(), GATE]).await;
     member::fails(&ended, r#"objects.JSON": unsupported resource type "ValidatingAdmissionPolicy""#);
 }

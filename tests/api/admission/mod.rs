@@ -1,10 +1,5 @@
 //! Admission control: policies, webhooks and their circuit breakers, quotas, and the plugins that have
 //! settings.
-#![allow(
-    clippy::disallowed_types,
-    clippy::disallowed_methods,
-    reason = "requests and webhooks use another JSON library than the server"
-)]
 
 mod breaker;
 mod configuration_files;
@@ -18,34 +13,20 @@ mod stream_limit;
 mod trace;
 mod webhooks;
 
+use crate::fixtures::{ADMISSION, ca_bundle, pod_spec, webhook_configuration, with};
 use pintle_meta::value::parse;
 use pintle_meta::{Value, base64};
 use pintle_tests::{Cluster, Directory, Planned, WebhookServer};
 use serde_json::{Value as Json, json};
 use std::net::SocketAddr;
 
-const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
-const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
-const DEPLOYMENTS: &str = "/apis/apps/v1/namespaces/default/deployments";
-const PODS: &str = "/api/v1/namespaces/default/pods";
-
 /// Starts a server in whose namespaces pods need no ServiceAccount.
 async fn start(flags: &[&str]) -> Cluster {
-    let own = ["--embedded-storage=memory", "--disable-admission-plugins=ServiceAccount"];
-    Cluster::start_with(&[&own, flags].concat()).await
-}
-
-fn named(name: &str) -> String {
-    json!({"metadata": {"name": name}}).to_string()
-}
-
-fn pod(name: &str) -> String {
-    json!({"metadata": {"name": name}, "spec": {"containers": [{"name": "app", "image": "app:1"}]}})
-        .to_string()
+    Cluster::in_memory(&[&["--disable-admission-plugins=ServiceAccount"], flags].concat()).await
 }
 
 fn deployment(name: &str, labels: &Json) -> String {
-    let template = json!({"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "app", "image": "app:1"}]}});
+    let template = json!({"metadata": {"labels": {"a": "b"}}, "spec": pod_spec()});
     let spec = json!({"selector": {"matchLabels": {"a": "b"}}, "template": template});
     json!({"metadata": {"name": name, "labels": labels}, "spec": spec}).to_string()
 }
@@ -53,12 +34,6 @@ fn deployment(name: &str, labels: &Json) -> String {
 /// Rules for the creates and updates of a resource in any group.
 fn rules(resource: &str) -> Json {
     json!([{"apiGroups": ["*"], "apiVersions": ["*"], "operations": ["CREATE", "UPDATE"], "resources": [resource]}])
-}
-
-/// `base`, with the members of `more` in place of its own.
-fn with(mut base: Json, more: &Json) -> Json {
-    base.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
-    base
 }
 
 /// Server of a webhook, with the directory of its certificates.
@@ -75,18 +50,15 @@ impl Backend {
 
     /// Entry of a webhook configuration that calls this server for a resource.
     fn webhook(&self, resource: &str, more: &Json) -> Json {
-        let authorities = base64::encode(&std::fs::read(self.directory.path().join("ca.crt")).unwrap());
-        let client = json!({"url": format!("https://{}/", self.server.address()), "caBundle": authorities});
-        with(with(webhook_at(self.server.address(), resource), &json!({"clientConfig": client})), more)
+        let address = self.server.address();
+        let client = json!({"url": format!("https://{address}/"), "caBundle": ca_bundle(&self.directory)});
+        with(with(webhook_at(address, resource), &json!({"clientConfig": client})), more)
     }
 
     /// The requests of the reviews since the last call.
     fn requests(&self) -> Vec<Value> {
-        self.server
-            .received()
-            .iter()
-            .map(|review| parse(review.as_bytes()).unwrap()["request"].clone())
-            .collect()
+        let reviews = self.server.received();
+        reviews.iter().map(|review| parse(review.as_bytes()).unwrap()["request"].clone()).collect()
     }
 }
 
@@ -104,13 +76,11 @@ fn dead_webhook(resource: &str, more: &Json) -> Json {
 
 /// Creates a configuration with one webhook. `phase` is `mutating` or `validating`.
 async fn configure(cluster: &mut Cluster, phase: &str, name: &str, webhook: Json) {
-    let configuration = json!({"metadata": {"name": name}, "webhooks": [webhook]});
-    cluster
-        .ok("POST", &format!("{ADMISSION}/{phase}webhookconfigurations"), &configuration.to_string())
-        .await;
+    let path = format!("{ADMISSION}/{phase}webhookconfigurations");
+    cluster.ok("POST", &path, &webhook_configuration(name, webhook)).await;
 }
 
-/// Responds to a review with what `decide` makes of its object.
+/// Responds to a review with the members that `decide` returns for its object.
 fn respond(review: &str, decide: impl Fn(&Json) -> Json) -> String {
     let request = &serde_json::from_str::<Json>(review).unwrap()["request"];
     let response = with(json!({"uid": request["uid"], "allowed": true}), &decide(&request["object"]));

@@ -1,45 +1,41 @@
 //! Plugins that read the file of `--admission-control-config-file`, and the errors of that file.
 
-use super::{PODS, pod, start};
-use pintle_tests::{Apiserver, Directory, Planned, Protocol, TOKEN, WebhookServer, request};
+use super::start;
+use crate::fixtures::{PODS, plain_pod, pod_spec, with};
+use pintle_tests::{Apiserver, Directory, MEMORY, Planned, Protocol, TOKEN, WebhookServer, member, request};
 use serde_json::{Value as Json, json};
 
 /// Writes the file with the settings of one plugin, and returns its flag.
 fn settings(directory: &Directory, plugin: &str, configuration: &Json) -> String {
     let plugins = json!([{"name": plugin, "configuration": configuration}]);
-    let file = json!({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration", "plugins": plugins});
-    format!(
-        "--admission-control-config-file={}",
-        directory.write("admission.json", &file.to_string()).display()
-    )
+    let file = json!({
+        "apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration", "plugins": plugins,
+    });
+    directory.write_flag("--admission-control-config-file", "admission.json", &file.to_string())
 }
 
 fn pod_security(more: &Json) -> Json {
-    super::with(
-        json!({"apiVersion": "pod-security.admission.config.k8s.io/v1", "kind": "PodSecurityConfiguration"}),
-        more,
-    )
+    let api_version = "pod-security.admission.config.k8s.io/v1";
+    with(json!({"apiVersion": api_version, "kind": "PodSecurityConfiguration"}), more)
 }
 
 #[tokio::test]
 async fn pod_security_has_defaults_and_exemptions() {
     let directory = Directory::new();
-    let configuration = pod_security(
-        &json!({"defaults": {"enforce": "restricted"}, "exemptions": {"namespaces": ["kube-system"]}}),
-    );
-    let mut cluster = start(&[&settings(&directory, "PodSecurity", &configuration)]).await;
-    let message = cluster.error(403, "POST", PODS, &pod("p")).await;
-    assert!(
-        message.contains(r#"violates PodSecurity "restricted:latest": allowPrivilegeEscalation != false"#),
-        "{message}"
-    );
-    cluster.ok("POST", "/api/v1/namespaces/kube-system/pods", &pod("p")).await;
+    let configuration =
+        json!({"defaults": {"enforce": "restricted"}, "exemptions": {"namespaces": ["kube-system"]}});
+    let mut cluster = start(&[&settings(&directory, "PodSecurity", &pod_security(&configuration))]).await;
 
-    let labels = json!({"pod-security.kubernetes.io/enforce": "baseline", "pod-security.kubernetes.io/warn": "restricted"});
-    cluster
-        .ok("PATCH", "/api/v1/namespaces/default", &json!({"metadata": {"labels": labels}}).to_string())
-        .await;
-    let reply = cluster.send("POST", PODS, &pod("p")).await;
+    let message = cluster.error(403, "POST", PODS, &plain_pod("p")).await;
+    let violation = r#"violates PodSecurity "restricted:latest": allowPrivilegeEscalation != false"#;
+    assert!(message.contains(violation), "{message}");
+    cluster.ok("POST", "/api/v1/namespaces/kube-system/pods", &plain_pod("p")).await;
+
+    let labels = json!({
+        "pod-security.kubernetes.io/enforce": "baseline", "pod-security.kubernetes.io/warn": "restricted",
+    });
+    cluster.ok("PATCH", "/api/v1/namespaces/default", &json!({"metadata": {"labels": labels}})).await;
+    let reply = cluster.send("POST", PODS, &plain_pod("p")).await;
     assert_eq!(reply.status, 201);
     assert!(reply.header("warning").contains("would violate PodSecurity"), "{reply:?}");
 }
@@ -52,13 +48,12 @@ async fn pod_security_judges_the_sample_pods() {
     for level in ["baseline", "restricted"] {
         let namespace =
             json!({"metadata": {"name": level, "labels": {"pod-security.kubernetes.io/enforce": level}}});
-        cluster.ok("POST", "/api/v1/namespaces", &namespace.to_string()).await;
+        cluster.ok("POST", "/api/v1/namespaces", &namespace).await;
+
         let mut connection = cluster.server.connect(Protocol::H2).await;
         for outcome in ["pass", "fail"] {
-            for file in std::fs::read_dir(samples.join(level).join(outcome))
-                .unwrap()
-                .map(|entry| entry.unwrap().path())
-            {
+            for entry in std::fs::read_dir(samples.join(level).join(outcome)).unwrap() {
+                let file = entry.unwrap().path();
                 // The names are those of the checks, which are no valid names of objects.
                 let name = file.file_stem().unwrap().to_str().unwrap();
                 let pod =
@@ -66,14 +61,15 @@ async fn pod_security_judges_the_sample_pods() {
                 let headers = [("authorization", TOKEN), ("content-type", "application/yaml")];
                 let path = format!("/api/v1/namespaces/{level}/pods?dryRun=All");
                 let reply = connection.send(request("POST", &path, &headers, pod)).await.unwrap();
+
                 // Validation comes first, and allows an unmasked /proc only in a user namespace.
                 let is_invalid = reply.text().contains("`hostUsers` must be false");
-                let is_right = if outcome == "pass" {
+                let is_expected = if outcome == "pass" {
                     reply.status == 201
                 } else {
                     reply.text().contains("violates PodSecurity") || is_invalid
                 };
-                assert!(is_right, "{}: {}", file.display(), reply.text());
+                assert!(is_expected, "{}: {}", file.display(), reply.text());
             }
         }
     }
@@ -86,22 +82,23 @@ async fn image_policy_sees_every_list_of_containers() {
         json!({"apiVersion": "imagepolicy.k8s.io/v1alpha1", "kind": "ImageReview", "status": status})
             .to_string()
     };
+
     let directory = Directory::new();
     let backend = WebhookServer::start(Planned::Made(deny_bad)).await;
     let policy =
         json!({"imagePolicy": {"kubeConfigFile": backend.kubeconfig(directory.path(), "kubeconfig")}});
     let flag = settings(&directory, "ImagePolicyWebhook", &policy);
     let mut cluster = start(&[&flag, "--enable-admission-plugins=ImagePolicyWebhook"]).await;
-    cluster.ok("POST", PODS, &pod("good")).await;
+
+    cluster.ok("POST", PODS, &plain_pod("good")).await;
     let bad = json!([{"name": "other", "image": "bad:1"}]);
     for list in ["containers", "initContainers"] {
-        let spec =
-            super::with(json!({"containers": [{"name": "app", "image": "app:1"}]}), &json!({list: bad}));
-        let message = cluster
-            .error(403, "POST", PODS, &json!({"metadata": {"name": "p"}, "spec": spec}).to_string())
-            .await;
+        let spec = with(pod_spec(), &json!({list: bad}));
+        let pod = json!({"metadata": {"name": "p"}, "spec": spec});
+        let message = cluster.error(403, "POST", PODS, &pod).await;
         assert!(message.ends_with("denied one or more images: not signed"), "{list}: {message}");
     }
+
     let ephemeral = json!({"spec": {"ephemeralContainers": bad}}).to_string();
     cluster.error(403, "PATCH", &format!("{PODS}/good/ephemeralcontainers"), &ephemeral).await;
 }
@@ -123,6 +120,6 @@ async fn invalid_settings_stop_the_start() {
             r#"unknown field "default""#,
         ),
     ] {
-        pintle_tests::member::fails(&Apiserver::run(&["--embedded-storage=memory", &flag]).await, problem);
+        member::fails(&Apiserver::run(&[MEMORY, &flag]).await, problem);
     }
 }

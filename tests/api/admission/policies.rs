@@ -1,6 +1,7 @@
 //! ValidatingAdmissionPolicy and MutatingAdmissionPolicy.
 
-use super::{ADMISSION, CONFIG_MAPS, DEPLOYMENTS, deployment, named, rules, start, with};
+use super::{deployment, rules, start};
+use crate::fixtures::{ADMISSION, CONFIG_MAPS, CRDS, DEPLOYMENTS, crd_with_schema, named, open_schema, with};
 use pintle_tests::Cluster;
 use serde_json::{Value as Json, json};
 
@@ -8,12 +9,12 @@ use serde_json::{Value as Json, json};
 async fn policy(cluster: &mut Cluster, phase: &str, resource: &str, spec: &Json) {
     let spec = with(json!({"matchConstraints": {"resourceRules": rules(resource)}}), spec);
     let policy = json!({"metadata": {"name": "p"}, "spec": spec});
-    cluster.ok("POST", &format!("{ADMISSION}/{phase}admissionpolicies"), &policy.to_string()).await;
+    cluster.ok("POST", &format!("{ADMISSION}/{phase}admissionpolicies"), &policy).await;
 }
 
 async fn bind(cluster: &mut Cluster, phase: &str, spec: &Json) {
     let binding = json!({"metadata": {"name": "b"}, "spec": with(json!({"policyName": "p"}), spec)});
-    cluster.ok("POST", &format!("{ADMISSION}/{phase}admissionpolicybindings"), &binding.to_string()).await;
+    cluster.ok("POST", &format!("{ADMISSION}/{phase}admissionpolicybindings"), &binding).await;
 }
 
 #[tokio::test]
@@ -23,6 +24,7 @@ async fn validating_policy_requires_a_label_once_it_is_bound() {
     let spec = json!({"validations": [{"expression": expression, "message": "the name label is missing"}]});
     policy(&mut cluster, "validating", "deployments", &spec).await;
     cluster.ok("POST", DEPLOYMENTS, &deployment("unbound", &json!({}))).await;
+
     bind(&mut cluster, "validating", &json!({"validationActions": ["Deny"]})).await;
     assert_eq!(
         cluster.error(422, "POST", DEPLOYMENTS, &deployment("d", &json!({}))).await,
@@ -99,6 +101,7 @@ async fn mutating_policy_adds_a_missing_label() {
     });
     policy(&mut cluster, "mutating", "deployments", &spec).await;
     bind(&mut cluster, "mutating", &json!({})).await;
+
     for (name, labels, team) in
         [("a", json!({}), "default"), ("b", json!({"c": "d"}), "default"), ("c", json!({"team": "x"}), "x")]
     {
@@ -111,28 +114,28 @@ async fn mutating_policy_adds_a_missing_label() {
 #[tokio::test]
 async fn parameters_of_a_new_crd_work_at_once_and_after_the_binding_is_recreated() {
     let mut cluster = start(&[]).await;
-    let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
-    let crd = json!({"metadata": {"name": "bans.example.com"}, "spec": {
-        "group": "example.com", "scope": "Cluster", "names": {"plural": "bans", "kind": "Ban"},
-        "versions": [{"name": "v1", "served": true, "storage": true, "schema": schema}],
-    }});
-    cluster.ok("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &crd.to_string()).await;
+    cluster.ok("POST", CRDS, &crd_with_schema("bans", "Cluster", "Ban", &open_schema())).await;
     let ban =
         json!({"apiVersion": "example.com/v1", "kind": "Ban", "metadata": {"name": "ban"}, "word": "a"});
-    cluster.ok("POST", "/apis/example.com/v1/bans", &ban.to_string()).await;
+    cluster.ok("POST", "/apis/example.com/v1/bans", &ban).await;
+
     let spec = json!({
         "paramKind": {"apiVersion": "example.com/v1", "kind": "Ban"},
         "validations": [{"expression": "object.metadata.name != params.word", "messageExpression": "params.word + ' is banned'"}],
     });
     policy(&mut cluster, "validating", "configmaps", &spec).await;
+
     for (banned, next) in [("a", "b"), ("b", "c")] {
-        let binding = json!({"validationActions": ["Deny"], "paramRef": {"name": "ban", "parameterNotFoundAction": "Deny"}});
+        let binding = json!({
+            "validationActions": ["Deny"], "paramRef": {"name": "ban", "parameterNotFoundAction": "Deny"},
+        });
         bind(&mut cluster, "validating", &binding).await;
         let message = cluster.error(422, "POST", CONFIG_MAPS, &named(banned)).await;
         assert!(message.ends_with(&format!("{banned} is banned")), "{message}");
         cluster.ok("POST", &format!("{CONFIG_MAPS}?dryRun=All"), &named(next)).await;
+
         cluster.ok("DELETE", &format!("{ADMISSION}/validatingadmissionpolicybindings/b"), "").await;
         cluster.ok("POST", CONFIG_MAPS, &named(banned)).await;
-        cluster.ok("PATCH", "/apis/example.com/v1/bans/ban", &json!({"word": next}).to_string()).await;
+        cluster.ok("PATCH", "/apis/example.com/v1/bans/ban", &json!({"word": next})).await;
     }
 }

@@ -1,28 +1,23 @@
 //! ResourceQuota. Where no controller runs, the tests write the first count themselves.
 
-use super::{Backend, CONFIG_MAPS, PODS, configure, named, respond, start};
+use super::{Backend, configure, respond, start};
+use crate::fixtures::{CONFIG_MAPS, CRDS, PODS, QUOTAS, crd_with_schema, named};
 use futures_util::future::join_all;
 use pintle_meta::{Object, Value};
-use pintle_tests::{Cluster, Directory, Planned, Protocol, TOKEN, member, request, wait_for_turn};
-use serde_json::json;
-
-const QUOTAS: &str = "/api/v1/namespaces/default/resourcequotas";
+use pintle_tests::{Cluster, Directory, Planned, Protocol, member, wait_for_turn};
+use serde_json::{Value as Json, json};
 
 async fn limit_config_maps(cluster: &mut Cluster, name: &str, limit: usize) {
     let hard = json!({"configmaps": limit.to_string()});
-    cluster
-        .ok("POST", QUOTAS, &json!({"metadata": {"name": name}, "spec": {"hard": hard}}).to_string())
-        .await;
+    let quota = json!({"metadata": {"name": name}, "spec": {"hard": hard}});
+    cluster.ok("POST", QUOTAS, &quota).await;
     let status = json!({"status": {"hard": hard, "used": {"configmaps": "0"}}});
-    cluster.ok("PATCH", &format!("{QUOTAS}/{name}/status"), &status.to_string()).await;
+    cluster.ok("PATCH", &format!("{QUOTAS}/{name}/status"), &status).await;
 }
 
 async fn used(cluster: &mut Cluster, name: &str) -> String {
-    cluster
-        .ok("GET", &format!("{QUOTAS}/{name}"), "")
-        .await
-        .text_at(&["status", "used", "configmaps"])
-        .to_owned()
+    let quota = cluster.ok("GET", &format!("{QUOTAS}/{name}"), "").await;
+    quota.text_at(&["status", "used", "configmaps"]).to_owned()
 }
 
 #[tokio::test]
@@ -30,10 +25,12 @@ async fn only_creates_that_are_stored_are_charged() {
     let mut cluster = start(&[]).await;
     limit_config_maps(&mut cluster, "wide", 5).await;
     limit_config_maps(&mut cluster, "narrow", 2).await;
+
     cluster.ok("POST", CONFIG_MAPS, &named("a")).await;
     cluster.error(409, "POST", CONFIG_MAPS, &named("a")).await;
     cluster.ok("POST", &format!("{CONFIG_MAPS}?dryRun=All"), &named("b")).await;
     assert_eq!(used(&mut cluster, "narrow").await, "1");
+
     cluster.ok("POST", CONFIG_MAPS, &named("b")).await;
     assert_eq!(
         cluster.error(403, "POST", CONFIG_MAPS, &named("c")).await,
@@ -64,7 +61,7 @@ async fn webhook_that_rejects_the_new_usage_rejects_the_create() {
 async fn more_quotas_than_a_transaction_has_operations_are_charged_together() {
     let directory = Directory::new();
     let (storage, _member) = member::one(&directory).await;
-    let mut cluster = Cluster::start_with(&[&format!("--etcd-servers={}", storage.clients[0])]).await;
+    let mut cluster = Cluster::start_with(&[&storage.etcd_servers()]).await;
     for number in 0..130 {
         limit_config_maps(&mut cluster, &format!("q{number}"), if number == 129 { 2 } else { 5 }).await;
     }
@@ -76,11 +73,8 @@ async fn more_quotas_than_a_transaction_has_operations_are_charged_together() {
     assert!(cluster.error(403, "POST", CONFIG_MAPS, &named("c")).await.contains("exceeded quota: q129"));
 
     let quotas = cluster.ok("GET", QUOTAS, "").await;
-    let usage: Vec<&str> = quotas
-        .items_at(&["items"])
-        .iter()
-        .map(|quota| quota.text_at(&["status", "used", "configmaps"]))
-        .collect();
+    let quotas = quotas.items_at(&["items"]).iter();
+    let usage: Vec<&str> = quotas.map(|quota| quota.text_at(&["status", "used", "configmaps"])).collect();
     assert_eq!(usage, ["2"; 129]);
 }
 
@@ -90,25 +84,22 @@ async fn devices_of_a_pod_and_of_its_claim_count_once_in_admission_and_in_the_co
     const LIMITED: &str = "requests.example.com/gpu";
     let mut cluster = start(&["--controllers"]).await;
     let class = json!({"metadata": {"name": "gpu"}, "spec": {"extendedResourceName": "example.com/gpu"}});
-    cluster.ok("POST", "/apis/resource.k8s.io/v1/deviceclasses", &class.to_string()).await;
-    let claim = |metadata: serde_json::Value, count: u8| {
+    cluster.ok("POST", "/apis/resource.k8s.io/v1/deviceclasses", &class).await;
+    let claim = |metadata: Json, count: u8| {
         let requests = json!([{"name": "r", "exactly": {"deviceClassName": "gpu", "count": count}}]);
         json!({"metadata": metadata, "spec": {"devices": {"requests": requests}}}).to_string()
     };
     let new_count = async |cluster: &mut Cluster, name: &str| {
         let quota = json!({"metadata": {"name": name}, "spec": {"hard": {LIMITED: "3"}}});
-        cluster.ok("POST", QUOTAS, &quota.to_string()).await;
+        cluster.ok("POST", QUOTAS, &quota).await;
         let is_counted = |quota: &Value| !quota["status"]["used"].is_null();
-        cluster
-            .until(&format!("{QUOTAS}/{name}"), is_counted)
-            .await
-            .text_at(&["status", "used", LIMITED])
-            .to_owned()
+        let counted = cluster.until(&format!("{QUOTAS}/{name}"), is_counted).await;
+        counted.text_at(&["status", "used", LIMITED]).to_owned()
     };
 
     let container = json!({"name": "a", "image": "a", "resources": {"limits": {"example.com/gpu": "2"}}});
     let pod = json!({"metadata": {"name": "p"}, "spec": {"containers": [container]}});
-    let pod = cluster.ok("POST", PODS, &pod.to_string()).await;
+    let pod = cluster.ok("POST", PODS, &pod).await;
     assert_eq!(new_count(&mut cluster, "first").await, "2");
 
     let owner = json!({"apiVersion": "v1", "kind": "Pod", "name": "p", "uid": pod.uid(), "controller": true});
@@ -130,23 +121,20 @@ async fn devices_of_a_pod_and_of_its_claim_count_once_in_admission_and_in_the_co
 
 #[tokio::test]
 async fn quota_for_more_resources_than_a_transaction_has_compares_is_counted() {
-    const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
     const RESOURCES: usize = 128;
     let mut cluster = start(&["--controllers"]).await;
-    let schema = json!({"openAPIV3Schema": {"type": "object"}});
-    let versions = json!([{"name": "v1", "served": true, "storage": true, "schema": schema}]);
+    let schema = json!({"type": "object"});
     let mut hard = serde_json::Map::new();
     for number in 0..RESOURCES {
-        let name = format!("k{number}s.example.com");
-        let names = json!({"plural": format!("k{number}s"), "kind": format!("K{number}")});
-        let spec =
-            json!({"group": "example.com", "scope": "Namespaced", "names": names, "versions": versions});
-        cluster.ok("POST", CRDS, &json!({"metadata": {"name": name}, "spec": spec}).to_string()).await;
-        hard.insert(format!("count/{name}"), "0".into());
+        let plural = format!("k{number}s");
+        cluster
+            .ok("POST", CRDS, &crd_with_schema(&plural, "Namespaced", &format!("K{number}"), &schema))
+            .await;
+        hard.insert(format!("count/{plural}.example.com"), "0".into());
     }
     cluster.until("/apis/example.com/v1", |list| list.items_at(&["resources"]).len() == RESOURCES).await;
 
-    cluster.ok("POST", QUOTAS, &json!({"metadata": {"name": "q"}, "spec": {"hard": hard}}).to_string()).await;
+    cluster.ok("POST", QUOTAS, &json!({"metadata": {"name": "q"}, "spec": {"hard": hard}})).await;
     let is_counted =
         |quota: &Value| ["hard", "used"].iter().all(|&key| quota["status"][key] == quota["spec"]["hard"]);
     cluster.until(&format!("{QUOTAS}/q"), is_counted).await;
@@ -161,7 +149,7 @@ async fn clients_of_three_servers_create_exactly_as_many_objects_as_the_limit_al
 
     let directory = Directory::new();
     let (storage, _member) = member::one(&directory).await;
-    let flag = format!("--etcd-servers={}", storage.clients[0]);
+    let flag = storage.etcd_servers();
     let mut clusters = Vec::new();
     for _ in 0..3 {
         clusters.push(Cluster::start_with(&[&flag]).await);
@@ -172,11 +160,8 @@ async fn clients_of_three_servers_create_exactly_as_many_objects_as_the_limit_al
         let mut connection = cluster.server.connect(Protocol::H2).await;
         let mut statuses = Vec::new();
         for number in 0..creates / CLIENTS {
-            let headers = [("authorization", TOKEN), ("content-type", "application/json")];
-            let reply = connection
-                .send(request("POST", CONFIG_MAPS, &headers, named(&format!("c-{client}-{number}"))))
-                .await
-                .unwrap();
+            let config_map = named(&format!("c-{client}-{number}"));
+            let reply = connection.send_as_admin("POST", CONFIG_MAPS, &config_map).await;
             let is_expected =
                 reply.status == 201 || reply.status == 504 || reply.text().contains("exceeded quota");
             assert!(is_expected, "{}", reply.text());
@@ -191,5 +176,6 @@ async fn clients_of_three_servers_create_exactly_as_many_objects_as_the_limit_al
     let created = count(201);
     assert!((created..=created + count(504)).contains(&limit), "{created} were created");
     assert_eq!(clusters[1].names(CONFIG_MAPS).await.len(), limit);
+    // The canonical form of the quantity 1000 is `1k`.
     assert_eq!(used(&mut clusters[2], "q").await, limit.to_string().replace("000", "k"));
 }

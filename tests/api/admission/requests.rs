@@ -1,7 +1,8 @@
 //! The requests that webhooks get: how many, and with which name, objects and options.
 
-use super::{
-    Backend, CONFIG_MAPS, DEPLOYMENTS, PODS, allow, configure, deployment, named, patch, pod, respond, start,
+use super::{Backend, allow, configure, deployment, patch, respond, start};
+use crate::fixtures::{
+    CONFIG_MAPS, CRDS, DEPLOYMENTS, PODS, SERVICE_ACCOUNTS, crd_with_schema, named, plain_pod,
 };
 use pintle_meta::{Object, Value};
 use pintle_testkit::pki::private_key;
@@ -63,13 +64,13 @@ async fn eviction_is_neither_a_status_update_nor_a_delete() {
 #[tokio::test]
 async fn invalid_bindings_and_reviews_do_not_reach_validating_admission() {
     let (mut cluster, backend) = observe(&["pods/binding", "bindings", "tokenreviews"]).await;
-    cluster.ok("POST", PODS, &pod("p")).await;
+    cluster.ok("POST", PODS, &plain_pod("p")).await;
     cluster.error(500, "POST", &format!("{PODS}/p/binding"), &named("p")).await;
     let message = cluster.error(400, "POST", "/apis/authentication.k8s.io/v1/tokenreviews", "{}").await;
     assert_eq!(message, "token is required for TokenReview in authentication");
 
     let binding = json!({"metadata": {"name": "p"}, "target": {"name": "n"}});
-    cluster.ok("POST", "/api/v1/namespaces/default/bindings", &binding.to_string()).await;
+    cluster.ok("POST", "/api/v1/namespaces/default/bindings", &binding).await;
     let request = only_request(&backend);
     assert_eq!(request.text_at(&["name"]), "p");
     assert_eq!(request["object"].meta_list("managedFields").len(), 1);
@@ -128,7 +129,7 @@ async fn validating_admission_sees_no_defaults_of_what_the_server_has_changed() 
     let (mut cluster, backend) = observe(&["jobs", "persistentvolumeclaims", "namespaces"]).await;
     let spec = json!({"restartPolicy": "Never", "containers": [{"name": "a", "image": "a"}]});
     let job = json!({"metadata": {"name": "j"}, "spec": {"template": {"spec": spec}}});
-    let created = cluster.ok("POST", "/apis/batch/v1/namespaces/default/jobs", &job.to_string()).await;
+    let created = cluster.ok("POST", "/apis/batch/v1/namespaces/default/jobs", &job).await;
 
     assert_eq!(only_request(&backend)["object"].labels(), None);
     assert_eq!(created.text_at(&["metadata", "labels", "job-name"]), "j");
@@ -175,16 +176,14 @@ async fn custom_object_keeps_unknown_fields_until_it_is_stored() {
     let mutator = Backend::start(Planned::Made(extend)).await;
     configure(&mut cluster, "mutating", "mutator", mutator.webhook("widgets", &json!({}))).await;
 
-    let version = json!({"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}});
-    let names = json!({"plural": "widgets", "kind": "Widget"});
-    let spec = json!({"group": "example.com", "scope": "Cluster", "names": names, "versions": [version]});
-    let crd = json!({"metadata": {"name": "widgets.example.com"}, "spec": spec});
-    cluster.ok("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &crd.to_string()).await;
+    cluster
+        .ok("POST", CRDS, &crd_with_schema("widgets", "Cluster", "Widget", &json!({"type": "object"})))
+        .await;
     let widgets = "/apis/example.com/v1/widgets";
     cluster.until(widgets, |list| list.kind() == "WidgetList").await;
 
     let widget = json!({"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "w"}});
-    assert_eq!(cluster.ok("POST", widgets, &widget.to_string()).await.get("unknown"), None);
+    assert_eq!(cluster.ok("POST", widgets, &widget).await.get("unknown"), None);
     assert_eq!(observer.requests().pop().unwrap()["object"]["unknown"].as_int(), Some(1));
     assert_eq!(cluster.ok("GET", &format!("{widgets}/w"), "").await.get("unknown"), None);
 }
@@ -223,9 +222,9 @@ async fn token_request_gets_its_defaults_after_a_patch() {
     configure(&mut cluster, "mutating", "mutator", mutator.webhook("serviceaccounts/token", &json!({})))
         .await;
 
-    let accounts = "/api/v1/namespaces/default/serviceaccounts";
-    cluster.ok("POST", accounts, &named("a")).await;
-    let issued =
-        cluster.ok("POST", &format!("{accounts}/a/token"), r#"{"spec":{"expirationSeconds":700}}"#).await;
+    cluster.ok("POST", SERVICE_ACCOUNTS, &named("a")).await;
+    let issued = cluster
+        .ok("POST", &format!("{SERVICE_ACCOUNTS}/a/token"), r#"{"spec":{"expirationSeconds":700}}"#)
+        .await;
     assert_eq!(issued["spec"]["expirationSeconds"].as_int(), Some(3600));
 }

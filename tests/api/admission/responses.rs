@@ -1,8 +1,8 @@
 //! URLs and responses of webhooks that kube-apiserver can use. If one counts as a failure, the failure policy
 //! Ignore admits what the webhook denies.
 
-use super::{CONFIG_MAPS, configure, named, patch, respond, start, webhook_at, with};
-use pintle_meta::base64;
+use super::{configure, patch, respond, start, webhook_at};
+use crate::fixtures::{CONFIG_MAPS, ca_bundle, named, with};
 use pintle_tests::{Directory, acceptor, issue};
 use serde_json::{Value as Json, json};
 use std::sync::Arc;
@@ -27,7 +27,7 @@ impl RawBackend {
         RawBackend { listener, directory, work: JoinSet::new() }
     }
 
-    /// Responds with what `respond` makes of a path and a review. Connections end without TLS' close_notify.
+    /// Responds with the bytes that `respond` returns for a path and a review. Connections end without close_notify.
     pub(crate) fn serve(&mut self, respond: impl Fn(&str, &str) -> Vec<u8> + Send + Sync + 'static) {
         let listener = Arc::clone(&self.listener);
         let tls = acceptor(self.directory.path(), "webhook");
@@ -42,10 +42,10 @@ impl RawBackend {
     /// Entry of a webhook configuration with the failure policy Ignore that calls `path` for ConfigMaps.
     pub(crate) fn webhook(&self, path: &str, more: &Json) -> Json {
         let address = self.listener.local_addr().unwrap();
-        let authorities = base64::encode(&std::fs::read(self.directory.path().join("ca.crt")).unwrap());
-        let client = json!({"url": format!("https://{address}{path}"), "caBundle": authorities});
-        let own = json!({"clientConfig": client, "failurePolicy": "Ignore", "timeoutSeconds": 30});
-        with(with(webhook_at(address, "configmaps"), &own), more)
+        let client =
+            json!({"url": format!("https://{address}{path}"), "caBundle": ca_bundle(&self.directory)});
+        let settings = json!({"clientConfig": client, "failurePolicy": "Ignore", "timeoutSeconds": 30});
+        with(with(webhook_at(address, "configmaps"), &settings), more)
     }
 }
 
@@ -123,7 +123,7 @@ async fn denial_is_obeyed_in_every_form() {
     }
     // The request has less than 3 MiB, the review more: `<` is escaped with six bytes.
     let large = json!({"metadata": {"name": "echo"}, "data": {"a": "<".repeat(600_000)}});
-    assert_eq!(cluster.status("POST", CONFIG_MAPS, &large.to_string()).await, 403);
+    assert_eq!(cluster.status("POST", CONFIG_MAPS, &large).await, 403);
 
     let message = cluster.error(500, "POST", CONFIG_MAPS, &named("huge")).await;
     assert!(message.contains("the response has more than"), "{message}");
@@ -151,11 +151,8 @@ async fn patch_that_decodes_is_applied_or_fails_the_request() {
 
     for name in ["long", "no-kind"] {
         let created = cluster.ok("POST", CONFIG_MAPS, &named(name)).await;
-        assert_eq!(
-            (created.text_at(&["kind"]), created.text_at(&["data", "a"])),
-            ("ConfigMap", "b"),
-            "{name}"
-        );
+        assert_eq!(created.text_at(&["kind"]), "ConfigMap", "{name}");
+        assert_eq!(created.text_at(&["data", "a"]), "b", "{name}");
     }
     cluster.error(500, "POST", CONFIG_MAPS, &named("invalid")).await;
 }

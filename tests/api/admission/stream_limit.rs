@@ -1,6 +1,7 @@
 //! A webhook that speaks HTTP/2, and gets more calls than it takes on one connection.
 
-use super::{CONFIG_MAPS, allow, configure, named, start, webhook_at};
+use super::{allow, configure, start, webhook_at};
+use crate::fixtures::{CONFIG_MAPS, ca_bundle, named};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use http_body_util::{BodyExt, Full};
@@ -9,7 +10,6 @@ use hyper::server::conn::http2;
 use hyper::service::service_fn;
 use hyper::{Request, Response};
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use pintle_meta::base64;
 use pintle_tests::{Directory, acceptor, issue};
 use std::collections::HashSet;
 use std::net::SocketAddr;
@@ -65,8 +65,7 @@ async fn calls_beyond_the_stream_limit_use_further_connections() {
 
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut entry = webhook_at(listener.local_addr().unwrap(), "configmaps");
-    let authority = std::fs::read(directory.path().join("ca.crt")).unwrap();
-    entry["clientConfig"]["caBundle"] = base64::encode(&authority).into();
+    entry["clientConfig"]["caBundle"] = ca_bundle(&directory).into();
     entry["timeoutSeconds"] = 30.into();
 
     let webhook = Arc::new(Webhook { all_calls: Barrier::new(CALLS), clients: Mutex::default() });

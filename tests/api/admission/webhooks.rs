@@ -1,9 +1,7 @@
 //! Mutating and validating webhooks that respond.
 
-use super::{
-    Backend, CONFIG_MAPS, DEPLOYMENTS, PODS, allow, configure, dead_webhook, deployment, named, patch, pod,
-    respond, start,
-};
+use super::{Backend, allow, configure, dead_webhook, deployment, patch, respond, start};
+use crate::fixtures::{ADMISSION, CONFIG_MAPS, DEPLOYMENTS, PODS, named, plain_pod};
 use pintle_meta::Value;
 use pintle_tests::{Cluster, Directory, Planned, member};
 use serde_json::{Value as Json, json};
@@ -14,12 +12,12 @@ fn containers(pod: &Value) -> Vec<&str> {
 
 fn inject_sidecar(review: &str) -> String {
     respond(review, |pod| {
-        match pod["spec"]["containers"].as_array().unwrap().iter().any(|it| it["name"] == "proxy") {
-            true => json!({}),
-            false => patch(
-                &json!([{"op": "add", "path": "/spec/containers/-", "value": {"name": "proxy", "image": "proxy:1"}}]),
-            ),
+        let containers = pod["spec"]["containers"].as_array().unwrap();
+        if containers.iter().any(|container| container["name"] == "proxy") {
+            return json!({});
         }
+        let sidecar = json!({"name": "proxy", "image": "proxy:1"});
+        patch(&json!([{"op": "add", "path": "/spec/containers/-", "value": sidecar}]))
     })
 }
 
@@ -37,11 +35,11 @@ async fn sidecar_is_injected_in_labelled_namespaces_and_gets_defaults() {
     let backend = Backend::start(Planned::Made(inject_sidecar)).await;
     let selector = json!({"namespaceSelector": {"matchLabels": {"injection": "enabled"}}});
     configure(&mut cluster, "mutating", "injector", backend.webhook("pods", &selector)).await;
-    assert_eq!(containers(&cluster.ok("POST", PODS, &pod("before")).await), ["app"]);
-    cluster
-        .ok("PATCH", "/api/v1/namespaces/default", r#"{"metadata":{"labels":{"injection":"enabled"}}}"#)
-        .await;
-    let created = cluster.ok("POST", PODS, &pod("after")).await;
+    assert_eq!(containers(&cluster.ok("POST", PODS, &plain_pod("before")).await), ["app"]);
+
+    let label = json!({"metadata": {"labels": {"injection": "enabled"}}});
+    cluster.ok("PATCH", "/api/v1/namespaces/default", &label).await;
+    let created = cluster.ok("POST", PODS, &plain_pod("after")).await;
     assert_eq!(containers(&created), ["app", "proxy"]);
     assert_eq!(created.items_at(&["spec", "containers"])[1].text_at(&["imagePullPolicy"]), "IfNotPresent");
     assert_eq!(backend.requests().len(), 1);
@@ -56,14 +54,10 @@ async fn only_a_webhook_that_asks_for_reinvocation_sees_a_later_sidecar() {
     {
         let mut cluster = start(&[]).await;
         configure(&mut cluster, "mutating", "injector", injector.webhook("pods", &json!({}))).await;
-        configure(
-            &mut cluster,
-            "mutating",
-            name,
-            counter.webhook("pods", &json!({"reinvocationPolicy": policy})),
-        )
-        .await;
-        let created = cluster.ok("POST", PODS, &pod("p")).await;
+        let counting = counter.webhook("pods", &json!({"reinvocationPolicy": policy}));
+        configure(&mut cluster, "mutating", name, counting).await;
+
+        let created = cluster.ok("POST", PODS, &plain_pod("p")).await;
         assert_eq!(created.text_at(&["metadata", "labels", "containers"]), count, "{name} {policy}");
         assert_eq!(counter.requests().len(), calls, "{name} {policy}");
     }
@@ -79,26 +73,17 @@ async fn validating_webhook_requires_a_label_and_sees_the_stored_object_as_the_o
     };
     let mut cluster = start(&[]).await;
     let backend = Backend::start(Planned::Made(require_team)).await;
-    configure(
-        &mut cluster,
-        "validating",
-        "labels",
-        backend.webhook("*", &json!({"objectSelector": {"matchLabels": {"test": "a"}}})),
-    )
-    .await;
+    let selector = json!({"objectSelector": {"matchLabels": {"test": "a"}}});
+    configure(&mut cluster, "validating", "labels", backend.webhook("*", &selector)).await;
+
     let message = cluster.error(400, "POST", DEPLOYMENTS, &deployment("d", &json!({"test": "a"}))).await;
     assert_eq!(message, r#"admission webhook "test.example.com" denied the request: label team is required"#);
     assert_eq!(cluster.names(DEPLOYMENTS).await, [""; 0]);
 
     let node = json!({"metadata": {"name": "n", "labels": {"test": "a", "team": "a"}}});
-    let stored = cluster.ok("POST", "/api/v1/nodes", &node.to_string()).await;
-    cluster
-        .ok(
-            "PATCH",
-            "/api/v1/nodes/n",
-            r#"{"metadata":{"labels":{"team":"b"}},"spec":{"unschedulable":true}}"#,
-        )
-        .await;
+    let stored = cluster.ok("POST", "/api/v1/nodes", &node).await;
+    let change = json!({"metadata": {"labels": {"team": "b"}}, "spec": {"unschedulable": true}});
+    cluster.ok("PATCH", "/api/v1/nodes/n", &change).await;
     assert_eq!(backend.requests().last().unwrap()["oldObject"], stored);
 }
 
@@ -112,18 +97,13 @@ async fn object_is_decoded_and_validated_after_a_patch() {
     };
     let mut cluster = start(&[]).await;
     let backend = Backend::start(Planned::Made(replicas)).await;
-    configure(
-        &mut cluster,
-        "mutating",
-        "replicas",
-        backend.webhook("deployments", &json!({"failurePolicy": "Ignore"})),
-    )
-    .await;
+    let webhook = backend.webhook("deployments", &json!({"failurePolicy": "Ignore"}));
+    configure(&mut cluster, "mutating", "replicas", webhook).await;
+
     let message = cluster.error(500, "POST", DEPLOYMENTS, &deployment("text", &json!({}))).await;
-    assert!(
-        message.contains("cannot unmarshal string into Go struct field DeploymentSpec.spec.replicas"),
-        "{message}"
-    );
+    let error = "cannot unmarshal string into Go struct field DeploymentSpec.spec.replicas";
+    assert!(message.contains(error), "{message}");
+
     let message = cluster.error(422, "POST", DEPLOYMENTS, &deployment("negative", &json!({}))).await;
     assert!(message.contains("spec.replicas: Invalid value: -3"), "{message}");
     assert_eq!(cluster.names(DEPLOYMENTS).await, [""; 0]);
@@ -134,16 +114,24 @@ async fn each_webhook_gets_the_version_of_its_rule() {
     let mut cluster = start(&[]).await;
     let backend = Backend::start(Planned::Made(allow)).await;
     for version in ["v1", "v2"] {
-        let rule = json!({"apiGroups": ["autoscaling"], "apiVersions": [version], "operations": ["*"], "resources": ["*"]});
+        let rule = json!({
+            "apiGroups": ["autoscaling"], "apiVersions": [version], "operations": ["*"], "resources": ["*"],
+        });
         configure(&mut cluster, "mutating", version, backend.webhook("", &json!({"rules": [rule]}))).await;
     }
-    let spec = json!({"maxReplicas": 2, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "d"}});
+
+    let spec = json!({
+        "maxReplicas": 2, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "d"},
+    });
     let scaler = json!({"metadata": {"name": "h"}, "spec": spec}).to_string();
     cluster.ok("POST", "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers", &scaler).await;
+
     let requests = backend.requests();
     let versions: Vec<_> = requests
         .iter()
-        .map(|it| (it.text_at(&["object", "apiVersion"]), it.text_at(&["requestKind", "version"])))
+        .map(|request| {
+            (request.text_at(&["object", "apiVersion"]), request.text_at(&["requestKind", "version"]))
+        })
         .collect();
     assert_eq!(versions, [("autoscaling/v1", "v2"), ("autoscaling/v2", "v2")]);
 }
@@ -157,7 +145,9 @@ async fn match_condition_sees_the_resource_of_the_request_and_the_kind_of_the_ru
     let settings = json!({"rules": [rule], "matchConditions": [{"name": "a", "expression": expression}]});
     configure(&mut cluster, "validating", "a", dead_webhook("", &settings)).await;
 
-    let spec = json!({"maxReplicas": 2, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "d"}});
+    let spec = json!({
+        "maxReplicas": 2, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "d"},
+    });
     let scaler = json!({"metadata": {"name": "h"}, "spec": spec}).to_string();
     let path = |version| format!("/apis/autoscaling/{version}/namespaces/default/horizontalpodautoscalers");
     cluster.error(500, "POST", &path("v1"), &scaler).await;
@@ -170,10 +160,11 @@ async fn dead_webhook_rejects_what_it_matches_and_nothing_else() {
     let selector =
         json!({"objectSelector": {"matchExpressions": [{"key": "exempt", "operator": "DoesNotExist"}]}});
     configure(&mut cluster, "validating", "dead", dead_webhook("deployments", &selector)).await;
+
     let message = cluster.error(500, "POST", DEPLOYMENTS, &deployment("d", &json!({}))).await;
     assert!(message.contains(r#"failed calling webhook "test.example.com""#), "{message}");
     cluster.ok("POST", DEPLOYMENTS, &deployment("d", &json!({"exempt": "yes"}))).await;
-    cluster.ok("POST", PODS, &pod("p")).await;
+    cluster.ok("POST", PODS, &plain_pod("p")).await;
     cluster.ok("DELETE", &format!("{DEPLOYMENTS}/d"), "").await;
 }
 
@@ -181,7 +172,7 @@ async fn dead_webhook_rejects_what_it_matches_and_nothing_else() {
 async fn server_starts_with_a_dead_webhook_on_everything_and_sees_changes_of_other_servers() {
     let directory = Directory::new();
     let (storage, _member) = member::one(&directory).await;
-    let flag = format!("--etcd-servers={}", storage.clients[0]);
+    let flag = storage.etcd_servers();
     let mut first = Cluster::start_with(&[&flag]).await;
     first.ok("DELETE", "/apis/rbac.authorization.k8s.io/v1/clusterroles/view", "").await;
     configure(&mut first, "mutating", "dead", dead_webhook("*/*", &json!({}))).await;
@@ -189,7 +180,7 @@ async fn server_starts_with_a_dead_webhook_on_everything_and_sees_changes_of_oth
     let mut second = Cluster::start_with(&[&flag]).await;
     second.ok("GET", "/apis/rbac.authorization.k8s.io/v1/clusterroles/view", "").await;
     second.error(500, "POST", CONFIG_MAPS, &named("a")).await;
-    first.ok("DELETE", &format!("{}/mutatingwebhookconfigurations/dead", super::ADMISSION), "").await;
+    first.ok("DELETE", &format!("{ADMISSION}/mutatingwebhookconfigurations/dead"), "").await;
     second.until("/debug/admission/webhooks", |page| page.items_at(&["webhooks"]).is_empty()).await;
     second.ok("POST", CONFIG_MAPS, &named("a")).await;
 }

@@ -36,8 +36,10 @@ impl Extension {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         issue(directory.path(), &["extension"]);
         let tls = acceptor(directory.path(), "extension");
+
         let port = listener.local_addr().unwrap().port();
         let has_widget = Arc::new(Mutex::new(true));
+
         let mut work = JoinSet::new();
         let shared = Arc::clone(&has_widget);
         work.spawn(async move {
@@ -46,13 +48,13 @@ impl Extension {
                 let tls = tls.clone();
                 let has_widget = Arc::clone(&shared);
                 connections.spawn(async move {
-                    let (Ok(stream), upgrade) = (tls.accept(stream).await, Mutex::new(None)) else { return };
+                    let Ok(stream) = tls.accept(stream).await else { return };
+                    let upgrade = Mutex::new(None);
                     let service = service_fn(|request| respond(request, &has_widget, &upgrade));
                     // The API server may close the connection at any time.
-                    let _ = http1::Builder::new()
-                        .serve_connection(TokioIo::new(stream), service)
-                        .with_upgrades()
-                        .await;
+                    let connection = http1::Builder::new().serve_connection(TokioIo::new(stream), service);
+                    let _ = connection.with_upgrades().await;
+
                     let upgrade: Option<OnUpgrade> = upgrade.lock().take();
                     if let Some(upgrade) = upgrade {
                         let (mut reader, mut writer) = tokio::io::split(TokioIo::new(upgrade.await.unwrap()));
@@ -72,6 +74,7 @@ async fn respond(
 ) -> Result<Response<Body>, Infallible> {
     let path = request.uri().path().to_owned();
     let is_delete = request.method() == "DELETE";
+
     let empty = |code: u16, name: &str, value: &str| {
         Response::builder().status(code).header(name, value).body(Body::default()).unwrap()
     };
@@ -80,18 +83,21 @@ async fn respond(
     let widget = json!({"metadata": {"name": "w", "uid": "widget"}});
     let is_master = request.headers().get_all("x-remote-group").iter().any(|group| group == "system:masters");
     let is_controller = request.headers().contains_key("x-remote-extra-pintle-controller");
+
     let document = match path.split('/').skip(1).collect::<Vec<_>>()[..] {
         ["apis", "metrics.k8s.io", "v1beta1"] => resources(
             json!([{"name": "pods", "kind": "PodMetrics", "namespaced": true, "verbs": ["get", "list"]}]),
         ),
         ["apis", "metrics.k8s.io", "v1beta1", "namespaces", namespace, "pods"] => {
             let containers = json!([{"name": "app", "usage": {"cpu": "250m", "memory": "64Mi"}}]);
-            let pod = json!({"metadata": {"name": "web", "namespace": namespace}, "window": "30s", "containers": containers});
+            let metadata = json!({"name": "web", "namespace": namespace});
+            let pod = json!({"metadata": metadata, "window": "30s", "containers": containers});
             json!({"kind": "PodMetricsList", "apiVersion": "metrics.k8s.io/v1beta1", "items": [pod]})
         }
-        ["apis", "example.com", "v1"] => resources(
-            json!([{"name": "widgets", "kind": "Widget", "namespaced": true, "verbs": ["get", "list", "delete", "deletecollection"]}]),
-        ),
+        ["apis", "example.com", "v1"] => {
+            let verbs = ["get", "list", "delete", "deletecollection"];
+            resources(json!([{"name": "widgets", "kind": "Widget", "namespaced": true, "verbs": verbs}]))
+        }
         ["apis", .., "widgets"] if !is_delete => {
             json!({"items": if *has_widget.lock() { vec![widget] } else { Vec::new() }})
         }
@@ -110,11 +116,9 @@ async fn respond(
             json!({"openapi": "3.0.0", "paths": {"/apis/example.com/v1/widgets": {}}})
         }
         [.., "echo"] => {
-            let headers: Vec<String> = request
-                .headers()
-                .iter()
-                .map(|(name, value)| format!("{name}: {}", value.to_str().unwrap()))
-                .collect();
+            let headers = request.headers().iter();
+            let headers: Vec<String> =
+                headers.map(|(name, value)| format!("{name}: {}", value.to_str().unwrap())).collect();
             let body = request.into_body().collect().await.unwrap().to_bytes();
             json!({"headers": headers, "body": String::from_utf8_lossy(&body)})
         }
@@ -129,6 +133,7 @@ async fn respond(
         }
         _ => json!({"kind": "Status", "apiVersion": "v1", "status": "Failure", "code": 404}),
     };
+
     let code = document["code"].as_u64().map_or(200, |code| u16::try_from(code).unwrap());
     let body = Full::new(Bytes::from(document.to_string())).boxed_unsync();
     Ok(Response::builder().status(code).header("content-type", "application/json").body(body).unwrap())

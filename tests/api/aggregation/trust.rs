@@ -12,8 +12,8 @@ const TIMEOUT: Duration = Duration::from_secs(45);
 async fn new_client_ca_is_published_and_a_deleted_config_map_returns() {
     let directory = Directory::new();
     issue(directory.path(), &[]);
-    let flag = format!("--client-ca-file={}/ca.crt", directory.path().display());
-    let mut cluster = Cluster::start_with(&["--embedded-storage=memory", &flag]).await;
+    let flag = directory.flag("--client-ca-file", "ca.crt");
+    let mut cluster = Cluster::in_memory(&[&flag]).await;
     let count =
         |found: &Value| found.text_at(&["data", "client-ca-file"]).matches("BEGIN CERTIFICATE").count();
 

@@ -1,15 +1,15 @@
 //! Contents of events by audit level.
 
 use super::{Audited, stages};
+use crate::fixtures::{CONFIG_MAPS, PROTOBUF, SECRETS, SERVICES, json_text};
 use pintle_meta::Value;
-use pintle_meta::value::{parse, to_json};
 use pintle_tests::Protocol;
+use serde_json::json;
 
-const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const JSON: (&str, &str) = ("content-type", "application/json");
 
 fn json(value: Option<&Value>) -> String {
-    value.map(|value| String::from_utf8(to_json(value)).unwrap()).unwrap_or_default()
+    value.map(json_text).unwrap_or_default()
 }
 
 #[tokio::test]
@@ -18,8 +18,9 @@ async fn objects_are_recorded_by_level_and_whatever_their_encoding() {
                  - {level: Request, resources: [{resources: [services]}]}\n\
                  - {level: RequestResponse, omitManagedFields: true}";
     let audited = Audited::start(rules, &[]).await;
+
     let secret = r#"{"metadata":{"name":"s"},"stringData":{"password":"hidden"}}"#;
-    let created = audited.send("secret", "POST", "/api/v1/namespaces/default/secrets", &[JSON], secret).await;
+    let created = audited.send("secret", "POST", SECRETS, &[JSON], secret).await;
     assert_eq!(created.status, 201, "{}", created.text());
     let event = audited.events("secret").pop().unwrap();
     assert!(event.get("requestObject").or(event.get("responseObject")).is_none());
@@ -36,7 +37,7 @@ async fn objects_are_recorded_by_level_and_whatever_their_encoding() {
     assert_eq!(event.text_at(&["user", "username"]), "admin");
 
     let service = r#"{"metadata":{"name":"s"},"spec":{"clusterIP":"None","ports":[{"port":80}]}}"#;
-    audited.send("service", "POST", "/api/v1/namespaces/default/services", &[JSON], service).await;
+    audited.send("service", "POST", SERVICES, &[JSON], service).await;
     let event = audited.events("service").pop().unwrap();
     // Defaults are set, but not what admission and allocation add.
     let object = event.get("requestObject").unwrap();
@@ -46,24 +47,22 @@ async fn objects_are_recorded_by_level_and_whatever_their_encoding() {
     // kubernetes/kubernetes#139419: events of a server-side apply with YAML were lost.
     let apply = ("content-type", "application/apply-patch+yaml");
     let yaml = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: a\ndata:\n  k: v\n";
-    let path = format!("{MAPS}/a?fieldManager=test");
+    let path = format!("{CONFIG_MAPS}/a?fieldManager=test");
     assert_eq!(audited.send("apply", "PATCH", &path, &[apply], yaml).await.status, 201);
     let event = audited.events("apply").pop().unwrap();
     let patch = r#"{"apiVersion":"v1","data":{"k":"v"},"kind":"ConfigMap","metadata":{"name":"a"}}"#;
     assert_eq!(json(event.get("requestObject")), patch);
 
-    for (at, accept) in ["application/json", "application/yaml", "application/vnd.kubernetes.protobuf"]
-        .into_iter()
-        .enumerate()
-    {
-        for path in [MAPS.to_owned(), format!("{MAPS}/a")] {
-            let id = format!("get-{at}-{}", path.len());
+    for (index, accept) in ["application/json", "application/yaml", PROTOBUF].into_iter().enumerate() {
+        for path in [CONFIG_MAPS.to_owned(), format!("{CONFIG_MAPS}/a")] {
+            let id = format!("get-{index}-{}", path.len());
             let reply = audited.send(&id, "GET", &path, &[("accept", accept)], "").await;
             assert_eq!(reply.status, 200);
+
             let event = audited.events(&id).pop().unwrap();
             let object = json(event.get("responseObject"));
             assert!(object.contains(r#""data":{"k":"v"}"#) && !object.contains("managedFields"), "{object}");
-            if at == 0 {
+            if index == 0 {
                 assert!(reply.text().contains("managedFields"));
             }
         }
@@ -76,29 +75,32 @@ async fn long_lists_are_recorded_while_they_are_sent() {
     let audited = Audited::start("- {level: RequestResponse, verbs: [list]}", &[]).await;
     let text = "x".repeat(100_000);
     for name in ["a", "b", "c"] {
-        let object = format!(r#"{{"metadata":{{"name":"{name}"}},"data":{{"k":"{text}"}}}}"#);
-        assert_eq!(audited.send("create", "POST", MAPS, &[JSON], &object).await.status, 201);
+        let object = json!({"metadata": {"name": name}, "data": {"k": text}}).to_string();
+        assert_eq!(audited.send("create", "POST", CONFIG_MAPS, &[JSON], &object).await.status, 201);
     }
     assert!(audited.events("create").is_empty());
-    let list = audited.send("list", "GET", MAPS, &[], "").await;
+
+    let list = audited.send("list", "GET", CONFIG_MAPS, &[], "").await;
     let events = audited.until("list", "ResponseComplete").await;
-    assert_eq!(events.last().unwrap().get("responseObject"), Some(&parse(&list.body).unwrap()));
+    assert_eq!(events.last().unwrap().get("responseObject"), Some(&list.json()));
     audited.server.stop().await;
 }
 
 #[tokio::test]
 async fn errors_are_recorded_with_their_status() {
     let audited = Audited::start("- level: RequestResponse", &[]).await;
-    let missing = audited.send("missing", "GET", &format!("{MAPS}/none"), &[], "").await;
+    let missing = audited.send("missing", "GET", &format!("{CONFIG_MAPS}/none"), &[], "").await;
     let event = audited.events("missing").pop().unwrap();
-    assert_eq!(
-        json(event.get("responseStatus")),
-        r#"{"metadata":{},"status":"Failure","message":"configmaps \"none\" not found","reason":"NotFound","details":{"name":"none","kind":"configmaps"},"code":404}"#
+    let status = concat!(
+        r#"{"metadata":{},"status":"Failure","message":"configmaps \"none\" not found","reason":"NotFound","#,
+        r#""details":{"name":"none","kind":"configmaps"},"code":404}"#,
     );
-    assert_eq!(event.get("responseObject"), Some(&parse(&missing.body).unwrap()));
+    assert_eq!(json(event.get("responseStatus")), status);
+    assert_eq!(event.get("responseObject"), Some(&missing.json()));
+
     let options = r#"{"propagationPolicy":"Background"}"#;
-    audited.send("create", "POST", MAPS, &[JSON], r#"{"metadata":{"name":"a"}}"#).await;
-    audited.send("delete", "DELETE", &format!("{MAPS}/a"), &[JSON], options).await;
+    audited.send("create", "POST", CONFIG_MAPS, &[JSON], r#"{"metadata":{"name":"a"}}"#).await;
+    audited.send("delete", "DELETE", &format!("{CONFIG_MAPS}/a"), &[JSON], options).await;
     let event = audited.events("delete").pop().unwrap();
     assert_eq!(event.text_at(&["responseStatus", "status"]), "Success");
     assert_eq!(event.at(&["responseStatus", "code"]), Some(&Value::Int(200)));
@@ -113,6 +115,7 @@ async fn errors_are_recorded_with_their_status() {
 async fn failed_login_has_one_event_without_a_user() {
     let rules = "- {level: None, users: ['']}\n- {level: None, userGroups: ['system:unauthenticated']}\n- level: Metadata";
     let audited = Audited::start(rules, &["--anonymous-auth=false"]).await;
+
     for (id, path, headers, code) in [
         ("login", "/api/v1/pods", &[("authorization", "Bearer wrong"), ("audit-id", "login")][..], 401),
         ("nobody", "/api/v1/pods", &[("audit-id", "nobody")], 401),
@@ -120,6 +123,7 @@ async fn failed_login_has_one_event_without_a_user() {
     ] {
         let reply = audited.server.connect(Protocol::H1).await.get(path, headers).await;
         assert_eq!((reply.status, reply.header("audit-id")), (code, id));
+
         let events = audited.events(id);
         assert_eq!(stages(&events), ["ResponseStarted"]);
         assert_eq!(json(events[0].get("user")), "{}");

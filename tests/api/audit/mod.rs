@@ -22,9 +22,8 @@ impl Audited {
     async fn start(rules: &str, flags: &[&str]) -> Audited {
         let directory = Directory::new();
         let policy = policy(&directory, rules);
-        let log = format!("--audit-log-path={}", directory.path().join("audit.log").display());
-        let server = Apiserver::start(&[&["--embedded-storage=memory", &policy, &log], flags].concat());
-        server.until("/readyz", 200).await;
+        let log = directory.flag("--audit-log-path", "audit.log");
+        let server = Apiserver::in_memory(&[&[policy.as_str(), &log], flags].concat()).await;
         Audited { server, directory }
     }
 
@@ -56,7 +55,7 @@ impl Audited {
 /// Writes a policy with these rules, and returns the flag for it.
 fn policy(directory: &Directory, rules: &str) -> String {
     let text = format!("apiVersion: audit.k8s.io/v1\nkind: Policy\nrules:\n{rules}\n");
-    format!("--audit-policy-file={}", directory.write("policy.yaml", &text).display())
+    directory.write_flag("--audit-policy-file", "policy.yaml", &text)
 }
 
 fn stages(events: &[Value]) -> Vec<&str> {

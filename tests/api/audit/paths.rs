@@ -1,18 +1,18 @@
 //! A request is served as what it is authorized and audited as, or not at all.
 
 use super::Audited;
+use crate::fixtures::{CRDS, crd_with_schema};
 use pintle_tests::{Protocol, request};
+use serde_json::json;
 
 const JSON: [(&str, &str); 1] = [("content-type", "application/json")];
 
 #[tokio::test]
 async fn empty_segments_do_not_lead_to_another_resource_or_object() {
     let audited = Audited::start("- level: Metadata", &[]).await;
-    let crd = r#"{"metadata":{"name":"foos.example.com"},"spec":{"group":"example.com","scope":"Cluster",
-        "names":{"plural":"foos","kind":"Foo"},"versions":[{"name":"v1","served":true,"storage":true,
-        "subresources":{"status":{}},"schema":{"openAPIV3Schema":{"type":"object"}}}]}}"#;
-    let created = audited.server.post("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", crd).await;
-    assert_eq!(created.status, 201, "{}", created.text());
+    let mut crd = crd_with_schema("foos", "Cluster", "Foo", &json!({"type": "object"}));
+    crd["spec"]["versions"][0]["subresources"] = json!({"status": {}});
+    audited.server.create(CRDS, &crd).await;
     audited.server.until("/apis/example.com/v1/foos", 200).await;
 
     let service = r#"{"metadata":{"name":"s"},"spec":{"ports":[{"port":80}]}}"#;
@@ -44,11 +44,8 @@ async fn empty_segments_do_not_lead_to_another_resource_or_object() {
         ("PATCH", "/apis/example.com/v1/foos", 400, r#""name must be provided""#),
     ] {
         let reply = audited.send("empty", method, path, &JSON, service).await;
-        assert!(
-            reply.status == status && reply.text().contains(message),
-            "{method} {path}: {}",
-            reply.text()
-        );
+        let text = reply.text();
+        assert!(reply.status == status && text.contains(message), "{method} {path}: {text}");
     }
     audited.server.stop().await;
 }
@@ -74,11 +71,8 @@ async fn token_after_two_spaces_is_ignored_with_a_warning() {
     let mut connection = audited.server.connect(Protocol::H1).await;
     let reply = connection.send(request("GET", "/version", &headers, "")).await.unwrap();
 
-    assert!(
-        reply.header("warning").contains("extra space before the bearer token"),
-        "{}",
-        reply.header("warning")
-    );
+    let warning = reply.header("warning");
+    assert!(warning.contains("extra space before the bearer token"), "{warning}");
     let events = audited.until("spaces", "ResponseComplete").await;
     assert_eq!(events[0].text_at(&["user", "username"]), "system:anonymous");
     audited.server.stop().await;

@@ -11,9 +11,10 @@ async fn every_route_has_one_event_for_each_stage() {
     let audited = Audited::start("- level: Metadata", &[]).await;
     let routes = audited.server.routes().await;
     assert!(routes.len() > 500, "{}", routes.len());
+
     let mut connection = audited.server.connect(Protocol::H2).await;
-    for (at, route) in routes.iter().enumerate() {
-        let id = format!("route-{at}");
+    for (index, route) in routes.iter().enumerate() {
+        let id = format!("route-{index}");
         connection.send(route.request(&[("authorization", TOKEN), ("audit-id", &id)])).await.unwrap();
     }
 
@@ -27,15 +28,18 @@ async fn every_route_has_one_event_for_each_stage() {
         let event = pintle_meta::value::parse(line.as_bytes()).unwrap();
         events.entry(event.text_at(&["auditID"]).to_owned()).or_default().push(event);
     }
-    for (at, route) in routes.iter().enumerate() {
-        let events = events.get(&format!("route-{at}")).unwrap_or_else(|| panic!("no event of {route:?}"));
+
+    for (index, route) in routes.iter().enumerate() {
+        let events = events.get(&format!("route-{index}")).unwrap_or_else(|| panic!("no event of {route:?}"));
         let subresource = route.resource.split('/').nth(1).unwrap_or_default();
         let is_long = route.verb == "watch" || LONG_RUNNING.contains(&subresource);
-        let wanted = match is_long {
-            true => &["RequestReceived", "ResponseStarted", "ResponseComplete"][..],
-            false => &["RequestReceived", "ResponseComplete"],
+        let wanted: &[&str] = if is_long {
+            &["RequestReceived", "ResponseStarted", "ResponseComplete"]
+        } else {
+            &["RequestReceived", "ResponseComplete"]
         };
         assert_eq!(stages(events), wanted, "{route:?}");
+
         let last = events.last().unwrap();
         assert_eq!(last.text_at(&["requestURI"]), route.target);
         if !route.verb.is_empty() {

@@ -20,6 +20,7 @@ async fn watch_is_complete_when_its_client_disconnects() {
         let response = client.open(watch).await.unwrap();
         assert_eq!(response.status().as_u16(), 200);
         assert_eq!(stages(&audited.events(&id)), ALL[..2]);
+
         drop((response, client));
         assert_eq!(stages(&audited.until(&id, ALL[2]).await), ALL);
     }
@@ -34,14 +35,17 @@ async fn upgraded_connection_is_complete_when_it_is_closed() {
          connection: Upgrade\r\nupgrade: websocket\r\nsec-websocket-version: 13\r\n\
          sec-websocket-key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
     );
+
     let mut client = audited.server.tls("http/1.1").await;
     client.write_all(head.as_bytes()).await.unwrap();
     let mut response = vec![0; 12];
     client.read_exact(&mut response).await.unwrap();
     assert_eq!(response, b"HTTP/1.1 101");
+
     let events = audited.events("socket");
     assert_eq!(stages(&events), ALL[..2]);
     assert_eq!(events[1].at(&["responseStatus", "code"]), Some(&Value::Int(101)));
+
     drop(client);
     assert_eq!(stages(&audited.until("socket", ALL[2]).await), ALL);
     audited.server.stop().await;
@@ -55,11 +59,13 @@ async fn request_that_is_late_is_recorded_with_504() {
         "POST /api/v1/namespaces?timeout=200ms HTTP/1.1\r\nhost: localhost\r\nauthorization: {TOKEN}\r\naudit-id: late\r\n\
          content-type: application/json\r\ncontent-length: 100\r\n\r\n{{"
     );
+
     let mut client = audited.server.tls("http/1.1").await;
     client.write_all(head.as_bytes()).await.unwrap();
     let mut response = vec![0; 12];
     client.read_exact(&mut response).await.unwrap();
     assert_eq!(response, b"HTTP/1.1 504");
+
     let events = audited.until("late", "ResponseComplete").await;
     assert_eq!(stages(&events), ["RequestReceived", "ResponseComplete"]);
     assert_eq!(events[1].at(&["responseStatus", "code"]), Some(&Value::Int(504)));
@@ -73,9 +79,11 @@ async fn client_that_disconnects_before_the_response_is_recorded() {
         "POST /api/v1/namespaces HTTP/1.1\r\nhost: localhost\r\nauthorization: {TOKEN}\r\naudit-id: gone\r\n\
          content-type: application/json\r\ncontent-length: 100\r\n\r\n{{"
     );
+
     let mut client = audited.server.tls("http/1.1").await;
     client.write_all(head.as_bytes()).await.unwrap();
     audited.until("gone", "RequestReceived").await;
+
     drop(client);
     let events = audited.until("gone", "ResponseComplete").await;
     assert_eq!(events.len(), 2, "{events:#?}");
@@ -85,9 +93,9 @@ async fn client_that_disconnects_before_the_response_is_recorded() {
 
 #[tokio::test]
 async fn request_that_ends_during_authentication_is_recorded() {
-    let hook = WebhookServer::start(Planned::Never).await;
+    let webhook = WebhookServer::start(Planned::Never).await;
     let directory = Directory::new();
-    let config = hook.kubeconfig(directory.path(), "webhook.yaml");
+    let config = webhook.kubeconfig(directory.path(), "webhook.yaml");
     let flag = format!("--authentication-token-webhook-config-file={}", config.display());
     let audited = Audited::start("- level: Metadata", &[&flag]).await;
 
@@ -100,7 +108,7 @@ async fn request_that_ends_during_authentication_is_recorded() {
         "GET /version HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer other\r\naudit-id: gone\r\n\r\n";
     let mut client = audited.server.tls("http/1.1").await;
     client.write_all(head.as_bytes()).await.unwrap();
-    eventually!(hook.received().iter().any(|review| review.contains("other"))).await;
+    eventually!(webhook.received().iter().any(|review| review.contains("other"))).await;
     drop(client);
 
     for id in ["slow", "gone"] {

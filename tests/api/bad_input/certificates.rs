@@ -1,13 +1,14 @@
 //! Unusual and damaged PEM, in certificate requests, CA bundles and the files of the server.
 
+use crate::fixtures::{WEBHOOKS, webhook_configuration, webhook_for};
 use pintle_meta::base64;
 use pintle_testkit::eventually;
 use pintle_testkit::pki::{Subject, private_key};
-use pintle_tests::{Apiserver, Directory, Planned, WebhookServer, issue};
+use pintle_tests::{Apiserver, Directory, MEMORY, Planned, WebhookServer, issue};
 use rcgen::{KeyPair, SigningKey};
+use serde_json::json;
 use std::fs;
 
-const MEMORY: &str = "--embedded-storage=memory";
 const REQUESTS: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests?dryRun=All";
 /// Start of a certificate without its end.
 const CUT: &str = "-----BEGIN CERTIFICATE-----\nMIIBAAAA\n";
@@ -37,8 +38,7 @@ fn request_with_empty_set() -> String {
 
 #[tokio::test]
 async fn admission_judges_the_subject_that_a_signer_reads() {
-    let server = Apiserver::start(&[MEMORY]);
-    server.until("/readyz", 200).await;
+    let server = Apiserver::in_memory(&[]).await;
     let harmless = request_for("dev");
     let masters = request_for("system:masters");
 
@@ -50,12 +50,11 @@ async fn admission_judges_the_subject_that_a_signer_reads() {
         (harmless.replace("REQUEST-----\n", "REQUEST-----\r\r\n") + &masters, 403),
         (masters.replace("REQUEST-----\n", "REQUEST-----\x0c\n") + &harmless, 201),
     ] {
-        let body = format!(
-            r#"{{"metadata":{{"name":"a"}},"spec":{{"request":"{}","usages":["client auth"],
-                "signerName":"kubernetes.io/kube-apiserver-client"}}}}"#,
-            base64::encode(request.as_bytes())
-        );
-        let reply = server.post(REQUESTS, body).await;
+        let spec = json!({
+            "request": base64::encode(request.as_bytes()), "usages": ["client auth"],
+            "signerName": "kubernetes.io/kube-apiserver-client",
+        });
+        let reply = server.post(REQUESTS, json!({"metadata": {"name": "a"}, "spec": spec}).to_string()).await;
         assert_eq!(reply.status, status, "{request:?}: {}", reply.text());
         assert_eq!(reply.text().contains("system:masters group is not allowed"), status == 403);
     }
@@ -66,20 +65,14 @@ async fn admission_judges_the_subject_that_a_signer_reads() {
 async fn webhook_with_a_cut_certificate_in_its_bundle_is_called() {
     let directory = Directory::new();
     let webhook = WebhookServer::start_with_tls(Planned::Body(200, "{}".to_owned()), directory.path()).await;
-    let server = Apiserver::start(&[MEMORY]);
-    server.until("/readyz", 200).await;
+    let server = Apiserver::in_memory(&[]).await;
 
     let bundle = CUT.to_owned() + &fs::read_to_string(directory.path().join("ca.crt")).unwrap() + CUT;
-    let configuration = format!(
-        r#"{{"metadata":{{"name":"a"}},"webhooks":[{{"name":"a.example.com","failurePolicy":"Ignore",
-            "sideEffects":"None","admissionReviewVersions":["v1"],
-            "clientConfig":{{"url":"https://{}/","caBundle":"{}"}},
-            "rules":[{{"apiGroups":[""],"apiVersions":["v1"],"operations":["CREATE"],"resources":["secrets"]}}]}}]}}"#,
-        webhook.address(),
-        base64::encode(bundle.as_bytes())
-    );
-    let path = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
-    assert_eq!(server.post(path, configuration).await.status, 201);
+    let client = json!({
+        "url": format!("https://{}/", webhook.address()), "caBundle": base64::encode(bundle.as_bytes()),
+    });
+    let entry = webhook_for("secrets", &json!({"failurePolicy": "Ignore", "clientConfig": client}));
+    server.create(WEBHOOKS, &webhook_configuration("a", entry)).await;
 
     eventually!({
         server.post("/api/v1/namespaces/default/secrets?dryRun=All", r#"{"metadata":{"name":"a"}}"#).await;
@@ -95,11 +88,12 @@ async fn private_key_in_a_ca_file_is_not_published() {
     issue(directory.path(), &[]);
     let certificate = fs::read_to_string(directory.path().join("ca.crt")).unwrap();
     let key = private_key();
-    let file = directory.write("bundle.pem", &format!("{certificate}{key}{CUT}"));
-    let server = Apiserver::start(&[MEMORY, &format!("--client-ca-file={}", file.display())]);
+    let bundle = format!("{certificate}{key}{CUT}");
+    let server =
+        Apiserver::start(&[MEMORY, &directory.write_flag("--client-ca-file", "bundle.pem", &bundle)]);
 
     let path = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication";
-    let published = pintle_meta::value::parse(&server.until(path, 200).await.body).unwrap();
+    let published = server.until(path, 200).await.json();
     assert_eq!(published.text_at(&["data", "client-ca-file"]), certificate);
     assert!(server.log().contains("certificate file has PEM blocks that are damaged"));
     server.stop().await;
@@ -110,12 +104,10 @@ async fn error_of_a_key_file_names_the_cause_and_not_the_key() {
     let directory = Directory::new();
     issue(directory.path(), &["server"]);
     let key = fs::read_to_string(directory.path().join("server.key")).unwrap();
-    let certificate = format!("--tls-cert-file={}", directory.path().join("server.crt").display());
-    let one_line = directory.write("one-line.key", &key.replace('\n', " "));
+    let certificate = directory.flag("--tls-cert-file", "server.crt");
+    let one_line = directory.write_flag("--tls-private-key-file", "one-line.key", &key.replace('\n', " "));
 
-    let ended =
-        Apiserver::run(&[MEMORY, &certificate, &format!("--tls-private-key-file={}", one_line.display())])
-            .await;
+    let ended = Apiserver::run(&[MEMORY, &certificate, &one_line]).await;
     assert_eq!(ended.code, Some(1), "{ended:?}");
     let error = ended.stderr.split_once("one-line.key: ").unwrap().1.lines().next().unwrap();
     assert!(error.starts_with("the file contains no usable private key: a PEM block is damaged"), "{error}");

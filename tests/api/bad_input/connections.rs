@@ -2,13 +2,13 @@
 
 use super::Victim;
 use super::frames::{self, GOAWAY, PREFACE, SETTINGS, WINDOW_UPDATE};
-use pintle_tests::{Apiserver, Protocol, Server, TOKEN, Who};
+use crate::fixtures::CONFIG_MAPS;
+use pintle_tests::{Apiserver, MEMORY, Protocol, Server, TOKEN, Who};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-const MEMORY: &str = "--embedded-storage=memory";
 /// Time limit for the server to close a connection; longer than each of its own timeouts.
 const CLOSED_MAX: Duration = Duration::from_secs(120);
 
@@ -35,7 +35,7 @@ async fn connection_without_tls_is_closed() {
         let _ = stream.shutdown().await;
         read_until_closed(stream).await;
     }
-    victim.stays_well().await;
+    victim.assert_healthy().await;
 }
 
 #[tokio::test]
@@ -48,7 +48,7 @@ async fn plain_http_request_returns_400_with_a_hint() {
         let expected = "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
         assert_eq!(received, expected);
     }
-    victim.stays_well().await;
+    victim.assert_healthy().await;
 }
 
 /// The server announces its flow-control windows in the first frames. With a connection window of only a few
@@ -106,7 +106,7 @@ async fn unauthenticated_http2_connection_is_closed_after_one_request() {
     for _ in 0..3 {
         assert_eq!(connection.get("/api", &[("authorization", "Bearer forged")]).await.status, 401);
     }
-    victim.stays_well().await;
+    victim.assert_healthy().await;
 }
 
 #[tokio::test]
@@ -124,7 +124,7 @@ async fn connection_with_malformed_http_is_closed() {
         stream.shutdown().await.unwrap();
         read_until_closed(stream).await;
     }
-    victim.stays_well().await;
+    victim.assert_healthy().await;
 }
 
 #[tokio::test]
@@ -137,9 +137,10 @@ async fn create_with_incomplete_body_creates_nothing() {
     stream.write_all(format!("{head}{body}").as_bytes()).await.unwrap();
     stream.shutdown().await.unwrap();
     read_until_closed(stream).await;
+
     let mut connection = victim.server.connect(Who::Admin, Protocol::H1).await;
     assert_eq!(connection.get("/api/v1/namespaces/default/configmaps/half", &[]).await.status, 404);
-    victim.stays_well().await;
+    victim.assert_healthy().await;
 }
 
 /// Closing a socket with unread input resets the connection, which discards response data that is still in
@@ -152,41 +153,37 @@ async fn unread_request_body_does_not_truncate_the_response() {
         let head = "GET /openapi/v2 HTTP/1.1\r\nHost: a\r\nAccept: application/json\r\nConnection: close\r\n\
                     Content-Length: 2\r\n\r\n";
         stream.write_all(head.as_bytes()).await.unwrap();
+
         let mut response = vec![0; 1024];
         stream.read_exact(&mut response).await.unwrap();
         stream.write_all(b"{}").await.unwrap();
         // Lets the server finish the response, however much of it the client has read.
         tokio::time::sleep(Duration::from_millis(100)).await;
         response.extend(read_until_closed(stream).await);
+
         let text = String::from_utf8_lossy(&response);
         let (head, body) = text.split_once("\r\n\r\n").expect("a head");
         let length = format!("content-length: {}\r\n", body.len());
-        assert!(
-            head.starts_with("HTTP/1.1 200 ") && head.contains(&length),
-            "{} bytes of {head}",
-            body.len()
-        );
+        assert!(head.starts_with("HTTP/1.1 200 "), "{head}");
+        assert!(head.contains(&length), "{} bytes of {head}", body.len());
     }
-    victim.stays_well().await;
+    victim.assert_healthy().await;
 }
 
 #[tokio::test]
 async fn request_whose_body_never_arrives_returns_504() {
-    const COLLECTION: &str = "/api/v1/namespaces/default/configmaps";
-
     // Only one limit of each case is shorter than the test waits. That of 34 s does not apply to a collection.
     tokio::join!(
-        delete_times_out(&[MEMORY, "--request-timeout=1s"], format!("{COLLECTION}?timeout=1h")),
-        delete_times_out(&[MEMORY, "--request-timeout=1h"], format!("{COLLECTION}?timeout=1s")),
-        delete_times_out(&[MEMORY, "--request-timeout=1h"], format!("{COLLECTION}/one?timeout=1h")),
-        delete_times_out(&[MEMORY], format!("{COLLECTION}?timeout=1h")),
+        delete_times_out(&[MEMORY, "--request-timeout=1s"], format!("{CONFIG_MAPS}?timeout=1h")),
+        delete_times_out(&[MEMORY, "--request-timeout=1h"], format!("{CONFIG_MAPS}?timeout=1s")),
+        delete_times_out(&[MEMORY, "--request-timeout=1h"], format!("{CONFIG_MAPS}/one?timeout=1h")),
+        delete_times_out(&[MEMORY], format!("{CONFIG_MAPS}?timeout=1h")),
     );
 }
 
 /// Sends a delete without its body on both protocols, and expects 504.
 async fn delete_times_out(flags: &[&str], target: String) {
-    let server = Apiserver::start(flags);
-    server.until("/readyz", 200).await;
+    let server = Apiserver::ready(flags).await;
 
     let mut http1 = server.tls("http/1.1").await;
     let head =
@@ -214,6 +211,7 @@ async fn server_raises_the_soft_limit_of_open_files() {
     for protocol in ["h2", "http/1.1"].repeat(100) {
         idle.push(server.tls(Who::Nobody, &[protocol]).await);
     }
+
     let mut connection = server.connect(Who::Admin, Protocol::H2).await;
     assert_eq!(connection.get("/readyz", &[]).await.text(), "ok");
     drop(idle);
@@ -228,5 +226,5 @@ async fn idle_connections_use_little_memory() {
         idle.push(victim.server.tls(Who::Nobody, &["h2"]).await);
     }
     drop(idle);
-    victim.stays_well().await;
+    victim.assert_healthy().await;
 }

@@ -15,6 +15,7 @@ const GET: &[u8] = &[0x82, 0x84, 0x87, 0x41, 0x01, b'a'];
 async fn flood(server: &Server, frames: impl Iterator<Item = Vec<u8>>) {
     let stream = server.tls(Who::Nobody, &["h2"]).await;
     let (mut reading, mut writing) = tokio::io::split(stream);
+
     let send = async {
         let mut sent = writing.write_all(&[PREFACE, &frame(SETTINGS, 0, 0, &[])].concat()).await;
         for frame in frames {
@@ -25,6 +26,7 @@ async fn flood(server: &Server, frames: impl Iterator<Item = Vec<u8>>) {
         }
         let _ = writing.shutdown().await;
     };
+
     let receive = async {
         let mut buffer = vec![0; 16 * 1024];
         while reading.read(&mut buffer).await.is_ok_and(|bytes| bytes > 0) {}
@@ -42,7 +44,7 @@ async fn server_survives_http2_rapid_reset() {
             .concat()
     });
     flood(&victim.server, frames).await;
-    victim.stays_well().await;
+    victim.assert_healthy().await;
 }
 
 /// A server reads the requests that were sent and cancelled during a pause of its process all at once.
@@ -70,7 +72,7 @@ async fn some_cancelled_requests_leave_the_connection_open() {
     }
 
     drop(connection);
-    victim.stays_well().await;
+    victim.assert_healthy().await;
 }
 
 #[tokio::test]
@@ -82,7 +84,7 @@ async fn server_survives_http2_continuation_flood() {
     let first = std::iter::once(frame(HEADERS, 0, 1, GET));
     let frames = first.chain(std::iter::repeat_with(|| frame(CONTINUATION, 0, 1, &more)).take(10_000));
     flood(&victim.server, frames).await;
-    victim.stays_well().await;
+    victim.assert_healthy().await;
 }
 
 #[tokio::test]
@@ -90,5 +92,5 @@ async fn server_survives_http2_ping_and_settings_flood() {
     let victim = Victim::new().await;
     let both = [frame(PING, 0, 0, &[0; 8]), frame(SETTINGS, 0, 0, &[])].concat();
     flood(&victim.server, std::iter::repeat_n(both, 20_000)).await;
-    victim.stays_well().await;
+    victim.assert_healthy().await;
 }

@@ -30,24 +30,28 @@ pub(crate) fn head(flags: u8, stream: u32, fields: &[(&str, &str)]) -> Vec<u8> {
         string(&mut block, name);
         string(&mut block, value);
     }
+
     let pieces: Vec<&[u8]> = block.chunks(PAYLOAD_MAX).collect();
     let last = pieces.len() - 1;
-    let frames = pieces.iter().enumerate().map(|(at, piece)| {
-        let (kind, flags) = if at == 0 { (HEADERS, flags) } else { (CONTINUATION, 0) };
-        frame(kind, if at == last { flags | END_HEADERS } else { flags }, stream, piece)
-    });
-    frames.collect::<Vec<_>>().concat()
+    let mut frames = Vec::new();
+    for (index, piece) in pieces.iter().enumerate() {
+        let (kind, flags) = if index == 0 { (HEADERS, flags) } else { (CONTINUATION, 0) };
+        let end = if index == last { END_HEADERS } else { 0 };
+        frames.extend(frame(kind, flags | end, stream, piece));
+    }
+    frames
 }
 
+/// Appends a string literal of HPACK, whose length is an integer with a prefix of 7 bits (RFC 7541, section 5).
 fn string(block: &mut Vec<u8>, text: &str) {
-    let Some(mut rest) = text.len().checked_sub(127) else {
-        block.push(u8::try_from(text.len()).unwrap());
-        return block.extend_from_slice(text.as_bytes());
-    };
-    block.push(127);
-    while rest >= 128 {
-        block.push(u8::try_from(rest % 128).unwrap() | 128);
-        rest /= 128;
+    let mut rest = text.len();
+    if rest >= 127 {
+        block.push(127);
+        rest -= 127;
+        while rest >= 128 {
+            block.push(u8::try_from(rest % 128).unwrap() | 128);
+            rest /= 128;
+        }
     }
     block.push(u8::try_from(rest).unwrap());
     block.extend_from_slice(text.as_bytes());
@@ -69,6 +73,7 @@ pub(crate) async fn next(stream: &mut (impl AsyncReadExt + AsyncWriteExt + Unpin
     let [a, b, c, kind, flags, number @ ..] = head;
     let mut payload = vec![0; u32::from_be_bytes([0, a, b, c]) as usize];
     stream.read_exact(&mut payload).await.ok()?;
+
     if kind == PING && flags & ACK == 0 {
         let _ = stream.write_all(&frame(PING, ACK, 0, &payload)).await;
     }

@@ -32,15 +32,17 @@ impl Victim {
 
     /// Asserts that the server is ready, has not panicked and uses little more memory than before; then stops
     /// it.
-    async fn stays_well(mut self) {
+    async fn assert_healthy(mut self) {
         assert!(self.server.is_running());
         for protocol in Protocol::ALL {
             let mut connection = self.server.connect(Who::Admin, protocol).await;
             assert_eq!(connection.get("/readyz", &[]).await.text(), "ok");
         }
+
         if let (Some(before), Some(after)) = (self.before, self.server.resident()) {
             assert!(after < before + GROWTH_MAX, "resident memory went from {before} to {after} KiB");
         }
+
         let log = self.server.log();
         assert!(!log.contains("panicked"), "{log}");
         self.server.stop().await;

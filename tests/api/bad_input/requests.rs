@@ -2,7 +2,9 @@
 
 use super::Victim;
 use super::frames::{self, ACK, DATA, END_STREAM, HEADERS, PING, PREFACE, RST_STREAM, SETTINGS};
+use crate::fixtures::CONFIG_MAPS;
 use pintle_tests::{Protocol, Who, request};
+use serde_json::json;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 
@@ -11,11 +13,11 @@ async fn create_with_invalid_name_returns_422() {
     let victim = Victim::new().await;
     let mut connection = victim.server.connect(Who::Admin, Protocol::H2).await;
     for name in ["UPPER", "-a", "a_b", "a..b", "", " ", "a/b", &"a".repeat(254)] {
-        let body = format!(r#"{{"apiVersion":"v1","kind":"ConfigMap","metadata":{{"name":"{name}"}}}}"#);
-        let reply = connection.post("/api/v1/namespaces/default/configmaps", body).await;
+        let body = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}});
+        let reply = connection.post(CONFIG_MAPS, body.to_string()).await;
         assert_eq!(reply.status, 422, "{name:?}: {}", reply.text());
     }
-    victim.stays_well().await;
+    victim.assert_healthy().await;
 }
 
 #[tokio::test]
@@ -43,7 +45,7 @@ async fn unusual_paths_and_parameters_get_a_response() {
             assert_eq!(reply.status, status, "{protocol:?} {path}: {}", reply.text());
         }
     }
-    victim.stays_well().await;
+    victim.assert_healthy().await;
 }
 
 /// A client that receives a response during its upload may report a broken stream instead of the error.
@@ -67,20 +69,22 @@ async fn small_body_is_read_before_an_error_response() {
         ];
         let request = [PREFACE, &frames::frame(SETTINGS, 0, 0, &[]), &frames::head(0, 1, &head)].concat();
         stream.write_all(&request).await.unwrap();
+
         // Gives a server that does not wait for the body the time to respond.
         tokio::time::sleep(Duration::from_millis(200)).await;
         let body = frames::frame(DATA, END_STREAM, 1, &[b' '; 10_000]);
         stream.write_all(&[body, frames::frame(PING, 0, 0, &[0; 8])].concat()).await.unwrap();
+
         let mut has_response = false;
-        let mut is_ponged = false;
-        while !(has_response && is_ponged) {
+        let mut has_pong = false;
+        while !(has_response && has_pong) {
             let frame = frames::next(&mut stream).await.expect("a response");
             assert_ne!(frame.kind, RST_STREAM, "{method} {path} {content_type}");
             has_response |= frame.kind <= HEADERS && frame.flags & END_STREAM != 0;
-            is_ponged |= frame.kind == PING && frame.flags & ACK != 0;
+            has_pong |= frame.kind == PING && frame.flags & ACK != 0;
         }
     }
-    victim.stays_well().await;
+    victim.assert_healthy().await;
 }
 
 #[tokio::test]
@@ -92,11 +96,12 @@ async fn unsupported_methods_return_405_and_large_headers_431() {
             let reply = connection.send(request(method, "/api/v1/namespaces", &[], "")).await.unwrap();
             assert_eq!(reply.status, status, "{protocol:?} {method}: {}", reply.text());
         }
+
         let mut connection = victim.server.connect(Who::Admin, protocol).await;
         let large = "x".repeat(4 * 1024 * 1024);
         if let Ok(reply) = connection.send(request("GET", "/api", &[("x-large", &large)], "")).await {
             assert_eq!(reply.status, 431, "{protocol:?}: {}", reply.text());
         }
     }
-    victim.stays_well().await;
+    victim.assert_healthy().await;
 }

@@ -13,24 +13,26 @@ async fn another_server_does_the_work_of_one_that_is_killed_or_stopped() {
 
     let directory = Directory::new();
     let (storage, _member) = member::one(&directory).await;
-    let flags = [&format!("--etcd-servers={}", storage.clients[0]), "--controllers"];
+    let flags = [&storage.etcd_servers(), "--controllers"];
     let mut leader = Cluster::start_with(&flags).await;
     leader.server.until_logged("the built-in controllers are running", 1).await;
+
     for is_killed in [true, false] {
         let mut next = Cluster::start_with(&flags).await;
         assert!(!next.server.log().contains("this server is the leader"));
+
         if is_killed {
-            leader.server.kill()
+            leader.server.kill();
         } else {
-            leader.server.stop().await
+            leader.server.stop().await;
         }
+
+        // Only a leader that is stopped releases its Lease.
         let lease = next.ok("GET", &format!("{LEASES}/pintle-controllers"), "").await;
         let holder = lease.text_at(&["spec", "holderIdentity"]);
-        assert_eq!(
-            holder.is_empty() || holder.ends_with(&next.server.address().to_string()),
-            !is_killed,
-            "{holder}"
-        );
+        let is_released = holder.is_empty() || holder.ends_with(&next.server.address().to_string());
+        assert_eq!(is_released, !is_killed, "{holder}");
+
         let garbage = create_garbage(&mut next, "garbage").await;
         next.server.until(&garbage, 404).await;
         leader = next;
@@ -42,16 +44,15 @@ async fn controllers_stop_while_a_controller_manager_holds_its_lease() {
     let mut cluster = start().await;
     let spec = json!({"holderIdentity": "manager", "leaseDurationSeconds": 3600});
     create(&mut cluster, LEASES, json!({"name": "kube-controller-manager"}), spec).await;
-    cluster
-        .server
-        .until_logged("kube-controller-manager holds its Lease; the built-in controllers are stopped", 1)
-        .await;
+    let stopped = "kube-controller-manager holds its Lease; the built-in controllers are stopped";
+    cluster.server.until_logged(stopped, 1).await;
+
     let garbage = create_garbage(&mut cluster, "garbage").await;
     tokio::time::sleep(Duration::from_millis(500)).await;
-    // It exists still, and the Lease expires without a further change.
     cluster.ok("GET", &garbage, "").await;
-    cluster
-        .ok("PATCH", &format!("{LEASES}/kube-controller-manager"), r#"{"spec":{"leaseDurationSeconds":1}}"#)
-        .await;
+
+    // After this change the Lease expires, and no event says so.
+    let shorter = json!({"spec": {"leaseDurationSeconds": 1}});
+    cluster.ok("PATCH", &format!("{LEASES}/kube-controller-manager"), &shorter).await;
     cluster.server.until(&garbage, 404).await;
 }

@@ -1,7 +1,10 @@
 //! Objects of an extension server: as dependents, owners, content, usage and parameters. The extension is a
 //! second server with a CRD, which allows everything to anonymous clients.
 
-use super::{ADMISSION, CONFIG_MAPS, NO_FINALIZERS, create, create_foo, reference, start};
+use super::{NO_FINALIZERS, bind_policy, create, create_foo, reference, start};
+use crate::fixtures::{
+    API_SERVICES, CONFIG_MAPS, QUOTAS, SECRETS, SERVICES, core_rule, find_condition, grant, named,
+};
 use pintle_meta::{Object, Value};
 use pintle_testkit::eventually;
 use pintle_tests::Cluster;
@@ -22,33 +25,23 @@ async fn start_both_allowing(verbs: &[&str]) -> (Cluster, Cluster) {
         {"apiGroups": ["*"], "resources": ["*"], "verbs": verbs},
         {"nonResourceURLs": ["*"], "verbs": ["get"]},
     ]);
-    let role = json!({"metadata": {"name": "anonymous"}, "rules": rules});
-    extension.ok("POST", "/apis/rbac.authorization.k8s.io/v1/clusterroles", &role.to_string()).await;
-    let binding = json!({
-        "metadata": {"name": "anonymous"},
-        "roleRef": {"kind": "ClusterRole", "name": "anonymous"},
-        "subjects": [{"kind": "User", "name": "system:anonymous"}],
-    });
-    extension
-        .ok("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", &binding.to_string())
-        .await;
+    grant(&mut extension, "anonymous", "system:anonymous", rules).await;
 
     let service = json!({"type": "ExternalName", "externalName": "localhost"});
-    create(&mut cluster, "/api/v1/namespaces/default/services", json!({"name": "extension"}), service).await;
+    create(&mut cluster, SERVICES, json!({"name": "extension"}), service).await;
     let spec = json!({
         "group": "example.com", "version": "v1", "groupPriorityMinimum": 100, "versionPriority": 1,
         "insecureSkipTLSVerify": true,
         "service": {"namespace": "default", "name": "extension", "port": extension.server.address().port()},
     });
-    let api_services = "/apis/apiregistration.k8s.io/v1/apiservices";
-    create(&mut cluster, api_services, json!({"name": "v1.example.com"}), spec).await;
+    create(&mut cluster, API_SERVICES, json!({"name": "v1.example.com"}), spec).await;
     cluster.server.until(FOOS, 200).await;
     (cluster, extension)
 }
 
 async fn foo(cluster: &mut Cluster, path: &str, metadata: Json) -> Value {
     let object = json!({"apiVersion": "example.com/v1", "kind": "Foo", "metadata": metadata});
-    cluster.ok("POST", path, &object.to_string()).await
+    cluster.ok("POST", path, &object).await
 }
 
 #[tokio::test]
@@ -128,43 +121,36 @@ async fn namespace_waits_for_an_extension_whose_service_it_has_deleted() {
     let is_over =
         |found: &Value| found.kind() == "Status" || !found.items_at(&["status", "conditions"]).is_empty();
     let found = cluster.until(shop, is_over).await;
-    let waits = found.items_at(&["status", "conditions"]).iter().any(|it| it.text_at(&["status"]) == "True");
+    let waits = find_condition(&found, "status", "True").is_some();
     assert!(waits || extension.names(foos).await.is_empty(), "{found:?}");
 }
 
 #[tokio::test]
 async fn quota_counts_them() {
     let (mut cluster, _extension) = start_both().await;
-    let quotas = "/api/v1/namespaces/default/resourcequotas";
     let name = "count/foos.example.com";
-    create(&mut cluster, quotas, json!({"name": "q"}), json!({"hard": {name: "5"}})).await;
-    cluster.until(&format!("{quotas}/q"), |quota| quota.text_at(&["status", "used", name]) == "1").await;
+    create(&mut cluster, QUOTAS, json!({"name": "q"}), json!({"hard": {name: "5"}})).await;
+    cluster.until(&format!("{QUOTAS}/q"), |quota| quota.text_at(&["status", "used", name]) == "1").await;
 
     cluster.ok("DELETE", &format!("{FOOS}/foo"), "").await;
-    cluster.until(&format!("{quotas}/q"), |quota| quota.text_at(&["status", "used", name]) == "0").await;
+    cluster.until(&format!("{QUOTAS}/q"), |quota| quota.text_at(&["status", "used", name]) == "0").await;
 }
 
 #[tokio::test]
 async fn policy_has_them_as_parameters_even_while_the_extension_is_down() {
     let (mut cluster, extension) = start_both().await;
-    let rule =
-        json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["secrets"]});
     let policy = json!({
         "paramKind": {"apiVersion": "example.com/v1", "kind": "Foo"},
-        "matchConstraints": {"resourceRules": [rule]},
+        "matchConstraints": {"resourceRules": [core_rule("CREATE", "secrets")]},
         "validations": [{"expression": "object.metadata.name != params.metadata.name"}],
     });
-    create(&mut cluster, &format!("{ADMISSION}/validatingadmissionpolicies"), json!({"name": "p"}), policy)
-        .await;
     let param_ref =
         json!({"selector": {"matchLabels": {"banned": "true"}}, "parameterNotFoundAction": "Allow"});
-    let binding = json!({"policyName": "p", "validationActions": ["Deny"], "paramRef": param_ref});
-    let bindings = format!("{ADMISSION}/validatingadmissionpolicybindings");
-    create(&mut cluster, &bindings, json!({"name": "b"}), binding).await;
+    let binding = json!({"validationActions": ["Deny"], "paramRef": param_ref});
+    bind_policy(&mut cluster, "validating", policy, binding).await;
 
     let attempt = async |cluster: &mut Cluster, name: &str| {
-        let secret = json!({"metadata": {"name": name}}).to_string();
-        cluster.status("POST", "/api/v1/namespaces/default/secrets?dryRun=All", &secret).await
+        cluster.status("POST", &format!("{SECRETS}?dryRun=All"), &named(name)).await
     };
     let until = async |cluster: &mut Cluster, name: &str, status: u16| {
         eventually!(attempt(cluster, name).await == status).await;

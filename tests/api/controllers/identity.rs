@@ -1,6 +1,7 @@
 //! Users and admission of the writes that the server makes on its own.
 
-use super::{ADMISSION, CONFIG_MAPS, create, create_garbage, managers, reference, start};
+use super::{bind_policy, create, create_garbage, managers, reference, start};
+use crate::fixtures::{CONFIG_MAPS, core_rule};
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
 use pintle_tests::{Cluster, Directory, TOKEN, request};
@@ -11,17 +12,17 @@ const NAMESPACES: &str = "/api/v1/namespaces";
 
 /// Creates a policy that annotates the written objects with the name and groups of the user.
 async fn annotate_writes(cluster: &mut Cluster, resources: &[&str]) {
-    let rule = json!({"apiGroups": ["*"], "apiVersions": ["*"], "operations": ["CREATE", "UPDATE"], "resources": resources});
+    let rule = json!({
+        "apiGroups": ["*"], "apiVersions": ["*"], "operations": ["CREATE", "UPDATE"], "resources": resources,
+    });
     let expression = "Object{metadata: Object.metadata{annotations: \
         {'writer': request.userInfo.username + ' ' + request.userInfo.groups.join(' ')}}}";
     let mutation =
         json!({"patchType": "ApplyConfiguration", "applyConfiguration": {"expression": expression}});
-    let policy = json!({"matchConstraints": {"resourceRules": [rule]}, "mutations": [mutation], "reinvocationPolicy": "Never"});
-    create(cluster, &format!("{ADMISSION}/mutatingadmissionpolicies"), json!({"name": "p"}), policy).await;
-
-    let binding = json!({"policyName": "p"});
-    create(cluster, &format!("{ADMISSION}/mutatingadmissionpolicybindings"), json!({"name": "b"}), binding)
-        .await;
+    let policy = json!({
+        "matchConstraints": {"resourceRules": [rule]}, "mutations": [mutation], "reinvocationPolicy": "Never",
+    });
+    bind_policy(cluster, "mutating", policy, json!({})).await;
 }
 
 fn writer(object: &Value) -> &str {
@@ -39,8 +40,7 @@ async fn controllers_write_as_their_service_accounts_in_every_authorization_mode
 }
 
 async fn check_writers(mode: &str) {
-    let mut cluster = Cluster::start_with(&[
-        "--embedded-storage=memory",
+    let mut cluster = Cluster::in_memory(&[
         "--controllers",
         "--enable-admission-plugins=OwnerReferencesPermissionEnforcement",
         &format!("--authorization-mode={mode}"),
@@ -62,11 +62,11 @@ async fn check_writers(mode: &str) {
     let labels = json!({"aggregate": "true"});
     let rules = json!([{"apiGroups": [""], "resources": ["secrets"], "verbs": ["delete"]}]);
     let part = json!({"metadata": {"name": "part", "labels": labels}, "rules": rules});
-    cluster.ok("POST", CLUSTER_ROLES, &part.to_string()).await;
+    cluster.ok("POST", CLUSTER_ROLES, &part).await;
 
     let selectors = json!([{"matchLabels": labels}]);
     let role = json!({"metadata": {"name": "sum"}, "aggregationRule": {"clusterRoleSelectors": selectors}});
-    cluster.ok("POST", CLUSTER_ROLES, &role.to_string()).await;
+    cluster.ok("POST", CLUSTER_ROLES, &role).await;
     let role =
         cluster.until(&format!("{CLUSTER_ROLES}/sum"), |role| !role.items_at(&["rules"]).is_empty()).await;
     assert_eq!(writer(&role), controller("clusterrole-aggregation-controller"), "{mode}");
@@ -95,21 +95,15 @@ async fn check_writers(mode: &str) {
 #[tokio::test]
 async fn audit_log_has_the_writes_of_controllers() {
     let directory = Directory::new();
-    let [policy, log] = ["policy.json", "audit.log"].map(|name| directory.path().join(name));
     let user = "system:serviceaccount:kube-system:generic-garbage-collector";
     let rules = json!([{"level": "Request", "users": [user], "omitStages": ["RequestReceived"]}]);
-    let document = json!({"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": rules});
-    std::fs::write(&policy, document.to_string()).unwrap();
-    let mut cluster = Cluster::start_with(&[
-        "--embedded-storage=memory",
-        "--controllers",
-        &format!("--audit-policy-file={}", policy.display()),
-        &format!("--audit-log-path={}", log.display()),
-    ])
-    .await;
+    let policy = json!({"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": rules});
+    let policy = directory.write_flag("--audit-policy-file", "policy.json", &policy.to_string());
+    let log = directory.flag("--audit-log-path", "audit.log");
+    let mut cluster = Cluster::in_memory(&["--controllers", &policy, &log]).await;
 
     let garbage = create_garbage(&mut cluster, "garbage").await;
-    let read = || std::fs::read_to_string(&log).unwrap_or_default();
+    let read = || std::fs::read_to_string(directory.path().join("audit.log")).unwrap_or_default();
     cluster.until(&garbage, |_| read().ends_with('\n')).await;
     let event = parse(read().lines().next().unwrap().as_bytes()).unwrap();
     assert_eq!([event.text_at(&["verb"]), event.text_at(&["requestURI"])], ["delete", garbage.as_str()]);
@@ -119,7 +113,7 @@ async fn audit_log_has_the_writes_of_controllers() {
 
 #[tokio::test]
 async fn default_roles_and_bindings_need_the_mode_rbac() {
-    let mut cluster = Cluster::start_with(&["--embedded-storage=memory", "--authorization-mode=Node"]).await;
+    let mut cluster = Cluster::in_memory(&["--authorization-mode=Node"]).await;
 
     for resource in ["clusterroles", "clusterrolebindings", "roles", "rolebindings"] {
         let list = cluster.ok("GET", &format!("/apis/rbac.authorization.k8s.io/v1/{resource}"), "").await;
@@ -131,14 +125,11 @@ async fn default_roles_and_bindings_need_the_mode_rbac() {
 #[tokio::test]
 async fn rejected_service_account_is_created_later_and_holds_up_no_other() {
     let mut cluster = start().await;
-    let rule = json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["serviceaccounts"]});
+    let rule = core_rule("CREATE", "serviceaccounts");
     let validation = json!({"expression": "request.namespace != 'closed'"});
     let policy = json!({"matchConstraints": {"resourceRules": [rule]}, "validations": [validation]});
-    create(&mut cluster, &format!("{ADMISSION}/validatingadmissionpolicies"), json!({"name": "p"}), policy)
-        .await;
-    let bindings = format!("{ADMISSION}/validatingadmissionpolicybindings");
-    let binding = json!({"policyName": "p", "validationActions": ["Deny"]});
-    create(&mut cluster, &bindings, json!({"name": "b"}), binding).await;
+    let binding =
+        bind_policy(&mut cluster, "validating", policy, json!({"validationActions": ["Deny"]})).await;
 
     for name in ["closed", "open"] {
         create(&mut cluster, NAMESPACES, json!({"name": name}), Json::Null).await;
@@ -147,18 +138,17 @@ async fn rejected_service_account_is_created_later_and_holds_up_no_other() {
     cluster.server.until(&account("open"), 200).await;
     assert_eq!(cluster.status("GET", &account("closed"), "").await, 404);
 
-    cluster.ok("DELETE", &format!("{bindings}/b"), "").await;
+    cluster.ok("DELETE", &binding, "").await;
     cluster.server.until(&account("closed"), 200).await;
 }
 
 #[tokio::test]
 async fn policies_see_the_loopback_writes_of_a_request() {
     let flags = [
-        "--embedded-storage=memory",
         "--enable-admission-plugins=NamespaceAutoProvision",
         "--disable-admission-plugins=NamespaceLifecycle",
     ];
-    let mut cluster = Cluster::start_with(&flags).await;
+    let mut cluster = Cluster::in_memory(&flags).await;
     annotate_writes(&mut cluster, &["namespaces", "ipaddresses"]).await;
 
     let spec = json!({"ports": [{"port": 80}]});

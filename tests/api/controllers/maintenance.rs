@@ -1,13 +1,11 @@
 //! The small controllers: counts of quotas, expiry, protection of volumes, and type checking.
 
-use super::{NO_FINALIZERS, PODS, create, managers, pod_spec, start};
+use super::{NO_FINALIZERS, create, managers, start};
+use crate::fixtures::{PODS, QUOTAS, SECRETS, core_rule, named, pod_spec, with};
 use futures_util::future::join_all;
-use pintle_meta::{Object, base64};
-use pintle_tests::{Protocol, TOKEN, request};
+use pintle_meta::{Object, Value, base64};
+use pintle_tests::Protocol;
 use serde_json::{Value as Json, json};
-
-const QUOTAS: &str = "/api/v1/namespaces/default/resourcequotas";
-const SECRETS: &str = "/api/v1/namespaces/default/secrets";
 
 #[tokio::test]
 async fn quota_is_counted_and_falls_when_pods_end_or_are_deleted() {
@@ -16,19 +14,19 @@ async fn quota_is_counted_and_falls_when_pods_end_or_are_deleted() {
     for name in ["a", "b"] {
         create(&mut cluster, PODS, json!({"name": name}), spec.clone()).await;
     }
-    create(&mut cluster, QUOTAS, json!({"name": "q"}), json!({"hard": {"cpu": "1", "count/pods": "5"}}))
-        .await;
+    let hard = json!({"hard": {"cpu": "1", "count/pods": "5"}});
+    create(&mut cluster, QUOTAS, json!({"name": "q"}), hard).await;
+
     for (method, path, body, expected) in [
         ("GET", "a", "", ["600m", "2"]),
         ("PATCH", "a/status", r#"{"status":{"phase":"Failed"}}"#, ["300m", "2"]),
         ("DELETE", "b", "", ["0", "1"]),
     ] {
         cluster.ok(method, &format!("{PODS}/{path}"), body).await;
-        cluster
-            .until(&format!("{QUOTAS}/q"), |quota| {
-                ["cpu", "count/pods"].map(|name| quota.text_at(&["status", "used", name])) == expected
-            })
-            .await;
+        let is_counted = |quota: &Value| {
+            ["cpu", "count/pods"].map(|name| quota.text_at(&["status", "used", name])) == expected
+        };
+        cluster.until(&format!("{QUOTAS}/q"), is_counted).await;
     }
 }
 
@@ -37,39 +35,30 @@ async fn recounts_during_creates_never_let_a_limit_be_passed() {
     const LIMIT: usize = 20;
     let mut cluster = start().await;
     create(&mut cluster, QUOTAS, json!({"name": "q"}), json!({"hard": {"secrets": LIMIT.to_string()}})).await;
-    cluster.until(&format!("{QUOTAS}/q"), |quota| quota.text_at(&["status", "used", "secrets"]) == "0").await;
+    let quota = format!("{QUOTAS}/q");
+    cluster.until(&quota, |found| found.text_at(&["status", "used", "secrets"]) == "0").await;
+
     let server = &cluster.server;
     let client = |client: usize| async move {
         let mut connection = server.connect(Protocol::H2).await;
         let mut created = 0;
-        let mut send = async |method: &str, path: &str, body: String| {
-            connection
-                .send(request(
-                    method,
-                    path,
-                    &[("authorization", TOKEN), ("content-type", "application/json")],
-                    body,
-                ))
-                .await
-                .unwrap()
-        };
         while created < 15 {
             let name = format!("s-{client}-{created}");
-            if send("POST", SECRETS, json!({"metadata": {"name": name}}).to_string()).await.status == 201 {
-                let listed = send("GET", SECRETS, String::new()).await;
-                assert!(listed.text().matches(r#""uid""#).count() <= LIMIT);
-                created += 1;
-                // Two stay, so that the limit is reached.
-                if created > 2 {
-                    send("DELETE", &format!("{SECRETS}/{name}"), String::new()).await;
-                }
+            if connection.send_as_admin("POST", SECRETS, &named(&name)).await.status != 201 {
+                continue;
+            }
+            created += 1;
+
+            let listed = connection.send_as_admin("GET", SECRETS, "").await;
+            assert!(listed.text().matches(r#""uid""#).count() <= LIMIT);
+            // Two stay, so that the limit is reached.
+            if created > 2 {
+                connection.send_as_admin("DELETE", &format!("{SECRETS}/{name}"), "").await;
             }
         }
     };
     join_all((0..8).map(client)).await;
-    cluster
-        .until(&format!("{QUOTAS}/q"), |quota| quota.text_at(&["status", "used", "secrets"]) == "16")
-        .await;
+    cluster.until(&quota, |found| found.text_at(&["status", "used", "secrets"]) == "16").await;
 }
 
 #[tokio::test]
@@ -78,27 +67,22 @@ async fn finished_jobs_and_bootstrap_tokens_expire() {
     let jobs = "/apis/batch/v1/namespaces/default/jobs";
     let secrets = "/api/v1/namespaces/kube-system/secrets";
     let past = "2020-01-01T00:00:00Z";
+
     for (name, seconds, expiration) in [("kept", i32::MAX, "2999-01-01T00:00:00Z"), ("expired", 1, past)] {
         let template = json!({"spec": {"restartPolicy": "Never", "containers": pod_spec()["containers"]}});
-        create(
-            &mut cluster,
-            jobs,
-            json!({"name": name}),
-            json!({"ttlSecondsAfterFinished": seconds, "template": template}),
-        )
-        .await;
+        let spec = json!({"ttlSecondsAfterFinished": seconds, "template": template});
+        create(&mut cluster, jobs, json!({"name": name}), spec).await;
         let conditions = ["FailureTarget", "Failed"]
             .map(|kind| json!({"type": kind, "status": "True", "lastTransitionTime": past}));
-        cluster
-            .ok(
-                "PATCH",
-                &format!("{jobs}/{name}/status"),
-                &json!({"status": {"startTime": past, "conditions": conditions}}).to_string(),
-            )
-            .await;
-        let token = json!({"metadata": {"name": name}, "type": "bootstrap.kubernetes.io/token", "data": {"expiration": base64::encode(expiration.as_bytes())}});
-        cluster.ok("POST", secrets, &token.to_string()).await;
+        let status = json!({"status": {"startTime": past, "conditions": conditions}});
+        cluster.ok("PATCH", &format!("{jobs}/{name}/status"), &status).await;
+
+        let data = json!({"expiration": base64::encode(expiration.as_bytes())});
+        let token =
+            json!({"metadata": {"name": name}, "type": "bootstrap.kubernetes.io/token", "data": data});
+        cluster.ok("POST", secrets, &token).await;
     }
+
     for path in [jobs, secrets] {
         cluster.server.until(&format!("{path}/expired"), 404).await;
         assert_eq!(cluster.names(path).await, ["kept"]);
@@ -110,13 +94,9 @@ async fn claim_stays_while_a_pod_on_a_node_uses_it() {
     let mut cluster = start().await;
     let claims = "/api/v1/namespaces/default/persistentvolumeclaims";
     let volumes = json!([{"name": "v", "persistentVolumeClaim": {"claimName": "used"}}]);
-    create(
-        &mut cluster,
-        PODS,
-        json!({"name": "p"}),
-        json!({"nodeName": "n", "containers": pod_spec()["containers"], "volumes": volumes}),
-    )
-    .await;
+    let spec = with(pod_spec(), &json!({"nodeName": "n", "volumes": volumes}));
+    create(&mut cluster, PODS, json!({"name": "p"}), spec).await;
+
     for name in ["used", "unused"] {
         let spec = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}});
         assert_eq!(create(&mut cluster, claims, json!({"name": name}), spec).await.finalizers().count(), 1);
@@ -124,6 +104,7 @@ async fn claim_stays_while_a_pod_on_a_node_uses_it() {
     }
     cluster.server.until(&format!("{claims}/unused"), 404).await;
     assert_eq!(cluster.names(claims).await, ["used"]);
+
     cluster.ok("DELETE", &format!("{PODS}/p?gracePeriodSeconds=0"), "").await;
     cluster.server.until(&format!("{claims}/used"), 404).await;
 }
@@ -136,40 +117,33 @@ async fn living_claim_gets_its_finalizer_back() {
     create(&mut cluster, claims, json!({"name": "c"}), spec).await;
 
     cluster.ok("PATCH", &format!("{claims}/c"), NO_FINALIZERS).await;
-    cluster
-        .until(&format!("{claims}/c"), |claim| claim.finalizers().eq(["kubernetes.io/pvc-protection"]))
-        .await;
+    let is_protected = |claim: &Value| claim.finalizers().eq(["kubernetes.io/pvc-protection"]);
+    cluster.until(&format!("{claims}/c"), is_protected).await;
 }
 
 #[tokio::test]
 async fn status_of_a_policy_has_the_warnings_of_its_generation() {
     let mut cluster = start().await;
     let policies = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies";
-    let rules = json!([{"apiGroups": ["apps"], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["deployments"]}]);
+    let rules = [with(core_rule("CREATE", "deployments"), &json!({"apiGroups": ["apps"]}))];
     let validations = |expression: &str| -> Json { json!([{"expression": expression}]) };
-    let spec = json!({"matchConstraints": {"resourceRules": rules}, "validations": validations("object.spec.replicas > '1'")});
+    let spec = json!({
+        "matchConstraints": {"resourceRules": rules}, "validations": validations("object.spec.replicas > '1'"),
+    });
     create(&mut cluster, policies, json!({"name": "p"}), spec).await;
+
     let path = format!("{policies}/p");
     let policy =
         cluster.until(&path, |policy| policy["status"]["observedGeneration"].as_int() == Some(1)).await;
     assert!(managers(&policy).contains(&["validatingadmissionpolicy-status", "Apply"]), "{policy:?}");
     let warning = &policy.items_at(&["status", "typeChecking", "expressionWarnings"])[0];
     assert_eq!(warning.text_at(&["fieldRef"]), "spec.validations[0].expression");
-    assert!(
-        warning
-            .text_at(&["warning"])
-            .contains("found no matching overload for '_>_' applied to '(int, string)'"),
-        "{warning:?}"
-    );
+    let overload = "found no matching overload for '_>_' applied to '(int, string)'";
+    assert!(warning.text_at(&["warning"]).contains(overload), "{warning:?}");
 
-    cluster
-        .ok(
-            "PATCH",
-            &path,
-            &json!({"spec": {"validations": validations("object.spec.replicas > 1")}}).to_string(),
-        )
-        .await;
+    let corrected = json!({"spec": {"validations": validations("object.spec.replicas > 1")}});
+    cluster.ok("PATCH", &path, &corrected).await;
     let policy =
         cluster.until(&path, |policy| policy["status"]["observedGeneration"].as_int() == Some(2)).await;
-    assert_eq!(policy["status"]["typeChecking"], pintle_meta::Value::map());
+    assert_eq!(policy["status"]["typeChecking"], Value::map());
 }

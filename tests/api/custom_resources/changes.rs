@@ -1,28 +1,28 @@
 //! Writes right after a change of their CRD.
-#![allow(clippy::disallowed_methods, reason = "`json!` calls them")]
 
-use super::{CRDS, Cluster, crd};
-use pintle_tests::{Directory, member};
-use serde_json::json;
+use super::{crd, object_schema};
+use crate::fixtures::CRDS;
+use pintle_tests::{Cluster, Directory, member};
+use serde_json::{Value as Json, json};
 
 const FOOS: &str = "/apis/example.com/v1/foos";
 
 fn crd_that_allows(size: u32) -> String {
-    let schema = json!({"type": "object", "properties": {"size": {"type": "integer", "enum": [size]}}});
-    crd("foos", "Cluster", &schema.to_string(), "")
+    crd("foos", "Cluster", &object_schema(json!({"size": {"type": "integer", "enum": [size]}})))
 }
 
-fn foo(size: u32) -> String {
-    json!({"apiVersion": "example.com/v1", "kind": "Foos", "metadata": {"generateName": "foo-"}, "size": size}).to_string()
+fn foo(size: u32) -> Json {
+    json!({"apiVersion": "example.com/v1", "kind": "Foos", "metadata": {"generateName": "foo-"}, "size": size})
 }
 
 #[tokio::test]
 async fn changed_checks_apply_to_the_next_write() {
     let directory = Directory::new();
     let (storage, _member) = member::one(&directory).await;
-    let flag = format!("--etcd-servers={}", storage.clients[0]);
+    let flag = storage.etcd_servers();
     let mut first = Cluster::start_with(&[&flag]).await;
     let mut second = Cluster::start_with(&[&flag]).await;
+
     let path = format!("{CRDS}/foos.example.com");
     first.ok("POST", CRDS, &crd_that_allows(0)).await;
     first.ok("POST", FOOS, &foo(0)).await;
@@ -42,15 +42,14 @@ async fn changed_checks_apply_to_the_next_write() {
 #[tokio::test]
 async fn valid_writes_succeed_while_checks_change() {
     let with_maximum = |maximum: u32| {
-        let schema =
-            json!({"type": "object", "properties": {"size": {"type": "integer", "maximum": maximum}}});
-        crd("foos", "Cluster", &schema.to_string(), "")
+        crd("foos", "Cluster", &object_schema(json!({"size": {"type": "integer", "maximum": maximum}})))
     };
     let directory = Directory::new();
     let (storage, _member) = member::one(&directory).await;
-    let flag = format!("--etcd-servers={}", storage.clients[0]);
+    let flag = storage.etcd_servers();
     let mut first = Cluster::start_with(&[&flag]).await;
     let mut second = Cluster::start_with(&[&flag]).await;
+
     let path = format!("{CRDS}/foos.example.com");
     let object = foo(0);
     first.ok("POST", CRDS, &with_maximum(0)).await;

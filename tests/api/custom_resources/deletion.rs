@@ -1,30 +1,27 @@
 //! Deletion of a CRD: what watchers, its conditions and the metrics show.
 
-use super::{CRDS, Cluster, crd};
+use super::{crd, custom_object};
+use crate::fixtures::{ADMISSION, CRDS, find_condition, open_schema};
 use crate::metrics::scrape::Scrape;
 use http_body_util::BodyExt;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
 use pintle_testkit::eventually;
-use pintle_tests::{Directory, Protocol, TOKEN, member, request, wait_for_turn};
+use pintle_tests::{Cluster, Directory, Protocol, TOKEN, member, request, wait_for_turn};
 
-const OPEN: &str = r#"{"type":"object","x-kubernetes-preserve-unknown-fields":true}"#;
 const FOOS: &str = "/apis/example.com/v1/foos";
 const DEFINITION: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/foos.example.com";
 
 /// Creates the CRD and `count` objects.
 async fn create_foos(cluster: &mut Cluster, count: usize) {
-    cluster.ok("POST", CRDS, &crd("foos", "Cluster", OPEN, "")).await;
+    cluster.ok("POST", CRDS, &crd("foos", "Cluster", &open_schema())).await;
     for number in 0..count {
-        let object =
-            format!(r#"{{"apiVersion":"example.com/v1","kind":"Foos","metadata":{{"name":"f{number}"}}}}"#);
-        cluster.ok("POST", FOOS, &object).await;
+        cluster.ok("POST", FOOS, &custom_object("Foos", &format!("f{number}"))).await;
     }
 }
 
 fn terminating(crd: &Value) -> (&str, &str) {
-    let conditions = crd.items_at(&["status", "conditions"]);
-    let found = conditions.iter().find(|condition| condition.text_at(&["type"]) == "Terminating").unwrap();
+    let found = find_condition(crd, "type", "Terminating").unwrap();
     (found.text_at(&["status"]), found.text_at(&["reason"]))
 }
 
@@ -35,7 +32,7 @@ async fn watchers_of_all_servers_get_the_deletion_of_each_object() {
 
     let directory = Directory::new();
     let (storage, _member) = member::one(&directory).await;
-    let flag = format!("--etcd-servers={}", storage.clients[0]);
+    let flag = storage.etcd_servers();
     let mut servers = [Cluster::start_with(&[&flag]).await, Cluster::start_with(&[&flag]).await];
     create_foos(&mut servers[0], COUNT).await;
 
@@ -107,17 +104,14 @@ async fn objects_are_counted_as_long_as_their_crd_exists() {
     cluster.server.until("/apis/example.com/v1", 404).await;
     let scrape = Scrape::of(&cluster.server).await;
     for metric in ["apiserver_storage_objects", "apiserver_resource_objects"] {
-        assert!(
-            scrape.of_metric(metric).all(|sample| !sample.label("resource").starts_with("foos")),
-            "{metric}"
-        );
+        let mut samples = scrape.of_metric(metric);
+        assert!(samples.all(|sample| !sample.label("resource").starts_with("foos")), "{metric}");
     }
     cluster.server.stop().await;
 }
 
 #[tokio::test]
 async fn deletion_ends_with_its_crd_while_the_status_of_another_is_rejected() {
-    const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
     const POLICY: &str = r#"{"metadata":{"name":"zoos"},"spec":{"validations":[{"expression":"false"}],
         "matchConstraints":{"resourceRules":[{"apiGroups":["*"],"apiVersions":["*"],"operations":["UPDATE"],
         "resources":["customresourcedefinitions/status"],"resourceNames":["zoos.example.com"]}]}}}"#;
@@ -134,14 +128,14 @@ async fn deletion_ends_with_its_crd_while_the_status_of_another_is_rejected() {
 
     cluster.ok("POST", &format!("{ADMISSION}/validatingadmissionpolicies"), POLICY).await;
     cluster.ok("POST", &format!("{ADMISSION}/validatingadmissionpolicybindings"), BINDING).await;
-    cluster.ok("POST", CRDS, &crd("zoos", "Cluster", OPEN, "")).await;
+    cluster.ok("POST", CRDS, &crd("zoos", "Cluster", &open_schema())).await;
     let zoos = format!("{CRDS}/zoos.example.com");
     eventually!(cluster.status("PATCH", &format!("{zoos}/status?dryRun=All"), "{}").await == 422).await;
     // The controller has a status to write, even if it was faster than the policy.
     cluster.ok("PATCH", &zoos, r#"{"spec":{"names":{"shortNames":["z"]}}}"#).await;
 
     // Its name follows that of the rejected one.
-    cluster.ok("POST", CRDS, &crd("zulus", "Cluster", OPEN, "")).await;
+    cluster.ok("POST", CRDS, &crd("zulus", "Cluster", &open_schema())).await;
     cluster.server.until("/apis/example.com/v1/zulus", 200).await;
 
     cluster.ok("PATCH", DEFINITION, RELEASE).await;

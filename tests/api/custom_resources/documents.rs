@@ -1,39 +1,41 @@
 //! OpenAPI documents of custom resources.
 
-use super::{CRDS, Cluster, crd, text};
+use super::{crd, object_schema};
+use crate::fixtures::{CRDS, json_text};
+use pintle_meta::Value;
 use pintle_testkit::eventually;
+use pintle_tests::{Cluster, TOKEN};
+use serde_json::json;
 
 #[tokio::test]
 async fn openapi_documents_are_updated_with_the_crds() {
     let mut cluster = Cluster::start().await;
-    let schema = |field: &str| {
-        format!(
-            r#"{{"type":"object","properties":{{"spec":{{"type":"object","properties":{{"{field}":{{"type":"string"}}}}}}}}}}"#
-        )
-    };
-    cluster.ok("POST", CRDS, &crd("foos", "Namespaced", &schema("color"), "")).await;
+    let schema = object_schema(json!({"spec": object_schema(json!({"color": {"type": "string"}}))}));
+    cluster.ok("POST", CRDS, &crd("foos", "Namespaced", &schema)).await;
     assert_eq!(cluster.status("GET", "/apis/example.com/v1/foos", "").await, 200);
-    let address = |index: &pintle_meta::Value| {
-        index["paths"]["apis/example.com/v1"].text_at(&["serverRelativeURL"]).to_owned()
-    };
+
+    let address =
+        |index: &Value| index["paths"]["apis/example.com/v1"].text_at(&["serverRelativeURL"]).to_owned();
     let first = address(&cluster.ok("GET", "/openapi/v3", "").await);
     // The address has the hash of the document: a client that knows it never asks again.
     let document = cluster.ok("GET", &first, "").await;
     let foos = &document["components"]["schemas"]["com.example.v1.Foos"];
-    assert_eq!(text(&foos["properties"]["spec"]["properties"]), r#"{"color":{"type":"string"}}"#);
+    assert_eq!(json_text(&foos["properties"]["spec"]["properties"]), r#"{"color":{"type":"string"}}"#);
     assert!(document["paths"].get("/apis/example.com/v1/namespaces/{namespace}/foos/{name}").is_some());
+
     let v2 = cluster.ok("GET", "/openapi/v2", "").await;
     assert!(v2["definitions"].get("com.example.v1.Foos").is_some());
     assert!(v2["definitions"].get("io.k8s.api.core.v1.Pod").is_some());
+
     let path = format!("{CRDS}/foos.example.com");
     let stored = cluster.ok("GET", &path, "").await;
-    cluster.ok("PUT", &path, &text(&stored).replace("color", "size")).await;
+    cluster.ok("PUT", &path, &json_text(&stored).replace("color", "size")).await;
     let second = eventually!({
         let current = address(&cluster.ok("GET", "/openapi/v3", "").await);
         if current == first { None } else { Some(current) }
     })
     .await;
-    assert!(text(&cluster.ok("GET", &second, "").await).contains(r#""size":{"type":"string"}"#));
+    assert!(json_text(&cluster.ok("GET", &second, "").await).contains(r#""size":{"type":"string"}"#));
     cluster.server.stop().await;
 }
 
@@ -45,6 +47,7 @@ async fn crd_does_not_replace_a_built_in_definition() {
         "annotations":{"api-approved.kubernetes.io":"unapproved"}},"spec":{"group":"apps.api.k8s.io","scope":"Cluster",
         "names":{"plural":"deployments","kind":"Deployment"},"versions":[{"name":"v1","served":true,"storage":true,
         "schema":{"openAPIV3Schema":{"type":"object","properties":{"mine":{"type":"string"}}}}}]}}"#;
+
     let before = cluster.ok("GET", "/openapi/v2", "").await;
     cluster.ok("POST", CRDS, deployments).await;
     cluster.ok("GET", "/apis/apps.api.k8s.io/v1/deployments", "").await;
@@ -67,11 +70,11 @@ async fn deeply_nested_crd_does_not_empty_openapi_v2_in_protobuf() {
     let levels = 750;
     let opening = r#"{"type":"object","properties":{"a":"#.repeat(levels);
     let schema = [&opening, r#"{"type":"string"}"#, &"}}".repeat(levels)].concat();
-    assert_eq!(cluster.status("POST", CRDS, &crd("foos", "Cluster", &schema, "")).await, 201);
+    assert_eq!(cluster.status("POST", CRDS, &crd("foos", "Cluster", &schema)).await, 201);
     cluster.server.until("/apis/example.com/v1", 200).await;
 
     let accept = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf";
-    let headers = [("authorization", pintle_tests::TOKEN), ("accept", accept)];
+    let headers = [("authorization", TOKEN), ("accept", accept)];
     let reply = cluster.client.get("/openapi/v2", &headers).await;
     assert!(String::from_utf8_lossy(&reply.body).contains("com.example.v1.Foos"));
 }

@@ -1,28 +1,28 @@
 //! Life of CRDs and their objects.
 
-use super::{CRDS, Cluster, crd, kind, text};
+use super::{crd, custom_object, kind, object_schema};
+use crate::fixtures::{CRDS, crd_with_schema, json_text, open_schema, webhook_conversion, with};
 use http_body_util::BodyExt;
-use pintle_tests::{Protocol, TOKEN, request};
+use pintle_tests::{Cluster, Protocol, TOKEN, request};
+use serde_json::{Value as Json, json};
 
-const OPEN: &str = r#"{"type":"object","x-kubernetes-preserve-unknown-fields":true}"#;
 const OBJECTS: &str = "/apis/example.com/v1/namespaces/default";
 
-fn object(kind: &str, name: &str, more: &str) -> String {
-    format!(
-        r#"{{"apiVersion":"example.com/v1","kind":"{kind}","metadata":{{"name":"{name}"{more}}},"spec":{{}}}}"#
-    )
+fn object(kind: &str, name: &str) -> Json {
+    with(custom_object(kind, name), &json!({"spec": {}}))
 }
 
 #[tokio::test]
 async fn resource_is_served_as_soon_as_its_crd_exists() {
     let mut cluster = Cluster::start().await;
     for plural in ["foos", "foosbars", "bars"] {
-        cluster.ok("POST", CRDS, &crd(plural, "Namespaced", OPEN, "")).await;
+        cluster.ok("POST", CRDS, &crd(plural, "Namespaced", &open_schema())).await;
         // Without a wait: there is never a wrong 404.
-        cluster.ok("POST", &format!("{OBJECTS}/{plural}"), &object(&kind(plural), plural, "")).await;
+        cluster.ok("POST", &format!("{OBJECTS}/{plural}"), &object(&kind(plural), plural)).await;
     }
     assert_eq!(cluster.names(&format!("{OBJECTS}/foos")).await, ["foos"]);
     assert_eq!(cluster.names("/apis/example.com/v1/foosbars").await, ["foosbars"]);
+
     // No path of one resource reaches the objects of another.
     for path in [
         "namespaces/../foos",
@@ -32,18 +32,21 @@ async fn resource_is_served_as_soon_as_its_crd_exists() {
         let reply = cluster.send("GET", &format!("/apis/example.com/v1/{path}"), "").await;
         assert!(!reply.text().contains(r#""name":""#) || reply.status >= 400, "{path}: {}", reply.text());
     }
+
     let found = cluster.ok("GET", "/apis/example.com/v1", "").await;
     assert_eq!(found["resources"].as_list().unwrap().len(), 3);
     let registered = "/apis/apiregistration.k8s.io/v1/apiservices/v1.example.com";
     cluster.server.until(registered, 200).await;
+
     // The objects of a deleted CRD are gone, and no others.
     cluster.ok("DELETE", &format!("{CRDS}/foos.example.com"), "").await;
     cluster.server.until(&format!("{CRDS}/foos.example.com"), 404).await;
     // As in kube-apiserver, the route goes when an informer has seen the deletion.
     cluster.server.until(&format!("{OBJECTS}/foos"), 404).await;
     assert_eq!(cluster.names(&format!("{OBJECTS}/foosbars")).await, ["foosbars"]);
-    cluster.ok("POST", CRDS, &crd("foos", "Namespaced", OPEN, "")).await;
+    cluster.ok("POST", CRDS, &crd("foos", "Namespaced", &open_schema())).await;
     assert!(cluster.names(&format!("{OBJECTS}/foos")).await.is_empty());
+
     for plural in ["foos", "foosbars", "bars"] {
         cluster.ok("DELETE", &format!("{CRDS}/{plural}.example.com"), "").await;
     }
@@ -54,12 +57,13 @@ async fn resource_is_served_as_soon_as_its_crd_exists() {
 #[tokio::test]
 async fn paths_have_the_scope_of_the_crd() {
     let mut cluster = Cluster::start().await;
-    cluster.ok("POST", CRDS, &crd("shops", "Cluster", OPEN, "")).await;
-    cluster.ok("POST", "/apis/example.com/v1/shops", &object("Shops", "one", "")).await;
+    cluster.ok("POST", CRDS, &crd("shops", "Cluster", &open_schema())).await;
+    cluster.ok("POST", "/apis/example.com/v1/shops", &object("Shops", "one")).await;
     for path in [&format!("{OBJECTS}/shops/one"), &format!("{OBJECTS}/shops"), "/apis/example.com/v2/shops"] {
         assert_eq!(cluster.status("GET", path, "").await, 404, "{path}");
     }
-    cluster.ok("POST", CRDS, &crd("goods", "Namespaced", OPEN, "")).await;
+
+    cluster.ok("POST", CRDS, &crd("goods", "Namespaced", &open_schema())).await;
     assert_eq!(cluster.status("GET", "/apis/example.com/v1/goods/one", "").await, 404);
     cluster.server.stop().await;
 }
@@ -67,19 +71,24 @@ async fn paths_have_the_scope_of_the_crd() {
 #[tokio::test]
 async fn deletion_of_a_crd_waits_for_the_finalizers_of_its_objects() {
     let mut cluster = Cluster::start().await;
-    cluster.ok("POST", CRDS, &crd("foos", "Namespaced", OPEN, "")).await;
-    let held = object("Foos", "held", r#","finalizers":["example.com/hold"]"#);
-    cluster.ok("POST", &format!("{OBJECTS}/foos"), &held).await;
+    cluster.ok("POST", CRDS, &crd("foos", "Namespaced", &open_schema())).await;
+    let mut with_finalizer = object("Foos", "held");
+    with_finalizer["metadata"]["finalizers"] = json!(["example.com/hold"]);
+    cluster.ok("POST", &format!("{OBJECTS}/foos"), &with_finalizer).await;
+
     let mut watching = cluster.server.connect(Protocol::H2).await;
     let watch = request("GET", "/apis/example.com/v1/foos?watch=1", &[("authorization", TOKEN)], "");
     let mut events = watching.open(watch).await.unwrap().into_body();
+
     cluster.ok("DELETE", &format!("{CRDS}/foos.example.com"), "").await;
-    let rejected = cluster.send("POST", &format!("{OBJECTS}/foos"), &object("Foos", "late", "")).await;
+    let rejected = cluster.send("POST", &format!("{OBJECTS}/foos"), &object("Foos", "late")).await;
     assert!(rejected.status >= 400 && rejected.text().contains("terminating"), "{}", rejected.text());
     let left = cluster.ok("GET", &format!("{OBJECTS}/foos/held"), "").await;
     assert_eq!(left.text_at(&["metadata", "name"]), "held");
+
     cluster.ok("PATCH", &format!("{OBJECTS}/foos/held"), r#"{"metadata":{"finalizers":null}}"#).await;
     cluster.server.until(&format!("{CRDS}/foos.example.com"), 404).await;
+
     // The watch ends, so that its client learns that there is nothing to watch any more.
     let mut seen = String::new();
     while let Some(frame) = events.frame().await {
@@ -93,15 +102,18 @@ async fn deletion_of_a_crd_waits_for_the_finalizers_of_its_objects() {
 async fn names_in_use_are_not_accepted() {
     let mut cluster = Cluster::start().await;
     let short = |plural: &str| {
-        let names = format!(r#""kind":"{}""#, kind(plural));
-        crd(plural, "Namespaced", OPEN, "").replace(&names, &format!(r#"{names},"shortNames":["x"]"#))
+        let mut crd = crd_with_schema(plural, "Namespaced", &kind(plural), &open_schema());
+        crd["spec"]["names"]["shortNames"] = json!(["x"]);
+        crd
     };
     cluster.ok("POST", CRDS, &short("foos")).await;
     assert_eq!(cluster.status("GET", &format!("{OBJECTS}/foos"), "").await, 200);
+
     cluster.ok("POST", CRDS, &short("bars")).await;
     assert_eq!(cluster.status("GET", &format!("{OBJECTS}/bars"), "").await, 404);
     let rejected = cluster.ok("GET", &format!("{CRDS}/bars.example.com"), "").await;
-    assert!(text(&rejected).contains(r#""reason":"ShortNamesConflict""#), "{}", text(&rejected));
+    assert!(json_text(&rejected).contains(r#""reason":"ShortNamesConflict""#), "{}", json_text(&rejected));
+
     // The name is free once the other CRD is gone.
     cluster.ok("DELETE", &format!("{CRDS}/foos.example.com"), "").await;
     cluster.server.until(&format!("{OBJECTS}/bars"), 200).await;
@@ -111,60 +123,64 @@ async fn names_in_use_are_not_accepted() {
 #[tokio::test]
 async fn objects_are_subject_to_their_schema() {
     let mut cluster = Cluster::start().await;
-    let schema = r#"{"type":"object","properties":{"spec":{"type":"object","properties":{"size":{"type":"integer","default":3,"maximum":5},"color":{"type":"string"}},"x-kubernetes-validations":[{"rule":"self.size != 5 || has(self.color)"}]}}}"#;
-    cluster.ok("POST", CRDS, &crd("foos", "Namespaced", schema, "")).await;
+    let spec = json!({
+        "type": "object",
+        "properties": {"size": {"type": "integer", "default": 3, "maximum": 5}, "color": {"type": "string"}},
+        "x-kubernetes-validations": [{"rule": "self.size != 5 || has(self.color)"}],
+    });
+    cluster.ok("POST", CRDS, &crd("foos", "Namespaced", &object_schema(json!({"spec": spec})))).await;
     let foos = format!("{OBJECTS}/foos");
-    let with = |name: &str, spec: &str| {
-        object("Foos", name, "").replace(r#""spec":{}"#, &format!(r#""spec":{spec}"#))
-    };
-    let created = cluster.ok("POST", &foos, &with("one", r#"{"other":1}"#)).await;
-    assert_eq!(text(&created["spec"]), r#"{"size":3}"#);
-    let strict =
-        cluster.send("POST", &format!("{foos}?fieldValidation=Strict"), &with("two", r#"{"other":1}"#)).await;
-    assert!(strict.status == 400 && strict.text().contains("unknown field"), "{}", strict.text());
+    let with_spec = |name: &str, spec: Json| with(custom_object("Foos", name), &json!({"spec": spec}));
+
+    let created = cluster.ok("POST", &foos, &with_spec("one", json!({"other": 1}))).await;
+    assert_eq!(json_text(&created["spec"]), r#"{"size":3}"#);
+    let strict = format!("{foos}?fieldValidation=Strict");
+    cluster
+        .send("POST", &strict, &with_spec("two", json!({"other": 1})))
+        .await
+        .assert_contains(400, "unknown field");
+
     for (spec, problem) in [
-        (r#"{"size":6}"#, "should be less than or equal to 5"),
-        (r#"{"size":"x"}"#, "must be of type integer"),
-        (r#"{"size":5}"#, "failed rule: self.size != 5 || has(self.color)"),
+        (json!({"size": 6}), "should be less than or equal to 5"),
+        (json!({"size": "x"}), "must be of type integer"),
+        (json!({"size": 5}), "failed rule: self.size != 5 || has(self.color)"),
     ] {
-        let rejected = cluster.send("POST", &foos, &with("two", spec)).await;
-        assert!(rejected.status == 422 && rejected.text().contains(problem), "{spec}: {}", rejected.text());
+        cluster.send("POST", &foos, &with_spec("two", spec)).await.assert_contains(422, problem);
     }
-    cluster.ok("POST", &foos, &with("two", r#"{"size":5,"color":"red"}"#)).await;
+    cluster.ok("POST", &foos, &with_spec("two", json!({"size": 5, "color": "red"}))).await;
     cluster.server.stop().await;
 }
 
 #[tokio::test]
 async fn object_that_was_served_as_stored_gets_the_defaults_of_a_changed_crd() {
-    let with_size = |size: &str| {
-        let schema = format!(
-            r#"{{"type":"object","properties":{{"spec":{{"type":"object","properties":{{"size":{size}}}}}}}}}"#
-        );
-        crd("foos", "Namespaced", &schema, "")
+    let with_size = |size: Json| {
+        let spec = object_schema(json!({"size": size}));
+        crd("foos", "Namespaced", &object_schema(json!({"spec": spec})))
     };
     let mut cluster = Cluster::start().await;
-    cluster.ok("POST", CRDS, &with_size(r#"{"type":"integer"}"#)).await;
+    cluster.ok("POST", CRDS, &with_size(json!({"type": "integer"}))).await;
     let foos = format!("{OBJECTS}/foos");
     let one = format!("{foos}/one");
-    cluster.ok("POST", &foos, &object("Foos", "one", "")).await;
+    cluster.ok("POST", &foos, &object("Foos", "one")).await;
     let decoded = cluster.send("GET", &one, "").await;
     let copied = cluster.send("GET", &one, "").await;
     assert_eq!((copied.status, copied.text()), (200, decoded.text()));
 
-    let defaulted = with_size(r#"{"type":"integer","default":3}"#);
+    let defaulted = with_size(json!({"type": "integer", "default": 3}));
     cluster.ok("PATCH", &format!("{CRDS}/foos.example.com"), &defaulted).await;
-    let served = cluster.until(&one, |object| text(&object["spec"]) == r#"{"size":3}"#).await;
+    let served = cluster.until(&one, |object| json_text(&object["spec"]) == r#"{"size":3}"#).await;
     let listed = cluster.ok("GET", &foos, "").await;
-    assert_eq!(text(&listed["items"]), format!("[{}]", text(&served)));
+    assert_eq!(json_text(&listed["items"]), format!("[{}]", json_text(&served)));
     cluster.server.stop().await;
 }
 
 #[tokio::test]
 async fn crd_with_an_invalid_ca_bundle_is_served_but_not_published() {
     let mut cluster = Cluster::start().await;
-    let conversion = r#","conversion":{"strategy":"Webhook","webhook":{"conversionReviewVersions":["v1"],
-        "clientConfig":{"service":{"namespace":"default","name":"none"},"caBundle":"eA=="}}}"#;
-    cluster.ok("POST", CRDS, &crd("foos", "Namespaced", OPEN, conversion)).await;
+    let client = json!({"service": {"namespace": "default", "name": "none"}, "caBundle": "eA=="});
+    let mut crd = crd_with_schema("foos", "Namespaced", "Foos", &open_schema());
+    crd["spec"]["conversion"] = webhook_conversion(&client);
+    cluster.ok("POST", CRDS, &crd).await;
     assert!(cluster.names(&format!("{OBJECTS}/foos")).await.is_empty());
     assert_eq!(cluster.status("GET", "/openapi/v3/apis/example.com/v1", "").await, 404);
     assert_eq!(cluster.status("GET", "/apis/example.com/v1", "").await, 404);
@@ -179,10 +195,8 @@ async fn crd_with_an_invalid_ca_bundle_is_served_but_not_published() {
 #[tokio::test]
 async fn stored_list_is_rejected_by_rules_in_the_items_of_an_object() {
     let with_type = |ty: &str| {
-        let items = r#"{"type":"integer","x-kubernetes-validations":[{"rule":"self < 10"}]}"#;
-        let schema =
-            format!(r#"{{"type":"object","properties":{{"list":{{"type":"{ty}","items":{items}}}}}}}"#);
-        crd("tabs", "Namespaced", &schema, "")
+        let items = json!({"type": "integer", "x-kubernetes-validations": [{"rule": "self < 10"}]});
+        crd("tabs", "Namespaced", &object_schema(json!({"list": {"type": ty, "items": items}})))
     };
     let mut cluster = Cluster::start().await;
     cluster.ok("POST", CRDS, &with_type("array")).await;
@@ -198,18 +212,17 @@ async fn stored_list_is_rejected_by_rules_in_the_items_of_an_object() {
             break reply;
         }
     };
-    assert!(rejected.status == 422 && rejected.text().contains("rule compiler init"), "{}", rejected.text());
+    rejected.assert_contains(422, "rule compiler init");
 }
 
 #[tokio::test]
 async fn rules_in_a_field_without_a_type_are_skipped_whatever_its_name() {
-    let untyped = r#"{"x-kubernetes-preserve-unknown-fields":true,
-        "items":{"type":"integer","x-kubernetes-validations":[{"rule":"self < 10"}]}}"#;
-    let schema = format!(r#"{{"type":"object","properties":{{"1st":{untyped},"second":{untyped}}}}}"#);
+    let items = json!({"type": "integer", "x-kubernetes-validations": [{"rule": "self < 10"}]});
+    let untyped = json!({"x-kubernetes-preserve-unknown-fields": true, "items": items});
+    let schema = object_schema(json!({"1st": untyped, "second": untyped}));
     let mut cluster = Cluster::start().await;
-    cluster.ok("POST", CRDS, &crd("tabs", "Namespaced", &schema, "")).await;
+    cluster.ok("POST", CRDS, &crd("tabs", "Namespaced", &schema)).await;
 
-    let tab =
-        r#"{"apiVersion":"example.com/v1","kind":"Tabs","metadata":{"name":"a"},"1st":[11],"second":[11]}"#;
-    cluster.ok("POST", &format!("{OBJECTS}/tabs"), tab).await;
+    let tab = with(custom_object("Tabs", "a"), &json!({"1st": [11], "second": [11]}));
+    cluster.ok("POST", &format!("{OBJECTS}/tabs"), &tab).await;
 }

@@ -1,25 +1,25 @@
 //! CRDs and objects at the limit of depth.
 
-use super::{CRDS, Cluster, crd};
-use pintle_tests::{TOKEN, request};
+use super::{crd, custom_object, object_schema};
+use crate::fixtures::{CRDS, PROTOBUF, RAW, open_schema, with, with_raw};
+use pintle_tests::{Cluster, TOKEN};
+use serde_json::json;
 
-const OPEN: &str = r#"{"type":"object","x-kubernetes-preserve-unknown-fields":true}"#;
 const JARS: &str = "/apis/example.com/v1/jars";
 
 fn jar(name: &str, levels: usize) -> String {
     let spec = format!("{}1{}", r#"{"a":"#.repeat(levels), "}".repeat(levels));
-    format!(r#"{{"apiVersion":"example.com/v1","kind":"Jars","metadata":{{"name":"{name}"}},"spec":{spec}}}"#)
+    with_raw(&with(custom_object("Jars", name), &json!({"spec": RAW})), &spec)
 }
 
 /// Managed fields make an object deeper than its request, and a list makes it deeper still.
 #[tokio::test]
 async fn accepted_objects_can_be_listed_and_deleted() {
     let mut cluster = Cluster::start().await;
-    cluster.ok("POST", CRDS, &crd("jars", "Cluster", OPEN, "")).await;
+    cluster.ok("POST", CRDS, &crd("jars", "Cluster", &open_schema())).await;
 
     let rejected = cluster.send("POST", JARS, &jar("deeper", 9_997)).await;
-    assert_eq!(rejected.status, 422);
-    assert!(rejected.text().contains("may not be nested more than 9990 levels deep"));
+    rejected.assert_contains(422, "may not be nested more than 9990 levels deep");
 
     assert_eq!(cluster.status("POST", JARS, &jar("deep", 9_980)).await, 201);
     for path in [JARS, &format!("{JARS}/deep"), &format!("{JARS}?pretty=true")] {
@@ -35,13 +35,12 @@ async fn accepted_objects_can_be_listed_and_deleted() {
 #[tokio::test]
 async fn deepest_crd_can_be_listed_in_protobuf() {
     let mut cluster = Cluster::start().await;
-    let list = |items: String, _| format!(r#"{{"type":"array","items":{items}}}"#);
+    let list = |items: String, _| with_raw(&json!({"type": "array", "items": RAW}), &items);
     let spec = (0..998).fold(r#"{"type":"string"}"#.to_owned(), list);
-    let schema = format!(r#"{{"type":"object","properties":{{"spec":{spec}}}}}"#);
-    cluster.ok("POST", CRDS, &crd("jars", "Cluster", &schema, "")).await;
+    let schema = with_raw(&object_schema(json!({"spec": RAW})), &spec);
+    cluster.ok("POST", CRDS, &crd("jars", "Cluster", &schema)).await;
 
-    let headers = [("authorization", TOKEN), ("accept", "application/vnd.kubernetes.protobuf")];
-    let response = cluster.client.send(request("GET", CRDS, &headers, String::new())).await.unwrap();
+    let response = cluster.client.get(CRDS, &[("authorization", TOKEN), ("accept", PROTOBUF)]).await;
     assert_eq!(response.status, 200);
     cluster.server.stop().await;
 }

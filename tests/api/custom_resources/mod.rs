@@ -11,17 +11,13 @@ mod scale;
 mod servers;
 mod start;
 
-use pintle_meta::Value;
-use pintle_meta::value::to_json;
-use pintle_tests::Cluster;
+use crate::fixtures::{RAW, crd_with_schema, with_raw};
+use serde_json::{Value as Json, json};
+use std::fmt::Display;
 
-const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
-
-/// CRD of `PLURAL.example.com` with the version v1. `more` are further members of the specification.
-fn crd(plural: &str, scope: &str, schema: &str, more: &str) -> String {
-    let version =
-        format!(r#"{{"name":"v1","served":true,"storage":true,"schema":{{"openAPIV3Schema":{schema}}}}}"#);
-    crd_with_versions(plural, scope, &kind(plural), &version, more)
+/// CRD of `PLURAL.example.com` with the version v1. A schema that is too deep for `json!` may be text.
+fn crd(plural: &str, scope: &str, schema: &(impl Display + ?Sized)) -> String {
+    with_raw(&crd_with_schema(plural, scope, &kind(plural), &json!(RAW)), &schema.to_string())
 }
 
 /// Kind that [`crd`] gives to a resource: `Foos` for `foos`.
@@ -29,13 +25,12 @@ fn kind(plural: &str) -> String {
     format!("{}{}", plural[..1].to_uppercase(), &plural[1..])
 }
 
-/// CRD of `PLURAL.example.com` with these versions.
-fn crd_with_versions(plural: &str, scope: &str, kind: &str, versions: &str, more: &str) -> String {
-    format!(
-        r#"{{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","metadata":{{"name":"{plural}.example.com"}},"spec":{{"group":"example.com","scope":"{scope}","names":{{"plural":"{plural}","kind":"{kind}"}},"versions":[{versions}]{more}}}}}"#
-    )
+/// Object of `example.com/v1` with nothing but a name.
+fn custom_object(kind: &str, name: &str) -> Json {
+    json!({"apiVersion": "example.com/v1", "kind": kind, "metadata": {"name": name}})
 }
 
-fn text(value: &Value) -> String {
-    String::from_utf8(to_json(value)).unwrap()
+/// Schema of an object with these properties.
+fn object_schema(properties: Json) -> Json {
+    json!({"type": "object", "properties": properties})
 }

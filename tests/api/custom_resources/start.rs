@@ -1,15 +1,13 @@
 //! A server that starts never shows a part of the APIs as if it were all.
 
-use super::{CRDS, Cluster, crd};
+use super::crd;
+use crate::fixtures::{AGGREGATED, CRDS};
 use pintle_meta::Value;
-use pintle_meta::value::parse;
 use pintle_storage::suite::free_ports;
-use pintle_tests::{Apiserver, Directory, TOKEN, member};
-
-const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
+use pintle_tests::{Apiserver, Cluster, Directory, TOKEN, member};
 
 fn crd_in(group: &str, plural: &str) -> String {
-    crd(plural, "Cluster", r#"{"type":"object"}"#, "").replace("example.com", group)
+    crd(plural, "Cluster", r#"{"type":"object"}"#).replace("example.com", group)
 }
 
 /// Name and freshness of the groups that end with `.test`.
@@ -21,7 +19,7 @@ async fn freshness(cluster: &mut Cluster) -> Vec<String> {
         let freshness = group.items_at(&["versions"])[0].text_at(&["freshness"]);
         format!("{} {freshness}", group.text_at(&["metadata", "name"]))
     };
-    let discovery = parse(&reply.body).unwrap();
+    let discovery = reply.json();
     discovery.items_at(&["items"]).iter().map(describe).filter(|line| line.contains(".test ")).collect()
 }
 
@@ -62,7 +60,7 @@ async fn unreadable_crd_or_api_service_makes_only_its_group_stale() {
     for value in ["damaged", "k8s:enc:aesgcm:v1:lost:0123456789"] {
         let directory = Directory::new();
         let (storage, _member) = member::one(&directory).await;
-        let flag = format!("--etcd-servers={}", storage.clients[0]);
+        let flag = storage.etcd_servers();
         let ctl = async |command: &str| member::good(storage.ctl(command).await);
 
         let mut first = Cluster::start_with(&[&flag]).await;

@@ -30,12 +30,11 @@ fn storage(directory: &Directory, name: &str) -> (String, Process) {
     let mut plan = Plan::new(1, name);
     plan.clients[0] = plan.clients[0].replace("http:", "https:");
 
-    let file = |flag: &str, name: &str| format!("{flag}={}", directory.path().join(name).display());
     let flags: [&str; 5] = [
         &format!("--initial-cluster={}", plan.initial_cluster()),
-        &file("--cert-file", "server.crt"),
-        &file("--key-file", "server.key"),
-        &file("--trusted-ca-file", "ca.crt"),
+        &directory.flag("--cert-file", "server.crt"),
+        &directory.flag("--key-file", "server.key"),
+        &directory.flag("--trusted-ca-file", "ca.crt"),
         "--client-cert-auth",
     ];
     let member = plan.start_with(0, &directory.path().join(name), &flags);
@@ -74,6 +73,7 @@ async fn default_command_lines_start_without_a_missing_feature() {
     std::fs::create_dir(&front_proxy).unwrap();
     issue(&front_proxy, &["client"]);
     issue(directory.path(), &["server", "client"]);
+
     // They share the storage, so that the bootstrap objects are not created six times.
     let (main, _main) = storage(&directory, "main");
     let (events, _events) = storage(&directory, "events");

@@ -2,15 +2,17 @@
 
 mod proxy;
 
+use crate::fixtures::{
+    API_SERVICES, PODS, SERVICES, WEBHOOKS, ca_bundle, named, pod_spec, webhook_configuration, webhook_for,
+    with,
+};
 use crate::metrics::scrape::Scrape;
-use pintle_meta::value::parse;
 use pintle_testkit::eventually;
-use pintle_tests::{Apiserver, Cluster, Directory, Planned, Protocol, WebhookServer};
+use pintle_tests::{Apiserver, Cluster, Directory, MEMORY, Planned, Protocol, WebhookServer};
 use proxy::{HIDDEN_PORT, Kind, Proxy};
+use serde_json::{Value as Json, json};
 use tokio::net::UnixListener;
 
-const MEMORY: &str = "--embedded-storage=memory";
-const WEBHOOKS: &str = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
 const LOG: &str = "/api/v1/namespaces/default/pods/p/log";
 /// The default of 5 s is too short for a busy machine.
 const KUBELET_TIMEOUT: &str = "--kubelet-timeout=60s";
@@ -25,36 +27,28 @@ fn selector(directory: &Directory, selections: &[(&str, &str)]) -> String {
     for (name, connection) in selections {
         text.push_str(&format!("- {{name: {name}, connection: {connection}}}\n"));
     }
-    format!("--egress-selector-config-file={}", directory.write("egress.yaml", &text).display())
+    directory.write_flag("--egress-selector-config-file", "egress.yaml", &text)
 }
 
 /// Creates the pod `p` on a node.
 async fn create_pod(cluster: &mut Cluster) {
-    let address = r#""addresses":[{"type":"InternalIP","address":"127.0.0.1"}]"#;
-    cluster.ok("POST", "/api/v1/nodes", r#"{"metadata":{"name":"n"}}"#).await;
-    cluster.ok("PATCH", "/api/v1/nodes/n/status", &format!(r#"{{"status":{{{address}}}}}"#)).await;
+    let address = json!({"status": {"addresses": [{"type": "InternalIP", "address": "127.0.0.1"}]}});
+    cluster.ok("POST", "/api/v1/nodes", &named("n")).await;
+    cluster.ok("PATCH", "/api/v1/nodes/n/status", &address).await;
 
-    let spec = r#""nodeName":"n","containers":[{"name":"a","image":"a"}]"#;
-    let pod = format!(r#"{{"metadata":{{"name":"p"}},"spec":{{{spec}}}}}"#);
-    cluster.ok("POST", "/api/v1/namespaces/default/pods", &pod).await;
+    let spec = with(pod_spec(), &json!({"nodeName": "n"}));
+    cluster.ok("POST", PODS, &json!({"metadata": {"name": "p"}, "spec": spec})).await;
 }
 
 async fn set_kubelet_port(cluster: &mut Cluster, port: u16) {
-    let status = format!(r#"{{"status":{{"daemonEndpoints":{{"kubeletEndpoint":{{"Port":{port}}}}}}}}}"#);
+    let status = json!({"status": {"daemonEndpoints": {"kubeletEndpoint": {"Port": port}}}});
     cluster.ok("PATCH", "/api/v1/nodes/n/status", &status).await;
 }
 
 /// Registers a webhook for new objects of `resource`, and waits until a create has reached it or has failed.
-async fn call_webhook(cluster: &mut Cluster, resource: &str, client_config: &str) -> String {
-    let rules = format!(
-        r#"[{{"apiGroups":[""],"apiVersions":["v1"],"operations":["CREATE"],"resources":["{resource}"]}}]"#
-    );
-    let settings =
-        r#""name":"a.example.com","timeoutSeconds":30,"sideEffects":"None","admissionReviewVersions":["v1"]"#;
-    let webhook = format!(r#"{{{settings},"rules":{rules},"clientConfig":{client_config}}}"#);
-    cluster
-        .ok("POST", WEBHOOKS, &format!(r#"{{"metadata":{{"name":"{resource}"}},"webhooks":[{webhook}]}}"#))
-        .await;
+async fn call_webhook(cluster: &mut Cluster, resource: &str, client_config: Json) -> String {
+    let webhook = webhook_for(resource, &json!({"timeoutSeconds": 30, "clientConfig": client_config}));
+    cluster.ok("POST", WEBHOOKS, &webhook_configuration(resource, webhook)).await;
 
     let path = format!("/api/v1/namespaces/default/{resource}?dryRun=All");
     let rejection = eventually!({
@@ -62,7 +56,7 @@ async fn call_webhook(cluster: &mut Cluster, resource: &str, client_config: &str
         if reply.status == 201 { Err("the webhook is not called") } else { Ok(reply) }
     })
     .await;
-    parse(&rejection.body).unwrap().text_at(&["message"]).to_owned()
+    rejection.message()
 }
 
 #[tokio::test]
@@ -79,7 +73,7 @@ async fn kubelets_are_reached_only_through_the_proxy() {
     ] {
         let proxy = Proxy::start(kind, kubelet.address()).await;
         let flag = selector(&directory, &[("cluster", &proxy.connection)]);
-        let mut cluster = Cluster::start_with(&[MEMORY, NO_ACCOUNTS, KUBELET_TIMEOUT, &flag]).await;
+        let mut cluster = Cluster::in_memory(&[NO_ACCOUNTS, KUBELET_TIMEOUT, &flag]).await;
         create_pod(&mut cluster).await;
 
         // A direct connection would succeed.
@@ -106,7 +100,7 @@ async fn proxy_that_does_not_respond_counts_as_a_failure() {
     let _never_accepts = UnixListener::bind(&socket).unwrap();
     let connection = format!("{{proxyProtocol: HTTPConnect, transport: {{uds: {{udsName: {socket:?}}}}}}}");
     let flag = selector(&directory, &[("cluster", &connection)]);
-    let mut cluster = Cluster::start_with(&[MEMORY, NO_ACCOUNTS, "--kubelet-timeout=100ms", &flag]).await;
+    let mut cluster = Cluster::in_memory(&[NO_ACCOUNTS, "--kubelet-timeout=100ms", &flag]).await;
     create_pod(&mut cluster).await;
     set_kubelet_port(&mut cluster, HIDDEN_PORT).await;
 
@@ -121,32 +115,33 @@ async fn services_are_in_the_cluster_and_urls_in_the_control_plane() {
     let server = WebhookServer::start_with_tls(Planned::Body(200, "{}".to_owned()), directory.path()).await;
     let to_cluster = Proxy::start(Kind::Grpc, server.address()).await;
     let to_control_plane = Proxy::start(Kind::ConnectOverUnix, server.address()).await;
-    let flag = selector(
-        &directory,
-        &[("cluster", &to_cluster.connection), ("controlplane", &to_control_plane.connection)],
-    );
-    let mut cluster = Cluster::start_with(&[MEMORY, &flag]).await;
+    let networks =
+        [("cluster", to_cluster.connection.as_str()), ("controlplane", to_control_plane.connection.as_str())];
+    let flag = selector(&directory, &networks);
+    let mut cluster = Cluster::in_memory(&[&flag]).await;
 
-    let bundle = pintle_meta::base64::encode(&std::fs::read(directory.path().join("ca.crt")).unwrap());
-    let by_url = format!(r#"{{"url":"https://127.0.0.1:{HIDDEN_PORT}/","caBundle":"{bundle}"}}"#);
-    call_webhook(&mut cluster, "configmaps", &by_url).await;
+    let bundle = ca_bundle(&directory);
+    let by_url = json!({"url": format!("https://127.0.0.1:{HIDDEN_PORT}/"), "caBundle": bundle});
+    call_webhook(&mut cluster, "configmaps", by_url).await;
     assert!(server.received()[0].contains("AdmissionReview"));
     assert_eq!(to_cluster.tunnels(), 0);
 
     // TLS ends in the API server, which finds that the certificate is not for the Service.
     let external_name =
         r#"{"metadata":{"name":"a"},"spec":{"type":"ExternalName","externalName":"127.0.0.1"}}"#;
-    cluster.ok("POST", "/api/v1/namespaces/default/services", external_name).await;
-    let service = format!(r#""service":{{"namespace":"default","name":"a","port":{HIDDEN_PORT}}}"#);
-    let error =
-        call_webhook(&mut cluster, "secrets", &format!(r#"{{{service},"caBundle":"{bundle}"}}"#)).await;
+    cluster.ok("POST", SERVICES, external_name).await;
+    let service = json!({"namespace": "default", "name": "a", "port": HIDDEN_PORT});
+    let error = call_webhook(&mut cluster, "secrets", json!({"service": service, "caBundle": bundle})).await;
     assert!(error.contains("certificate is valid for webhook.local, not a.default.svc"), "{error}");
     let of_webhook = to_cluster.tunnels();
     assert_ne!(of_webhook, 0);
 
-    let spec = r#""group":"a.io","version":"v1","groupPriorityMinimum":1,"versionPriority":1,"insecureSkipTLSVerify":true"#;
-    let api_service = format!(r#"{{"metadata":{{"name":"v1.a.io"}},"spec":{{{spec},{service}}}}}"#);
-    cluster.ok("POST", "/apis/apiregistration.k8s.io/v1/apiservices", &api_service).await;
+    let spec = json!({
+        "group": "a.io", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
+        "insecureSkipTLSVerify": true, "service": service,
+    });
+    let api_service = json!({"metadata": {"name": "v1.a.io"}, "spec": spec});
+    cluster.ok("POST", API_SERVICES, &api_service).await;
     assert_eq!(cluster.server.until("/apis/a.io/v1/things", 200).await.text(), "{}");
     assert!(to_cluster.tunnels() > of_webhook);
 
@@ -161,11 +156,9 @@ async fn services_are_in_the_cluster_and_urls_in_the_control_plane() {
 async fn webhooks_of_kubeconfig_files_are_in_the_control_plane() {
     let directory = Directory::new();
     let respond = |request: &str| {
-        let review = parse(request.as_bytes()).unwrap();
-        let version = review.text_at(&["apiVersion"]);
-        let kind = review.text_at(&["kind"]);
-        let status = r#"{"authenticated":true,"user":{"username":"me"},"allowed":true}"#;
-        format!(r#"{{"apiVersion":"{version}","kind":"{kind}","status":{status}}}"#)
+        let review: Json = serde_json::from_str(request).unwrap();
+        let status = json!({"authenticated": true, "user": {"username": "me"}, "allowed": true});
+        json!({"apiVersion": review["apiVersion"], "kind": review["kind"], "status": status}).to_string()
     };
     let webhook = WebhookServer::start(Planned::Made(respond)).await;
     let proxy = Proxy::start(Kind::Grpc, webhook.address()).await;
@@ -173,18 +166,14 @@ async fn webhooks_of_kubeconfig_files_are_in_the_control_plane() {
     let kubeconfig = std::fs::read_to_string(webhook.kubeconfig(directory.path(), "direct")).unwrap();
     let kubeconfig = kubeconfig.replace(&webhook.address().to_string(), &format!("127.0.0.1:{HIDDEN_PORT}"));
     let kubeconfig = directory.write("hidden", &kubeconfig);
-    let policy = directory.write(
-        "policy",
-        "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata, users: [me]}]",
-    );
-    let cluster = Cluster::start_with(&[
-        MEMORY,
+    let policy = "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata, users: [me]}]";
+    let cluster = Cluster::in_memory(&[
         &selector(&directory, &[("controlplane", &proxy.connection)]),
         "--authorization-mode=RBAC,Webhook",
         &format!("--authorization-webhook-config-file={}", kubeconfig.display()),
         &format!("--authentication-token-webhook-config-file={}", kubeconfig.display()),
         &format!("--audit-webhook-config-file={}", kubeconfig.display()),
-        &format!("--audit-policy-file={}", policy.display()),
+        &directory.write_flag("--audit-policy-file", "policy", policy),
         "--audit-webhook-mode=blocking-strict",
     ])
     .await;
@@ -210,16 +199,13 @@ async fn issuer_of_tokens_is_reached_through_the_network_that_it_names() {
                     certificateAuthority: {authority:?}}},
            claimMappings: {{username: {{claim: sub, prefix: ''}}}}}}]"
     );
-    let authentication = format!("--authentication-config={}", directory.write("issuers", &text).display());
+    let authentication = directory.write_flag("--authentication-config", "issuers", &text);
 
     let other_network = selector(&directory, &[("controlplane", &proxy.connection)]);
     let ended = Apiserver::run(&[MEMORY, &authentication, &other_network]).await;
     assert!(ended.stderr.contains(r#"egress lookup for "cluster" is not configured"#), "{ended:#?}");
 
-    let _server = Apiserver::start(&[
-        MEMORY,
-        &authentication,
-        &selector(&directory, &[("cluster", &proxy.connection)]),
-    ]);
+    let named_network = selector(&directory, &[("cluster", &proxy.connection)]);
+    let _server = Apiserver::start(&[MEMORY, &authentication, &named_network]);
     eventually!(proxy.tunnels() != 0, "the issuer is not called").await;
 }

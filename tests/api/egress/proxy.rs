@@ -157,7 +157,8 @@ async fn konnectivity(mut call: Call, route: Arc<Route>) {
     let response = Message::default().number(3, dial.number(3));
     let Some(mut server) = route.connect(&dial.text(2)).await else {
         call.send(packet(DIAL_RESPONSE, 3, response.bytes(1, "No agent available")));
-        return call.finish(0, "");
+        call.finish(0, "");
+        return;
     };
     call.send(packet(DIAL_RESPONSE, 3, response.number(2, CONNECTION_ID)));
 
@@ -184,6 +185,7 @@ async fn konnectivity(mut call: Call, route: Arc<Route>) {
             }
         }
     }
+
     call.send(packet(CLOSE_RESPONSE, 6, Message::default().number(2, CONNECTION_ID)));
     call.finish(0, "");
 }

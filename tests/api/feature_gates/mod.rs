@@ -8,13 +8,13 @@
 //!   CODE /pointer JSON              its status code, and one value of its response: null if there is none
 //! ```
 
+use crate::fixtures::CONFIG_MAPS;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_testkit::pki::private_key;
-use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, request};
+use pintle_tests::{Apiserver, Connection, Directory, MEMORY, Protocol, TOKEN, request};
+use serde_json::json;
 use std::cmp::Reverse;
-
-const IN_MEMORY: &str = "--embedded-storage=memory";
 
 #[tokio::test]
 async fn gates_can_be_enabled_and_stored_values_survive_a_restart_without_them() {
@@ -27,17 +27,17 @@ async fn gates_can_be_enabled_and_stored_values_survive_a_restart_without_them()
 
 #[tokio::test]
 async fn gates_that_are_on_by_default_can_be_disabled() {
-    replay(include_str!("disabled.txt"), false, IN_MEMORY).await;
+    replay(include_str!("disabled.txt"), false, MEMORY).await;
 }
 
 #[tokio::test]
 async fn gates_can_be_disabled_without_those_that_they_depend_on() {
-    replay(include_str!("disabled_alone.txt"), false, IN_MEMORY).await;
+    replay(include_str!("disabled_alone.txt"), false, MEMORY).await;
 }
 
 #[tokio::test]
 async fn gate_that_is_less_secure_to_ignore_stops_the_start() {
-    let ended = Apiserver::run(&[IN_MEMORY, "--feature-gates=ProcMountType=false"]).await;
+    let ended = Apiserver::run(&[MEMORY, "--feature-gates=ProcMountType=false"]).await;
 
     assert_ne!(ended.code, Some(0));
     assert!(ended.stderr.contains("ProcMountType=false can not be honored"), "{}", ended.stderr);
@@ -45,13 +45,12 @@ async fn gate_that_is_less_secure_to_ignore_stops_the_start() {
 
 #[tokio::test]
 async fn log_metrics_and_http_show_which_gates_are_in_effect() {
-    let server = Apiserver::start(&[
-        IN_MEMORY,
+    let server = Apiserver::in_memory(&[
         "--feature-gates=kube:HPAScaleToZero=true,EnvFiles=false,MemoryQoS=true,CBORServingAndStorage=true",
         "--feature-gates=Nonsense=true,other:EnvFiles=true",
         "--feature-gates=APIResponseCompression=false,UnauthenticatedHTTP2DOSMitigation=false,WatchList=false",
-    ]);
-    server.until("/readyz", 200).await;
+    ])
+    .await;
 
     metrics_have_the_gates(&server).await;
     log_names_gates_without_effect(&server);
@@ -84,10 +83,10 @@ fn log_names_gates_without_effect(server: &Apiserver) {
 }
 
 async fn large_response_is_not_compressed(server: &Apiserver) {
-    let object = format!(r#"{{"metadata":{{"name":"large"}},"data":{{"a":"{}"}}}}"#, "a".repeat(200_000));
+    let object = json!({"metadata": {"name": "large"}, "data": {"a": "a".repeat(200_000)}}).to_string();
     let headers =
         [("authorization", TOKEN), ("content-type", "application/json"), ("accept-encoding", "gzip")];
-    let create = request("POST", "/api/v1/namespaces/default/configmaps", &headers, object);
+    let create = request("POST", CONFIG_MAPS, &headers, object);
 
     let reply = server.connect(Protocol::H2).await.send(create).await.unwrap();
     assert_eq!(reply.status, 201);
@@ -141,7 +140,7 @@ async fn start(file: &str, is_enabled: bool, storage: &str, files: &Directory) -
     let gates: Vec<String> = gates.map(|name| format!("{name}={is_enabled}")).collect();
     let key = files.write("tokens.key", &private_key());
 
-    let server = Apiserver::start(&[
+    Apiserver::ready(&[
         &format!("--feature-gates={}", gates.join(",")),
         "--runtime-config=api/all=true",
         storage,
@@ -151,9 +150,8 @@ async fn start(file: &str, is_enabled: bool, storage: &str, files: &Directory) -
         "--service-account-issuer=https://kubernetes.test",
         &format!("--service-account-key-file={}", key.display()),
         &format!("--service-account-signing-key-file={}", key.display()),
-    ]);
-    server.until("/readyz", 200).await;
-    server
+    ])
+    .await
 }
 
 fn variable(line: &str, response: &Value) -> (String, String) {
@@ -196,11 +194,7 @@ async fn send(connection: &mut Connection, line: &str) -> Exchange {
     headers.push(("content-type", content_type));
 
     let reply = connection.send(request(method, path, &headers, body.to_owned())).await.unwrap();
-    Exchange {
-        request: line.to_owned(),
-        code: reply.status,
-        response: parse(reply.text().as_bytes()).unwrap(),
-    }
+    Exchange { request: line.to_owned(), code: reply.status, response: reply.json() }
 }
 
 impl Exchange {

@@ -1,7 +1,9 @@
 //! Responses that show what kube-apiserver does to a document before it validates it.
 
+use crate::fixtures::{CRDS, crd_with_schema, pod_spec, with};
 use pintle_meta::value::parse;
 use pintle_tests::{Connection, Protocol, Server, Who, request};
+use serde_json::{Value as Json, json};
 
 const MERGE_PATCH: &[(&str, &str)] = &[("content-type", "application/merge-patch+json")];
 
@@ -27,7 +29,7 @@ async fn status_of_v1_autoscaler_manages_the_derived_annotation() {
 
     // The annotation has a value of zero, which is not stored.
     let reply = connection.get("/apis/autoscaling/v2/namespaces/a/horizontalpodautoscalers/a", &[]).await;
-    let stored = parse(&reply.body).unwrap();
+    let stored = reply.json();
     let current = &stored.items_at(&["status", "currentMetrics"])[0]["resource"]["current"];
     assert_eq!(*current, parse(br#"{"averageUtilization":7}"#).unwrap());
     server.stop().await;
@@ -35,34 +37,28 @@ async fn status_of_v1_autoscaler_manages_the_derived_annotation() {
 
 #[tokio::test]
 async fn wrong_type_in_nested_schema_of_crd_is_rejected() {
-    let server = Server::in_memory();
-    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
-    let path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
-    let object = format!("{path}/widgets.example.com");
-    let crd = |property: &str| {
-        format!(
-            r#"{{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition",
-                "metadata":{{"name":"widgets.example.com"}},"spec":{{"group":"example.com","scope":"Cluster",
-                "names":{{"plural":"widgets","kind":"Widget"}},"versions":[{{"name":"v1","served":true,"storage":true,
-                "schema":{{"openAPIV3Schema":{{"type":"object","properties":{{"a":{property}}}}}}}}}]}}}}"#
-        )
+    let (server, mut connection) = Server::in_memory().with_admin().await;
+    let object = format!("{CRDS}/widgets.example.com");
+    let crd = |property: &Json| {
+        let schema = json!({"type": "object", "properties": {"a": property}});
+        crd_with_schema("widgets", "Cluster", "Widget", &schema).to_string()
     };
-    let valid = crd(r#"{"type":"array","items":{"type":"object","additionalProperties":true}}"#);
-    assert_eq!(connection.post(path, valid).await.status, 201);
+    let valid = crd(&json!({"type": "array", "items": {"type": "object", "additionalProperties": true}}));
+    assert_eq!(connection.post(CRDS, valid).await.status, 201);
 
     for (property, error) in [
         (
-            r#"{"type":"array","items":{"type":"array","items":{"type":"string","maxLength":"1"}}}"#,
+            json!({"type": "array", "items": {"type": "array", "items": {"type": "string", "maxLength": "1"}}}),
             "JSONSchemaProps.spec.versions.schema.openAPIV3Schema.properties.items.items.maxLength of type int64",
         ),
-        (r#"{"type":"object","additionalProperties":"a"}"#, "boolean or JSON schema expected"),
+        (json!({"type": "object", "additionalProperties": "a"}), "boolean or JSON schema expected"),
     ] {
         for (method, path, content_type, status) in [
-            ("POST", path.to_owned(), "application/json", 400),
+            ("POST", CRDS.to_owned(), "application/json", 400),
             ("PATCH", object.clone(), "application/merge-patch+json", 422),
             ("PATCH", format!("{object}?fieldManager=a&force=true"), "application/apply-patch+yaml", 500),
         ] {
-            let write = request(method, &path, &[("content-type", content_type)], crd(property));
+            let write = request(method, &path, &[("content-type", content_type)], crd(&property));
             let reply = connection.send(write).await.unwrap();
             assert_eq!(reply.status, status, "{}", reply.text());
             assert!(reply.text().contains(error), "{}", reply.text());
@@ -73,10 +69,9 @@ async fn wrong_type_in_nested_schema_of_crd_is_rejected() {
 
 #[tokio::test]
 async fn duplicate_owners_of_a_review_are_removed_before_admission() {
-    let server = Server::in_memory();
-    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
-    let owner = r#"{"apiVersion":"v1","kind":"ConfigMap","name":"a","uid":"b"}"#;
-    let review = format!(r#"{{"metadata":{{"ownerReferences":[{owner},{owner}]}},"spec":{{"token":"a"}}}}"#);
+    let (server, mut connection) = Server::in_memory().with_admin().await;
+    let owner = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "a", "uid": "b"});
+    let review = json!({"metadata": {"ownerReferences": [owner, owner]}, "spec": {"token": "a"}}).to_string();
 
     let reply = connection.post("/apis/authentication.k8s.io/v1/tokenreviews", review).await;
     assert!(reply.header("warning").contains("duplicate entries; "), "{:?}", reply.headers);
@@ -90,16 +85,15 @@ async fn error_about_job_template_has_host_namespaces_in_security_context() {
     let path = "/apis/batch/v1/namespaces/a/jobs";
 
     for suspend in [false, true] {
-        let job = format!(
-            r#"{{"metadata":{{"name":"{suspend}"}},"spec":{{"suspend":{suspend},
-                "template":{{"spec":{{"restartPolicy":"Never","containers":[{{"name":"a","image":"a"}}]}}}}}}}}"#
-        );
-        assert_eq!(connection.post(path, job).await.status, 201);
+        let template = json!({"spec": with(pod_spec(), &json!({"restartPolicy": "Never"}))});
+        let job = json!({
+            "metadata": {"name": suspend.to_string()}, "spec": {"suspend": suspend, "template": template},
+        });
+        connection.create(path, &job).await;
 
         let patch = r#"{"spec":{"template":{"spec":{"hostIPC":true,"shareProcessNamespace":false}}}}"#;
         let patch = request("PATCH", &format!("{path}/{suspend}"), MERGE_PATCH, patch);
-        let status = parse(&connection.send(patch).await.unwrap().body).unwrap();
-        let message = status.text_at(&["message"]);
+        let message = connection.send(patch).await.unwrap().message();
         assert!(message.contains(r#""HostIPC":true,"ShareProcessNamespace":false"#), "{message}");
     }
     server.stop().await;

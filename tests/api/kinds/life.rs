@@ -1,15 +1,13 @@
 //! Life cycle of one object: every verb, a watch, and the object's key in storage.
 
 use super::stored;
-use http_body_util::BodyExt;
-use pintle_catalog::catalog;
+use crate::fixtures::Example;
 use pintle_meta::value::{parse, to_json};
-use pintle_meta::{GroupVersion, Object, ObjectMut, Value};
-use pintle_schema::resource::Scope;
+use pintle_meta::{Object, ObjectMut, Value};
 use pintle_storage::etcd::Etcd;
-use pintle_tests::{Connection, TOKEN, request};
+use pintle_tests::{Connection, JsonLines, TOKEN, request};
 
-pub(crate) struct Life<'a> {
+pub(crate) struct Lifecycle<'a> {
     connection: &'a mut Connection,
     watching: &'a mut Connection,
     /// Object to create.
@@ -18,23 +16,14 @@ pub(crate) struct Life<'a> {
     key: &'a str,
 }
 
-impl<'a> Life<'a> {
+impl<'a> Lifecycle<'a> {
     pub(crate) fn of(
         entry: &'a Value,
         connection: &'a mut Connection,
         watching: &'a mut Connection,
-    ) -> Life<'a> {
-        let (group_version, plural) = entry.text_at(&["resource"]).rsplit_once('/').unwrap();
-        let group_version = GroupVersion::parse(group_version).unwrap();
-        let mut resources = catalog().resources().iter();
-        let resource =
-            resources.find(|one| one.group == group_version.group && one.names.plural == plural).unwrap();
-        let mut object = entry["object"].clone();
-        object.set_group_version_kind(&resource.version(&group_version.version).unwrap().kind);
-        let root = if group_version.group.is_empty() { "/api" } else { "/apis" };
-        let namespace = if resource.scope == Scope::Namespaced { "/namespaces/ns1" } else { "" };
-        let collection = format!("{root}/{group_version}{namespace}/{plural}");
-        Life { connection, watching, object, collection, key: entry.text_at(&["key"]) }
+    ) -> Lifecycle<'a> {
+        let Example { object, collection, .. } = Example::new(entry);
+        Lifecycle { connection, watching, object, collection, key: entry.text_at(&["key"]) }
     }
 
     /// Runs every verb on the object; returns the first failed check.
@@ -45,6 +34,7 @@ impl<'a> Life<'a> {
         if object != created {
             return Err("get and create returned different objects".to_owned());
         }
+
         object.set_meta("labels", Value::from([("replaced", "yes".into())]));
         self.send("PUT", &path, "json", &object).await?;
         let patch = parse(br#"{"metadata":{"labels":{"patched":"yes"}}}"#).unwrap();
@@ -53,19 +43,22 @@ impl<'a> Life<'a> {
         if labels < 2 {
             return Err(format!("{labels} labels after a replacement and a patch"));
         }
+
         let list = self.send("GET", &self.collection.clone(), "", &Value::Null).await?;
-        let mut items = list["items"].as_list().unwrap().iter();
-        if !items.any(|item| {
+        let is_latest = |item: &Value| {
             item.name() == created.name() && item.resource_version() == patched.resource_version()
-        }) {
+        };
+        if !list.items_at(&["items"]).iter().any(is_latest) {
             return Err("list does not contain the latest version of the object".to_owned());
         }
+
         self.send("DELETE", &format!("{path}?gracePeriodSeconds=0"), "", &Value::Null).await?;
         self.remove_finalizers(&path).await?;
         let events = self.watched(&created).await?;
         if events != ["MODIFIED", "MODIFIED", "DELETED"] {
             return Err(format!("watch returned {events:?}"));
         }
+
         match stored(storage, self.key).await {
             Some(_) => Err(format!("the deleted object is still stored under {}", self.key)),
             None => Ok(()),
@@ -104,22 +97,17 @@ impl<'a> Life<'a> {
         );
         let headers = [("authorization", TOKEN)];
         let reply = self.watching.open(request("GET", &path, &headers, "")).await.unwrap();
-        let mut body = reply.into_body();
-        let mut text = Vec::new();
-        let mut types: Vec<String> = Vec::new();
-        while let Some(frame) = body.frame().await {
-            text.extend_from_slice(frame.map_err(|error| error.to_string())?.data_ref().unwrap());
-            while let Some(end) = text.iter().position(|byte| *byte == b'\n') {
-                let line: Vec<u8> = text.drain(..=end).collect();
-                let event = parse(&line).map_err(|error| error.to_string())?;
-                let kind = event.text_at(&["type"]);
-                // MODIFIED events of an object that is being deleted are not compared.
-                if kind != "MODIFIED" || event["object"].deletion_timestamp().is_none() {
-                    types.push(kind.to_owned());
-                }
-                if kind == "DELETED" {
-                    return Ok(types);
-                }
+        let mut events = JsonLines::new(reply);
+
+        let mut types = Vec::new();
+        while let Some(event) = events.next().await.map_err(|error| error.to_string())? {
+            let kind = event.text_at(&["type"]);
+            // MODIFIED events of an object that is being deleted are not compared.
+            if kind != "MODIFIED" || event["object"].deletion_timestamp().is_none() {
+                types.push(kind.to_owned());
+            }
+            if kind == "DELETED" {
+                return Ok(types);
             }
         }
         Err(format!("watch ended after {types:?}"))
@@ -131,6 +119,7 @@ impl<'a> Life<'a> {
         let headers = [("authorization", TOKEN), ("content-type", ty.as_str())];
         let headers = if body.is_null() { &headers[..1] } else { &headers[..] };
         let body = if body.is_null() { Vec::new() } else { to_json(body) };
+
         let reply = self.connection.send(request(method, path, headers, body)).await.unwrap();
         if !(200..300).contains(&reply.status) {
             return Err(format!("{method} {path}: {} {}", reply.status, reply.text()));

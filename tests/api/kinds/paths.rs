@@ -1,12 +1,11 @@
 //! Paths with and without a route, and responses of subresources.
 
-use pintle_meta::value::parse;
-use pintle_tests::{Protocol, Server, Who, request};
+use crate::fixtures::{PODS, SERVICE_ACCOUNTS, plain_pod};
+use pintle_tests::{Connection, Server, request};
 
 #[tokio::test]
 async fn paths_without_a_route_or_namespace_return_the_status_of_upstream() {
-    let server = Server::in_memory();
-    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+    let (server, mut connection) = Server::in_memory().with_admin().await;
     for (method, path, status) in [
         ("GET", "/api/v1/proxy/namespaces/default/pods/p", 404),
         // Resources that can only be created have no route for a single object.
@@ -26,17 +25,12 @@ async fn paths_without_a_route_or_namespace_return_the_status_of_upstream() {
     server.stop().await;
 }
 
-const PODS: &str = "/api/v1/namespaces/default/pods";
-
-async fn server_with_pod() -> (Server, pintle_tests::Connection) {
-    let server = Server::in_memory();
-    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+async fn server_with_pod() -> (Server, Connection) {
+    let (server, mut connection) = Server::in_memory().with_admin().await;
     let account = r#"{"metadata":{"name":"default"}}"#;
-    let created = connection.post("/api/v1/namespaces/default/serviceaccounts", account).await;
+    let created = connection.post(SERVICE_ACCOUNTS, account).await;
     assert!(matches!(created.status, 201 | 409), "{}", created.text());
-    let pod = r#"{"metadata":{"name":"p"},"spec":{"containers":[{"name":"c","image":"i"}]}}"#;
-    let created = connection.post(PODS, pod).await;
-    assert_eq!(created.status, 201, "{}", created.text());
+    connection.create(PODS, &plain_pod("p")).await;
     (server, connection)
 }
 
@@ -46,7 +40,8 @@ async fn resize_and_ephemeralcontainers_have_no_table() {
     let table = "application/json;as=Table;v=v1;g=meta.k8s.io";
     let either = format!("{table},application/json");
     let partial = "application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io";
-    for (subresource, accept, want) in [
+
+    for (subresource, accept, kind) in [
         ("", table, "Table"),
         ("/status", table, "Table"),
         ("/resize", table, "Status"),
@@ -56,9 +51,9 @@ async fn resize_and_ephemeralcontainers_have_no_table() {
     ] {
         let path = format!("{PODS}/p{subresource}");
         let reply = connection.get(&path, &[("accept", accept)]).await;
-        let document = parse(&reply.body).unwrap();
-        assert_eq!(document.text_at(&["kind"]), want, "{path} as {accept}");
-        assert_eq!(reply.status, if want == "Status" { 406 } else { 200 }, "{path} as {accept}");
+        let document = reply.json();
+        assert_eq!(document.text_at(&["kind"]), kind, "{path} as {accept}");
+        assert_eq!(reply.status, if kind == "Status" { 406 } else { 200 }, "{path} as {accept}");
     }
     server.stop().await;
 }
@@ -69,7 +64,7 @@ async fn rejected_eviction_does_not_change_the_pod() {
     let eviction = r#"{"metadata":{"name":"p"},"deleteOptions":{"propagationPolicy":"Nonsense"}}"#;
     let rejected = connection.post(&format!("{PODS}/p/eviction"), eviction).await;
     assert_eq!(rejected.status, 422, "{}", rejected.text());
-    let pod = parse(&connection.get(&format!("{PODS}/p"), &[]).await.body).unwrap();
+    let pod = connection.get(&format!("{PODS}/p"), &[]).await.json();
     assert_eq!(pod.at(&["status", "conditions"]), None, "the pod has no DisruptionTarget condition");
     server.stop().await;
 }

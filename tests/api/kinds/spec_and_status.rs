@@ -1,15 +1,11 @@
 //! A write of the status never changes the spec, and a write of the object never changes the status, in any version.
-#![allow(
-    clippy::disallowed_types,
-    clippy::disallowed_methods,
-    reason = "requests use another JSON library than the server"
-)]
 
+use crate::fixtures::collection_path;
 use pintle_catalog::catalog;
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
 use pintle_samples::recordings;
-use pintle_schema::resource::{Resource, Scope, Version};
+use pintle_schema::resource::{Resource, Version};
 use pintle_tests::Cluster;
 use serde_json::{Value as Json, json};
 use std::path::Path;
@@ -72,8 +68,7 @@ async fn autoscaler_of_v1_has_no_way_to_the_other_part() {
 #[tokio::test]
 async fn every_version_of_every_kind_keeps_them_apart() {
     let Some(fixtures) = recordings::fixtures() else { return };
-    let mut cluster = Cluster::start_with(&[
-        "--embedded-storage=memory",
+    let mut cluster = Cluster::in_memory(&[
         "--runtime-config=api/all=true",
         "--feature-gates=AllAlpha=true,AllBeta=true",
         "--disable-admission-plugins=ServiceAccount,PodGroupWorkloadExists",
@@ -93,15 +88,15 @@ async fn every_version_of_every_kind_keeps_them_apart() {
             continue;
         };
 
-        let created = send(&mut cluster, "POST", &collection(resource, home), &object).await;
+        let created = send(&mut cluster, "POST", &collection_path(resource, home, "default"), &object).await;
         let name = created["metadata"]["name"].as_str().unwrap();
-        let home = format!("{}/{name}", collection(resource, home));
+        let home = format!("{}/{name}", collection_path(resource, home, "default"));
         for version in &versions {
-            let path = format!("{}/{name}", collection(resource, version));
+            let path = format!("{}/{name}", collection_path(resource, version, "default"));
             check_status_write(&mut cluster, resource, &path, &home, &fixture(&fixtures, version)).await;
         }
         for version in &versions {
-            let path = format!("{}/{name}", collection(resource, version));
+            let path = format!("{}/{name}", collection_path(resource, version, "default"));
             check_object_write(&mut cluster, &path, &fixture(&fixtures, version)).await;
         }
     }
@@ -137,7 +132,7 @@ async fn check_object_write(cluster: &mut Cluster, path: &str, fixture: &Json) {
         let before = send(cluster, "GET", path, &Json::Null).await;
         let metadata = json!({"resourceVersion": before["metadata"]["resourceVersion"]});
         let patch = json!({"metadata": metadata, "status": fixture["status"]});
-        let reply = cluster.send("PATCH", path, &patch.to_string()).await;
+        let reply = cluster.send("PATCH", path, &patch).await;
         if reply.status != 409 {
             break (before, reply);
         }
@@ -154,7 +149,8 @@ fn example<'a>(examples: &[Value], resource: &'a Resource) -> Option<(&'a Versio
         "horizontalpodautoscalers" => return Some((resource.version("v2")?, autoscaler())),
         "devicetaintrules" => json!({"taint": {"key": "example.com/a", "effect": "NoSchedule"}}),
         "podgroups" => {
-            json!({"podGroupTemplateRef": {"workload": {"workloadName": "a", "podGroupTemplateName": "a"}}, "schedulingPolicy": {"basic": {}}})
+            let workload = json!({"workloadName": "a", "podGroupTemplateName": "a"});
+            json!({"podGroupTemplateRef": {"workload": workload}, "schedulingPolicy": {"basic": {}}})
         }
         "resourcepoolstatusrequests" => json!({"driver": "example.com"}),
         "storageversionmigrations" => json!({"resource": {"group": "apps", "resource": "deployments"}}),
@@ -176,7 +172,8 @@ fn fixture(fixtures: &Path, version: &Version) -> Json {
         "" => "core",
         // These have no published one.
         "apiextensions.k8s.io" | "apiregistration.k8s.io" => {
-            return json!({"spec": {"group": "other.example.com"}, "status": {"conditions": [{"type": "A", "status": "True"}]}});
+            let status = json!({"conditions": [{"type": "A", "status": "True"}]});
+            return json!({"spec": {"group": "other.example.com"}, "status": status});
         }
         group => group,
     };
@@ -186,10 +183,4 @@ fn fixture(fixtures: &Path, version: &Version) -> Json {
 fn read(path: &Path) -> Json {
     let text = std::fs::read(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     serde_json::from_slice(&text).unwrap()
-}
-
-fn collection(resource: &Resource, version: &Version) -> String {
-    let root = if resource.group.is_empty() { "/api" } else { "/apis" };
-    let namespace = if resource.scope == Scope::Namespaced { "/namespaces/default" } else { "" };
-    format!("{root}/{}{namespace}/{}", version.kind.api_version(), resource.names.plural)
 }

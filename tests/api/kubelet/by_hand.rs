@@ -17,6 +17,7 @@ async fn open(cluster: &Cluster, path: &str, protocol: &str) -> Result<Socket, E
     let headers = request.headers_mut();
     headers.insert("authorization", TOKEN.parse().unwrap());
     headers.insert("sec-websocket-protocol", protocol.parse().unwrap());
+
     let (socket, response) = client_async(request, cluster.server.tls("http/1.1").await).await?;
     assert_eq!(response.headers()["sec-websocket-protocol"], protocol);
     Ok(socket)
@@ -58,6 +59,7 @@ async fn end_of_stdin_and_terminal_sizes(cluster: Cluster) {
     send(&mut socket, &[255, 0]).await;
     assert_eq!(next_text(&mut socket).await, (3, SUCCESS.to_owned()));
     assert!(matches!(socket.next().await, Some(Ok(Message::Close(_)))));
+
     let path = format!("{EXEC}?command=sizes&command=2&stdin=true&stdout=true&tty=true");
     let mut socket = open(&cluster, &path, "v5.channel.k8s.io").await.unwrap();
     for size in [r#"{"Width":80,"Height":24}"#, r#"{"Width":100,"Height":30}"#] {
@@ -69,14 +71,16 @@ async fn end_of_stdin_and_terminal_sizes(cluster: Cluster) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn gate_decides_whether_a_kubelet_gets_websockets() {
-    for (is_on, spoken) in [(true, "websocket v5.channel.k8s.io"), (false, "SPDY/3.1 v4.channel.k8s.io")] {
-        let gate = format!("--feature-gates=ExtendWebSocketsToKubelet={is_on}");
+    for (is_enabled, upgrade) in
+        [(true, "websocket v5.channel.k8s.io"), (false, "SPDY/3.1 v4.channel.k8s.io")]
+    {
+        let gate = format!("--feature-gates=ExtendWebSocketsToKubelet={is_enabled}");
         let cluster = Cluster::start_with(Storage::Inside, true, &[&gate]).await;
 
         let path = format!("{EXEC}?command=true&stdout=true");
         let mut socket = open(&cluster, &path, "v5.channel.k8s.io").await.unwrap();
         assert_eq!(next_text(&mut socket).await.0, 3);
-        assert_eq!(cluster.kubelet.spoken(), [spoken]);
+        assert_eq!(cluster.kubelet.upgrades(), [upgrade]);
     }
 }
 
@@ -87,12 +91,13 @@ async fn exec_uses_spdy_for_kubelets_without_websocket_support() {
     let mut socket = open(&cluster, &path, "v5.channel.k8s.io").await.unwrap();
     assert_eq!(next(&mut socket).await, (1, String::new()), "an empty message confirms the connection");
     assert_eq!(next_text(&mut socket).await.0, 3);
-    assert_eq!(cluster.kubelet.spoken(), ["SPDY/3.1 v4.channel.k8s.io"]);
+    assert_eq!(cluster.kubelet.upgrades(), ["SPDY/3.1 v4.channel.k8s.io"]);
+
     let path = "/api/v1/namespaces/default/pods/two/exec?container=gone&command=true&stdout=true";
     let mut socket = open(&cluster, path, "v5.channel.k8s.io").await.unwrap();
-    let why = r#"Internal error occurred: unable to upgrade connection: container not found (\"gone\")"#;
+    let error = r#"Internal error occurred: unable to upgrade connection: container not found (\"gone\")"#;
     let (channel, outcome) = next_text(&mut socket).await;
-    assert!(channel == 3 && outcome.contains(why), "{outcome}");
+    assert!(channel == 3 && outcome.contains(error), "{outcome}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -100,7 +105,7 @@ async fn invalid_streaming_requests_do_not_reach_the_kubelet() {
     let cluster = Cluster::start().await;
     let mut connection = cluster.server.connect(Protocol::H2).await;
     let headers = [("authorization", TOKEN)];
-    for (method, path, status, why) in [
+    for (method, path, status, error) in [
         ("POST", "p/exec?command=true", 400, "Upgrade request required"),
         ("POST", "p/exec?command=true&dryRun=All", 400, "dryRun is not supported"),
         ("POST", "p/portforward?ports=x", 400, "invalid syntax"),
@@ -111,9 +116,9 @@ async fn invalid_streaming_requests_do_not_reach_the_kubelet() {
     ] {
         let path = format!("/api/v1/namespaces/default/pods/{path}");
         let reply = connection.send(request(method, &path, &headers, "")).await.unwrap();
-        assert!(reply.status == status && reply.text().contains(why), "{method} {path}: {}", reply.text());
+        assert!(reply.status == status && reply.text().contains(error), "{method} {path}: {}", reply.text());
     }
-    assert!(cluster.kubelet.spoken().is_empty());
+    assert!(cluster.kubelet.upgrades().is_empty());
 }
 
 /// CVE-2018-1002105, CVE-2020-8559: after a rejected upgrade, the client's next requests went to the kubelet
@@ -127,7 +132,7 @@ async fn rejected_upgrades_give_no_access_to_kubelets() {
         ("upgrade", "SPDY/3.1"),
         ("x-stream-protocol-version", "v4.channel.k8s.io"),
     ];
-    for (container, why) in
+    for (container, error) in
         [("gone", "container not found"), ("moved", "invalid upgrade response: status code 302")]
     {
         let path = format!(
@@ -135,7 +140,12 @@ async fn rejected_upgrades_give_no_access_to_kubelets() {
         );
         let mut connection = cluster.server.connect(Protocol::H1).await;
         let rejected = connection.send(request("POST", &path, &headers, "")).await.unwrap();
-        assert!(rejected.status == 500 && rejected.text().contains(why), "{container}: {}", rejected.text());
+        assert!(
+            rejected.status == 500 && rejected.text().contains(error),
+            "{container}: {}",
+            rejected.text()
+        );
+
         // The server may also close the connection.
         if let Ok(reply) =
             connection.send(request("POST", "/exec/default/p/main?command=true", &headers, "")).await
@@ -143,5 +153,5 @@ async fn rejected_upgrades_give_no_access_to_kubelets() {
             assert_eq!(reply.status, 404, "{}", reply.text());
         }
     }
-    assert!(cluster.kubelet.spoken().is_empty());
+    assert!(cluster.kubelet.upgrades().is_empty());
 }

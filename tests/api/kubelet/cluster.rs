@@ -1,9 +1,10 @@
 //! API server with one node, whose kubelet is a fake, and pods on it.
 
 use super::fake_kubelet::{Files, Kubelet};
+use crate::fixtures::{PODS, SERVICE_ACCOUNTS, named};
 use pintle_testkit::process::Process;
-use pintle_tests::member;
-use pintle_tests::{Apiserver, Directory, Kubectl, Protocol, TOKEN, request};
+use pintle_tests::{Apiserver, Directory, Kubectl, MEMORY, Protocol, TOKEN, member};
+use serde_json::{Value as Json, json};
 use tokio::task::JoinSet;
 
 /// Storage of the API server.
@@ -44,69 +45,64 @@ impl Cluster {
 
         let outside = match storage {
             Storage::Inside => {
-                flags.push("--embedded-storage=memory".to_owned());
+                flags.push(MEMORY.to_owned());
                 None
             }
             Storage::Outside => {
                 let (plan, member) = member::one(&directory).await;
-                flags.push(format!("--etcd-servers={}", plan.clients[0]));
+                flags.push(plan.etcd_servers());
                 Some(member)
             }
         };
-        let server = Apiserver::start(&flags.iter().map(String::as_str).collect::<Vec<_>>());
-        server.until("/readyz", 200).await;
+
+        let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
+        let server = Apiserver::ready(&flags).await;
         let cluster = Cluster { server, kubelet, directory, _storage: outside };
         cluster.fill(kubelet_speaks_websockets).await;
         cluster
     }
 
     async fn fill(&self, speaks_websockets: bool) {
-        let account = r#"{"metadata":{"name":"default"}}"#;
         // A controller may have created it already.
-        self.server.post("/api/v1/namespaces/default/serviceaccounts", account).await;
-        let node = self.server.post("/api/v1/nodes", r#"{"metadata":{"name":"n"}}"#).await;
-        assert_eq!(node.status, 201, "{}", node.text());
-        let features = if speaks_websockets { r#"["ExtendWebSocketsToKubelet"]"# } else { "[]" };
-        let status = format!(
-            r#"{{"status":{{"addresses":[{{"type":"InternalIP","address":"127.0.0.1"}}],"declaredFeatures":{features},
-                "daemonEndpoints":{{"kubeletEndpoint":{{"Port":{}}}}}}}}}"#,
-            self.kubelet.address.port()
-        );
-        let headers = [("authorization", TOKEN), ("content-type", "application/merge-patch+json")];
-        let patch = request("PATCH", "/api/v1/nodes/n/status", &headers, status);
-        let patched = self.server.connect(Protocol::H2).await.send(patch).await.unwrap();
+        self.server.post(SERVICE_ACCOUNTS, named("default")).await;
+        let mut connection = self.server.connect(Protocol::H2).await;
+
+        self.server.create("/api/v1/nodes", &named("n")).await;
+        let features = if speaks_websockets { json!(["ExtendWebSocketsToKubelet"]) } else { json!([]) };
+        let status = json!({"status": {
+            "addresses": [{"type": "InternalIP", "address": "127.0.0.1"}], "declaredFeatures": features,
+            "daemonEndpoints": {"kubeletEndpoint": {"Port": self.kubelet.address.port()}},
+        }});
+        let patched = connection.send_as_admin("PATCH", "/api/v1/nodes/n/status", &status).await;
         assert_eq!(patched.status, 200, "{}", patched.text());
-        for (pod, containers) in [
-            ("p", r#"[{"name":"main","image":"i"}]"#),
-            ("two", r#"[{"name":"a","image":"i"},{"name":"gone","image":"i"},{"name":"moved","image":"i"}]"#),
-        ] {
-            let pod = format!(
-                r#"{{"metadata":{{"name":"{pod}"}},"spec":{{"nodeName":"n","automountServiceAccountToken":false,"containers":{containers}}}}}"#
-            );
-            let pod = self.server.post("/api/v1/namespaces/default/pods", pod).await;
-            assert_eq!(pod.status, 201, "{}", pod.text());
+
+        for (pod, containers) in [("p", &["main"][..]), ("two", &["a", "gone", "moved"])] {
+            let containers: Json =
+                containers.iter().map(|name| json!({"name": name, "image": "i"})).collect();
+            let spec =
+                json!({"nodeName": "n", "automountServiceAccountToken": false, "containers": containers});
+            self.server.create(PODS, &json!({"metadata": {"name": pod}, "spec": spec})).await;
         }
+
         // kubectl port-forward requires a running pod.
-        let running = request(
-            "PATCH",
-            "/api/v1/namespaces/default/pods/p/status",
-            &headers,
-            r#"{"status":{"phase":"Running"}}"#,
+        let running = json!({"status": {"phase": "Running"}});
+        assert_eq!(
+            connection.send_as_admin("PATCH", &format!("{PODS}/p/status"), &running).await.status,
+            200
         );
-        assert_eq!(self.server.connect(Protocol::H2).await.send(running).await.unwrap().status, 200);
     }
 
     /// kubectl with the administrator's token.
     pub(crate) fn kubectl(&self) -> Kubectl<'_> {
-        let token = TOKEN.strip_prefix("Bearer ").unwrap();
-        let config = format!(
-            r#"{{"apiVersion":"v1","kind":"Config","current-context":"c",
-                "clusters":[{{"name":"c","cluster":{{"server":"https://{}","insecure-skip-tls-verify":true}}}}],
-                "users":[{{"name":"u","user":{{"token":"{token}"}}}}],
-                "contexts":[{{"name":"c","context":{{"cluster":"c","user":"u"}}}}]}}"#,
-            self.server.address()
-        );
-        Kubectl::with_config(&self.directory.write("kubeconfig", &config))
+        let cluster =
+            json!({"server": format!("https://{}", self.server.address()), "insecure-skip-tls-verify": true});
+        let config = json!({
+            "apiVersion": "v1", "kind": "Config", "current-context": "c",
+            "clusters": [{"name": "c", "cluster": cluster}],
+            "users": [{"name": "u", "user": {"token": TOKEN.trim_start_matches("Bearer ")}}],
+            "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
+        });
+        Kubectl::with_config(&self.directory.write("kubeconfig", &config.to_string()))
     }
 
     /// kubectl with its default protocol, and with SPDY, the only one of older versions.
@@ -126,7 +122,5 @@ pub(crate) async fn everywhere<T: Future<Output = ()> + Send + 'static>(test: fn
     for (storage, websockets) in [(Storage::Inside, false), (Storage::Outside, true)] {
         tests.spawn(async move { test(Cluster::start_with(storage, websockets, &[]).await).await });
     }
-    while let Some(ended) = tests.join_next().await {
-        ended.unwrap();
-    }
+    tests.join_all().await;
 }

@@ -15,13 +15,13 @@ async fn exec_and_attach(cluster: Cluster) {
         kubectl.run("exec p -- echo hello").await.is("hello\n");
         let long = "a line of many\n".repeat(20_000);
         kubectl.run_with("exec -i p -- cat", &long).await.is(&long);
+
         let result =
             kubectl.words(&["exec", "p", "--", "sh", "-c", "echo out; echo err >&2; exit 3"], "").await;
         assert_eq!((result.ended.code, result.ended.stdout.as_str()), (Some(3), "out\n"), "{result:?}");
-        assert!(
-            result.ended.stderr.contains("err\n") && result.ended.stderr.contains("exit code 3"),
-            "{result:?}"
-        );
+        let stderr = &result.ended.stderr;
+        assert!(stderr.contains("err\n") && stderr.contains("exit code 3"), "{result:?}");
+
         kubectl.run("exec two -c gone -- true").await.fails("container not found (\"gone\")");
         kubectl.run("exec two -c none -- true").await.fails("container none is not valid for pod two");
         let attached = kubectl.run_with("attach -i p", "come back\n").await;
@@ -43,13 +43,12 @@ async fn copy_in_both_directions(cluster: Cluster) {
         let here = container.join("../here");
         let back = container.join("../back");
         std::fs::write(&here, &bytes).unwrap();
+
         let there = format!("there-{round}");
         kubectl.run(&format!("cp {} p:{there}", here.display())).await.good();
-        assert!(
-            std::fs::read(container.join(&there)).unwrap() == bytes,
-            "the file in the container is identical"
-        );
+        assert!(std::fs::read(container.join(&there)).unwrap() == bytes, "the copy in the container differs");
+
         kubectl.run(&format!("cp p:{there} {}", back.display())).await.good();
-        assert!(std::fs::read(&back).unwrap() == bytes, "the file copied back is identical");
+        assert!(std::fs::read(&back).unwrap() == bytes, "the file copied back differs");
     }
 }

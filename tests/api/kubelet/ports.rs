@@ -19,13 +19,12 @@ async fn forwarding(cluster: Cluster) {
     for kubectl in cluster.kubectls() {
         let mut forwarding = kubectl.follow(&format!("port-forward pod/p :{port}"));
         let address = address(&forwarding.line().await, "Forwarding from ", " -> ");
-        let mut several = JoinSet::new();
+
+        let mut clients = JoinSet::new();
         for size in [1, 1000, 300_000] {
-            several.spawn(check_echo(address, size));
+            clients.spawn(check_echo(address, size));
         }
-        while let Some(ended) = several.join_next().await {
-            ended.unwrap();
-        }
+        clients.join_all().await;
     }
 }
 
@@ -69,17 +68,17 @@ async fn kubectl_proxy_reaches_the_kubelet() {
     if !Kubectl::is_here().await {
         return;
     }
+
     let cluster = Cluster::start().await;
     let mut proxy = cluster.kubectl().follow("proxy --port=0");
     let address = address(&proxy.line().await, "Starting to serve on ", "\n");
+
     let mut stream = TcpStream::connect(address).await.unwrap();
     let request =
         b"GET /api/v1/namespaces/default/pods/p/log HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
     stream.write_all(request).await.unwrap();
     let mut response = String::new();
     stream.read_to_string(&mut response).await.unwrap();
-    assert!(
-        response.starts_with("HTTP/1.1 200") && response.contains("main 1\nmain 2\nmain 3\n"),
-        "{response}"
-    );
+    assert!(response.starts_with("HTTP/1.1 200"), "{response}");
+    assert!(response.contains("main 1\nmain 2\nmain 3\n"), "{response}");
 }

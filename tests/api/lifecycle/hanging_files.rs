@@ -1,10 +1,11 @@
 //! Files whose reads and writes never return, as on a network file system without its server.
-#![allow(clippy::disallowed_methods, reason = "`json!` uses another JSON library than the server")]
 
-use super::{CONFIG_MAPS, MEMORY};
+use crate::fixtures::CONFIG_MAPS;
 use pintle_testkit::eventually;
 use pintle_tests::program::Following;
-use pintle_tests::{Apiserver, Connection, Directory, Planned, Protocol, WebhookServer, issue, pintle};
+use pintle_tests::{
+    Apiserver, Connection, Directory, MEMORY, Planned, Protocol, WebhookServer, issue, pintle,
+};
 use serde_json::json;
 use std::path::Path;
 use std::time::Duration;
@@ -25,8 +26,7 @@ async fn handshakes_go_on_while_a_ca_file_hangs() {
     let directory = Directory::new();
     issue(directory.path(), &[]);
     let authority = directory.path().join("ca.crt");
-    let server = Apiserver::start(&[MEMORY, &format!("--client-ca-file={}", authority.display())]);
-    server.until("/readyz", 200).await;
+    let server = Apiserver::in_memory(&[&format!("--client-ca-file={}", authority.display())]).await;
 
     make_reads_hang(&authority).await;
 
@@ -56,8 +56,7 @@ async fn webhook_is_called_while_its_token_file_hangs() {
     });
     let kubeconfig = directory.write("kubeconfig", &kubeconfig.to_string());
     let flag = format!("--authentication-token-webhook-config-file={}", kubeconfig.display());
-    let server = Apiserver::start(&[MEMORY, &flag]);
-    server.until("/readyz", 200).await;
+    let server = Apiserver::in_memory(&[&flag]).await;
     let mut client = server.connect(Protocol::H2).await;
     assert_eq!(client.get(CONFIG_MAPS, &[("authorization", "Bearer first")]).await.status, 200);
 

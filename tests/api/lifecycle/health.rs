@@ -1,7 +1,6 @@
 //! `/livez`, `/readyz` and `/healthz`: names and order of the checks, and failures that a test can cause.
 
-use super::MEMORY;
-use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN};
+use pintle_tests::{Apiserver, Connection, Directory, MEMORY, Protocol, TOKEN};
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -74,8 +73,7 @@ fn passed(line: &str) -> &str {
 
 #[tokio::test]
 async fn checks_have_the_names_and_order_of_kube_apiserver() {
-    let server = Apiserver::start(&[MEMORY]);
-    server.until("/readyz", 200).await;
+    let server = Apiserver::in_memory(&[]).await;
     for (path, first, last) in [
         ("livez", &["ping", "log", "etcd"][..], &["poststarthook/bootstrap-objects"][..]),
         ("healthz", &["ping", "log", "etcd"], &["poststarthook/bootstrap-objects"]),
@@ -89,6 +87,7 @@ async fn checks_have_the_names_and_order_of_kube_apiserver() {
         let lines: Vec<&str> = reply.text().lines().collect();
         let (end, checks) = lines.split_last().unwrap();
         assert_eq!((reply.status, *end), (200, format!("{path} check passed").as_str()));
+
         let names: Vec<&str> = checks.iter().map(|line| passed(line)).collect();
         let hooks = names.strip_prefix(first).and_then(|names| names.strip_suffix(last));
         let hooks = hooks.unwrap_or_else(|| panic!("{path}: {names:#?}"));
@@ -96,6 +95,7 @@ async fn checks_have_the_names_and_order_of_kube_apiserver() {
             hooks.iter().map(|name| UPSTREAM.iter().position(|known| known == name).unwrap()).collect();
         assert!(positions.is_sorted(), "{names:#?}");
         assert!(ALWAYS.iter().all(|name| hooks.contains(name)), "{names:#?}");
+
         for name in &names {
             let single = server.get(&format!("/{path}/{name}")).await;
             assert_eq!((single.status, single.text()), (200, "ok"), "/{path}/{name}");
@@ -109,6 +109,7 @@ async fn start_without_storage_fails_the_checks_that_need_it() {
     let port = pintle_storage::suite::free_ports(1).unwrap()[0];
     let storage = format!("--etcd-servers=http://127.0.0.1:{port}");
     let server = Apiserver::start(&[&storage]);
+
     let unready = server.get("/readyz").await;
     assert_eq!(unready.status, 500);
     for line in [
@@ -118,6 +119,7 @@ async fn start_without_storage_fails_the_checks_that_need_it() {
     ] {
         assert!(unready.text().contains(line), "{}", unready.text());
     }
+
     // A single check has the reason.
     for (check, reason) in [
         ("poststarthook/rbac/bootstrap-roles", "not finished"),
@@ -130,13 +132,15 @@ async fn start_without_storage_fails_the_checks_that_need_it() {
         assert_eq!(reply.status, 500);
         assert!(text.starts_with("internal server error: ") && text.contains(reason), "{text}");
     }
+
     assert_eq!(server.get("/livez?exclude=etcd").await.status, 500);
     server.stop().await;
-    let patient = Apiserver::start(&[&storage, "--livez-grace-period=1h"]);
-    assert_eq!(patient.get("/livez?exclude=etcd").await.status, 200);
-    assert_eq!(patient.get("/livez").await.status, 500);
-    assert_eq!(patient.get("/healthz?exclude=etcd").await.status, 500);
-    patient.stop().await;
+
+    let with_grace_period = Apiserver::start(&[&storage, "--livez-grace-period=1h"]);
+    assert_eq!(with_grace_period.get("/livez?exclude=etcd").await.status, 200);
+    assert_eq!(with_grace_period.get("/livez").await.status, 500);
+    assert_eq!(with_grace_period.get("/healthz?exclude=etcd").await.status, 500);
+    with_grace_period.stop().await;
 }
 
 /// The server must not wait for the reader of its log: its threads would stop one after the other.
@@ -146,18 +150,18 @@ async fn requests_are_served_while_nobody_reads_the_log() {
     let mut server = Command::new(pintle_tests::pintle());
     server.args(["apiserver", "--bind-address=127.0.0.1", "--secure-port=0", "--v=4", MEMORY]);
     server.args(["--advertise-address=127.0.0.1", "--shutdown-delay-duration=1h"]);
-    server.arg(format!(
-        "--token-auth-file={}",
-        directory.write("t", "a-token-for-tests,a,1,system:masters\n").display()
-    ));
+    server.arg(directory.write_flag("--token-auth-file", "t", "a-token-for-tests,a,1,system:masters\n"));
     server.arg(format!("--cert-dir={}", directory.path().display())).stderr(Stdio::piped());
+
     let mut server = server.spawn().unwrap();
     let mut log = BufReader::new(server.stderr.take().unwrap()).lines();
     let address = log.find_map(|line| Some(line.unwrap().split_once("listening address=")?.1.to_owned()));
     let address = address.unwrap().trim().parse().unwrap();
+
     pintle_testkit::process::signal(server.id(), "TERM");
     let certificate = directory.path().join("apiserver.crt");
     let mut client = Connection::to(address, &certificate, Protocol::H2).await.unwrap();
+
     // Each of these failures is logged. A pipe holds 64 KiB.
     let begun = Instant::now();
     let mut failed = 0;

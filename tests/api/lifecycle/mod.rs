@@ -5,12 +5,9 @@ mod health;
 mod shutdown;
 mod takeover;
 
-const MEMORY: &str = "--embedded-storage=memory";
-
-/// Collection of ConfigMaps.
-const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
+use serde_json::json;
 
 /// ConfigMap with this name.
 fn config_map(name: &str) -> String {
-    format!(r#"{{"apiVersion":"v1","kind":"ConfigMap","metadata":{{"name":"{name}"}}}}"#)
+    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}}).to_string()
 }

@@ -1,6 +1,7 @@
 //! The steps of a graceful shutdown.
 
-use super::{CONFIG_MAPS, MEMORY, config_map};
+use super::config_map;
+use crate::fixtures::CONFIG_MAPS;
 use pintle_tests::{Apiserver, Protocol, TOKEN};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -29,9 +30,9 @@ async fn finish_write((mut connection, rest): (pintle_tests::Tls, String)) -> St
 
 #[tokio::test]
 async fn requests_are_served_during_the_shutdown_delay() {
-    let server = Apiserver::start(&[MEMORY, "--shutdown-delay-duration=1h"]);
-    server.until("/readyz", 200).await;
+    let server = Apiserver::in_memory(&["--shutdown-delay-duration=1h"]).await;
     let mut old = server.connect(Protocol::H1).await;
+
     server.terminate();
     let unready = server.until("/readyz", 500).await;
     assert!(unready.text().ends_with("[-]shutdown failed: reason withheld\nreadyz check failed\n"));
@@ -39,9 +40,11 @@ async fn requests_are_served_during_the_shutdown_delay() {
     assert_eq!(reason.text(), "internal server error: process is shutting down\n");
     assert_eq!(server.get("/livez").await.status, 200);
     assert_eq!(server.post(CONFIG_MAPS, config_map("during")).await.status, 201);
+
     // Otherwise a client could send a request just when its idle connection is closed.
     let last = old.get(CONFIG_MAPS, &[("authorization", TOKEN)]).await;
     assert_eq!((last.status, last.header("connection")), (200, "close"));
+
     // A second signal does not wait.
     server.terminate();
     assert_eq!(server.ended().await.0, Some(1));
@@ -49,12 +52,12 @@ async fn requests_are_served_during_the_shutdown_delay() {
 
 #[tokio::test]
 async fn new_requests_get_retry_after_while_open_ones_finish() {
-    let server = Apiserver::start(&[MEMORY, "--shutdown-send-retry-after"]);
-    server.until("/readyz", 200).await;
+    let server = Apiserver::in_memory(&["--shutdown-send-retry-after"]).await;
     let open = begin_write(&server, "open").await;
     let mut old = server.connect(Protocol::H1).await;
     // The write has begun when a later request has a response.
     assert_eq!(old.get("/version", &[]).await.status, 200);
+
     server.terminate();
     let rejected = server.until(CONFIG_MAPS, 429).await;
     assert_eq!(rejected.header("retry-after"), "5");
@@ -63,6 +66,7 @@ async fn new_requests_get_retry_after_while_open_ones_finish() {
     assert_eq!((rejected.status, rejected.header("connection")), (429, "close"));
     assert_eq!(server.get("/livez").await.status, 200);
     assert_eq!(server.get("/readyz").await.status, 500);
+
     let written = finish_write(open).await;
     assert!(written.starts_with("HTTP/1.1 201"), "{written}");
     assert_eq!(server.ended().await.0, Some(0));
@@ -70,10 +74,10 @@ async fn new_requests_get_retry_after_while_open_ones_finish() {
 
 #[tokio::test]
 async fn open_requests_finish_after_the_port_is_closed() {
-    let server = Apiserver::start(&[MEMORY]);
-    server.until("/readyz", 200).await;
+    let server = Apiserver::in_memory(&[]).await;
     let open = begin_write(&server, "open").await;
     assert_eq!(server.get("/version").await.status, 200);
+
     server.terminate();
     while tokio::net::TcpStream::connect(server.address()).await.is_ok() {}
     let written = finish_write(open).await;

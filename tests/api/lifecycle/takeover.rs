@@ -1,6 +1,7 @@
 //! A server under load is stopped behind a load balancer that probes `/readyz`, while another one takes over.
 
-use super::{CONFIG_MAPS, config_map};
+use super::config_map;
+use crate::fixtures::CONFIG_MAPS;
 use http_body_util::BodyExt;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
@@ -33,7 +34,7 @@ async fn another_server_takes_over_without_a_failed_request() {
     let key = directory.write("server.key", &signed.key);
     let (storage, _member) = member::one(&directory).await;
     let flags = [
-        format!("--etcd-servers={}", storage.clients[0]),
+        storage.etcd_servers(),
         format!("--tls-cert-file={}", certificate.display()),
         format!("--tls-private-key-file={}", key.display()),
         "--shutdown-delay-duration=6s".to_owned(),
@@ -43,6 +44,7 @@ async fn another_server_takes_over_without_a_failed_request() {
     let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
     let first = Apiserver::start(&flags);
     let second = Apiserver::start(&flags);
+
     let balancer = Arc::new(Balancer::start().await);
     let mut probes = JoinSet::new();
     for server in [first.address(), second.address()] {
@@ -51,6 +53,7 @@ async fn another_server_takes_over_without_a_failed_request() {
     for server in [&first, &second] {
         until_ready(server.address(), &certificate).await;
     }
+
     let (_connection, watches) = watch(first.address(), &certificate).await;
     let written = Arc::new(AtomicU32::new(0));
     let mut writers = JoinSet::new();
@@ -59,11 +62,13 @@ async fn another_server_takes_over_without_a_failed_request() {
         let certificate = certificate.clone();
         writers.spawn(write(address, certificate, protocol, writer, Arc::clone(&written)));
     }
-    more(&written).await;
+
+    wait_for_writes(&written).await;
     first.terminate();
     let (status, log) = first.ended().await;
     assert_eq!(status, Some(0), "{log}");
-    more(&written).await;
+    wait_for_writes(&written).await;
+
     // A failed request has ended its writer.
     if let Some(failed) = writers.try_join_next() {
         failed.unwrap();
@@ -73,9 +78,9 @@ async fn another_server_takes_over_without_a_failed_request() {
 }
 
 /// Waits until each writer has had time for some writes.
-async fn more(written: &AtomicU32) {
-    let goal = written.load(Ordering::Relaxed) + 200;
-    eventually!(written.load(Ordering::Relaxed) >= goal).await;
+async fn wait_for_writes(writes: &AtomicU32) {
+    let goal = writes.load(Ordering::Relaxed) + 200;
+    eventually!(writes.load(Ordering::Relaxed) >= goal).await;
 }
 
 /// Adds a server to the load balancer while `/readyz` succeeds.
@@ -89,6 +94,7 @@ async fn probe(balancer: Arc<Balancer>, server: SocketAddr, certificate: PathBuf
             }
             Err(_) => false,
         };
+
         match (is_listed, is_ready) {
             (false, true) => balancer.add(server),
             (true, false) => balancer.remove(server),
@@ -147,6 +153,7 @@ async fn watch(server: SocketAddr, certificate: &Path) -> (Connection, JoinSet<(
             let events = response.into_body().collect().await.unwrap().to_bytes();
             let lines = events.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
             let events: Vec<Value> = lines.map(|line| parse(line).unwrap()).collect();
+
             let version = |event: &Value| -> u64 {
                 event["object"].text_at(&["metadata", "resourceVersion"]).parse().unwrap()
             };

@@ -1,12 +1,14 @@
 //! One list in every encoding and as a Table or partial metadata: the same objects, streamed or encoded as a
 //! whole, and `null` where Go encodes an empty list as nil.
 
-use super::{MAPS, create, list, started};
-use pintle_meta::value::{parse, to_json, to_pretty_json};
+use super::list;
+use crate::fixtures::{CONFIG_MAPS, json_text};
+use pintle_meta::value::{parse, to_pretty_json};
 use pintle_meta::{GroupVersion, Object, Value};
 use pintle_schema::protobuf::Envelope;
 use pintle_schema::yaml;
-use pintle_tests::{Connection, request};
+use pintle_tests::{Connection, Server, request};
+use serde_json::json;
 
 const PARTIAL: &str = ";as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
 const TABLE: &str = ";as=Table;g=meta.k8s.io;v=v1";
@@ -19,31 +21,33 @@ async fn get(connection: &mut Connection, path: &str, accept: &str) -> Vec<u8> {
 
 #[tokio::test]
 async fn long_list_has_the_same_objects_in_every_encoding() {
-    let (server, mut connection) = started().await;
-    for at in 0..150 {
-        let text = format!("line\\n {at} ").repeat(300);
-        let map = format!(
-            r#"{{"metadata":{{"name":"m{at:03}","annotations":{{"a":"{text}"}}}},"data":{{"k":"{text}"}}}}"#
-        );
-        create(&mut connection, MAPS, map).await;
+    let (server, mut connection) = Server::start().with_admin().await;
+    for index in 0..150 {
+        let text = format!("line\n {index} ").repeat(300);
+        let metadata = json!({"name": format!("m{index:03}"), "annotations": {"a": text}});
+        connection.create(CONFIG_MAPS, &json!({"metadata": metadata, "data": {"k": text}})).await;
     }
+
     for shape in ["", PARTIAL, TABLE] {
         let query = if shape == TABLE { "includeObject=Object&" } else { "" };
-        let path = format!("{MAPS}?{query}");
+        let path = format!("{CONFIG_MAPS}?{query}");
         let json = get(&mut connection, &path, &format!("application/json{shape}")).await;
         assert!(json.len() > 400_000, "long enough to be streamed: {}", json.len());
         let plain = parse(&json).unwrap();
         let wanted = objects(&plain);
         assert_eq!(wanted.len(), 150, "{shape}");
+
         let pretty = format!("{path}pretty=true");
         let pretty = get(&mut connection, &pretty, &format!("application/json{shape}")).await;
         let parsed = parse(&pretty).unwrap();
         assert!(pretty == to_pretty_json(&parsed), "streamed JSON differs from the whole encoding: {shape}");
         assert!(objects(&parsed) == wanted, "{shape}");
+
         let in_yaml = get(&mut connection, &path, &format!("application/yaml{shape}")).await;
         let parsed = yaml::parse(&in_yaml).unwrap().value;
         assert!(in_yaml == yaml::emit(&parsed), "streamed YAML differs from the whole encoding: {shape}");
         assert!(objects(&parsed) == wanted, "{shape}");
+
         if shape != TABLE {
             let accept = format!("application/vnd.kubernetes.protobuf{shape}");
             let message = get(&mut connection, &path, &accept).await;
@@ -62,14 +66,14 @@ async fn long_list_has_the_same_objects_in_every_encoding() {
 
 #[tokio::test]
 async fn repeated_gets_and_lists_return_the_bytes_of_the_decoded_object() {
-    let (server, mut connection) = started().await;
-    create(&mut connection, MAPS, r#"{"metadata":{"name":"m"},"data":{"k":"<\n"}}"#.to_owned()).await;
-    let one = format!("{MAPS}/m");
-    let all = format!("{MAPS}?fieldSelector=metadata.name%3Dm");
+    let (server, mut connection) = Server::start().with_admin().await;
+    connection.create(CONFIG_MAPS, &json!({"metadata": {"name": "m"}, "data": {"k": "<\n"}})).await;
+    let one = format!("{CONFIG_MAPS}/m");
+    let all = format!("{CONFIG_MAPS}?fieldSelector=metadata.name%3Dm");
 
     // Each of them is the first to read one version of the object.
     for (version, paths) in [[&one, &all], [&all, &one]].into_iter().enumerate() {
-        let map = format!(r#"{{"metadata":{{"name":"m"}},"data":{{"k":"<{version}"}}}}"#);
+        let map = json!({"metadata": {"name": "m"}, "data": {"k": format!("<{version}")}}).to_string();
         let update = request("PUT", &one, &[("content-type", "application/json")], map);
         assert_eq!(connection.open(update).await.unwrap().status(), 200);
 
@@ -77,7 +81,7 @@ async fn repeated_gets_and_lists_return_the_bytes_of_the_decoded_object() {
         let decoded =
             parse(&get(&mut connection, &format!("{one}?pretty=true"), "application/json").await).unwrap();
         assert_eq!(decoded.text_at(&["data", "k"]), format!("<{version}"));
-        let object = String::from_utf8(to_json(&decoded)).unwrap();
+        let object = json_text(&decoded);
         let item = object.replacen(r#""kind":"ConfigMap","apiVersion":"v1","#, "", 1);
 
         for path in paths.into_iter().flat_map(|path| [path; 3]) {
@@ -103,14 +107,14 @@ fn objects(list: &Value) -> Vec<Value> {
 
 #[tokio::test]
 async fn empty_list_has_null_items_where_go_encodes_nil() {
-    let (server, mut connection) = started().await;
+    let (server, mut connection) = Server::start().with_admin().await;
     let roles = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/roles";
     let beta = PARTIAL.replace("v=v1", "v=v1beta1");
     for (path, shape, member, is_null) in [
-        (MAPS, "", "items", false),
-        (MAPS, PARTIAL, "items", true),
-        (MAPS, &beta, "items", true),
-        (MAPS, TABLE, "rows", false),
+        (CONFIG_MAPS, "", "items", false),
+        (CONFIG_MAPS, PARTIAL, "items", true),
+        (CONFIG_MAPS, &beta, "items", true),
+        (CONFIG_MAPS, TABLE, "rows", false),
         // Has only the default columns.
         (roles, TABLE, "rows", true),
     ] {

@@ -1,7 +1,8 @@
 //! Memory for clients that read slowly: a chunk of their list, in every encoding.
 
-use super::{MAPS, create};
+use crate::fixtures::CONFIG_MAPS;
 use pintle_tests::{Protocol, Server, Who, request};
+use serde_json::json;
 
 const MAP_COUNT: usize = 120;
 /// Size of a ConfigMap's data and of its annotations, in bytes.
@@ -12,24 +13,21 @@ const CLIENTS: usize = 2;
 
 #[tokio::test]
 async fn slow_clients_hold_only_a_chunk_of_their_list() {
-    let server = Server::in_memory();
-    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+    let (server, mut connection) = Server::in_memory().with_admin().await;
     if server.resident().is_none() {
         pintle_tests::skip("run on Linux, which reports the memory of a process");
         return;
     }
-    for at in 0..MAP_COUNT {
-        let data = "d".repeat(DATA);
-        let note = "n".repeat(ANNOTATIONS);
-        let map = format!(
-            r#"{{"metadata":{{"name":"m{at}","annotations":{{"n":"{note}"}}}},"data":{{"k":"{data}"}}}}"#
-        );
-        create(&mut connection, MAPS, map).await;
+
+    for index in 0..MAP_COUNT {
+        let metadata = json!({"name": format!("m{index}"), "annotations": {"n": "n".repeat(ANNOTATIONS)}});
+        connection.create(CONFIG_MAPS, &json!({"metadata": metadata, "data": {"k": "d".repeat(DATA)}})).await;
     }
     // Loads what all clients share before the first measurement.
     for accept in ["application/json", "application/vnd.kubernetes.protobuf"] {
-        assert_eq!(connection.get(MAPS, &[("accept", accept)]).await.status, 200);
+        assert_eq!(connection.get(CONFIG_MAPS, &[("accept", accept)]).await.status, 200);
     }
+
     let partial = ";as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
     let table = ";as=Table;g=meta.k8s.io;v=v1";
     let [json, yaml, protobuf] =
@@ -45,16 +43,19 @@ async fn slow_clients_hold_only_a_chunk_of_their_list() {
         (format!("{json}{table}"), "?includeObject=Object"),
         (format!("{yaml}{table}"), "?includeObject=Object"),
     ];
+
     let before = server.resident().unwrap() / 1024;
     let mut slow = Vec::new();
     for (accept, query) in forms.iter().flat_map(|form| std::iter::repeat_n(form, CLIENTS)) {
         let mut client = server.connect(Who::Admin, Protocol::H2).await;
         let headers = [("accept", accept.as_str())];
         // The response starts, but its body is not read.
-        let response = client.open(request("GET", &format!("{MAPS}{query}"), &headers, "")).await.unwrap();
+        let response =
+            client.open(request("GET", &format!("{CONFIG_MAPS}{query}"), &headers, "")).await.unwrap();
         assert_eq!(response.status(), 200, "{accept}");
         slow.push((client, response));
     }
+
     let grown = (server.resident().unwrap() / 1024).saturating_sub(before);
     let list = MAP_COUNT * DATA / (1 << 20);
     println!("{} slow clients of a list of {list} MiB hold {grown} MiB", slow.len());

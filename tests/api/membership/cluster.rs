@@ -25,7 +25,8 @@ impl Cluster {
         let count = if pintle_skip::is_long_run() { 3 } else { 1 };
         let directory = Directory::new();
         let plan = Plan::new(count, token);
-        let members = (0..count).map(|at| plan.start(at, &directory.path().join(Plan::name(at)))).collect();
+        let members =
+            (0..count).map(|index| plan.start(index, &directory.path().join(Plan::name(index)))).collect();
         plan.healthy().await;
         Cluster { plan, _members: members, directory }
     }
@@ -33,7 +34,7 @@ impl Cluster {
     /// Starts an API server that advertises `192.0.2.HOST`.
     pub(crate) fn apiserver(&self, host: u8, flags: &[&str]) -> Apiserver {
         let all = [
-            format!("--etcd-servers={}", self.plan.clients.join(",")),
+            self.plan.etcd_servers(),
             format!("--advertise-address=192.0.2.{host}"),
             "--storage-media-type=application/json".to_owned(),
         ];

@@ -2,11 +2,11 @@
 
 use super::cluster::{Cluster, ENDPOINTS, addresses, items};
 use super::pod::{Network, PodClient};
-use super::until;
+use crate::fixtures::json_text;
 use futures_util::StreamExt;
-use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
 use pintle_storage::{Event, KeyRange, Op, RangeRequest, Revision, Storage, Txn, WatchRequest, WatchUpdate};
+use pintle_testkit::eventually;
 use pintle_tests::Apiserver;
 
 const PATH: &str = "/api/v1/namespaces/default/endpoints/kubernetes";
@@ -14,19 +14,21 @@ const SLICES: &str = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslice
                       ?labelSelector=kubernetes.io/service-name=kubernetes";
 
 /// Waits until both objects have these addresses, as seen by one server.
-async fn has(server: &Apiserver, expected: &[&str]) {
+async fn until_addresses(server: &Apiserver, expected: &[&str]) {
     server.until("/readyz", 200).await;
-    until([expected, expected].map(|list| list.iter().map(|text| (*text).to_owned()).collect()), || async {
-        let endpoints = server.get(PATH).await;
-        let slices = server.get(SLICES).await;
-        let subsets = |reply: &pintle_tests::Reply| match parse(&reply.body).unwrap().get("subsets") {
-            Some(subsets) => addresses(&String::from_utf8(pintle_meta::value::to_json(subsets)).unwrap()),
-            None => Vec::new(),
-        };
-        let slice = items(&slices.body).first().map(|slice| slice["endpoints"].clone());
-        let slice =
-            slice.map(|endpoints| String::from_utf8(pintle_meta::value::to_json(&endpoints)).unwrap());
-        [subsets(&endpoints), addresses(&slice.unwrap_or_default())]
+    eventually!({
+        let endpoints = server.get(PATH).await.json();
+        let slices = items(&server.get(SLICES).await.body);
+        let of_endpoints = addresses(&json_text(&endpoints["subsets"]));
+        let of_slice =
+            slices.first().map(|slice| addresses(&json_text(&slice["endpoints"]))).unwrap_or_default();
+
+        let is_current = of_endpoints == expected && of_slice == expected;
+        if is_current {
+            Ok(())
+        } else {
+            Err(format!("expected {expected:?}, but found {of_endpoints:?} and {of_slice:?}"))
+        }
     })
     .await;
 }
@@ -35,11 +37,11 @@ async fn has(server: &Apiserver, expected: &[&str]) {
 /// checks.
 #[tokio::test]
 async fn endpoints_and_slices_point_to_the_api_server() {
-    let server = Apiserver::start(&["--embedded-storage=memory", "--advertise-address=192.0.2.1"]);
-    server.until("/readyz", 200).await;
+    let server = Apiserver::in_memory(&["--advertise-address=192.0.2.1"]).await;
     server.until("/api/v1/namespaces/default/services/kubernetes", 200).await;
-    has(&server, &["192.0.2.1"]).await;
-    let endpoints = parse(&server.get(PATH).await.body).unwrap();
+    until_addresses(&server, &["192.0.2.1"]).await;
+
+    let endpoints = server.get(PATH).await.json();
     let slices = items(&server.get(SLICES).await.body);
     assert_eq!((endpoints["subsets"].as_list().unwrap().len(), slices.len()), (1, 1));
     let port = |port: &Value| (port["name"].clone(), port["port"].clone(), port["protocol"].clone());
@@ -62,29 +64,32 @@ async fn pods_reach_the_api_while_api_servers_are_killed() {
         network.connect(&format!("192.0.2.{host}"), &server);
         servers.push(server);
     }
-    has(&servers[0], &["192.0.2.1", "192.0.2.2", "192.0.2.3"]).await;
+    until_addresses(&servers[0], &["192.0.2.1", "192.0.2.2", "192.0.2.3"]).await;
+
     let mut client = PodClient {
         network: network.clone(),
         endpoints: (1..=3).map(|host| format!("192.0.2.{host}")).collect(),
         responses: Default::default(),
     };
+
     // Each kill waits for a lease of 15 seconds, which no flag shortens.
     let kills = if pintle_skip::is_long_run() { 2 } else { 1 };
     let restarts = async {
         for host in 1..=kills {
             servers.remove(0).kill();
             let left = if host == 1 { ["192.0.2.2", "192.0.2.3"] } else { ["192.0.2.1", "192.0.2.3"] };
-            has(&servers[0], &left).await;
+            until_addresses(&servers[0], &left).await;
             let server = cluster.apiserver(host, &[]);
             network.connect(&format!("192.0.2.{host}"), &server);
             servers.push(server);
-            has(&servers[0], &["192.0.2.1", "192.0.2.2", "192.0.2.3"]).await;
+            until_addresses(&servers[0], &["192.0.2.1", "192.0.2.2", "192.0.2.3"]).await;
         }
     };
     tokio::select! {
         () = restarts => {}
         () = client.run(usize::MAX) => unreachable!("it never ends"),
     }
+
     // The client finds the server that came back last, too.
     client.run(30).await;
     assert_eq!(client.responses.len(), 3, "{:?}", client.responses);
@@ -95,12 +100,14 @@ async fn stopping_server_loses_its_endpoint_before_it_closes() {
     let cluster = Cluster::start("stopped").await;
     let one = cluster.apiserver(1, &["--shutdown-delay-duration=10m"]);
     let two = cluster.apiserver(2, &[]);
-    has(&two, &["192.0.2.1", "192.0.2.2"]).await;
+    until_addresses(&two, &["192.0.2.1", "192.0.2.2"]).await;
+
     one.terminate();
-    has(&two, &["192.0.2.2"]).await;
+    until_addresses(&two, &["192.0.2.2"]).await;
     // It still serves clients that have not noticed.
     assert_eq!(one.get(PATH).await.status, 200);
     one.kill();
+
     // The last one leaves an empty list, even if its key has expired.
     let storage = cluster.storage();
     storage.txn(Txn::new().then(Op::delete("/registry/masterleases/192.0.2.2"))).await.unwrap();
@@ -115,19 +122,22 @@ async fn rolling_restart_keeps_a_shared_address() {
     let cluster = Cluster::start("shared").await;
     let mut servers = [cluster.apiserver(100, &[]), cluster.apiserver(100, &[])];
     for server in &servers {
-        has(server, &["192.0.2.100"]).await;
+        until_addresses(server, &["192.0.2.100"]).await;
     }
+
     let storage = cluster.storage();
     // A key without a storage lease, as in a restored backup, is that of a server that is gone.
     let stale = r#"{"kind":"Endpoints","apiVersion":"v1","metadata":{},"subsets":[{"addresses":[{"ip":"192.0.2.9"}]}]}"#;
     storage.txn(Txn::new().then(Op::put("/registry/masterleases/192.0.2.9", stale))).await.unwrap();
     let begun = storage.revision().await.unwrap();
+
     for server in &mut servers {
         let next = cluster.apiserver(100, &[]);
         next.until("/readyz", 200).await;
         std::mem::replace(server, next).stop().await;
-        has(server, &["192.0.2.100"]).await;
+        until_addresses(server, &["192.0.2.100"]).await;
     }
+
     // Every version of the object since then.
     let watched = WatchRequest::new(KeyRange::key(ENDPOINTS)).from(Revision::new(begun.get() + 1));
     let mut watch = storage.watch(watched).await.unwrap();
@@ -145,8 +155,9 @@ async fn rolling_restart_keeps_a_shared_address() {
             break;
         }
     }
+
     // The servers create the object again.
-    has(&servers[0], &["192.0.2.100"]).await;
+    until_addresses(&servers[0], &["192.0.2.100"]).await;
     let found = storage.range(RangeRequest::new(KeyRange::key("/registry/masterleases/192.0.2.9"))).await;
     assert!(found.unwrap().kvs.is_empty());
 }

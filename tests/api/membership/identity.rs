@@ -22,9 +22,11 @@ async fn identity_persists_after_restart() {
     let [lease] = &leases(&server).await[..] else { panic!("one server has one lease") };
     assert_eq!(lease.name().len(), "apiserver-".len() + 26, "{}", lease.name());
     let holder = |lease: &Value| lease.text_at(&["spec", "holderIdentity"]).to_owned();
+
     server.kill();
     let server = cluster.apiserver(1, &[]);
     server.until("/readyz", 200).await;
+
     // The name stays, and the holder is another one.
     until(true, || async {
         let [now] = &items(&server.get(LEASES).await.body)[..] else { return false };

@@ -62,6 +62,7 @@ impl PodClient {
                     break;
                 }
             }
+
             let (address, reply) =
                 response.unwrap_or_else(|| panic!("no endpoint of {:?} responds", self.endpoints));
             assert_eq!(reply.status, 200, "{address}: {}", reply.text());

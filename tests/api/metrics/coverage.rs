@@ -1,24 +1,30 @@
 //! A scrape has the metrics of kube-apiserver that `docs/reference/metrics.md` does not exclude, and Pintle's own.
 
-use super::ready;
 use super::scrape::Scrape;
+use crate::fixtures::{
+    ADMISSION, API_SERVICES, CONFIG_MAPS, CRDS, PODS, SERVICE_ACCOUNTS, WEBHOOKS, core_rule, crd_version,
+    crd_with_versions, named, pod_spec, webhook_conversion, webhook_for, with,
+};
 use pintle_testkit::published_metrics::{assert_labels_are_listed, matches, not_served, own, published};
+use pintle_tests::Apiserver;
+use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 
 /// Sends requests that reach policies, pod security, and webhooks and an extension server that are down.
-pub(super) async fn use_extensions(server: &pintle_tests::Apiserver) {
-    let create = async |path: &str, name: &str, members: &str, status: u16| {
-        let reply = server.post(path, format!(r#"{{"metadata":{{"name":"{name}"}},{members}}}"#)).await;
+pub(super) async fn use_extensions(server: &Apiserver) {
+    let create = async |path: &str, name: &str, members: Json, status: u16| {
+        let object = with(json!({"metadata": {"name": name}}), &members);
+        let reply = server.post(path, object.to_string()).await;
         assert_eq!(reply.status, status, "{path}: {}", reply.text());
     };
-    let dead = r#""clientConfig":{"url":"https://127.0.0.1:1/"}"#;
-    let rules = r#"[{"apiGroups":[""],"apiVersions":["v1"],"operations":["CREATE"],"resources":["pods"]}]"#;
+
+    let dead = json!({"url": "https://127.0.0.1:1/"});
     let webhook = |name: &str, policy: &str, condition: &str| {
-        let settings =
-            format!(r#""failurePolicy":"{policy}","sideEffects":"None","admissionReviewVersions":["v1"]"#);
-        format!(
-            r#"{{"name":"{name}.example.com",{dead},"rules":{rules},{settings},"matchConditions":[{{"name":"c","expression":"{condition}"}}]}}"#
-        )
+        let settings = json!({
+            "name": format!("{name}.example.com"), "clientConfig": dead, "failurePolicy": policy,
+            "matchConditions": [{"name": "c", "expression": condition}],
+        });
+        webhook_for("pods", &settings)
     };
     let webhooks = [
         webhook("a", "Ignore", "true"),
@@ -26,67 +32,50 @@ pub(super) async fn use_extensions(server: &pintle_tests::Apiserver) {
         webhook("c", "Ignore", "object.absent == 1"),
         webhook("d", "Fail", "true"),
     ];
-    let constraints = format!(r#""matchConstraints":{{"resourceRules":{rules}}}"#);
-    let mutation = r#""reinvocationPolicy":"Never","mutations":[{"patchType":"ApplyConfiguration","applyConfiguration":{"expression":"Object{}"}}]"#;
-    for (resource, members) in [
-        ("validatingwebhookconfigurations", format!(r#""webhooks":[{}]"#, webhooks.join(","))),
-        (
-            "validatingadmissionpolicies",
-            format!(r#""spec":{{{constraints},"validations":[{{"expression":"false"}}]}}"#),
-        ),
-        (
-            "validatingadmissionpolicybindings",
-            r#""spec":{"policyName":"a","validationActions":["Warn"]}"#.to_owned(),
-        ),
-        ("mutatingadmissionpolicies", format!(r#""spec":{{{constraints},{mutation}}}"#)),
-        ("mutatingadmissionpolicybindings", r#""spec":{"policyName":"a"}"#.to_owned()),
+    create(WEBHOOKS, "a", json!({"webhooks": webhooks}), 201).await;
+
+    let constraints = json!({"resourceRules": [core_rule("CREATE", "pods")]});
+    let validating = json!({"matchConstraints": constraints, "validations": [{"expression": "false"}]});
+    let mutation =
+        json!({"patchType": "ApplyConfiguration", "applyConfiguration": {"expression": "Object{}"}});
+    let mutating =
+        json!({"matchConstraints": constraints, "reinvocationPolicy": "Never", "mutations": [mutation]});
+    for (resource, spec) in [
+        ("validatingadmissionpolicies", validating),
+        ("validatingadmissionpolicybindings", json!({"policyName": "a", "validationActions": ["Warn"]})),
+        ("mutatingadmissionpolicies", mutating),
+        ("mutatingadmissionpolicybindings", json!({"policyName": "a"})),
     ] {
-        create(&format!("/apis/admissionregistration.k8s.io/v1/{resource}"), "a", &members, 201).await;
+        create(&format!("{ADMISSION}/{resource}"), "a", json!({"spec": spec}), 201).await;
     }
-    create("/api/v1/namespaces/default/serviceaccounts", "default", r#""secrets":[]"#, 201).await;
-    create(
-        "/api/v1/namespaces/default/pods",
-        "a",
-        r#""spec":{"containers":[{"name":"a","image":"a"}]}"#,
-        500,
-    )
-    .await;
+    create(SERVICE_ACCOUNTS, "default", json!({"secrets": []}), 201).await;
+    create(PODS, "a", json!({"spec": pod_spec()}), 500).await;
 
-    let version = |name: &str| {
-        format!(
-            r#"{{"name":"{name}","served":true,"storage":{},"schema":{{"openAPIV3Schema":{{"type":"object"}}}}}}"#,
-            name == "v1"
-        )
-    };
-    let conversion = format!(
-        r#""conversion":{{"strategy":"Webhook","webhook":{{"conversionReviewVersions":["v1"],{dead}}}}}"#
-    );
-    let names = r#""group":"example.com","scope":"Cluster","names":{"plural":"foos","kind":"Foo"}"#;
-    let definition =
-        format!(r#""spec":{{{names},"versions":[{},{}],{conversion}}}"#, version("v1"), version("v2"));
-    create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", "foos.example.com", &definition, 201)
+    let versions = ["v1", "v2"].map(|name| crd_version(name, &json!({"type": "object"})));
+    let mut crd = crd_with_versions("foos", "Cluster", "Foo", &versions);
+    crd["spec"]["conversion"] = webhook_conversion(&dead);
+    server.create(CRDS, &crd).await;
+    create("/apis/example.com/v2/foos", "a", json!({"apiVersion": "example.com/v2", "kind": "Foo"}), 500)
         .await;
-    create("/apis/example.com/v2/foos", "a", r#""apiVersion":"example.com/v2","kind":"Foo""#, 500).await;
 
-    let extension = r#""spec":{"group":"a.io","version":"v1","groupPriorityMinimum":1,"versionPriority":1,"service":{"namespace":"a","name":"a"}}"#;
-    create("/apis/apiregistration.k8s.io/v1/apiservices", "v1.a.io", extension, 201).await;
+    let extension = json!({
+        "group": "a.io", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
+        "service": {"namespace": "a", "name": "a"},
+    });
+    create(API_SERVICES, "v1.a.io", json!({"spec": extension}), 201).await;
     server.until("/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/pintle-api-services", 200).await;
 }
 
 #[tokio::test]
 async fn scrape_has_the_published_types_and_labels() {
-    let server = ready(&[]).await;
-    let object = r#"{"metadata":{"name":"a"}}"#;
-    assert_eq!(server.post("/api/v1/namespaces/default/configmaps", object).await.status, 201);
+    let server = Apiserver::in_memory(&[]).await;
+    server.create(CONFIG_MAPS, &named("a")).await;
     server.get("/api/v1/namespaces/default/endpoints").await;
     server.get("/api/v1/namespaces/default/configmaps?watch=1&timeoutSeconds=1&resourceVersion=1").await;
-    server
-        .get(
-            "/api/v1/namespaces?watch=1&timeoutSeconds=1&sendInitialEvents=true&allowWatchBookmarks=true\
-             &resourceVersionMatch=NotOlderThan",
-        )
-        .await;
+    let initial_events = "sendInitialEvents=true&allowWatchBookmarks=true&resourceVersionMatch=NotOlderThan";
+    server.get(&format!("/api/v1/namespaces?watch=1&timeoutSeconds=1&{initial_events}")).await;
     use_extensions(&server).await;
+
     let mut scrape = Scrape::of(&server).await;
     let health = Scrape::at(&server, "/metrics/slis").await;
     assert_eq!(
@@ -95,8 +84,9 @@ async fn scrape_has_the_published_types_and_labels() {
     );
     assert!(scrape.types.keys().all(|name| !health.types.contains_key(name)));
     scrape.types.extend(health.types);
-    scrape.helped.extend(health.helped);
+    scrape.with_help.extend(health.with_help);
     scrape.samples.extend(health.samples);
+
     // These need a configuration file, audit policy, invalid stored label, timeout, or slow client.
     let conditional = [
         "apiserver_audit_error_total",
@@ -142,8 +132,9 @@ async fn scrape_has_the_published_types_and_labels() {
         "pod_security_errors_total",
         "pod_security_exemptions_total",
     ];
+
     for name in scrape.types.keys() {
-        assert!(scrape.helped.contains(name), "{name} has no help text");
+        assert!(scrape.with_help.contains(name), "{name} has no help text");
     }
     for sample in &scrape.samples {
         assert_labels_are_listed(&sample.name, sample.labels.keys().map(String::as_str));
@@ -162,6 +153,7 @@ async fn scrape_has_the_published_types_and_labels() {
         let is_of_process = name.starts_with("process_") || name.starts_with("go_");
         assert!(is_of_process || expected.contains(name.as_str()), "{name} is not expected");
     }
+
     for row in &published {
         let wanted: BTreeSet<_> = row.labels.iter().map(String::as_str).collect();
         for sample in scrape.of_metric(&row.name) {

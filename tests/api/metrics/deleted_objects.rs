@@ -2,11 +2,12 @@
 
 use super::coverage::use_extensions;
 use super::scrape::{Sample, Scrape};
+use crate::fixtures::{ADMISSION, CRDS, SECRETS, crd_with_schema, webhook_configuration, webhook_for};
 use pintle_testkit::eventually;
 use pintle_tests::Cluster;
+use serde_json::json;
 use std::time::Duration;
 
-const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
 const CALLS: &str = "apiserver_admission_webhook_request_total";
 
 /// Scrapes until a series that `is_selected` exists, or until none does.
@@ -54,17 +55,15 @@ async fn webhook_series_stay_while_a_configuration_has_the_name_and_until_they_a
     let mut cluster = Cluster::start().await;
     let configurations = format!("{ADMISSION}/mutatingwebhookconfigurations");
     let configuration = |name: &str| {
-        format!(
-            r#"{{"metadata":{{"name":"{name}"}},"webhooks":[{{"name":"a.example.com","failurePolicy":"Ignore",
-            "clientConfig":{{"url":"https://127.0.0.1:1/"}},"sideEffects":"None","admissionReviewVersions":["v1"],
-            "rules":[{{"apiGroups":[""],"apiVersions":["v1"],"operations":["CREATE"],"resources":["secrets"]}}]}}]}}"#
-        )
+        let settings = json!({"failurePolicy": "Ignore", "clientConfig": {"url": "https://127.0.0.1:1/"}});
+        webhook_configuration(name, webhook_for("secrets", &settings))
     };
     let calls_after_a_request = async |cluster: &mut Cluster| {
         let secret = r#"{"metadata":{"name":"a"}}"#;
         cluster.ok("POST", "/api/v1/namespaces/default/secrets?dryRun=All", secret).await;
         Scrape::of(&cluster.server).await.sum(CALLS, &[("name", "a.example.com")])
     };
+
     cluster.ok("POST", &configurations, &configuration("one")).await;
     cluster.ok("POST", &configurations, &configuration("two")).await;
     assert_eq!(calls_after_a_request(&mut cluster).await, 2.0);
@@ -75,13 +74,13 @@ async fn webhook_series_stay_while_a_configuration_has_the_name_and_until_they_a
 
     // No scrape sees that the webhook is gone. The request makes the watch cache see it.
     cluster.ok("DELETE", &format!("{configurations}/two"), "").await;
-    cluster.ok("POST", "/api/v1/namespaces/default/secrets", r#"{"metadata":{"name":"b"}}"#).await;
+    cluster.ok("POST", SECRETS, r#"{"metadata":{"name":"b"}}"#).await;
     cluster.ok("POST", &configurations, &configuration("two")).await;
     assert_eq!(calls_after_a_request(&mut cluster).await, 4.0);
 
-    cluster.ok("POST", "/api/v1/namespaces/default/secrets", r#"{"metadata":{"name":"c"}}"#).await;
+    cluster.ok("POST", SECRETS, r#"{"metadata":{"name":"c"}}"#).await;
     cluster.ok("DELETE", &format!("{configurations}/two"), "").await;
-    cluster.ok("POST", "/api/v1/namespaces/default/secrets", r#"{"metadata":{"name":"d"}}"#).await;
+    cluster.ok("POST", SECRETS, r#"{"metadata":{"name":"d"}}"#).await;
     assert_eq!(Scrape::of(&cluster.server).await.sum(CALLS, &[("name", "a.example.com")]), 5.0);
 
     until(&cluster, false, |sample| sample.name == CALLS).await;
@@ -92,24 +91,22 @@ async fn webhook_series_stay_while_a_configuration_has_the_name_and_until_they_a
 #[tokio::test]
 async fn request_series_of_a_crd_end_with_it_and_begin_again_with_a_new_one() {
     let mut cluster = Cluster::start().await;
-    let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
-    let crd = r#"{"metadata":{"name":"tabs.example.com"},"spec":{"group":"example.com","scope":"Cluster",
-        "names":{"plural":"tabs","kind":"Tab"},"versions":[{"name":"v1","served":true,"storage":true,
-        "deprecated":true,"schema":{"openAPIV3Schema":{"type":"object"}}}]}}"#;
+    let mut crd = crd_with_schema("tabs", "Cluster", "Tab", &json!({"type": "object"}));
+    crd["spec"]["versions"][0]["deprecated"] = json!(true);
     let tab = r#"{"apiVersion":"example.com/v1","kind":"Tab","metadata":{"name":"a"}}"#;
     let is_of_crd = |sample: &Sample| sample.label("group") == "example.com";
 
     for _ in 0..2 {
-        cluster.ok("POST", crds, crd).await;
+        cluster.ok("POST", CRDS, &crd).await;
         for turn in 0..3 {
-            let labels = format!(r#"{{"metadata":{{"labels":{{"turn":"{turn}"}}}}}}"#);
-            cluster.ok("PATCH", &format!("{crds}/tabs.example.com"), &labels).await;
+            let labels = json!({"metadata": {"labels": {"turn": turn.to_string()}}});
+            cluster.ok("PATCH", &format!("{CRDS}/tabs.example.com"), &labels).await;
             cluster.ok("POST", "/apis/example.com/v1/tabs?dryRun=All", tab).await;
         }
         until(&cluster, true, |sample| is_of_crd(sample) && sample.name.ends_with("deprecated_apis")).await;
 
         cluster.ok("POST", "/apis/example.com/v1/tabs", tab).await;
-        cluster.ok("DELETE", &format!("{crds}/tabs.example.com"), "").await;
+        cluster.ok("DELETE", &format!("{CRDS}/tabs.example.com"), "").await;
         cluster.server.until("/apis/example.com/v1", 404).await;
         let scrape = Scrape::of(&cluster.server).await;
         assert_eq!(scrape.sum("apiserver_request_total", &[("resource", "tabs"), ("code", "201")]), 4.0);

@@ -1,14 +1,12 @@
 //! What requests change in the metrics.
 
-use super::ready;
 use super::scrape::{Sample, Scrape};
+use crate::fixtures::{CONFIG_MAPS, named};
 use http_body_util::BodyExt;
-use pintle_tests::{Protocol, TOKEN, request};
+use pintle_tests::{Apiserver, Protocol, TOKEN, request};
 use rand::distr::{Alphanumeric, SampleString};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-
-const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
 fn word(random: &mut StdRng) -> String {
     Alphanumeric.sample_string(random, 12).to_lowercase()
@@ -33,23 +31,23 @@ fn path(random: &mut StdRng) -> String {
 
 #[tokio::test]
 async fn requests_are_counted_by_verb_scope_and_code() {
-    let server = ready(&[]).await;
+    let server = Apiserver::in_memory(&[]).await;
     let mut client = server.connect(Protocol::H2).await;
     let json = "application/json";
     let object = r#"{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"a"}}"#;
-    let named = format!("{CONFIG_MAPS}/a");
+    let object_path = format!("{CONFIG_MAPS}/a");
     for (method, path, content_type, status) in [
         ("GET", CONFIG_MAPS, json, 200),
         ("GET", "/api/v1/configmaps", json, 200),
         ("POST", CONFIG_MAPS, json, 201),
         ("POST", &format!("{CONFIG_MAPS}?dryRun=All"), json, 409),
         ("POST", &format!("{CONFIG_MAPS}?dryRun=x"), json, 422),
-        ("GET", &named, json, 200),
+        ("GET", &object_path, json, 200),
         ("GET", &format!("{CONFIG_MAPS}/b"), json, 404),
-        ("PUT", &named, json, 200),
-        ("PATCH", &named, "application/merge-patch+json", 200),
-        ("PATCH", &format!("{named}?fieldManager=x"), "application/apply-patch+yaml", 200),
-        ("DELETE", &named, json, 200),
+        ("PUT", &object_path, json, 200),
+        ("PATCH", &object_path, "application/merge-patch+json", 200),
+        ("PATCH", &format!("{object_path}?fieldManager=x"), "application/apply-patch+yaml", 200),
+        ("DELETE", &object_path, json, 200),
         ("DELETE", CONFIG_MAPS, json, 200),
         ("GET", "/api/v1/namespaces/default/pods/x/log", json, 404),
     ] {
@@ -58,6 +56,7 @@ async fn requests_are_counted_by_verb_scope_and_code() {
         let reply = client.send(request(method, path, &headers, body)).await.unwrap();
         assert_eq!(reply.status, status, "{method} {path}: {}", reply.text());
     }
+
     let scrape = Scrape::of(&server).await;
     for (verb, scope, dry_run, code) in [
         ("LIST", "namespace", "", "200"),
@@ -85,21 +84,22 @@ async fn requests_are_counted_by_verb_scope_and_code() {
         assert_eq!(scrape.sum("apiserver_request_total", &labels), 1.0, "{labels:?}");
         assert!(scrape.sum("apiserver_request_duration_seconds_count", &labels[..6]) >= 1.0, "{labels:?}");
     }
+
     let logs = [("subresource", "log"), ("verb", "CONNECT"), ("code", "404")];
     assert_eq!(scrape.sum("apiserver_request_total", &logs), 1.0);
     // Rules for the rate of errors need these series before the first error.
     for (verb, scope) in [("LIST", "cluster"), ("LIST", "namespace"), ("POST", "resource")] {
         let labels = [("verb", verb), ("scope", scope), ("code", "500")];
-        let mut all = scrape.of_metric("apiserver_request_total");
-        let is_it = |sample: &Sample| labels.iter().all(|(name, value)| sample.label(name) == *value);
-        assert!(all.any(is_it), "{labels:?}");
+        let mut samples = scrape.of_metric("apiserver_request_total");
+        let has_labels = |sample: &Sample| labels.iter().all(|(name, value)| sample.label(name) == *value);
+        assert!(samples.any(has_labels), "{labels:?}");
     }
     server.stop().await;
 }
 
 #[tokio::test]
 async fn random_requests_create_no_series() {
-    let server = ready(&[]).await;
+    let server = Apiserver::in_memory(&[]).await;
     let mut client = server.connect(Protocol::H2).await;
     let seed = rand::random::<u64>();
     let mut random = StdRng::seed_from_u64(seed);
@@ -115,6 +115,7 @@ async fn random_requests_create_no_series() {
         Scrape::of(&server).await;
         counted.push(Scrape::of(&server).await.series());
     }
+
     // Only writes pass admission: those of background loops.
     let is_of_reads = |series: &&String| !series.starts_with("apiserver_admission_");
     let new: Vec<_> = counted[1].difference(&counted[0]).filter(is_of_reads).collect();
@@ -124,24 +125,26 @@ async fn random_requests_create_no_series() {
 
 #[tokio::test]
 async fn open_watches_and_their_latency_are_measured() {
-    let server = ready(&[]).await;
+    let server = Apiserver::in_memory(&[]).await;
     let mut client = server.connect(Protocol::H2).await;
     let headers = [("authorization", TOKEN)];
     let watch = client.open(request("GET", &format!("{CONFIG_MAPS}?watch=1"), &headers, "")).await.unwrap();
     let labels = [("resource", "configmaps"), ("verb", "WATCH"), ("scope", "namespace")];
     assert_eq!(Scrape::of(&server).await.sum("apiserver_longrunning_requests", &labels), 1.0);
-    let created = server.post(CONFIG_MAPS, r#"{"metadata":{"name":"a"}}"#).await;
-    assert_eq!(created.status, 201);
+
+    server.create(CONFIG_MAPS, &named("a")).await;
     let mut events = watch.into_body();
     let mut received = Vec::new();
     while !received.ends_with(b"\n") {
         received.extend(events.frame().await.unwrap().unwrap().into_data().unwrap());
     }
+
     let scrape = Scrape::of(&server).await;
     assert!(scrape.sum("pintle_watch_latency_seconds_count", &[]) >= 1.0);
     let resource = [("resource", "configmaps"), ("version", "v1")];
     assert_eq!(scrape.sum("apiserver_watch_events_total", &resource), 1.0);
     assert_eq!(scrape.sum("apiserver_watch_events_sizes_sum", &resource), received.len() as f64);
+
     drop((events, client));
     // The server learns of the closed connection a little later.
     while Scrape::of(&server).await.sum("apiserver_longrunning_requests", &labels) > 0.0 {}
@@ -152,7 +155,7 @@ async fn open_watches_and_their_latency_are_measured() {
 
 #[tokio::test]
 async fn metrics_are_protected_and_can_be_reset() {
-    let server = ready(&[]).await;
+    let server = Apiserver::in_memory(&[]).await;
     let mut anonymous = server.connect(Protocol::H1).await;
     for path in ["/metrics", "/metrics/slis"] {
         assert_eq!(anonymous.get(path, &[]).await.status, 403, "{path}");
@@ -160,6 +163,7 @@ async fn metrics_are_protected_and_can_be_reset() {
     for path in ["/metrics/", "/metrics/other"] {
         assert_eq!(server.get(path).await.status, 404, "{path}");
     }
+
     let prefers_others = [
         ("authorization", TOKEN),
         ("accept", "application/openmetrics-text;version=1.0.0,text/plain;version=0.0.4;q=0.3"),
@@ -169,6 +173,7 @@ async fn metrics_are_protected_and_can_be_reset() {
         reply.header("content-type"),
         "text/plain; version=0.0.4; charset=utf-8; escaping=underscores"
     );
+
     let allowed = [("result", "allowed")];
     assert!(Scrape::of(&server).await.sum("authorization_attempts_total", &allowed) > 3.0);
     let reset = request("DELETE", "/metrics", &[("authorization", TOKEN)], "");

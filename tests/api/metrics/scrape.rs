@@ -9,7 +9,7 @@ pub(crate) struct Scrape {
     /// Type of each metric.
     pub(crate) types: BTreeMap<String, String>,
     /// Names with a help text.
-    pub(crate) helped: BTreeSet<String>,
+    pub(crate) with_help: BTreeSet<String>,
     pub(crate) samples: Vec<Sample>,
 }
 
@@ -41,7 +41,7 @@ impl Scrape {
                 let (name, kind) = rest.split_once(' ').unwrap();
                 assert!(scrape.types.insert(name.to_owned(), kind.to_owned()).is_none(), "{name} twice");
             } else if let Some(rest) = line.strip_prefix("# HELP ") {
-                scrape.helped.insert(rest.split_once(' ').unwrap().0.to_owned());
+                scrape.with_help.insert(rest.split_once(' ').unwrap().0.to_owned());
             } else {
                 scrape.samples.push(Sample::parse(line));
             }
@@ -51,10 +51,10 @@ impl Scrape {
 
     /// Sum of all samples with this name and these labels.
     pub(crate) fn sum(&self, name: &str, labels: &[(&str, &str)]) -> f64 {
-        let has = |sample: &&Sample| {
+        let is_selected = |sample: &&Sample| {
             sample.name == name && labels.iter().all(|(name, value)| sample.label(name) == *value)
         };
-        self.samples.iter().filter(has).map(|sample| sample.value).sum()
+        self.samples.iter().filter(is_selected).map(|sample| sample.value).sum()
     }
 
     /// Samples of a metric, for histograms those of all buckets.

@@ -1,8 +1,10 @@
 //! Server-side apply with several field managers: managed fields, and what stays when a manager applies less.
 
+use crate::fixtures::{CONFIG_MAPS, json_text, with};
 use pintle_meta::Value;
-use pintle_meta::value::{parse, to_json};
 use pintle_tests::{Connection, Protocol, Reply, Server, Who, request};
+use serde_json::{Value as Json, json};
+use std::fmt::Display;
 
 const AUTOSCALERS: &str = "/namespaces/default/horizontalpodautoscalers/h";
 
@@ -13,13 +15,19 @@ impl Client {
         Client(server.connect(Who::Admin, Protocol::H2).await)
     }
 
-    async fn patch(&mut self, kind: &str, path: &str, manager: &str, body: &str) -> Reply {
+    async fn patch(
+        &mut self,
+        kind: &str,
+        path: &str,
+        manager: &str,
+        body: &(impl Display + ?Sized),
+    ) -> Reply {
         let path = format!("{path}{}fieldManager={manager}", if path.contains('?') { '&' } else { '?' });
         let kind = format!("application/{kind}");
-        self.0.send(request("PATCH", &path, &[("content-type", &kind)], body.to_owned())).await.unwrap()
+        self.0.send(request("PATCH", &path, &[("content-type", &kind)], body.to_string())).await.unwrap()
     }
 
-    async fn apply(&mut self, path: &str, manager: &str, body: &str) -> Value {
+    async fn apply(&mut self, path: &str, manager: &str, body: &(impl Display + ?Sized)) -> Value {
         object(&self.patch("apply-patch+yaml", path, manager, body).await)
     }
 
@@ -34,14 +42,14 @@ impl Client {
         }
     }
 
-    async fn merge(&mut self, path: &str, manager: &str, body: &str) -> Value {
+    async fn merge(&mut self, path: &str, manager: &str, body: &(impl Display + ?Sized)) -> Value {
         object(&self.patch("merge-patch+json", path, manager, body).await)
     }
 }
 
 fn object(reply: &Reply) -> Value {
     assert!((200..300).contains(&reply.status), "{} {}", reply.status, reply.text());
-    parse(&reply.body).unwrap()
+    reply.json()
 }
 
 /// `fieldsV1` of the entry of `manager`.
@@ -50,24 +58,26 @@ fn managed_fields(object: &Value, manager: &str) -> String {
     let mut entries = entries.filter(|entry| entry.text_at(&["manager"]) == manager);
     let found = entries.next().map(|entry| entry["fieldsV1"].clone()).unwrap_or_default();
     assert!(entries.next().is_none(), "{manager} has more than one entry");
-    String::from_utf8(to_json(&found)).unwrap()
+    json_text(&found)
 }
 
 #[tokio::test]
 async fn apply_in_another_version_removes_omitted_fields() {
     let server = Server::in_memory();
     let mut client = Client::of(&server).await;
-    let config = |version: &str, spec: &str| {
-        format!(
-            r#"{{"apiVersion":"autoscaling/{version}","kind":"HorizontalPodAutoscaler","metadata":{{"name":"h"}},
-                "spec":{{"scaleTargetRef":{{"kind":"Deployment","name":"d","apiVersion":"apps/v1"}},"maxReplicas":5{spec}}}}}"#
-        )
+    let config = |version: &str, more: Json| {
+        let target = json!({"kind": "Deployment", "name": "d", "apiVersion": "apps/v1"});
+        json!({
+            "apiVersion": format!("autoscaling/{version}"), "kind": "HorizontalPodAutoscaler",
+            "metadata": {"name": "h"}, "spec": with(json!({"scaleTargetRef": target, "maxReplicas": 5}), &more),
+        })
     };
+
     for (first, then) in [("v1", "v2"), ("v2", "v1"), ("v1", "v1")] {
         let path = |version: &str| format!("/apis/autoscaling/{version}{AUTOSCALERS}");
-        let created = client.apply(&path(first), "helm", &config(first, r#","minReplicas":3"#)).await;
+        let created = client.apply(&path(first), "helm", &config(first, json!({"minReplicas": 3}))).await;
         assert_eq!(created["spec"]["minReplicas"], Value::Int(3));
-        let left = client.apply(&path(then), "helm", &config(then, "")).await;
+        let left = client.apply(&path(then), "helm", &config(then, json!({}))).await;
         assert_eq!(left["spec"]["minReplicas"], Value::Int(1), "applied in {first}, dropped in {then}");
     }
     server.stop().await;
@@ -82,10 +92,9 @@ async fn granular_struct_is_managed_by_field() {
         "claimRef":{"namespace":"default","name":"c"}}}"#;
     let path = "/api/v1/persistentvolumes/pv";
     let created = client.apply(path, "git", config).await;
-    assert!(
-        managed_fields(&created, "git").contains(r#""f:claimRef":{"f:name":{},"f:namespace":{}}"#),
-        "{created:?}"
-    );
+    let fields = managed_fields(&created, "git");
+    assert!(fields.contains(r#""f:claimRef":{"f:name":{},"f:namespace":{}}"#), "{fields}");
+
     client.merge(path, "binder", r#"{"spec":{"claimRef":{"uid":"u1"}}}"#).await;
     for path in [path, "/api/v1/persistentvolumes/pv?force=true"] {
         let again = client.apply(path, "git", config).await;
@@ -99,12 +108,16 @@ async fn list_map_items_may_omit_optional_keys() {
     let server = Server::in_memory();
     let mut client = Client::of(&server).await;
     let claims = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims";
-    let claim = r#"{"metadata":{"name":"c"},"spec":{"devices":{"requests":[{"name":"r","exactly":{"deviceClassName":"c"}}]}}}"#;
-    assert_eq!(client.0.post(claims, claim).await.status, 201);
+    let request = json!({"name": "r", "exactly": {"deviceClassName": "c"}});
+    client
+        .0
+        .create(claims, &json!({"metadata": {"name": "c"}, "spec": {"devices": {"requests": [request]}}}))
+        .await;
     let status = format!("{claims}/c/status");
-    let device = r#"{"request":"r","driver":"d.example.com","pool":"p","device":"dev"}"#;
-    let allocation = format!(r#"{{"status":{{"allocation":{{"devices":{{"results":[{device}]}}}}}}}}"#);
+    let device = json!({"request": "r", "driver": "d.example.com", "pool": "p", "device": "dev"});
+    let allocation = json!({"status": {"allocation": {"devices": {"results": [device]}}}});
     client.merge(&status, "scheduler", &allocation).await;
+
     let applied = r#"{"apiVersion":"resource.k8s.io/v1","kind":"ResourceClaim","metadata":{"name":"c"},
         "status":{"devices":[{"driver":"d.example.com","pool":"p","device":"dev"}]}}"#;
     let applied = client.apply(&status, "driver", applied).await;
@@ -121,10 +134,12 @@ async fn empty_list_in_place_of_an_absent_one_changes_nothing() {
     let role =
         r#"{"apiVersion":"rbac.authorization.k8s.io/v1","kind":"Role","metadata":{"name":"r"},"rules":[]}"#;
     let path = format!("{roles}/r");
+
     let first = client.apply(&path, "x", role).await;
     client.next_second().await;
     let applied = client.apply(&path, "x", role).await;
     assert_eq!(applied["metadata"], first["metadata"]);
+
     client.merge(&path, "y", r#"{"metadata":{"labels":{"a":"b"}},"rules":[]}"#).await;
     client.next_second().await;
     let before = client.0.get(&path, &[]).await;
@@ -138,14 +153,14 @@ async fn empty_list_conflicts_with_the_manager_of_its_items() {
     let server = Server::in_memory();
     let mut client = Client::of(&server).await;
     let path = "/apis/networking.k8s.io/v1/namespaces/default/networkpolicies/p";
-    let policy = |ingress: &str| {
-        let head = r#""apiVersion":"networking.k8s.io/v1","kind":"NetworkPolicy","metadata":{"name":"p"}"#;
-        format!(r#"{{{head},"spec":{{"ingress":{ingress}}}}}"#)
+    let policy = |ingress: Json| {
+        let spec = json!({"ingress": ingress});
+        json!({"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "p"}, "spec": spec})
     };
-    client.apply(path, "x", &policy("[{}]")).await;
+    client.apply(path, "x", &policy(json!([{}]))).await;
 
-    let rejected = client.patch("apply-patch+yaml", path, "y", &policy("[]")).await;
-    assert!(rejected.status == 409 && rejected.text().contains(".spec.ingress"), "{}", rejected.text());
+    let rejected = client.patch("apply-patch+yaml", path, "y", &policy(json!([]))).await;
+    rejected.assert_contains(409, ".spec.ingress");
     server.stop().await;
 }
 
@@ -153,16 +168,15 @@ async fn empty_list_conflicts_with_the_manager_of_its_items() {
 async fn last_managed_fields_entry_of_a_manager_wins() {
     let server = Server::in_memory();
     let mut client = Client::of(&server).await;
-    let maps = "/api/v1/namespaces/default/configmaps";
     let map = r#"{"metadata":{"name":"m"},"data":{"a":"1","b":"2"}}"#;
-    assert_eq!(client.0.post(maps, map).await.status, 201);
+    assert_eq!(client.0.post(CONFIG_MAPS, map).await.status, 201);
+
     let entry = |field: &str| {
-        format!(
-            r#"{{"manager":"x","operation":"Update","apiVersion":"v1","fieldsType":"FieldsV1","fieldsV1":{{"f:data":{{"f:{field}":{{}}}}}}}}"#
-        )
+        let fields = json!({"f:data": {field: {}}});
+        json!({"manager": "x", "operation": "Update", "apiVersion": "v1", "fieldsType": "FieldsV1", "fieldsV1": fields})
     };
-    let twice = format!(r#"{{"metadata":{{"managedFields":[{},{}]}}}}"#, entry("a"), entry("b"));
-    let created = client.merge(&format!("{maps}/m"), "y", &twice).await;
+    let twice = json!({"metadata": {"managedFields": [entry("f:a"), entry("f:b")]}});
+    let created = client.merge(&format!("{CONFIG_MAPS}/m"), "y", &twice).await;
     assert_eq!(managed_fields(&created, "x"), r#"{"f:data":{"f:b":{}}}"#);
     server.stop().await;
 }
@@ -174,6 +188,7 @@ async fn apply_returns_a_warning_for_each_duplicate_key() {
     let path = "/api/v1/namespaces/default/configmaps/twice";
     let config =
         "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: twice\ndata:\n  a: b\n  a: c\n  d: e\n  d: f\n";
+
     let reply = client.patch("apply-patch+yaml", path, "x", config).await;
     assert_eq!(object(&reply)["data"]["a"], Value::from("c"));
     let warnings: Vec<&str> =
@@ -191,15 +206,15 @@ async fn map_applied_empty_stays_after_losing_its_last_member() {
     let server = Server::in_memory();
     let mut client = Client::of(&server).await;
     let path = "/apis/apps/v1/namespaces/default/deployments/d";
-    let config = |context: &str| {
-        format!(
-            r#"{{"apiVersion":"apps/v1","kind":"Deployment","metadata":{{"name":"d"}},"spec":{{
-                "selector":{{"matchLabels":{{"a":"b"}}}},"template":{{"metadata":{{"labels":{{"a":"b"}}}},
-                "spec":{{"containers":[{{"name":"c","image":"i","securityContext":{context}}}]}}}}}}}}"#
-        )
+    let config = |context: Json| {
+        let containers = json!([{"name": "c", "image": "i", "securityContext": context}]);
+        let template = json!({"metadata": {"labels": {"a": "b"}}, "spec": {"containers": containers}});
+        let spec = json!({"selector": {"matchLabels": {"a": "b"}}, "template": template});
+        json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "d"}, "spec": spec})
     };
-    client.apply(path, "x", &config(r#"{"privileged":true}"#)).await;
-    let left = client.apply(path, "x", &config("{}")).await;
+
+    client.apply(path, "x", &config(json!({"privileged": true}))).await;
+    let left = client.apply(path, "x", &config(json!({}))).await;
     let container = &left["spec"]["template"]["spec"]["containers"].as_list().unwrap()[0];
     assert_eq!(container["securityContext"], Value::map());
     server.stop().await;

@@ -6,24 +6,25 @@ mod status;
 mod story;
 mod versions;
 
+use crate::fixtures::named;
 use pintle_samples::recordings;
-use pintle_tests::{Protocol, Server, Who};
-use story::Story;
+use pintle_tests::Server;
+use story::WriteSequence;
 
 #[tokio::test]
 async fn every_resource_tracks_managed_fields() {
-    let server = Server::in_memory();
-    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
-    let namespace = r#"{"metadata":{"name":"ns1"}}"#;
-    assert_eq!(connection.post("/api/v1/namespaces", namespace).await.status, 201);
+    let (server, mut connection) = Server::in_memory().with_admin().await;
+    connection.create("/api/v1/namespaces", &named("ns1")).await;
+
     let mut problems = Vec::new();
     let mut count = 0;
     for entry in &recordings::examples_without_crds() {
-        let mut story = Story::begin(&mut connection, entry);
-        story.tell().await;
-        problems.append(&mut story.problems);
+        let mut writes = WriteSequence::new(&mut connection, entry);
+        writes.run().await;
+        problems.append(&mut writes.problems);
         count += 1;
     }
+
     assert!(problems.is_empty(), "{} problems:\n{}", problems.len(), problems.join("\n"));
     assert!(count >= 59, "only {count} resources");
     server.stop().await;

@@ -32,15 +32,15 @@ const VALID_STATUSES: &[(&str, &str)] = &[
 ];
 
 /// Status of the type that `schema` has for it; `None` when it has none.
-pub(crate) fn filled(kind: &str, schema: &Struct) -> Option<Value> {
+pub(crate) fn sample_status(kind: &str, schema: &Struct) -> Option<Value> {
     if let Some((_, status)) = VALID_STATUSES.iter().find(|(known, _)| *known == kind) {
         return Some(parse(status.as_bytes()).unwrap());
     }
     let (_, field) = schema.field("status")?;
-    Some(of(&field.ty, DEPTH)).filter(|status| !status.is_empty())
+    Some(sample_value(&field.ty, DEPTH)).filter(|status| !status.is_empty())
 }
 
-fn of(ty: &Type, depth: usize) -> Value {
+fn sample_value(ty: &Type, depth: usize) -> Value {
     match ty {
         Type::Bool => Value::Bool(true),
         Type::Int(_) => Value::Int(3),
@@ -52,12 +52,12 @@ fn of(ty: &Type, depth: usize) -> Value {
         Type::Special(Special::Quantity) => Value::from("5"),
         Type::Special(Special::IntOrString) => Value::Int(3),
         Type::Special(_) => Value::Null,
-        Type::Map(map) => match of(&map.value, depth.saturating_sub(1)) {
+        Type::Map(map) => match sample_value(&map.value, depth.saturating_sub(1)) {
             value if value.is_empty() => Value::Null,
             value => Value::from([("set", value)]),
         },
         Type::List(list) if depth > 0 || matches!(list.list_marker, ListMarker::Set) => {
-            match of(&list.item, depth.saturating_sub(1)) {
+            match sample_value(&list.item, depth.saturating_sub(1)) {
                 item if item.is_empty() => Value::Null,
                 item => [item].into_iter().collect(),
             }
@@ -74,7 +74,7 @@ fn members(ty: &Struct, depth: usize) -> Map {
             Some(word) if matches!(field.ty, Type::String) => Value::from(word.clone()),
             // `status` of a condition.
             _ if field.name == "status" && matches!(field.ty, Type::String) => Value::from("True"),
-            _ => of(&field.ty, depth),
+            _ => sample_value(&field.ty, depth),
         };
         if !value.is_empty() {
             map.insert(field.name.clone(), value);

@@ -1,20 +1,20 @@
 //! Writes to one object, each by another field manager.
 
 use super::status;
-use pintle_catalog::catalog;
+use crate::fixtures::Example;
 use pintle_meta::value::{parse, to_json};
-use pintle_meta::{GroupVersion, ObjectMut, Str, Value};
+use pintle_meta::{Str, Value};
 use pintle_samples::ownership::{owned_but_absent, owns, set_but_not_owned};
 use pintle_schema::Resource;
 use pintle_schema::managed_fields::{FieldSet, PathElement};
-use pintle_schema::resource::{Scope, Version};
+use pintle_schema::resource::Version;
 use pintle_tests::{Connection, request};
 
 /// Headers of apply requests.
 const APPLY: [(&str, &str); 1] = [("content-type", "application/apply-patch+yaml")];
 const JSON: [(&str, &str); 1] = [("content-type", "application/json")];
 
-pub(crate) struct Story<'a> {
+pub(crate) struct WriteSequence<'a> {
     connection: &'a mut Connection,
     resource: &'static Resource,
     version: &'static Version,
@@ -25,31 +25,22 @@ pub(crate) struct Story<'a> {
     pub(crate) problems: Vec<String>,
 }
 
-impl<'a> Story<'a> {
-    pub(crate) fn begin(connection: &'a mut Connection, entry: &Value) -> Story<'a> {
-        let (group_version, plural) = entry.text_at(&["resource"]).rsplit_once('/').unwrap();
-        let group_version = GroupVersion::parse(group_version).unwrap();
-        let mut resources = catalog().resources().iter();
-        let resource =
-            resources.find(|one| one.group == group_version.group && one.names.plural == plural).unwrap();
-        let version = resource.version(&group_version.version).unwrap();
-        let mut object = entry["object"].clone();
-        object.set_group_version_kind(&version.kind);
-        let root = if group_version.group.is_empty() { "/api" } else { "/apis" };
-        let namespace = if resource.scope == Scope::Namespaced { "/namespaces/ns1" } else { "" };
-        let path = format!("{root}/{group_version}{namespace}/{plural}");
-        Story { connection, resource, version, object, path, problems: Vec::new() }
+impl<'a> WriteSequence<'a> {
+    pub(crate) fn new(connection: &'a mut Connection, entry: &Value) -> WriteSequence<'a> {
+        let Example { resource, version, object, collection } = Example::new(entry);
+        WriteSequence { connection, resource, version, object, path: collection, problems: Vec::new() }
     }
 
-    pub(crate) async fn tell(&mut self) {
-        let Some(_) = self.create().await else { return };
-        let Some(_) = self.apply().await else { return };
+    /// Runs the writes. It ends early if one fails that the later ones depend on.
+    pub(crate) async fn run(&mut self) -> Option<Value> {
+        self.create().await?;
+        self.apply().await?;
         self.change_nothing().await;
-        let Some(_) = self.update().await else { return };
+        self.update().await?;
         if self.version.subresource("status").is_some() {
             self.write_status().await;
         }
-        self.apply_less().await;
+        self.apply_less().await
     }
 
     async fn create(&mut self) -> Option<Value> {
@@ -80,6 +71,7 @@ impl<'a> Story<'a> {
         *config.entry_at(&["metadata", "labels", "applied"])? = "yes".into();
         *config.entry_at(&["metadata", "annotations", "mine"])? = "alone".into();
         self.object = config.clone();
+
         let path = format!("{}?force=true", self.path);
         let applied = self.send("PATCH", &path, "applier", &APPLY, &config).await?;
         let ignored = self.ignored(None);
@@ -112,6 +104,7 @@ impl<'a> Story<'a> {
         let mut object = self.get().await?;
         *object.entry_at(&["metadata", "labels", "applied"])? = "no".into();
         *object.entry_at(&["metadata", "labels", "updated"])? = "yes".into();
+
         let path = self.path.clone();
         let updated = self.send("PUT", &path, "updater", &JSON, &object).await?;
         for label in ["applied", "updated"] {
@@ -126,7 +119,9 @@ impl<'a> Story<'a> {
     async fn write_status(&mut self) -> Option<Value> {
         let mut object = self.get().await?;
         let before = object.get("status").cloned();
-        *object.entry_at(&["status"])? = status::filled(&self.version.kind.kind, &self.version.schema)?;
+        *object.entry_at(&["status"])? =
+            status::sample_status(&self.version.kind.kind, &self.version.schema)?;
+
         let path = format!("{}/status", self.path);
         let written = self.send("PUT", &path, "statuser", &JSON, &object).await?;
         let mut sent = Value::map();
@@ -146,6 +141,7 @@ impl<'a> Story<'a> {
                 config.take_at(&["metadata", map]);
             }
         }
+
         let path = format!("{}?force=true", self.path);
         let applied = self.send("PATCH", &path, "applier", &APPLY, &config).await?;
         let ignored = self.ignored(None);
@@ -213,10 +209,6 @@ fn meta_path(member: &str, key: &str) -> [PathElement; 3] {
 fn changed(before: Option<&Value>, after: &Value) -> Value {
     let Some(map) = after.as_map() else { return after.clone() };
     let is_new = |name: &str, value: &Value| before.and_then(|before| before.get(name)) != Some(value);
-    Value::Map(
-        map.iter()
-            .filter(|(name, value)| is_new(name, value))
-            .map(|(name, value)| (name.clone(), value.clone()))
-            .collect(),
-    )
+    let members = map.iter().filter(|(name, value)| is_new(name, value));
+    Value::Map(members.map(|(name, value)| (name.clone(), value.clone())).collect())
 }

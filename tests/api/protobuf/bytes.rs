@@ -1,19 +1,16 @@
 //! Strings, raw JSON and times that JSON can't hold as they are. Messages are made and searched as bytes, so that a
 //! loss in the codecs can't hide itself.
-#![allow(
-    clippy::disallowed_types,
-    clippy::disallowed_methods,
-    reason = "requests use another JSON library than the server"
-)]
 
 use super::client::enveloped;
 use super::old_objects::{put, start};
+use crate::fixtures::{
+    API_SERVICES, CRDS, PROTOBUF, RAW, crd_with_schema, open_schema, to_meta, with, with_raw,
+};
 use pintle_meta::value::parse;
 use pintle_storage::{Op, Storage, Txn};
 use pintle_tests::{Cluster, Directory, Reply, TOKEN, member, request};
 use serde_json::{Value as Json, json};
 
-const PROTOBUF: &str = "application/vnd.kubernetes.protobuf";
 const JSON: &str = "application/json";
 const CORE: &str = "/api/v1/namespaces/default";
 const REVISIONS: &str = "/apis/apps/v1/namespaces/default/controllerrevisions";
@@ -30,7 +27,7 @@ fn message(api_version: &str, kind: &str, mut object: Json) -> Vec<u8> {
     object["kind"] = kind.into();
     object["metadata"]["name"] = "a".into();
     object["metadata"]["namespace"] = "default".into();
-    enveloped(&parse(object.to_string().as_bytes()).unwrap())
+    enveloped(&to_meta(&object))
 }
 
 /// Message of a ControllerRevision with these bytes as its data.
@@ -42,20 +39,19 @@ fn revision(data: &[u8]) -> Vec<u8> {
 
 /// JSON of a ResourceClaim with this text as its parameters.
 fn claim(parameters: &str) -> String {
-    let config = json!([{"opaque": {"driver": "example.com", "parameters": "Z"}}]);
-    let claim = json!({"metadata": {"name": "a"}, "spec": {"devices": {"config": config}}});
-    claim.to_string().replace("\"Z\"", parameters)
+    let config = json!([{"opaque": {"driver": "example.com", "parameters": RAW}}]);
+    with_raw(&json!({"metadata": {"name": "a"}, "spec": {"devices": {"config": config}}}), parameters)
 }
 
 /// `from` and `to` have the same length, so the message stays valid.
 fn replaced(message: &[u8], from: &[u8], to: &[u8]) -> Vec<u8> {
-    let mut made = message.to_vec();
+    let mut edited = message.to_vec();
     for (start, window) in message.windows(from.len()).enumerate() {
         if window == from {
-            made[start..start + from.len()].copy_from_slice(to);
+            edited[start..start + from.len()].copy_from_slice(to);
         }
     }
-    made
+    edited
 }
 
 async fn send(cluster: &mut Cluster, method: &str, path: &str, media_type: &str, body: &[u8]) -> Reply {
@@ -76,7 +72,8 @@ async fn check_survival(cluster: &mut Cluster, collection: &str, wanted: &[&[u8]
     let path = format!("{collection}/a?fieldManager=test");
     let object = cluster.ok("GET", &path, "").await;
     let labels = |value: &str| json!({"labels": {"by": value}});
-    let applied = json!({"apiVersion": object.text_at(&["apiVersion"]), "kind": object.text_at(&["kind"]), "metadata": labels("a")});
+    let [api_version, kind] = ["apiVersion", "kind"].map(|field| object.text_at(&[field]));
+    let applied = json!({"apiVersion": api_version, "kind": kind, "metadata": labels("a")});
 
     for (patch_type, patch) in [
         ("apply-patch+yaml", applied),
@@ -107,7 +104,8 @@ async fn strings_keep_their_bytes() {
     let mut cluster = Cluster::start().await;
 
     // In JSON both keys are the same text.
-    let volume = json!({"name": "v", "csi": {"driver": "d", "volumeAttributes": {"key-x~": "value-x~", "key-x^": ""}}});
+    let attributes = json!({"key-x~": "value-x~", "key-x^": ""});
+    let volume = json!({"name": "v", "csi": {"driver": "d", "volumeAttributes": attributes}});
     let mount = json!({"name": "v", "mountPath": "/list-key-x~"});
     let container = json!({"name": "c", "image": "i", "args": ["item-x~"], "volumeMounts": [mount]});
     let template = json!({"template": {"spec": {"containers": [container], "volumes": [volume]}}});
@@ -116,14 +114,8 @@ async fn strings_keep_their_bytes() {
 
     let volume = json!({"name": "v", "csi": {"volumeAttributes": {"other": ""}}});
     let patch = json!({"template": {"spec": {"volumes": [volume]}}}).to_string();
-    ok(
-        &mut cluster,
-        "PATCH",
-        &format!("{templates}/a"),
-        "application/strategic-merge-patch+json",
-        patch.as_bytes(),
-    )
-    .await;
+    let strategic = "application/strategic-merge-patch+json";
+    ok(&mut cluster, "PATCH", &format!("{templates}/a"), strategic, patch.as_bytes()).await;
     let wanted: [&[u8]; _] =
         [b"\x06key-x\xe9", b"key-x\xe8", b"value-x\xe9", b"/list-key-x\xe9", b"item-x\xe9"];
     check_survival(&mut cluster, &templates, &wanted).await;
@@ -145,18 +137,13 @@ async fn validation_counts_and_compares_bytes() {
     let path = format!("{CORE}/configmaps");
     let config_map = |text: &str| {
         let metadata = json!({"annotations": {"k": "x~".repeat(100_000)}});
-        in_latin1(
-            "v1",
-            "ConfigMap",
-            json!({"metadata": metadata, "immutable": true, "data": {"k": text.repeat(300_000)}}),
-        )
+        let members = json!({"metadata": metadata, "immutable": true, "data": {"k": text.repeat(300_000)}});
+        in_latin1("v1", "ConfigMap", members)
     };
 
     ok(&mut cluster, "POST", &path, PROTOBUF, &config_map("x~")).await;
-    assert_eq!(
-        send(&mut cluster, "PUT", &format!("{path}/a"), PROTOBUF, &config_map("x^")).await.status,
-        422
-    );
+    let changed = send(&mut cluster, "PUT", &format!("{path}/a"), PROTOBUF, &config_map("x^")).await;
+    assert_eq!(changed.status, 422);
 
     let service = in_latin1("v1", "Service", json!({"spec": {"ports": [{"port": 1, "targetPort": "x~"}]}}));
     assert_eq!(send(&mut cluster, "POST", &format!("{CORE}/services"), PROTOBUF, &service).await.status, 422);
@@ -222,51 +209,35 @@ async fn what_others_could_not_list_is_rejected() {
 
     for text in [r#"{"a":1e999}"#, r#"{"a":1e999,"a":1}"#] {
         let message = cluster.error(422, "POST", CLAIMS, &claim(text)).await;
-        assert!(
-            message.contains("error parsing data as JSON: json: cannot unmarshal number 1e999"),
-            "{message}"
-        );
-        assert_eq!(
-            send(&mut cluster, "POST", REVISIONS, PROTOBUF, &revision(text.as_bytes())).await.status,
-            422
-        );
+        let error = "error parsing data as JSON: json: cannot unmarshal number 1e999";
+        assert!(message.contains(error), "{message}");
+        let rejected = send(&mut cluster, "POST", REVISIONS, PROTOBUF, &revision(text.as_bytes())).await;
+        assert_eq!(rejected.status, 422);
     }
     assert_eq!(send(&mut cluster, "POST", REVISIONS, PROTOBUF, &revision(b"no JSON")).await.status, 400);
 
     // APIServices are stored as JSON.
     let condition = json!({"type": "A", "status": "True", "lastTransitionTime": "9999-12-31T23:59:59-01:00"});
     let status = json!({"status": {"conditions": [condition]}}).to_string();
-    let message = cluster
-        .error(400, "PATCH", "/apis/apiregistration.k8s.io/v1/apiservices/v1.apps/status", &status)
-        .await;
+    let message = cluster.error(400, "PATCH", &format!("{API_SERVICES}/v1.apps/status"), &status).await;
     assert!(message.contains("10000-01-01T00:59:59Z"), "{message}");
 }
 
 #[tokio::test]
 async fn what_json_would_lose_is_rejected_in_crds_and_their_objects() {
     let mut cluster = Cluster::start().await;
-    let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
-    let schema = json!({"type": "object", "properties": {
-        "size": {"type": "number", "maximum": 0.1},
-        "inner": {"type": "object", "x-kubernetes-embedded-resource": true, "x-kubernetes-preserve-unknown-fields": true},
-    }});
-    let crd = json!({
-        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
-        "metadata": {"name": "jars.example.com"},
-        "spec": {
-            "group": "example.com", "scope": "Cluster", "names": {"plural": "jars", "kind": "Jar"},
-            "versions": [{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": schema}}],
-        },
-    });
+    let inner = with(open_schema(), &json!({"x-kubernetes-embedded-resource": true}));
+    let schema =
+        json!({"type": "object", "properties": {"size": {"type": "number", "maximum": 0.1}, "inner": inner}});
+    let crd = crd_with_schema("jars", "Cluster", "Jar", &schema);
 
-    let finite = enveloped(&parse(crd.to_string().as_bytes()).unwrap());
+    let finite = enveloped(&to_meta(&crd));
     for number in [f64::NAN, f64::INFINITY] {
         let message = replaced(&finite, &0.1f64.to_le_bytes(), &number.to_le_bytes());
-        let reply = send(&mut cluster, "POST", crds, PROTOBUF, &message).await;
-        assert_eq!(reply.status, 400, "{}", reply.text());
-        assert!(reply.text().contains("use a finite one"), "{}", reply.text());
+        let reply = send(&mut cluster, "POST", CRDS, PROTOBUF, &message).await;
+        reply.assert_contains(400, "use a finite one");
     }
-    ok(&mut cluster, "POST", crds, PROTOBUF, &finite).await;
+    ok(&mut cluster, "POST", CRDS, PROTOBUF, &finite).await;
     cluster.server.until("/apis/example.com/v1/jars", 200).await;
 
     let metadata = json!({"creationTimestamp": "9999-12-31T23:59:59-01:00"});
@@ -274,7 +245,7 @@ async fn what_json_would_lose_is_rejected_in_crds_and_their_objects() {
         "apiVersion": "example.com/v1", "kind": "Jar", "metadata": {"name": "a"},
         "inner": {"apiVersion": "v1", "kind": "Pod", "metadata": metadata},
     });
-    let message = cluster.error(422, "POST", "/apis/example.com/v1/jars", &jar.to_string()).await;
+    let message = cluster.error(422, "POST", "/apis/example.com/v1/jars", &jar).await;
     assert!(message.contains("inner.metadata") && message.contains("from 0 to 9999"), "{message}");
 }
 
@@ -288,7 +259,7 @@ async fn times_keep_years_without_four_digits() {
         "lastTimestamp": "9999-12-31T23:59:59-01:00",
         "series": {"lastObservedTime": "9999-12-31T23:59:59.000007-01:00"},
     });
-    cluster.ok("POST", &events, &event.to_string()).await;
+    cluster.ok("POST", &events, &event).await;
     check_survival(&mut cluster, &events, &[]).await;
 
     let event = cluster.ok("GET", "/apis/events.k8s.io/v1/namespaces/default/events/a", "").await;
@@ -304,7 +275,7 @@ async fn quantities_keep_all_digits() {
     let digits = "123".repeat(400);
 
     let quota = json!({"metadata": {"name": "a"}, "spec": {"hard": {"cpu": digits}}});
-    cluster.ok("POST", &quotas, &quota.to_string()).await;
+    cluster.ok("POST", &quotas, &quota).await;
     check_survival(&mut cluster, &quotas, &[digits.as_bytes()]).await;
 }
 

@@ -1,14 +1,13 @@
 //! Client for protobuf requests and responses, which can also read the same documents as JSON.
 
+use crate::fixtures::{PROTOBUF, json_text, to_meta};
 use pintle_catalog::catalog;
-use pintle_meta::value::{parse, to_json};
 use pintle_meta::{GroupVersion, Value};
 use pintle_schema::protobuf::{self, Envelope};
 use pintle_schema::{Struct, decode};
 use pintle_tests::{Connection, Protocol, Reply, Server, Who, request};
+use serde_json::json;
 use std::sync::Arc;
-
-const PROTOBUF: &str = "application/vnd.kubernetes.protobuf";
 
 pub(crate) struct Client(Connection);
 
@@ -18,11 +17,8 @@ impl Client {
     }
 
     pub(crate) async fn create_namespace(&mut self, name: &str) {
-        let namespace = Value::from([
-            ("kind", "Namespace".into()),
-            ("apiVersion", "v1".into()),
-            ("metadata", Value::from([("name", name.into())])),
-        ]);
+        let namespace =
+            to_meta(&json!({"kind": "Namespace", "apiVersion": "v1", "metadata": {"name": name}}));
         self.document("POST", "/api/v1/namespaces", &enveloped(&namespace), 201).await;
     }
 
@@ -57,19 +53,19 @@ impl Client {
     pub(crate) async fn in_json(&mut self, path: &str) -> Value {
         let reply = self.0.get(path, &[("accept", "application/json")]).await;
         assert_eq!(reply.status, 200, "{path}: {}", reply.text());
-        normal(&parse(&reply.body).unwrap())
+        canonical(&reply.json())
     }
 }
 
 fn read(reply: &Reply, what: &str, status: u16) -> Value {
     assert_eq!(reply.header("content-type"), PROTOBUF, "{what}: {}", String::from_utf8_lossy(&reply.body));
-    let document = opened(&reply.body);
-    assert_eq!(reply.status, status, "{what}: {}", text(&document));
+    let document = from_envelope(&reply.body);
+    assert_eq!(reply.status, status, "{what}: {}", json_text(&document));
     document
 }
 
 /// Decodes a document from its envelope.
-pub(crate) fn opened(bytes: &[u8]) -> Value {
+pub(crate) fn from_envelope(bytes: &[u8]) -> Value {
     let envelope = Envelope::read(bytes).unwrap();
     let schema = schema(&envelope.api_version, &envelope.kind);
     envelope.document(&schema).unwrap()
@@ -77,11 +73,11 @@ pub(crate) fn opened(bytes: &[u8]) -> Value {
 
 /// Encodes a document in an envelope.
 pub(crate) fn enveloped(document: &Value) -> Vec<u8> {
-    let document = normal(document);
+    let document = canonical(document);
     protobuf::encode_with_envelope(&schema_of(&document), &document).unwrap().to_vec()
 }
 
-fn normal(document: &Value) -> Value {
+fn canonical(document: &Value) -> Value {
     decode::value(document.clone(), &schema_of(document)).unwrap().value
 }
 
@@ -93,8 +89,4 @@ fn schema(api_version: &str, kind: &str) -> Arc<Struct> {
     let group_version = GroupVersion::parse(if api_version.is_empty() { "v1" } else { api_version }).unwrap();
     let found = catalog().kind(&group_version.with_kind(kind));
     Arc::clone(found.unwrap_or_else(|| panic!("no kind {kind} in {api_version}")))
-}
-
-pub(crate) fn text(document: &Value) -> String {
-    String::from_utf8(to_json(document)).unwrap()
 }

@@ -1,13 +1,14 @@
 //! Life cycle of one object, up to the deletion of its collection.
 
-use super::client::{Client, enveloped, text};
-use pintle_catalog::catalog;
-use pintle_meta::{GroupVersion, Object, ObjectMut, Value};
+use super::client::{Client, enveloped};
+use crate::fixtures::{Example, json_text, to_meta};
+use pintle_meta::{Object, Value};
 use pintle_samples::recordings::differences;
 use pintle_schema::Resource;
-use pintle_schema::resource::{Scope, Version};
+use pintle_schema::resource::Version;
+use serde_json::json;
 
-pub(crate) struct Life<'a> {
+pub(crate) struct Lifecycle<'a> {
     client: &'a mut Client,
     version: &'static Version,
     resource: &'static Resource,
@@ -18,30 +19,20 @@ pub(crate) struct Life<'a> {
 }
 
 /// Expected events of a watch on the collection after revision `since`.
-pub(crate) struct Seen {
+pub(crate) struct ExpectedEvents {
     pub(crate) collection: String,
     pub(crate) since: String,
     pub(crate) name: String,
     pub(crate) states: Vec<Value>,
 }
 
-impl<'a> Life<'a> {
-    pub(crate) fn new(client: &'a mut Client, entry: &Value) -> Life<'a> {
-        let (group_version, plural) = entry.text_at(&["resource"]).rsplit_once('/').unwrap();
-        let group_version = GroupVersion::parse(group_version).unwrap();
-        let mut resources = catalog().resources().iter();
-        let resource =
-            resources.find(|one| one.group == group_version.group && one.names.plural == plural).unwrap();
-        let version = resource.version(&group_version.version).unwrap();
-        let mut object = entry["object"].clone();
-        object.set_group_version_kind(&version.kind);
-        let root = if group_version.group.is_empty() { "/api" } else { "/apis" };
-        let namespace = if resource.scope == Scope::Namespaced { "/namespaces/ns1" } else { "" };
-        let collection = format!("{root}/{group_version}{namespace}/{plural}");
-        Life { client, version, resource, object, collection, states: Vec::new() }
+impl<'a> Lifecycle<'a> {
+    pub(crate) fn new(client: &'a mut Client, entry: &Value) -> Lifecycle<'a> {
+        let Example { resource, version, object, collection } = Example::new(entry);
+        Lifecycle { client, version, resource, object, collection, states: Vec::new() }
     }
 
-    pub(crate) async fn live(&mut self) -> Seen {
+    pub(crate) async fn run(&mut self) -> ExpectedEvents {
         let before = self.client.document("GET", &self.collection, b"", 200).await;
         let created = self.client.document("POST", &self.collection, &enveloped(&self.object), 201).await;
         let path = format!("{}/{}", self.collection, created.name());
@@ -54,6 +45,7 @@ impl<'a> Life<'a> {
             }
         }
         self.check_write(&path, current).await;
+
         self.update(&path).await;
         let patch = r#"{"metadata":{"annotations":{"patched":"yes"}}}"#;
         let patched = self.client.patch(&path, patch).await;
@@ -61,7 +53,8 @@ impl<'a> Life<'a> {
         self.subresources(&path).await;
         self.check_list(created.name()).await;
         self.delete(&path).await;
-        Seen {
+
+        ExpectedEvents {
             collection: self.collection.clone(),
             since: before.text_at(&["metadata", "resourceVersion"]).to_owned(),
             name: created.name().to_owned(),
@@ -94,7 +87,7 @@ impl<'a> Life<'a> {
     async fn check_list(&mut self, name: &str) {
         let list = self.client.document("GET", &self.collection, b"", 200).await;
         let found = list["items"].as_list().unwrap().iter().filter(|item| item.name() == name).count();
-        assert_eq!(found, 1, "{}: {}", self.collection, text(&list));
+        assert_eq!(found, 1, "{}: {}", self.collection, json_text(&list));
 
         // The server also writes by itself, for example its Lease.
         let version = list.resource_version();
@@ -104,16 +97,13 @@ impl<'a> Life<'a> {
     }
 
     async fn delete(&mut self, path: &str) {
-        let options = Value::from([
-            ("kind", "DeleteOptions".into()),
-            ("apiVersion", "v1".into()),
-            ("gracePeriodSeconds", 0.into()),
-        ]);
+        let options = to_meta(&json!({"kind": "DeleteOptions", "apiVersion": "v1", "gracePeriodSeconds": 0}));
         // Finalizers, such as those of storage object protection or orphaning, are removed by an update.
         let response = self.client.document("DELETE", path, &enveloped(&options), 200).await;
         if response.finalizers().next().is_some() {
             self.client.patch(path, r#"{"metadata":{"finalizers":null}}"#).await;
         }
+
         if self.resource.names.plural != "namespaces" {
             self.client.rejected("GET", path, b"", 404).await;
             let nothing = format!("{}?labelSelector=no=where", self.collection);

@@ -7,8 +7,9 @@ mod life;
 mod old_objects;
 mod watched;
 
+use crate::fixtures::PODS;
 use client::Client;
-use life::Life;
+use life::Lifecycle;
 use pintle_samples::recordings;
 use pintle_tests::Server;
 use tokio::task::JoinSet;
@@ -18,18 +19,18 @@ async fn every_resource_supports_all_verbs_in_protobuf() {
     let server = Server::in_memory();
     let mut client = Client::connect(&server).await;
     client.create_namespace("ns1").await;
+
     let mut watches = JoinSet::new();
     let mut count = 0;
     for entry in &recordings::examples_without_crds() {
-        let mut life = Life::new(&mut client, entry);
-        let seen = life.live().await;
+        let mut life = Lifecycle::new(&mut client, entry);
+        let expected = life.run().await;
         let watcher = Client::connect(&server).await;
-        watches.spawn(watched::compare(watcher, seen));
+        watches.spawn(watched::compare(watcher, expected));
         count += 1;
     }
-    while let Some(compared) = watches.join_next().await {
-        compared.unwrap();
-    }
+
+    watches.join_all().await;
     assert!(count >= 59, "only {count} resources");
     server.stop().await;
 }
@@ -41,10 +42,11 @@ async fn errors_and_discovery_support_protobuf() {
     let status = client.rejected("GET", "/api/v1/namespaces/default/pods/nobody", b"", 404).await;
     assert_eq!(status.text_at(&["reason"]), "NotFound");
     assert_eq!(status.text_at(&["details", "kind"]), "pods");
-    let status = client.rejected("POST", "/api/v1/namespaces/default/pods", b"k8s\0\xff", 400).await;
+    let status = client.rejected("POST", PODS, b"k8s\0\xff", 400).await;
     assert_eq!(status.text_at(&["reason"]), "BadRequest");
     let status = client.rejected("GET", "/api/v1/pods?labelSelector=a==b==c", b"", 400).await;
     assert_eq!(status.text_at(&["status"]), "Failure");
+
     for (path, kind, member) in [
         ("/api", "APIVersions", "versions"),
         ("/apis", "APIGroupList", "groups"),

@@ -1,8 +1,7 @@
 //! A server on the storage of an old cluster, which has objects in removed versions and without newer
 //! defaults.
 
-#![allow(clippy::disallowed_methods, reason = "`json!` calls them")]
-
+use crate::fixtures::{DEPLOYMENTS, find_condition};
 use pintle_catalog::catalog;
 use pintle_meta::{Object, Value};
 use pintle_schema::{decode, protobuf, yaml};
@@ -10,8 +9,6 @@ use pintle_storage::{Op, Storage, Txn};
 use pintle_tests::member::{self, Plan};
 use pintle_tests::{Cluster, Directory, TOKEN};
 use serde_json::json;
-
-const DEPLOYMENTS: &str = "/apis/apps/v1/namespaces/default/deployments";
 
 #[tokio::test]
 async fn objects_of_removed_versions_are_selected_served_and_updated() {
@@ -23,12 +20,8 @@ async fn objects_of_removed_versions_are_selected_served_and_updated() {
           {manager: b, operation: Apply, apiVersion: extensions/v1beta1, fieldsType: FieldsV1, fieldsV1: {'f:spec': {'f:paused': {}}}}]},
         spec: {template: {metadata: {labels: {app: a}}, spec: {containers: [{name: c, image: i}]}}}}";
     put(&plan, "deployments/default/old", in_protobuf(deployment)).await;
-    put(
-        &plan,
-        "namespaces/old",
-        br#"{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"old"}}"#.into(),
-    )
-    .await;
+    let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "old"}});
+    put(&plan, "namespaces/old", namespace.to_string().into_bytes()).await;
     let mut cluster = start(&plan).await;
 
     // Neither object has the label in storage.
@@ -38,7 +31,7 @@ async fn objects_of_removed_versions_are_selected_served_and_updated() {
 
     let path = format!("{DEPLOYMENTS}/old");
     let headers = [("authorization", TOKEN), ("accept", "application/vnd.kubernetes.protobuf")];
-    let served = super::client::opened(&cluster.client.get(&path, &headers).await.body);
+    let served = super::client::from_envelope(&cluster.client.get(&path, &headers).await.body);
     assert_eq!(served.api_version(), "apps/v1");
     assert_eq!(served.text_at(&["spec", "selector", "matchLabels", "app"]), "a");
 
@@ -84,8 +77,7 @@ async fn crd_of_v1beta1_is_marked_as_non_structural_until_it_is_repaired() {
 
     let path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/tabs.example.com";
     let violations = |crd: &Value| {
-        let mut conditions = crd.items_at(&["status", "conditions"]).iter();
-        let found = conditions.find(|condition| condition.text_at(&["type"]) == "NonStructuralSchema")?;
+        let found = find_condition(crd, "type", "NonStructuralSchema")?;
         Some(found.text_at(&["message"]).to_owned())
     };
     let marked = cluster.until(path, |crd| violations(crd).is_some()).await;
@@ -138,17 +130,17 @@ async fn unsupported_keyword_in_a_stored_crd_does_not_turn_validation_off() {
         let mut tab = json!({"apiVersion": format!("{group}/v1"), "kind": "Tab", "metadata": {"name": "a"}});
 
         tab["size"] = json!("large");
-        let error = cluster.error(422, "POST", &path, &tab.to_string()).await;
+        let error = cluster.error(422, "POST", &path, &tab).await;
         assert!(error.contains(expected), "{error}");
 
         tab["size"] = json!(1);
-        assert_eq!(cluster.status("POST", &path, &tab.to_string()).await, status_of_valid, "{group}");
+        assert_eq!(cluster.status("POST", &path, &tab).await, status_of_valid, "{group}");
         cluster.ok("GET", &path, "").await;
     }
 }
 
 pub(super) async fn start(plan: &Plan) -> Cluster {
-    Cluster::start_with(&[&format!("--etcd-servers={}", plan.clients.join(","))]).await
+    Cluster::start_with(&[&plan.etcd_servers()]).await
 }
 
 pub(super) async fn put(plan: &Plan, key: &str, value: Vec<u8>) {

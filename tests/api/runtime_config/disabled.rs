@@ -1,11 +1,10 @@
 //! Stable APIs that are turned off.
 
-use super::{API_SERVICES, listed_resources, listed_versions, start};
+use super::{listed_resources, listed_versions, start};
+use crate::fixtures::{API_SERVICES, CONFIG_MAPS, PODS, SERVICES, plain_pod};
 use pintle_meta::Value;
 use pintle_tests::Cluster;
-
-const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
-const PODS: &str = "/api/v1/namespaces/default/pods";
+use serde_json::json;
 
 fn is_not_found(document: &Value) -> bool {
     document["code"].as_int() == Some(404)
@@ -61,7 +60,7 @@ async fn server_works_without_the_apis_that_it_uses_itself() {
 
     // ServiceCIDRs and IPAddresses
     let service = r#"{"metadata":{"name":"a"},"spec":{"ports":[{"port":80}]}}"#;
-    let service = cluster.ok("POST", "/api/v1/namespaces/default/services", service).await;
+    let service = cluster.ok("POST", SERVICES, service).await;
     assert!(!service.text_at(&["spec", "clusterIP"]).is_empty());
 
     // The Lease of the controllers
@@ -71,8 +70,8 @@ async fn server_works_without_the_apis_that_it_uses_itself() {
 
     // Another API server may serve the owner, so its dependents are no garbage.
     for (name, api_version, kind) in [("of-job", "batch/v1", "Job"), ("of-secret", "v1", "Secret")] {
-        let owner = format!(r#"{{"apiVersion":"{api_version}","kind":"{kind}","name":"a","uid":"{name}"}}"#);
-        let dependent = format!(r#"{{"metadata":{{"name":"{name}","ownerReferences":[{owner}]}}}}"#);
+        let owner = json!({"apiVersion": api_version, "kind": kind, "name": "a", "uid": name});
+        let dependent = json!({"metadata": {"name": name, "ownerReferences": [owner]}});
         cluster.ok("POST", CONFIG_MAPS, &dependent).await;
     }
     cluster.until(&format!("{CONFIG_MAPS}/of-secret"), is_not_found).await;
@@ -81,8 +80,7 @@ async fn server_works_without_the_apis_that_it_uses_itself() {
 
 /// Without PodDisruptionBudgets, nothing tells whether a running Pod may go.
 async fn check_eviction_fails(cluster: &mut Cluster) {
-    let pod = r#"{"metadata":{"name":"a"},"spec":{"containers":[{"name":"app","image":"app:1"}]}}"#;
-    cluster.ok("POST", PODS, pod).await;
+    cluster.ok("POST", PODS, &plain_pod("a")).await;
     cluster.ok("PATCH", &format!("{PODS}/a/status"), r#"{"status":{"phase":"Running"}}"#).await;
 
     let eviction = r#"{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":"a"}}"#;

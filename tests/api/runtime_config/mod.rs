@@ -3,16 +3,13 @@
 mod disabled;
 mod prerelease;
 
+use crate::fixtures::AGGREGATED;
 use pintle_meta::Value;
-use pintle_meta::value::parse;
 use pintle_tests::{Cluster, TOKEN};
-
-const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
-const API_SERVICES: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
 
 async fn start(runtime_config: &[&str], flags: &[&str]) -> Cluster {
     let runtime_config = format!("--runtime-config={}", runtime_config.join(","));
-    Cluster::start_with(&[&["--embedded-storage=memory", &runtime_config], flags].concat()).await
+    Cluster::in_memory(&[&[runtime_config.as_str()], flags].concat()).await
 }
 
 /// Versions of a group, after a check that both forms of discovery list the same.
@@ -25,7 +22,7 @@ async fn listed_versions(cluster: &mut Cluster, group: &str) -> Vec<String> {
 
     let unaggregated = cluster.ok("GET", "/apis", "").await;
     let reply = cluster.client.get("/apis", &[("authorization", TOKEN), ("accept", AGGREGATED)]).await;
-    let aggregated = parse(&reply.body).unwrap();
+    let aggregated = reply.json();
 
     let listed = versions(unaggregated.items_at(&["groups"]), &["name"]);
     assert_eq!(versions(aggregated.items_at(&["items"]), &["metadata", "name"]), listed);

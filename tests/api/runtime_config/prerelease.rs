@@ -1,8 +1,9 @@
 //! Alpha and beta versions that are turned on.
 
-use super::{API_SERVICES, listed_resources, listed_versions, start};
-use pintle_meta::value::parse;
-use pintle_tests::{Cluster, Directory, Reply, TOKEN, request};
+use super::{listed_resources, listed_versions, start};
+use crate::fixtures::{API_SERVICES, QUOTAS, SECRETS, with};
+use pintle_tests::{Cluster, Directory, Reply};
+use serde_json::{Value as Json, json};
 
 const ADMISSION: &str = "/apis/admissionregistration.k8s.io";
 
@@ -11,17 +12,16 @@ fn claims(version: &str) -> String {
 }
 
 /// ResourceClaim `a` with one request, which has these members besides its name.
-fn claim(version: &str, members: &str) -> String {
-    format!(
-        r#"{{"apiVersion":"resource.k8s.io/{version}","kind":"ResourceClaim","metadata":{{"name":"a"}},
-            "spec":{{"devices":{{"requests":[{{"name":"r",{members}}}]}}}}}}"#
-    )
+fn claim(version: &str, members: Json) -> Json {
+    let request = with(json!({"name": "r"}), &members);
+    json!({
+        "apiVersion": format!("resource.k8s.io/{version}"), "kind": "ResourceClaim", "metadata": {"name": "a"},
+        "spec": {"devices": {"requests": [request]}},
+    })
 }
 
-async fn apply(cluster: &mut Cluster, manager: &str, version: &str, members: &str) -> Reply {
-    let path = format!("{}/a?fieldManager={manager}", claims(version));
-    let headers = [("authorization", TOKEN), ("content-type", "application/apply-patch+yaml")];
-    cluster.client.send(request("PATCH", &path, &headers, claim(version, members))).await.unwrap()
+async fn apply(cluster: &mut Cluster, manager: &str, version: &str, members: Json) -> Reply {
+    cluster.apply(&format!("{}/a?fieldManager={manager}", claims(version)), &claim(version, members)).await
 }
 
 #[tokio::test]
@@ -29,8 +29,7 @@ async fn mutating_policy_of_v1alpha1_is_deprecated_and_takes_effect() {
     let directory = Directory::new();
     let audit_policy =
         "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata, users: [admin]}]";
-    let policy_flag =
-        format!("--audit-policy-file={}", directory.write("policy.yaml", audit_policy).display());
+    let policy_flag = directory.write_flag("--audit-policy-file", "policy.yaml", audit_policy);
     let log = directory.path().join("audit.log");
     let log_flag = format!("--audit-log-path={}", log.display());
     let mut cluster =
@@ -59,8 +58,7 @@ async fn mutating_policy_of_v1alpha1_is_deprecated_and_takes_effect() {
     let binding = r#"{"metadata":{"name":"b"},"spec":{"policyName":"p"}}"#;
     cluster.ok("POST", &format!("{ADMISSION}/v1alpha1/mutatingadmissionpolicybindings"), binding).await;
 
-    let secret =
-        cluster.ok("POST", "/api/v1/namespaces/default/secrets", r#"{"metadata":{"name":"a"}}"#).await;
+    let secret = cluster.ok("POST", SECRETS, r#"{"metadata":{"name":"a"}}"#).await;
     assert_eq!(secret.text_at(&["metadata", "labels", "by"]), "p");
     assert_eq!(cluster.names(&format!("{ADMISSION}/v1/mutatingadmissionpolicies")).await, ["p"]);
 
@@ -96,19 +94,23 @@ async fn claims_are_converted_for_clients_managers_quotas_and_policies() {
     let mut cluster = start(&["api/beta=true", "resource.k8s.io/v1beta2=false"], &[]).await;
     assert_eq!(listed_versions(&mut cluster, "resource.k8s.io").await, ["v1", "v1beta1"]);
 
-    let created = apply(&mut cluster, "beta", "v1beta1", r#""deviceClassName":"gpu""#).await;
+    let created = apply(&mut cluster, "beta", "v1beta1", json!({"deviceClassName": "gpu"})).await;
     assert_eq!(created.status, 201, "{}", created.text());
     let stable = cluster.ok("GET", &format!("{}/a", claims("v1")), "").await;
     let requests = stable.items_at(&["spec", "devices", "requests"]);
     assert_eq!(requests[0].text_at(&["exactly", "deviceClassName"]), "gpu");
 
-    let conflict = apply(&mut cluster, "stable", "v1", r#""exactly":{"deviceClassName":"other"}"#).await;
+    let conflict =
+        apply(&mut cluster, "stable", "v1", json!({"exactly": {"deviceClassName": "other"}})).await;
     assert_eq!(conflict.status, 409, "{}", conflict.text());
-    assert!(parse(&conflict.body).unwrap().text_at(&["message"]).contains("conflict with \"beta\""));
+    assert!(conflict.message().contains("conflict with \"beta\""));
 
     // Even an empty list makes it an exact request, which excludes alternatives.
     let dry_run = format!("{}?dryRun=All", claims("v1beta1"));
-    let both = claim("v1beta1", r#""selectors":[],"firstAvailable":[{"name":"s","deviceClassName":"gpu"}]"#);
+    let both = claim(
+        "v1beta1",
+        json!({"selectors": [], "firstAvailable": [{"name": "s", "deviceClassName": "gpu"}]}),
+    );
     cluster.error(422, "POST", &dry_run, &both).await;
 
     check_quota_of_devices(&mut cluster).await;
@@ -132,15 +134,14 @@ async fn check_equivalent_policy(cluster: &mut Cluster) {
 }
 
 async fn check_quota_of_devices(cluster: &mut Cluster) {
-    const QUOTAS: &str = "/api/v1/namespaces/default/resourcequotas";
     const DEVICES: &str = "gpu.deviceclass.resource.k8s.io/devices";
 
-    let hard = format!(r#""hard":{{"{DEVICES}":"1"}}"#);
-    cluster.ok("POST", QUOTAS, &format!(r#"{{"metadata":{{"name":"q"}},"spec":{{{hard}}}}}"#)).await;
-    let status = format!(r#"{{"status":{{{hard},"used":{{"{DEVICES}":"0"}}}}}}"#);
+    let hard = json!({DEVICES: "1"});
+    cluster.ok("POST", QUOTAS, &json!({"metadata": {"name": "q"}, "spec": {"hard": hard}})).await;
+    let status = json!({"status": {"hard": hard, "used": {DEVICES: "0"}}});
     cluster.ok("PATCH", &format!("{QUOTAS}/q/status"), &status).await;
 
-    let two_devices = claim("v1beta1", r#""deviceClassName":"gpu","count":2"#);
+    let two_devices = claim("v1beta1", json!({"deviceClassName": "gpu", "count": 2}));
     let message = cluster.error(403, "POST", &claims("v1beta1"), &two_devices).await;
     assert!(message.contains(&format!("requested: {DEVICES}=2")), "{message}");
 }
@@ -152,10 +153,8 @@ async fn each_listed_resource_is_served() {
     // PodCertificateRequests need another gate.
     let certificates = listed_resources(&mut cluster, "/apis/certificates.k8s.io/v1beta1").await;
     assert_eq!(certificates, ["clustertrustbundles"]);
-    assert_eq!(
-        cluster.status("GET", "/apis/certificates.k8s.io/v1beta1/podcertificaterequests", "").await,
-        404
-    );
+    let requests = "/apis/certificates.k8s.io/v1beta1/podcertificaterequests";
+    assert_eq!(cluster.status("GET", requests, "").await, 404);
 
     let mut listed = 0;
     for name in cluster.names(API_SERVICES).await {

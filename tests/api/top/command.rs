@@ -5,6 +5,7 @@ use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Cluster, Directory, Protocol, pintle};
+use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::process::Command;
@@ -102,11 +103,10 @@ async fn command_adds_up_the_servers_that_it_can_verify() {
     assert!(unsorted.stderr.contains("help: sort it by one of size, objects, writes"), "{unsorted:?}");
 
     // Only this type of slice can have a loopback address.
-    let slice = format!(
-        r#"{{"metadata":{{"name":"kubernetes"}},"addressType":"FQDN",
-            "endpoints":[{{"addresses":["127.0.0.1"]}}],"ports":[{{"port":{}}}]}}"#,
-        second.server.address().port()
-    );
+    let slice = json!({
+        "metadata": {"name": "kubernetes"}, "addressType": "FQDN",
+        "endpoints": [{"addresses": ["127.0.0.1"]}], "ports": [{"port": second.server.address().port()}],
+    });
     first.ok("POST", "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", &slice).await;
 
     for trust in [trusting(&directory, &[&first]), "insecure-skip-tls-verify: true".to_owned()] {
@@ -127,9 +127,9 @@ async fn command_adds_up_the_servers_that_it_can_verify() {
 
     let mut client = first.server.connect(Protocol::H1).await;
     client.get("/version", &[ALICE, ("user-agent", "\u{9b}2J")]).await;
-    first
-        .until(CLIENTS, |report| count(report, ["alice", "\u{9b}2J", "get", "/version"], "requests") == 1)
-        .await;
+    let is_counted =
+        |report: &Value| count(report, ["alice", "\u{9b}2J", "get", "/version"], "requests") == 1;
+    first.until(CLIENTS, is_counted).await;
     let printed = settled(&config, "--output=json").await;
     assert!(printed.stdout.contains(r#""\u009b2J""#), "{printed:?}");
 

@@ -2,22 +2,21 @@
 
 mod command;
 
+use crate::fixtures::{CONFIG_MAPS, grant, rule};
 use pintle_meta::Value;
-use pintle_meta::value::parse;
-use pintle_tests::{Cluster, Directory, Protocol, request};
+use pintle_tests::{Cluster, Directory, Protocol, TOKEN, request};
+use serde_json::json;
 
 const TOKENS: &str = "a-token-for-tests,admin,1,system:masters\nalice-token,alice,2\n";
 const ALICE: (&str, &str) = ("authorization", "Bearer alice-token");
-const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
-const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
 /// The longest window, so that a slow test loses nothing.
 const CLIENTS: &str = "/debug/top?window=300";
 const STORAGE: &str = "/debug/top?view=storage&window=300";
 
 async fn start(directory: &Directory) -> Cluster {
-    let tokens = format!("--token-auth-file={}", directory.write("tokens.csv", TOKENS).display());
-    Cluster::start_with(&["--embedded-storage=memory", "--endpoint-reconciler-type=none", &tokens]).await
+    let tokens = directory.write_flag("--token-auth-file", "tokens.csv", TOKENS);
+    Cluster::in_memory(&["--endpoint-reconciler-type=none", &tokens]).await
 }
 
 /// A number of the account with this user, user agent, verb and resource; 0 if there is none.
@@ -77,7 +76,7 @@ async fn requests_are_charged_to_their_client(cluster: &mut Cluster) {
 
 async fn open_watch_counts_its_events(cluster: &mut Cluster) {
     let key = ["admin", "watcher", "watch", "configmaps"];
-    let headers = [("authorization", pintle_tests::TOKEN), ("user-agent", "watcher")];
+    let headers = [("authorization", TOKEN), ("user-agent", "watcher")];
     let path = format!("{CONFIG_MAPS}?watch=true&fieldSelector=metadata.name%3Dbusy");
     let mut client = cluster.server.connect(Protocol::H2).await;
     let watch = client.open(request("GET", &path, &headers, "")).await.unwrap();
@@ -85,7 +84,7 @@ async fn open_watch_counts_its_events(cluster: &mut Cluster) {
     cluster.ok("POST", CONFIG_MAPS, r#"{"metadata":{"name":"busy"}}"#).await;
     for number in 0..4 {
         cluster
-            .ok("PATCH", &format!("{CONFIG_MAPS}/busy"), &format!(r#"{{"data":{{"n":"{number}"}}}}"#))
+            .ok("PATCH", &format!("{CONFIG_MAPS}/busy"), &json!({"data": {"n": number.to_string()}}))
             .await;
     }
     let report = cluster.until(CLIENTS, |report| count(report, key, "events") == 5).await;
@@ -99,11 +98,10 @@ async fn open_watch_counts_its_events(cluster: &mut Cluster) {
 }
 
 async fn storage_is_ranked(cluster: &mut Cluster) {
-    let secret =
-        format!(r#"{{"metadata":{{"name":"private"}},"stringData":{{"a":"{}"}}}}"#, "a".repeat(90_000));
+    let secret = json!({"metadata": {"name": "private"}, "stringData": {"a": "a".repeat(90_000)}});
     cluster.ok("POST", "/api/v1/namespaces", r#"{"metadata":{"name":"private"}}"#).await;
     cluster.ok("POST", "/api/v1/namespaces/private/secrets", &secret).await;
-    let large = format!(r#"{{"metadata":{{"name":"large"}},"data":{{"a":"{}"}}}}"#, "a".repeat(50_000));
+    let large = json!({"metadata": {"name": "large"}, "data": {"a": "a".repeat(50_000)}});
     cluster.ok("POST", CONFIG_MAPS, &large).await;
 
     let is_ranked = |report: &Value| names(report, "largest", "name").starts_with(&["private", "large"]);
@@ -122,30 +120,18 @@ async fn storage_is_ranked(cluster: &mut Cluster) {
 
 async fn viewer_sees_only_what_it_may_read(cluster: &mut Cluster) {
     let mut client = cluster.server.connect(Protocol::H2).await;
-    let ui = r#"{"verbs":["get"],"nonResourceURLs":["/ui","/ui/*"]}"#;
-    grant_to_alice(cluster, "ui", ui).await;
+    grant(cluster, "ui", "alice", json!([{"verbs": ["get"], "nonResourceURLs": ["/ui", "/ui/*"]}])).await;
     assert_eq!(client.get(CLIENTS, &[ALICE]).await.status, 403);
     assert_eq!(client.get(STORAGE, &[ALICE]).await.status, 403);
 
-    let rules = r#"{"verbs":["get"],"nonResourceURLs":["/debug/top"]},
-        {"verbs":["get"],"apiGroups":[""],"resources":["configmaps","namespaces"],"resourceNames":["large","default"]}"#;
-    grant_to_alice(cluster, "top", rules).await;
+    let page = json!({"verbs": ["get"], "nonResourceURLs": ["/debug/top"]});
+    let objects = rule("get", "", "configmaps,namespaces", "large,default");
+    grant(cluster, "top", "alice", json!([page, objects])).await;
     let reply = client.get(STORAGE, &[ALICE]).await;
-    let report = parse(&reply.body).unwrap();
+    let report = reply.json();
 
     assert!(!reply.text().contains("private") && !reply.text().contains("busy"), "{}", reply.text());
     assert_eq!(names(&report, "largest", "name"), ["large"]);
     assert_eq!(report["largest"]["hidden"].as_int(), Some(49));
     assert_eq!(names(&report, "namespaces", "namespace"), ["default"]);
-}
-
-async fn grant_to_alice(cluster: &mut Cluster, name: &str, rules: &str) {
-    let role = format!(r#"{{"metadata":{{"name":"{name}"}},"rules":[{rules}]}}"#);
-    cluster.ok("POST", &format!("{RBAC}/clusterroles"), &role).await;
-
-    let binding = format!(
-        r#"{{"metadata":{{"name":"{name}"}},"roleRef":{{"kind":"ClusterRole","name":"{name}"}},
-            "subjects":[{{"kind":"User","name":"alice"}}]}}"#
-    );
-    cluster.ok("POST", &format!("{RBAC}/clusterrolebindings"), &binding).await;
 }

@@ -79,5 +79,5 @@ pub(crate) fn configuration(directory: &Directory, collector: SocketAddr, sampli
         "apiVersion: apiserver.config.k8s.io/v1\nkind: TracingConfiguration\nendpoint: {collector}\n\
          samplingRatePerMillion: {sampling_rate}\n"
     );
-    format!("--tracing-config-file={}", directory.write("tracing.yaml", &text).display())
+    directory.write_flag("--tracing-config-file", "tracing.yaml", &text)
 }

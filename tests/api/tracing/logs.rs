@@ -5,7 +5,7 @@ use pintle_meta::value::parse;
 use pintle_testkit::eventually;
 use pintle_tests::member::Plan;
 use pintle_tests::program::Following;
-use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, pintle, request};
+use pintle_tests::{Apiserver, Directory, MEMORY, Protocol, Reply, TOKEN, pintle, request};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::sleep;
@@ -32,14 +32,15 @@ async fn line_with(server: &Apiserver, parts: &[&str]) -> String {
 #[tokio::test]
 async fn level_can_be_changed_while_the_server_runs() {
     let directory = Directory::new();
-    let users = directory.write("users.csv", "a-token-for-tests,admin,1,system:masters\nuser,user,2\n");
-    let users = format!("--token-auth-file={}", users.display());
-    let server = Apiserver::start(&["--embedded-storage=memory", &users]);
-    server.until("/readyz", 200).await;
+    let users = "a-token-for-tests,admin,1,system:masters\nuser,user,2\n";
+    let users = directory.write_flag("--token-auth-file", "users.csv", users);
+    let server = Apiserver::in_memory(&[&users]).await;
+
     let reply = put_level(&server, TOKEN, "PUT", "0").await;
     assert_eq!((reply.status, reply.text()), (200, "successfully set klog.logging.verbosity to 0\n"));
     assert_eq!(reply.header("content-type"), "text/plain");
     send_invalid_token(&server).await;
+
     assert_eq!(put_level(&server, TOKEN, "PUT", "4").await.status, 200);
     send_invalid_token(&server).await;
     line_with(&server, &[REJECTED]).await;
@@ -52,7 +53,7 @@ async fn level_can_be_changed_while_the_server_runs() {
     assert_eq!(put_level(&server, "Bearer user", "PUT", "9").await.status, 403);
     assert!(server.get("/debug/flags").await.text().contains("<tr>v<br>"));
 
-    let server = Apiserver::start(&["--embedded-storage=memory", "--profiling=false"]);
+    let server = Apiserver::start(&[MEMORY, "--profiling=false"]);
     assert_eq!(put_level(&server, TOKEN, "PUT", "0").await.status, 404);
 }
 
@@ -60,18 +61,17 @@ fn assert_json_lines(log: &str) {
     let lines: Vec<Value> = log.lines().map(|line| parse(line.as_bytes()).unwrap()).collect();
     assert!(!lines.is_empty());
     for line in lines {
-        assert!(
-            ["timestamp", "level", "message", "target"].iter().all(|key| line.get(key).is_some()),
-            "{line:?}"
-        );
+        let has_all_keys =
+            ["timestamp", "level", "message", "target"].iter().all(|key| line.get(key).is_some());
+        assert!(has_all_keys, "{line:?}");
     }
 }
 
 #[tokio::test]
 async fn json_lines_can_be_parsed() {
-    let server = Apiserver::start(&["--embedded-storage=memory", "--logging-format=json"]);
-    server.until("/readyz", 200).await;
+    let server = Apiserver::in_memory(&["--logging-format=json"]).await;
     assert_json_lines(&server.log());
+
     let directory = Directory::new();
     let plan = Plan::new(1, "json");
     let flags = ["--initial-cluster", &plan.initial_cluster(), "--log-format=json", "--log-level=debug"];
@@ -84,7 +84,7 @@ async fn json_lines_can_be_parsed() {
 async fn split_log_writes_information_to_standard_output() {
     let directory = Directory::new();
     let mut command = tokio::process::Command::new(pintle());
-    command.args(["apiserver", "--embedded-storage=memory", "--bind-address=127.0.0.1", "--secure-port=0"]);
+    command.args(["apiserver", MEMORY, "--bind-address=127.0.0.1", "--secure-port=0"]);
     command.args(["--advertise-address=127.0.0.1", "--log-text-split-stream", "--log-flush-frequency=100ms"]);
     command.arg("--log-text-info-buffer-size=64Ki").arg(format!("--cert-dir={}", directory.path().display()));
     let mut log = Following::start(command);
@@ -94,8 +94,7 @@ async fn split_log_writes_information_to_standard_output() {
 #[tokio::test]
 async fn slow_requests_are_logged_with_their_stages() {
     const CONTINUE: &[u8] = b"HTTP/1.1 100 Continue\r\n\r\n";
-    let server = Apiserver::start(&["--embedded-storage=memory"]);
-    server.until("/readyz", 200).await;
+    let server = Apiserver::in_memory(&[]).await;
     let body = r#"{"metadata":{"name":"slow"}}"#;
     let head = format!(
         "POST /api/v1/namespaces?fieldValidation=Strict HTTP/1.1\r\nhost: a\r\nauthorization: {TOKEN}\r\n\

@@ -1,9 +1,11 @@
 //! Spans that a collector receives, and servers whose collector does not respond.
 
 use super::collector::{Collector, configuration, text};
+use crate::fixtures::SECRETS;
 use opentelemetry_proto::tonic::trace::v1::Span;
 use pintle_tests::member::Plan;
 use pintle_tests::{Apiserver, Directory, Protocol, TOKEN, request};
+use serde_json::json;
 use tokio::net::{TcpListener, TcpSocket};
 
 const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
@@ -17,18 +19,14 @@ fn hex(id: &[u8]) -> String {
     id.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// Headers of a client with a sampled span.
-fn headers(authorization: &str) -> [(&str, String); 3] {
-    [
-        ("authorization", authorization.to_owned()),
-        ("content-type", "application/json".to_owned()),
-        ("traceparent", format!("00-{TRACE}-{PARENT}-01")),
-    ]
-}
-
+/// Sends a request as a client with a sampled span.
 async fn send(server: &Apiserver, authorization: &str, method: &str, path: &str, body: &str) -> u16 {
-    let headers = headers(authorization);
-    let headers: Vec<(&str, &str)> = headers.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    let parent = format!("00-{TRACE}-{PARENT}-01");
+    let headers = [
+        ("authorization", authorization),
+        ("content-type", "application/json"),
+        ("traceparent", parent.as_str()),
+    ];
     let request = request(method, path, &headers, body.to_owned());
     server.connect(Protocol::H2).await.send(request).await.unwrap().status
 }
@@ -44,18 +42,20 @@ async fn one_trace_joins_the_client_the_api_server_and_storage() {
     let flags = [&flags[..], &["--experimental-distributed-tracing-address", &address]].concat();
     let member = plan.start_with(0, &directory.path().join("member"), &flags);
     plan.healthy().await;
-    let servers = format!("--etcd-servers={}", plan.clients[0]);
+
+    let servers = plan.etcd_servers();
     let tracing = configuration(&directory, collector.address, 0);
-    let server = Apiserver::start(&[&servers, &tracing]);
-    server.until("/readyz", 200).await;
-    let object = format!(r#"{{"metadata":{{"name":"a"}},"data":{{"key":"{SECRET}"}}}}"#);
-    assert_eq!(send(&server, TOKEN, "POST", "/api/v1/namespaces/default/secrets", &object).await, 201);
+    let server = Apiserver::ready(&[&servers, &tracing]).await;
+
+    let object = json!({"metadata": {"name": "a"}, "data": {"key": SECRET}}).to_string();
+    assert_eq!(send(&server, TOKEN, "POST", SECRETS, &object).await, 201);
     server.stop().await;
     member.stop().await;
 
     let spans = collector.spans();
     assert!(spans.iter().all(|(_, span)| hex(&span.trace_id) == TRACE), "other requests are not sampled");
     assert!(!format!("{spans:?}").contains(SECRET));
+
     // From the client to the log of the storage member, each span is the parent of the next one.
     let mut parent = PARENT.to_owned();
     for (service, name) in [
@@ -67,13 +67,14 @@ async fn one_trace_joins_the_client_the_api_server_and_storage() {
         ("etcd", "txn"),
         ("etcd", "process raft request"),
     ] {
-        let is_next = |(of, span): &&(String, Span)| {
-            of == service && span.name == name && hex(&span.parent_span_id) == parent
+        let is_next = |(span_service, span): &&(String, Span)| {
+            span_service == service && span.name == name && hex(&span.parent_span_id) == parent
         };
         let (_, span) =
             spans.iter().find(is_next).unwrap_or_else(|| panic!("no {name} below {parent}: {spans:#?}"));
         parent = hex(&span.span_id);
     }
+
     let request = &spans.iter().find(|(_, span)| span.name.starts_with("POST ")).unwrap().1;
     for stage in ["authentication", "authorization"] {
         let (_, stage) = spans.iter().find(|(_, span)| span.name == stage).unwrap();
@@ -95,12 +96,12 @@ async fn only_administrators_and_monitoring_decide_about_sampling() {
     ] {
         let directory = Directory::new();
         let collector = Collector::start().await;
-        let users = format!("--token-auth-file={}", directory.write("users.csv", USERS).display());
+        let users = directory.write_flag("--token-auth-file", "users.csv", USERS);
         let tracing = configuration(&directory, collector.address, rate);
-        let server = Apiserver::start(&["--embedded-storage=memory", &users, &tracing]);
-        server.until("/readyz", 200).await;
+        let server = Apiserver::in_memory(&[&users, &tracing]).await;
         assert_eq!(send(&server, token, "GET", "/apis", "").await, 200);
         server.stop().await;
+
         let spans = collector.spans();
         let of_client = |span: &Span| {
             hex(&span.trace_id) == TRACE || span.links.iter().any(|link| hex(&link.trace_id) == TRACE)
@@ -123,16 +124,15 @@ async fn server_does_not_need_its_collector() {
     for (collector, fails_at_once) in [(refusing.local_addr(), true), (hanging.local_addr(), false)] {
         let directory = Directory::new();
         let tracing = configuration(&directory, collector.unwrap(), 1_000_000);
-        let server = Apiserver::start(&["--embedded-storage=memory", &tracing]);
-        server.until("/readyz", 200).await;
+        let server = Apiserver::in_memory(&[&tracing]).await;
+
         let mut connection = server.connect(Protocol::H2).await;
         // More spans than the queue holds.
         for _ in 0..1_000 {
-            assert_eq!(
-                connection.get("/api/v1/namespaces/default", &[("authorization", TOKEN)]).await.status,
-                200
-            );
+            let reply = connection.get("/api/v1/namespaces/default", &[("authorization", TOKEN)]).await;
+            assert_eq!(reply.status, 200);
         }
+
         if fails_at_once {
             server.until_logged("exporting spans failed", 1).await;
         }

@@ -1,5 +1,6 @@
 //! Single watches, event by event: over a WebSocket, and from a resource version that is too large.
 
+use crate::fixtures::{CONFIG_MAPS, PROTOBUF, named};
 use futures_util::{SinkExt, StreamExt};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
@@ -7,9 +8,6 @@ use pintle_tests::{Protocol, Server, Who};
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{WebSocketStream, client_async};
-
-const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
-const PROTOBUF: &str = "application/vnd.kubernetes.protobuf";
 
 type Socket = WebSocketStream<pintle_tests::Tls>;
 
@@ -20,15 +18,14 @@ async fn open(server: &Server, path: &str, headers: &[(&str, &str)]) -> Result<(
         let name: http::HeaderName = name.parse().unwrap();
         request.headers_mut().insert(name, value.parse().unwrap());
     }
+
     let (socket, response) = client_async(request, server.tls(Who::Admin, &["http/1.1"]).await).await?;
     let chosen = response.headers().get("sec-websocket-protocol");
     Ok((socket, chosen.map(|chosen| chosen.to_str().unwrap().to_owned()).unwrap_or_default()))
 }
 
 async fn create(server: &Server, name: &str) {
-    let object = format!(r#"{{"metadata":{{"name":"{name}"}}}}"#);
-    let created = server.connect(Who::Admin, Protocol::H2).await.post(CONFIG_MAPS, object).await;
-    assert_eq!(created.status, 201, "{}", created.text());
+    server.connect(Who::Admin, Protocol::H2).await.create(CONFIG_MAPS, &named(name)).await;
 }
 
 /// Reads the next message, which must be text.
@@ -48,12 +45,14 @@ async fn watch_over_websocket_sends_one_message_per_event() {
     assert_eq!(chosen, "base64.binary.k8s.io", "browsers require the subprotocol in the response");
     let (mut binaries, chosen) = open(&server, &watch, &[("accept", PROTOBUF)]).await.unwrap();
     assert_eq!(chosen, "");
+
     create(&server, "w").await;
     let added = event(&mut texts).await;
     assert_eq!((added.text_at(&["type"]), added.text_at(&["object", "metadata", "name"])), ("ADDED", "w"));
     let Some(Ok(Message::Binary(bytes))) = binaries.next().await else { panic!("a binary message") };
     // Field 1 of a WatchEvent is its type. No length precedes the message, unlike in an HTTP stream.
     assert_eq!(&bytes[..7], b"\x0a\x05ADDED");
+
     // The server completes the closing handshake.
     texts.close(None).await.unwrap();
     while let Some(Ok(_)) = texts.next().await {}
@@ -68,6 +67,7 @@ async fn websocket_closes_when_the_watch_ends() {
     let watch = format!("{CONFIG_MAPS}?watch=1&resourceVersion=0&timeoutSeconds=1&labelSelector=none");
     let (mut socket, _) = open(&server, &watch, &[]).await.unwrap();
     assert!(matches!(socket.next().await, Some(Ok(Message::Close(_)))));
+
     let rejected = open(&server, &format!("{CONFIG_MAPS}?watch=1&labelSelector=a%3D%3D%3Db"), &[]).await;
     let Err(Error::Http(rejected)) = rejected else { panic!("{rejected:?}") };
     assert_eq!(rejected.status(), 400);
@@ -84,7 +84,8 @@ async fn watch_from_too_large_resource_version_returns_an_error_event() {
     );
     let response = server.connect(Who::Admin, Protocol::H2).await.get(&watch, &[]).await;
     assert_eq!((response.status, response.header("content-type")), (200, "application/json"));
-    let error = parse(&response.body).unwrap();
+
+    let error = response.json();
     let status = error.get("object").unwrap();
     assert_eq!((error.text_at(&["type"]), status.text_at(&["kind"])), ("ERROR", "Status"));
     assert_eq!((status.text_at(&["reason"]), status.at(&["code"])), ("Timeout", Some(&Value::Int(504))));
@@ -92,6 +93,7 @@ async fn watch_from_too_large_resource_version_returns_an_error_event() {
     assert!(message.starts_with("Timeout: Too large resource version: 1000000, current: "), "{message}");
     let causes = r#""causes":[{"reason":"ResourceVersionTooLarge","message":"Too large resource version"}]"#;
     assert!(response.text().contains(causes), "{}", response.text());
+
     let (mut socket, _) = open(&server, &watch, &[]).await.unwrap();
     assert_eq!(event(&mut socket).await.text_at(&["type"]), "ERROR");
     assert!(matches!(socket.next().await, Some(Ok(Message::Close(_)))));

@@ -3,7 +3,6 @@
 
 use super::guarantees::Fault;
 use super::history::{Item, Kind, ObservedEvent, State};
-use bytes::Bytes;
 use http::Response;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
@@ -11,7 +10,7 @@ use parking_lot::Mutex;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
 use pintle_testkit::eventually;
-use pintle_tests::{Connection, Protocol, TOKEN, request, was_not_processed};
+use pintle_tests::{Connection, JsonLines, Protocol, TOKEN, request, was_not_processed};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -75,6 +74,7 @@ impl Client {
         let content_type =
             if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
         let headers = [("authorization", TOKEN), ("content-type", content_type), ("accept", accept(path))];
+
         let storage_restarts = || world.storage_restarts.load(Ordering::SeqCst);
         let may_fail = storage_restarts();
         for _ in 0..ATTEMPTS {
@@ -106,7 +106,7 @@ impl Client {
     }
 
     /// Sends a request; returns the status and the document of the response.
-    pub(crate) async fn ask(
+    pub(crate) async fn send(
         &mut self,
         method: &str,
         path: &str,
@@ -126,16 +126,16 @@ impl Client {
     /// Sends a GET until the response is complete.
     pub(crate) async fn read(&mut self, path: &str) -> (u16, Value) {
         loop {
-            if let Ok(response) = self.ask("GET", path, "").await {
+            if let Ok(response) = self.send("GET", path, "").await {
                 return response;
             }
         }
     }
 
     /// Starts a watch; returns the status and the lines of its stream.
-    pub(crate) async fn lines(&mut self, path: &str) -> Result<(u16, Lines), Unknown> {
+    pub(crate) async fn lines(&mut self, path: &str) -> Result<(u16, JsonLines), Unknown> {
         let response = self.open("GET", path, "").await?;
-        Ok((response.status().as_u16(), Lines { body: response.into_body(), rest: Vec::new() }))
+        Ok((response.status().as_u16(), JsonLines::new(response)))
     }
 
     /// Waits until `/readyz` returns 200.
@@ -175,30 +175,6 @@ fn accept(path: &str) -> &'static str {
         (false, _) => "application/json",
         (true, true) => "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1",
         (true, false) => "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1",
-    }
-}
-
-/// Lines of a streamed response body.
-pub(crate) struct Lines {
-    body: Incoming,
-    rest: Vec<u8>,
-}
-
-impl Lines {
-    /// Next line; `None` when the server has ended the stream.
-    pub(crate) async fn next(&mut self) -> Result<Option<Value>, hyper::Error> {
-        loop {
-            if let Some(end) = self.rest.iter().position(|byte| *byte == b'\n') {
-                let line: Vec<u8> = self.rest.drain(..=end).collect();
-                return Ok(Some(parse(&line).unwrap()));
-            }
-            match self.body.frame().await {
-                None => return Ok(None),
-                Some(frame) => {
-                    self.rest.extend_from_slice(&frame?.into_data().unwrap_or_else(|_| Bytes::new()))
-                }
-            }
-        }
     }
 }
 

@@ -6,6 +6,7 @@ use pintle_testkit::pki::Subject;
 use pintle_testkit::process::Process;
 use pintle_tests::member::Plan;
 use pintle_tests::{Apiserver, Balancer, Directory, pintle, wait_for_turn};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -44,6 +45,7 @@ impl Fleet {
         let program = program.to_owned();
         let mut fleet =
             Fleet { plan, balancer, apiservers: Vec::new(), directory, members: Vec::new(), program };
+
         fleet.members = (0..members).map(|index| Some(fleet.member(index))).collect();
         fleet.plan.healthy().await;
         for _ in 0..APISERVERS {
@@ -72,14 +74,18 @@ impl Fleet {
 
     /// State for clients of the load balancer.
     pub(crate) fn world(&self, orderly: bool) -> Arc<World> {
-        Arc::new(World {
-            address: self.balancer.address(),
+        Arc::new(self.world_at(self.balancer.address(), orderly))
+    }
+
+    fn world_at(&self, address: SocketAddr, orderly: bool) -> World {
+        World {
+            address,
             certificate: self.directory.path().join("server.crt"),
             orderly,
             storage_restarts: Default::default(),
             acknowledged: Default::default(),
             faults: Mutex::default(),
-        })
+        }
     }
 
     pub(crate) fn apiserver_count(&self) -> usize {
@@ -106,19 +112,11 @@ impl Fleet {
     /// State for clients of this API server alone.
     pub(crate) fn only(&self, index: usize) -> Arc<World> {
         let apiserver = self.apiservers[index].as_ref().unwrap();
-        let World { certificate, .. } = &*self.world(true);
-        Arc::new(World {
-            address: apiserver.address(),
-            certificate: certificate.clone(),
-            orderly: true,
-            storage_restarts: Default::default(),
-            acknowledged: Default::default(),
-            faults: Mutex::default(),
-        })
+        Arc::new(self.world_at(apiserver.address(), true))
     }
 
     async fn apiserver(&self, ready: bool) -> Apiserver {
-        let servers = format!("--etcd-servers={}", self.plan.clients.join(","));
+        let servers = self.plan.etcd_servers();
         let certificate = format!("--tls-cert-file={}", self.directory.path().join("server.crt").display());
         let key = format!("--tls-private-key-file={}", self.directory.path().join("server.key").display());
         // No controller creates service accounts for the pods.
@@ -126,8 +124,9 @@ impl Fleet {
         let program = self.program.clone();
         let start = move || Apiserver::start_program(&program, &[&servers, &certificate, &key, accounts]);
         let apiserver = tokio::task::spawn_blocking(start).await.unwrap();
+
         if ready {
-            let world = World { address: apiserver.address(), ..Arc::into_inner(self.world(true)).unwrap() };
+            let world = self.world_at(apiserver.address(), true);
             super::client::Client::new(&Arc::new(world)).until_ready().await;
         }
         self.balancer.add(apiserver.address());

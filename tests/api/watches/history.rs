@@ -69,8 +69,8 @@ impl History {
     /// Whether this version of the object was ever stored.
     pub(crate) fn has(&self, key: &str, revision: u64, serial: &str) -> bool {
         let found = self.changes.binary_search_by_key(&revision, |change| change.revision);
-        found.is_ok_and(|at| {
-            let change = &self.changes[at];
+        found.is_ok_and(|index| {
+            let change = &self.changes[index];
             change.key == key && change.state.as_ref().is_some_and(|state| state.serial == serial)
         })
     }
@@ -80,10 +80,11 @@ impl History {
         let mut items = BTreeMap::new();
         for change in self.changes.iter().take_while(|change| change.revision <= revision) {
             match change.state.as_ref().filter(|state| interest.matches(&change.key, state)) {
-                Some(state) => drop(items.insert(&change.key, (change.revision, &state.serial))),
-                None => drop(items.remove(&change.key)),
-            }
+                Some(state) => items.insert(&change.key, (change.revision, &state.serial)),
+                None => items.remove(&change.key),
+            };
         }
+
         let item = |(key, (revision, serial)): (&Key, (u64, &String))| Item {
             key: key.clone(),
             revision,
@@ -109,6 +110,7 @@ impl History {
                 // DELETED has the last state that matched the selectors.
                 (Some(before), None) => (Kind::Deleted, before),
             };
+
             if change.revision > after {
                 let key = change.key.clone();
                 let serial = serial.clone();

@@ -77,6 +77,7 @@ impl Interest {
                 Interest { color: Some(Color::In([COLORS[0], COLORS[1]])), ..any() },
             ]);
         }
+
         let pods = || Interest::new(Resource::Pods);
         all.extend(NODES.map(|node| Interest { node: Some(node), ..pods() }));
         all.extend([
@@ -104,17 +105,19 @@ impl Interest {
             Some(namespace) => format!("/api/v1/namespaces/{namespace}/{resource}"),
             None => format!("/api/v1/{resource}"),
         };
+
         let fields =
             [("metadata.name", self.name), ("spec.nodeName", self.node), ("status.phase", self.phase)];
         let fields: Vec<String> = fields
             .iter()
             .filter_map(|(field, value)| value.map(|value| format!("{field}%3D{value}")))
             .collect();
+
         let labels = match self.color {
             None => String::new(),
             Some(Color::Is(color)) => format!("color%3D{color}"),
             Some(Color::IsNot(color)) => format!("color!%3D{color}"),
-            Some(Color::In([one, other])) => format!("color%20in%20({one},{other})"),
+            Some(Color::In([first, second])) => format!("color%20in%20({first},{second})"),
         };
         format!("{collection}?fieldSelector={}&labelSelector={labels}", fields.join(","))
     }

@@ -28,10 +28,12 @@ pub(crate) async fn list(
     let mut listed = Vec::new();
     let interests = Interest::all();
     let pause = Duration::from_millis(if pintle_skip::is_long_run() { 10 } else { 50 });
+
     while goal.borrow().is_none() {
         if rng.random_ratio(1, 10) {
             client.leave();
         }
+
         let interest = interests.choose(&mut rng).unwrap();
         let acknowledged = world.acknowledged.load(Ordering::SeqCst);
         let back = acknowledged.saturating_sub(rng.random_range(0..BACK)).max(1);
@@ -41,8 +43,10 @@ pub(crate) async fn list(
             2 => RequestedVersion::NotOlderThan(back),
             _ => RequestedVersion::Exact(back),
         };
-        let page = (rng.random_bool(0.5) && pages.is_cancelled()).then(|| rng.random_range(1..6));
-        listed.extend(whole(&mut client, interest, requested, page).await);
+
+        let is_paged = rng.random_bool(0.5) && pages.is_cancelled();
+        let page = if is_paged { Some(rng.random_range(1..6)) } else { None };
+        listed.extend(fetch_list(&mut client, interest, requested, page).await);
         sleep(pause).await;
     }
     listed
@@ -50,7 +54,7 @@ pub(crate) async fn list(
 
 /// Fetches one list, in pages of `page` objects. A status other than 200 and 410 is a fault and returns
 /// `None`.
-pub(crate) async fn whole(
+pub(crate) async fn fetch_list(
     client: &mut Client,
     interest: &Interest,
     requested: RequestedVersion,
@@ -63,6 +67,7 @@ pub(crate) async fn whole(
     if let Some(page) = page {
         base.push_str(&format!("&limit={page}"));
     }
+
     let mut path = format!("{base}{}", requested.query());
     let mut revisions = Vec::new();
     let mut items = Vec::new();
@@ -81,6 +86,7 @@ pub(crate) async fn whole(
                 return None;
             }
         }
+
         revisions.push(revision(&list));
         items.extend(list["items"].as_list().into_iter().flatten().map(item));
         match list.text_at(&["metadata", "continue"]) {

@@ -48,13 +48,15 @@ async fn cluster_is_upgraded_under_load() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn watches_resume_or_return_410_after_api_servers_are_killed() {
     let mut outcome = run(&Scenario { compacts: true, ..scenario(&[Loss::Killed, Loss::Stopped]) }).await;
+
     // A server that starts after a compaction has no earlier history, and returns 410.
     outcome.fleet.replace(0, Loss::Killed, true, true).await;
     let world = outcome.fleet.only(0);
     let (_, goal) = watch::channel(None);
     for resource in Resource::ALL {
         let interest = Interest::new(resource);
-        let session = watcher::one(&mut Client::new(&world), &interest, Since::Revision(1), 3, &goal).await;
+        let session =
+            watcher::watch_once(&mut Client::new(&world), &interest, Since::Revision(1), 3, &goal).await;
         assert!(session.end == End::Gone && session.frames.is_empty(), "{session:?}");
     }
     assert!(world.faults.lock().is_empty(), "{:?}", world.faults.lock());

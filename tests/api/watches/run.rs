@@ -4,15 +4,15 @@ use super::client::{Client, World};
 use super::fleet::{Fleet, Loss};
 use super::guarantees::{self, Bounds, Fault};
 use super::interest::{Interest, NAMESPACES};
-use super::lister;
 use super::record::{End, Frame, ListResult, Listed, Since, Written};
-use super::truth::Truth;
+use super::truth::Recorder;
 use super::watcher::{self, Watched};
-use super::writer;
+use super::{lister, writer};
 use pintle_tests::pintle;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
+use serde_json::json;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -72,9 +72,9 @@ pub(crate) async fn run(scenario: &Scenario) -> Outcome {
     println!("PINTLE_SEED={seed} {scenario:?}");
     let program = scenario.upgrades_from.as_deref().unwrap_or_else(|| pintle());
     let mut fleet = Fleet::start(program, scenario.members).await;
-    let truth = Truth::start(fleet.plan.storage()).await;
+    let recorder = Recorder::start(fleet.plan.storage()).await;
     let world = fleet.world(!scenario.losses.contains(&Loss::Killed));
-    make_namespaces(&world).await;
+    create_namespaces(&world).await;
 
     let (end, goal) = watch::channel(None);
     let mut watchers = JoinSet::new();
@@ -82,6 +82,7 @@ pub(crate) async fn run(scenario: &Scenario) -> Outcome {
         let seed = seed.wrapping_add(100 + index as u64);
         watchers.spawn(watcher::watch(Arc::clone(&world), interest, seed, goal.clone()));
     }
+
     let all_replaced = CancellationToken::new();
     // While their cache lags behind storage, API servers of the first release return the first page as the
     // whole list.
@@ -91,24 +92,26 @@ pub(crate) async fn run(scenario: &Scenario) -> Outcome {
         let seed = seed.wrapping_add(200 + index as u64);
         listers.spawn(lister::list(Arc::clone(&world), seed, goal.clone(), pages.clone()));
     }
+
     let mut writers = JoinSet::new();
     for index in 0..WRITERS {
         let least = scenario.operations / WRITERS;
         writers.spawn(writer::write(Arc::clone(&world), index, seed, least, all_replaced.clone()));
     }
+
     if scenario.upgrades_from.is_some() {
         world.storage_restarts.store(true, Ordering::SeqCst);
         fleet.upgrade_storage().await;
         world.storage_restarts.store(false, Ordering::SeqCst);
     }
-    let disruption = replace_servers(scenario, &mut fleet, &truth, seed, writers, &all_replaced).await;
-    end.send(Some(truth.catch_up().await)).unwrap();
+    let disruption = replace_servers(scenario, &mut fleet, &recorder, seed, writers, &all_replaced).await;
+    end.send(Some(recorder.catch_up().await)).unwrap();
     let watched = watchers.join_all().await;
     let lists = listers.join_all().await;
 
-    let bounds = Bounds { newest: truth.catch_up().await, compacted: disruption.compacted };
+    let bounds = Bounds { newest: recorder.catch_up().await, compacted: disruption.compacted };
     let lists = lists.into_iter().flatten().collect();
-    let summary = check(&world, &truth, bounds, &disruption, &watched, lists);
+    let summary = check(&world, &recorder, bounds, &disruption, &watched, lists);
     Outcome { fleet, summary }
 }
 
@@ -129,7 +132,7 @@ struct Disruption {
 async fn replace_servers(
     scenario: &Scenario,
     fleet: &mut Fleet,
-    truth: &Truth,
+    recorder: &Recorder,
     seed: u64,
     mut writers: JoinSet<Vec<Written>>,
     all_replaced: &CancellationToken,
@@ -145,10 +148,11 @@ async fn replace_servers(
         if disruption.losses == fleet.apiserver_count() {
             all_replaced.cancel();
         }
-        let until = truth.reached().saturating_sub(REVISIONS_KEPT);
+
+        let until = recorder.reached().saturating_sub(REVISIONS_KEPT);
         if scenario.compacts && until > disruption.compacted {
             disruption.compacted = until;
-            truth.compact(until).await;
+            recorder.compact(until).await;
         }
         while let Some(written) = writers.try_join_next() {
             disruption.written.extend(written.unwrap());
@@ -159,7 +163,7 @@ async fn replace_servers(
 
 fn check(
     world: &World,
-    truth: &Truth,
+    recorder: &Recorder,
     bounds: Bounds,
     disruption: &Disruption,
     watched: &[Watched],
@@ -169,25 +173,27 @@ fn check(
     let mut faults: Vec<Fault> = std::mem::take(&mut *world.faults.lock());
     let mut summary =
         Summary { losses: disruption.losses, acknowledged: disruption.written.len(), ..Summary::default() };
+
     for resource in super::interest::Resource::ALL {
-        let history = truth.history(resource);
+        let history = recorder.history(resource);
         summary.changes += history.len();
         for sessions in watched.iter().map(|watched| &watched.sessions) {
             faults.extend(guarantees::resumed(sessions).err());
             for session in sessions.iter().filter(|session| session.interest.resource == resource) {
-                let fault = guarantees::session(&history, session, bounds).err();
-                faults.extend(
-                    fault.map(|fault| format!("{:?} {:?}: {fault}", session.interest, session.since)),
-                );
+                if let Err(fault) = guarantees::session(&history, session, bounds) {
+                    faults.push(format!("{:?} {:?}: {fault}", session.interest, session.since));
+                }
             }
         }
         for list in lists.iter().filter(|list| list.interest.resource == resource) {
-            let fault = guarantees::list(&history, list, bounds).err();
-            faults.extend(fault.map(|fault| format!("{:?} {:?}: {fault}", list.interest, list.requested)));
+            if let Err(fault) = guarantees::list(&history, list, bounds) {
+                faults.push(format!("{:?} {:?}: {fault}", list.interest, list.requested));
+            }
         }
         let written = disruption.written.iter().filter(|written| written.resource == resource);
         faults.extend(written.filter_map(|written| guarantees::written(&history, written).err()));
     }
+
     let sessions = || watched.iter().flat_map(|watched| &watched.sessions);
     let frames = || sessions().flat_map(|session| &session.frames);
     let ended = |end| sessions().filter(|session| session.end == end).count();
@@ -195,10 +201,12 @@ fn check(
     summary.resumed = sessions().filter(|session| session.since != Since::Initial).count();
     summary.events = frames().filter(|frame| matches!(frame, Frame::Event(_))).count();
     summary.bookmarks = frames().count() - summary.events;
-    (summary.cut, summary.gone) = (ended(End::Cut), ended(End::Gone));
+    summary.cut = ended(End::Cut);
+    summary.gone = ended(End::Gone);
     summary.lists = lists.len();
     summary.lists_gone = lists.iter().filter(|list| matches!(list.response, ListResult::Gone(_))).count();
     println!("{summary:#?}");
+
     let count = faults.len();
     let first = faults.iter().take(FAULTS_PRINTED).map(String::as_str).collect::<Vec<_>>();
     assert!(faults.is_empty(), "{count} faults:\n{}", first.join("\n"));
@@ -208,11 +216,11 @@ fn check(
     summary
 }
 
-async fn make_namespaces(world: &Arc<World>) {
+async fn create_namespaces(world: &Arc<World>) {
     let mut client = Client::new(world);
     for name in NAMESPACES {
-        let body = format!(r#"{{"apiVersion":"v1","kind":"Namespace","metadata":{{"name":"{name}"}}}}"#);
-        let (status, _) = client.ask("POST", "/api/v1/namespaces", &body).await.unwrap();
+        let body = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
+        let (status, _) = client.send("POST", "/api/v1/namespaces", &body.to_string()).await.unwrap();
         assert_eq!(status, 201);
     }
 }

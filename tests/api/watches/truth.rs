@@ -20,31 +20,31 @@ const PAUSE: Duration = Duration::from_millis(50);
 
 /// Records all changes in storage from its start on.
 #[derive(Debug)]
-pub(crate) struct Truth {
+pub(crate) struct Recorder {
     storage: Arc<Etcd>,
-    seen: Arc<Mutex<Seen>>,
+    recorded: Arc<Mutex<Recorded>>,
     _work: JoinSet<()>,
 }
 
 #[derive(Debug, Default)]
-struct Seen {
+struct Recorded {
     reached: u64,
     histories: [History; 2],
 }
 
-impl Truth {
-    pub(crate) async fn start(storage: Etcd) -> Truth {
+impl Recorder {
+    pub(crate) async fn start(storage: Etcd) -> Recorder {
         let storage = Arc::new(storage);
         let stream = watch(&storage, 0).await.unwrap();
-        let seen = Arc::default();
+        let recorded = Arc::default();
         let mut work = JoinSet::new();
-        work.spawn(record(Arc::clone(&storage), stream, Arc::clone(&seen)));
-        Truth { storage, seen, _work: work }
+        work.spawn(record(Arc::clone(&storage), stream, Arc::clone(&recorded)));
+        Recorder { storage, recorded, _work: work }
     }
 
     /// Revision through which all changes are recorded.
     pub(crate) fn reached(&self) -> u64 {
-        self.seen.lock().reached
+        self.recorded.lock().reached
     }
 
     /// Waits until all changes up to the current revision are recorded, and returns that revision.
@@ -63,7 +63,7 @@ impl Truth {
     }
 
     pub(crate) fn history(&self, resource: Resource) -> History {
-        self.seen.lock().histories[resource as usize].clone()
+        self.recorded.lock().histories[resource as usize].clone()
     }
 }
 
@@ -74,17 +74,20 @@ async fn watch(storage: &Etcd, after: u64) -> Result<WatchStream, pintle_storage
 }
 
 /// Records all updates. A watch ends when its storage member stops, and is continued on another one.
-async fn record(storage: Arc<Etcd>, mut stream: WatchStream, seen: Arc<Mutex<Seen>>) {
+async fn record(storage: Arc<Etcd>, mut stream: WatchStream, recorded: Arc<Mutex<Recorded>>) {
     loop {
         while let Some(Ok(update)) = stream.next().await {
             let reached = update.revision().get();
-            let mut seen = seen.lock();
+            let mut recorded = recorded.lock();
             if let WatchUpdate::Events(events) = update {
-                events.iter().for_each(|event| seen.take(event));
+                for event in &events {
+                    recorded.record(event);
+                }
             }
-            seen.reached = seen.reached.max(reached);
+            recorded.reached = recorded.reached.max(reached);
         }
-        let reached = seen.lock().reached;
+
+        let reached = recorded.lock().reached;
         stream = loop {
             match watch(&storage, reached).await {
                 Ok(stream) => break stream,
@@ -94,8 +97,8 @@ async fn record(storage: Arc<Etcd>, mut stream: WatchStream, seen: Arc<Mutex<See
     }
 }
 
-impl Seen {
-    fn take(&mut self, event: &Event) {
+impl Recorded {
+    fn record(&mut self, event: &Event) {
         let key = std::str::from_utf8(event.key()).unwrap();
         for resource in Resource::ALL {
             if let Some(key) = key.strip_prefix(&format!("/registry/{}/", resource.name())) {

@@ -1,11 +1,12 @@
 //! Clients that watch: each starts with a list or with initial events, and resumes after every interruption.
 
-use super::client::{Client, Lines, ONLY_METADATA, World, observed, revision};
+use super::client::{Client, ONLY_METADATA, World, observed, revision};
 use super::history::Kind;
 use super::interest::Interest;
-use super::lister::whole;
+use super::lister::fetch_list;
 use super::record::{End, Frame, ListResult, Listed, RequestedVersion, Session, Since};
 use pintle_meta::Value;
+use pintle_tests::JsonLines;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use std::sync::Arc;
@@ -32,11 +33,12 @@ pub(crate) async fn watch(
     let mut client = Client::new(&world);
     let mut watched = Watched::default();
     let mut reached = None;
+
     loop {
         let since = match reached {
             Some(revision) => Since::Revision(revision),
             None if rng.random_bool(0.5) => Since::Initial,
-            None => match whole(&mut client, &interest, RequestedVersion::Any, None).await {
+            None => match fetch_list(&mut client, &interest, RequestedVersion::Any, None).await {
                 Some(listed) => {
                     let since = first_revision(&listed);
                     watched.lists.push(listed);
@@ -45,9 +47,11 @@ pub(crate) async fn watch(
                 None => continue,
             },
         };
+
         client.leave();
         let seconds = rng.random_range(SECONDS);
-        let session = one(&mut client, &interest, since, seconds, &goal).await;
+        let session = watch_once(&mut client, &interest, since, seconds, &goal).await;
+
         reached = if session.end == End::Gone { None } else { session.reached() };
         let left = session.end == End::Left;
         let done = is_reached(reached, &goal);
@@ -59,7 +63,7 @@ pub(crate) async fn watch(
 }
 
 /// Runs one watch on the server that the load balancer chooses.
-pub(crate) async fn one(
+pub(crate) async fn watch_once(
     client: &mut Client,
     interest: &Interest,
     since: Since,
@@ -75,6 +79,7 @@ pub(crate) async fn one(
         "{}{metadata}&watch=true&allowWatchBookmarks=true&timeoutSeconds={seconds}{from}",
         interest.path()
     );
+
     let mut session = Session { interest: interest.clone(), since, frames: Vec::new(), end: End::Cut };
     match client.lines(&path).await {
         Ok((200, lines)) => session.end = receive(client, lines, &mut session, goal).await,
@@ -86,7 +91,7 @@ pub(crate) async fn one(
 
 async fn receive(
     client: &mut Client,
-    mut lines: Lines,
+    mut lines: JsonLines,
     session: &mut Session,
     goal: &watch::Receiver<Option<u64>>,
 ) -> End {
@@ -99,6 +104,7 @@ async fn receive(
                 return End::Cut;
             }
         };
+
         let object = &event["object"];
         if event.text_at(&["type"]) == "ERROR" {
             return check_error(client, object, &mut lines).await;
@@ -111,7 +117,7 @@ async fn receive(
 }
 
 /// Checks an ERROR event: only 410 with reason Expired is allowed, and the stream must end after it.
-async fn check_error(client: &Client, status: &Value, lines: &mut Lines) -> End {
+async fn check_error(client: &Client, status: &Value, lines: &mut JsonLines) -> End {
     if status["code"].as_int() != Some(410) || status.text_at(&["reason"]) != "Expired" {
         let text = status.text_at(&["message"]);
         client.world.fault(format!("a watch ended with {:?}: {text}", status["code"].as_int()));

@@ -4,10 +4,12 @@
 use super::client::{Client, World, key, revision, state};
 use super::interest::{COLORS, NAMESPACES, NODES, PHASES, Resource};
 use super::record::Written;
+use crate::fixtures::{json_text, pod_spec, with};
 use pintle_meta::{Object, Value};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
+use serde_json::{Value as Json, json};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tokio_util::sync::CancellationToken;
@@ -43,38 +45,38 @@ pub(crate) async fn write(
         if rng.random_ratio(1, 20) {
             client.leave();
         }
+
         let index = rng.random_range(0..objects.len());
-        let one = &mut objects[index];
-        let (method, path, body) = one.next(&format!("{writer}-{time}"), &mut rng);
+        let target = &mut objects[index];
+        let (method, path, body) = target.next(&format!("{writer}-{time}"), &mut rng);
         let storage_restarts = || world.storage_restarts.load(Ordering::SeqCst);
         let began_during_restart = storage_restarts();
-        match client.ask(method, &path, &body).await {
+        match client.send(method, &path, &body).await {
             Ok((200 | 201, object)) => {
-                one.has_pending_write = false;
+                target.has_pending_write = false;
 
                 // A killed server may leave a Pod that is marked for deletion. The next write then completes
                 // the deletion and returns the deleted object.
-                one.exists = method != "DELETE" && object.deletion_timestamp().is_none();
-                if one.exists {
-                    written.push(acknowledged(&world, one.resource, &object));
+                target.exists = method != "DELETE" && object.deletion_timestamp().is_none();
+                if target.exists {
+                    written.push(acknowledged(&world, target.resource, &object));
                 }
             }
             // While storage is upgraded, the API servers are those of the first release. They repeat a delete whose
             // outcome is unknown, and then don't find the object.
             Ok((404, _)) if method == "DELETE" && (began_during_restart || storage_restarts()) => {
                 println!("DELETE {path} got 404 from the first release");
-                one.exists = false;
+                target.exists = false;
             }
-            Ok((404, _)) if one.has_pending_write && one.exists => one.note_late_write(),
-            Ok((409, _)) if one.has_pending_write && !one.exists => one.note_late_write(),
+            Ok((404, _)) if target.has_pending_write && target.exists => target.note_late_write(),
+            Ok((409, _)) if target.has_pending_write && !target.exists => target.note_late_write(),
             Ok((status, document)) => {
-                let text = String::from_utf8(pintle_meta::value::to_json(&document)).unwrap();
-                world.fault(format!("{method} {path}: {status} {text}"));
+                world.fault(format!("{method} {path}: {status} {}", json_text(&document)));
             }
             // No other client writes this object, so only this write can still change what a read shows.
             Err(_) => {
-                one.has_pending_write = true;
-                one.exists = client.read(&one.path()).await.0 == 200;
+                target.has_pending_write = true;
+                target.exists = client.read(&target.path()).await.0 == 200;
             }
         }
     }
@@ -109,36 +111,33 @@ impl WriterObject {
         format!("/api/v1/namespaces/{}/{}/{}", self.namespace, self.resource.name(), self.name)
     }
 
+    /// Method, path and body of a random write.
     fn next(&self, serial: &str, rng: &mut StdRng) -> (&'static str, String, String) {
-        let color = COLORS.choose(rng).unwrap();
-        let annotations = format!(r#""annotations":{{"serial":"{serial}"}}"#);
+        let labels = json!({"color": COLORS.choose(rng).unwrap()});
+        let annotations = json!({"serial": serial});
+
         if !self.exists {
+            let metadata = json!({"name": self.name, "labels": labels, "annotations": annotations});
+            let mut object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
+            if self.resource == Resource::Pods {
+                object["kind"] = json!("Pod");
+                object["spec"] = with(pod_spec(), &json!({"nodeName": NODES.choose(rng).unwrap()}));
+            }
             let collection = format!("/api/v1/namespaces/{}/{}", self.namespace, self.resource.name());
-            let name = &self.name;
-            let metadata =
-                format!(r#""metadata":{{"name":"{name}","labels":{{"color":"{color}"}},{annotations}}}"#);
-            let rest = match self.resource {
-                Resource::ConfigMaps => r#""kind":"ConfigMap""#.to_owned(),
-                Resource::Pods => {
-                    let node = NODES.choose(rng).unwrap();
-                    let containers = r#""containers":[{"name":"c","image":"i"}]"#;
-                    format!(r#""kind":"Pod","spec":{{"nodeName":"{node}",{containers}}}"#)
-                }
-            };
-            return ("POST", collection, format!(r#"{{"apiVersion":"v1",{metadata},{rest}}}"#));
+            return ("POST", collection, object.to_string());
         }
+
+        let relabel =
+            |labels: Json| json!({"metadata": {"annotations": annotations, "labels": labels}}).to_string();
         match rng.random_range(0..10) {
             0 | 1 => ("DELETE", format!("{}?gracePeriodSeconds=0", self.path()), String::new()),
             2..=4 if self.resource == Resource::Pods => {
                 let phase = PHASES.choose(rng).unwrap();
-                let body = format!(r#"{{"metadata":{{{annotations}}},"status":{{"phase":"{phase}"}}}}"#);
-                ("PATCH", format!("{}/status", self.path()), body)
+                let patch = json!({"metadata": {"annotations": annotations}, "status": {"phase": phase}});
+                ("PATCH", format!("{}/status", self.path()), patch.to_string())
             }
-            5 => ("PATCH", self.path(), format!(r#"{{"metadata":{{{annotations},"labels":null}}}}"#)),
-            _ => {
-                let body = format!(r#"{{"metadata":{{{annotations},"labels":{{"color":"{color}"}}}}}}"#);
-                ("PATCH", self.path(), body)
-            }
+            5 => ("PATCH", self.path(), relabel(Json::Null)),
+            _ => ("PATCH", self.path(), relabel(labels)),
         }
     }
 }

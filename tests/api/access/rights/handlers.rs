@@ -1,9 +1,9 @@
 //! Checks in request handlers, admission plugins and expressions.
 
-use super::{Cluster, assert_fails, assert_succeeds, body, rule};
+use super::{Cluster, assert_fails, assert_succeeds};
+use crate::fixtures::{CONFIG_MAPS, PODS, core_rule, rule};
 use pintle_tests::TOKEN;
-
-const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
+use serde_json::{Value as Json, json};
 
 #[tokio::test]
 async fn update_and_apply_need_the_verb_create_for_a_new_object() {
@@ -11,19 +11,16 @@ async fn update_and_apply_need_the_verb_create_for_a_new_object() {
     cluster.grant(&rule("update,patch", "coordination.k8s.io", "leases", "")).await;
     let write = async |method: &str, name: &str| {
         let line = format!("{method} /apis/coordination.k8s.io/v1/namespaces/default/leases/{name}");
-        let lease = format!(
-            r#"{{"apiVersion":"coordination.k8s.io/v1","kind":"Lease","metadata":{{"name":"{name}"}}}}"#
-        );
+        let lease =
+            json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": name}});
         cluster.as_bob(&line, &lease).await
     };
 
     for (method, name) in [("PUT", "a"), ("APPLY", "b")] {
         let error = "cannot create resource \"leases\" in API group \"coordination.k8s.io\" in the namespace \"default\"";
         assert_fails(&write(method, name).await, 403, error);
-        assert_eq!(
-            cluster.denied_checks(),
-            [format!("create coordination.k8s.io/v1 leases/ default/{name}")]
-        );
+        let check = format!("create coordination.k8s.io/v1 leases/ default/{name}");
+        assert_eq!(cluster.denied_checks(), [check]);
 
         cluster.grant(&rule("create", "coordination.k8s.io", "leases", name)).await;
         assert_succeeds(&write(method, name).await);
@@ -36,8 +33,7 @@ async fn streams_need_the_verb_create() {
     let cluster = Cluster::start(&[]).await;
     for subresource in ["exec", "attach", "portforward"] {
         let resource = format!("pods/{subresource}");
-        let line =
-            format!("GET /api/v1/namespaces/default/pods/p/{subresource}?command=id&stdout=true&ports=1");
+        let line = format!("GET {PODS}/p/{subresource}?command=id&stdout=true&ports=1");
         cluster.grant(&rule("get", "", &resource, "")).await;
         assert_fails(&cluster.as_bob(&line, "").await, 403, "pods \"p\" is forbidden: ");
         assert_eq!(cluster.denied_checks(), [format!("create /v1 {resource} default/p")]);
@@ -79,14 +75,15 @@ async fn owners_need_the_rights_to_delete_and_to_finalize() {
 async fn expressions_ask_the_authorizers() {
     let cluster = Cluster::start(&[]).await;
     cluster.grant(&rule("create", "", "configmaps", "")).await;
+
     let expression = "authorizer.requestResource.check('own').allowed() || \
         authorizer.group('apps').resource('deployments').subresource('scale').namespace('a').name('b')\
         .check('get').allowed()";
-    let policy = format!(
-        r#"{{"metadata":{{"name":"p"}},"spec":{{"validations":[{{"expression":"{expression}","message":"no"}}],
-            "matchConstraints":{{"resourceRules":[
-                {{"apiGroups":[""],"apiVersions":["v1"],"operations":["CREATE"],"resources":["configmaps"]}}]}}}}}}"#
-    );
+    let spec = json!({
+        "validations": [{"expression": expression, "message": "no"}],
+        "matchConstraints": {"resourceRules": [core_rule("CREATE", "configmaps")]},
+    });
+    let policy = json!({"metadata": {"name": "p"}, "spec": spec});
     let binding = r#"{"metadata":{"name":"p"},"spec":{"policyName":"p","validationActions":["Deny"]}}"#;
     let create = "POST /apis/admissionregistration.k8s.io/v1/validatingadmission";
     cluster.as_admin(&format!("{create}policies"), &policy).await;
@@ -105,23 +102,23 @@ async fn expressions_ask_the_authorizers() {
 #[tokio::test]
 async fn access_reviews_ask_the_authorizers() {
     let cluster = Cluster::start(&[]).await;
-    let attributes =
-        r#""resourceAttributes":{"verb":"get","resource":"pods","namespace":"default","name":"p"}"#;
-    let of_bob = format!(r#"{{"spec":{{{attributes},"user":"bob"}}}}"#);
+    let attributes = json!({"verb": "get", "resource": "pods", "namespace": "default", "name": "p"});
+    let of_bob = json!({"spec": {"resourceAttributes": attributes, "user": "bob"}});
     let reviews = [
         (TOKEN, "subjectaccessreviews", of_bob.clone()),
         (TOKEN, "namespaces/default/localsubjectaccessreviews", of_bob),
-        (super::BOB, "selfsubjectaccessreviews", format!(r#"{{"spec":{{{attributes}}}}}"#)),
+        (super::BOB, "selfsubjectaccessreviews", json!({"spec": {"resourceAttributes": attributes}})),
     ];
-    let is_allowed = async |(token, path, review): &(&str, &str, String)| {
+    let is_allowed = async |(token, path, review): &(&str, &str, Json)| {
         let line = format!("POST /apis/authorization.k8s.io/v1/{path}");
-        body(&cluster.send(&[("authorization", token)], &line, review).await)["status"]["allowed"].as_bool()
+        cluster.send(&[("authorization", token)], &line, review).await.json()["status"]["allowed"].as_bool()
     };
 
     for review in &reviews {
         assert_eq!(is_allowed(review).await, Some(false));
         assert_eq!(cluster.denied_checks(), ["get /* pods/ default/p"]);
     }
+
     cluster.grant(&rule("get", "", "pods", "p")).await;
     for review in &reviews {
         assert_eq!(is_allowed(review).await, Some(true));
@@ -135,9 +132,8 @@ async fn access_reviews_ask_the_authorizers() {
 async fn unsafe_deletion_does_not_skip_finalizers() {
     let cluster = Cluster::start(&[]).await;
     cluster.grant(&rule("delete", "", "configmaps", "")).await;
-    cluster
-        .as_admin(&format!("POST {CONFIG_MAPS}"), r#"{"metadata":{"name":"c","finalizers":["a.test/f"]}}"#)
-        .await;
+    let config_map = json!({"metadata": {"name": "c", "finalizers": ["a.test/f"]}});
+    cluster.as_admin(&format!("POST {CONFIG_MAPS}"), &config_map).await;
 
     let options = r#"{"ignoreStoreReadErrorWithClusterBreakingPotential":true}"#;
     assert_succeeds(&cluster.as_bob(&format!("DELETE {CONFIG_MAPS}/c"), options).await);

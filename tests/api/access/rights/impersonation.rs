@@ -1,6 +1,7 @@
 //! Each part of an impersonated user needs its right, and the mode that a client used last is tried first.
 
-use super::{BOB, Cluster, assert_succeeds, body, rule};
+use super::{BOB, Cluster, assert_succeeds};
+use crate::fixtures::rule;
 use pintle_tests::TOKEN;
 
 const GROUP: &str = "authentication.k8s.io";
@@ -56,7 +57,7 @@ async fn groups_of_a_node_depend_on_the_last_mode() {
     cluster.grant(&rule("*", "*", "*", "")).await;
     let groups = async |token: &str, headers: &[(&str, &str)]| -> Vec<String> {
         let reply = cluster.send(&[&[("authorization", token)], headers].concat(), WHO_AM_I, "{}").await;
-        body(&reply).texts_at(&["status", "userInfo", "groups"]).map(str::to_owned).collect()
+        reply.json().texts_at(&["status", "userInfo", "groups"]).map(str::to_owned).collect()
     };
 
     let node = ("impersonate-user", "system:node:n1");

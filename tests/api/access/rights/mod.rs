@@ -9,13 +9,13 @@ mod resource_claims;
 mod roles;
 
 use super::authorization_webhook::review;
-use super::ready;
-use pintle_meta::Value;
+use crate::fixtures::{RBAC, role, role_binding};
 use pintle_meta::value::parse;
 use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, WebhookServer, request};
+use serde_json::{Value as Json, json};
+use std::fmt::Display;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
 /// Authorization header of the user `bob`.
 const BOB: &str = "Bearer bob";
 const TOKENS: &str = "a-token-for-tests,admin,1,system:masters\nbob,bob,2,dev\n";
@@ -31,23 +31,24 @@ struct Cluster {
 impl Cluster {
     async fn start(flags: &[&str]) -> Cluster {
         let files = Directory::new();
-        let webhook = WebhookServer::start(review("v1", r#""allowed":false"#)).await;
-        let tokens = format!("--token-auth-file={}", files.write("tokens.csv", TOKENS).display());
+        let webhook = WebhookServer::start(review("v1", json!({"allowed": false}))).await;
+        let tokens = files.write_flag("--token-auth-file", "tokens.csv", TOKENS);
         let kubeconfig = webhook.kubeconfig(files.path(), "webhook");
         let kubeconfig = format!("--authorization-webhook-config-file={}", kubeconfig.display());
-        let own = [
+
+        let common = [
             "--authorization-mode=RBAC,Webhook",
             "--authorization-webhook-version=v1",
             "--authorization-webhook-cache-unauthorized-ttl=0",
             &kubeconfig,
             &tokens,
         ];
-        let server = ready(&[&own, flags].concat()).await;
+        let server = Apiserver::in_memory(&[&common, flags].concat()).await;
         Cluster { server, webhook, grants: AtomicUsize::new(0), _files: files }
     }
 
     /// Sends `METHOD PATH`. `PATCH` is a merge patch, and `APPLY` a server-side apply.
-    async fn send(&self, headers: &[(&str, &str)], line: &str, body: &str) -> Reply {
+    async fn send(&self, headers: &[(&str, &str)], line: &str, body: &(impl Display + ?Sized)) -> Reply {
         let (method, path) = line.split_once(' ').unwrap();
         let (method, content_type, query) = match method {
             "PATCH" => (method, "application/merge-patch+json", ""),
@@ -55,36 +56,37 @@ impl Cluster {
             _ => (method, "application/json", ""),
         };
         let headers = [headers, &[("content-type", content_type)]].concat();
-        let request = request(method, &format!("{path}{query}"), &headers, body.to_owned());
+        let request = request(method, &format!("{path}{query}"), &headers, body.to_string());
 
+        // Forgets the checks of earlier requests.
         self.webhook.received();
         self.server.connect(Protocol::H2).await.send(request).await.unwrap()
     }
 
-    async fn as_bob(&self, line: &str, body: &str) -> Reply {
+    async fn as_bob(&self, line: &str, body: &(impl Display + ?Sized)) -> Reply {
         self.send(&[("authorization", BOB)], line, body).await
     }
 
     /// Sends a request of the administrator, which must succeed.
-    async fn as_admin(&self, line: &str, body: &str) {
+    async fn as_admin(&self, line: &str, body: &(impl Display + ?Sized)) {
         assert_succeeds(&self.send(&[("authorization", TOKEN)], line, body).await);
     }
 
-    /// Gives `bob` these rules in the whole cluster.
-    async fn grant(&self, rules: &str) {
-        self.grant_to("bob", "", rules).await;
+    /// Gives `bob` this rule in the whole cluster.
+    async fn grant(&self, rule: &Json) {
+        self.grant_to("bob", "", rule).await;
     }
 
-    /// Gives a user these rules in a namespace, or in the whole cluster if it is "".
-    async fn grant_to(&self, user: &str, namespace: &str, rules: &str) {
+    /// Gives a user this rule in a namespace, or in the whole cluster if it is "".
+    async fn grant_to(&self, user: &str, namespace: &str, rule: &Json) {
         let name = format!("grant-{}", self.grants.fetch_add(1, Ordering::Relaxed));
-        self.as_admin(&format!("POST {RBAC}/clusterroles"), &role(&name, rules)).await;
+        self.as_admin(&format!("POST {RBAC}/clusterroles"), &role(&name, rule)).await;
 
         let bindings = match namespace {
             "" => format!("POST {RBAC}/clusterrolebindings"),
             _ => format!("POST {RBAC}/namespaces/{namespace}/rolebindings"),
         };
-        self.as_admin(&bindings, &binding(&name, "ClusterRole", &name, user)).await;
+        self.as_admin(&bindings, &role_binding(&name, "ClusterRole", &name, user)).await;
     }
 
     /// Checks of the last request that RBAC did not allow: `verb group/version resource/subresource
@@ -101,33 +103,6 @@ impl Cluster {
     }
 }
 
-/// Rule with these values, which are separated by commas. Without `names` it is for all objects.
-fn rule(verbs: &str, groups: &str, resources: &str, names: &str) -> String {
-    let list = |values: &str| format!(r#"["{}"]"#, values.replace(',', r#"",""#));
-    let names = if names.is_empty() { "[]".to_owned() } else { list(names) };
-    format!(
-        r#"{{"verbs":{},"apiGroups":{},"resources":{},"resourceNames":{names}}}"#,
-        list(verbs),
-        list(groups),
-        list(resources)
-    )
-}
-
-fn role(name: &str, rules: &str) -> String {
-    format!(r#"{{"metadata":{{"name":"{name}"}},"rules":[{rules}]}}"#)
-}
-
-fn binding(name: &str, role_kind: &str, role: &str, user: &str) -> String {
-    format!(
-        r#"{{"metadata":{{"name":"{name}"}},"roleRef":{{"kind":"{role_kind}","name":"{role}"}},
-            "subjects":[{{"kind":"User","name":"{user}"}}]}}"#
-    )
-}
-
-fn body(reply: &Reply) -> Value {
-    parse(&reply.body).unwrap()
-}
-
 #[track_caller]
 fn assert_succeeds(reply: &Reply) {
     assert!(matches!(reply.status, 200 | 201), "{}: {}", reply.status, reply.text());
@@ -136,7 +111,6 @@ fn assert_succeeds(reply: &Reply) {
 /// Asserts the status code, and the end of the message.
 #[track_caller]
 fn assert_fails(reply: &Reply, status: u16, end: &str) {
-    let body = body(reply);
-    let message = body.text_at(&["message"]);
+    let message = reply.message();
     assert!(reply.status == status && message.ends_with(end), "{}: {message}", reply.status);
 }

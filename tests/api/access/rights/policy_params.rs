@@ -1,7 +1,9 @@
 //! The author of an admission policy or binding must be allowed to read its parameters.
 
-use super::{Cluster, assert_fails, assert_succeeds, rule};
+use super::{Cluster, assert_fails, assert_succeeds};
+use crate::fixtures::{rule, with};
 use pintle_tests::Planned;
+use serde_json::{Value as Json, json};
 
 const GROUP: &str = "admissionregistration.k8s.io";
 /// `bob` in messages.
@@ -11,20 +13,23 @@ const USER: &str = "&{bob 2 [dev system:authenticated] map[]}";
 struct Kinds {
     prefix: &'static str,
     /// Required fields of a policy, and of a binding.
-    policy_spec: &'static str,
-    binding_spec: &'static str,
+    policy_spec: fn() -> Json,
+    binding_spec: fn() -> Json,
 }
 
 const VALIDATING: Kinds = Kinds {
     prefix: "Validating",
-    policy_spec: r#""validations":[{"expression":"true"}]"#,
-    binding_spec: r#","validationActions":["Deny"]"#,
+    policy_spec: || json!({"validations": [{"expression": "true"}]}),
+    binding_spec: || json!({"validationActions": ["Deny"]}),
 };
 const MUTATING: Kinds = Kinds {
     prefix: "Mutating",
-    policy_spec: r#""reinvocationPolicy":"Never",
-        "mutations":[{"patchType":"ApplyConfiguration","applyConfiguration":{"expression":"Object{}"}}]"#,
-    binding_spec: "",
+    policy_spec: || {
+        let mutation =
+            json!({"patchType": "ApplyConfiguration", "applyConfiguration": {"expression": "Object{}"}});
+        json!({"reinvocationPolicy": "Never", "mutations": [mutation]})
+    },
+    binding_spec: || json!({}),
 };
 
 impl Kinds {
@@ -36,21 +41,26 @@ impl Kinds {
         format!("/apis/{GROUP}/v1/{}admissionpolicybindings", self.prefix.to_lowercase())
     }
 
-    fn policy(&self, name: &str, api_version: &str, kind: &str) -> String {
-        format!(
-            r#"{{"apiVersion":"{GROUP}/v1","kind":"{}AdmissionPolicy","metadata":{{"name":"{name}"}},"spec":{{
-                "paramKind":{{"apiVersion":"{api_version}","kind":"{kind}"}},{},"matchConstraints":{{"resourceRules":[
-                {{"apiGroups":["none"],"apiVersions":["v1"],"operations":["CREATE"],"resources":["none"]}}]}}}}}}"#,
-            self.prefix, self.policy_spec
-        )
+    fn policy(&self, name: &str, api_version: &str, kind: &str) -> Json {
+        let mut spec = (self.policy_spec)();
+        let rule = json!({
+            "apiGroups": ["none"], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["none"],
+        });
+        spec["matchConstraints"] = json!({"resourceRules": [rule]});
+        spec["paramKind"] = json!({"apiVersion": api_version, "kind": kind});
+        self.object("AdmissionPolicy", name, spec)
     }
 
-    fn binding(&self, name: &str, policy: &str, param_ref: &str) -> String {
-        format!(
-            r#"{{"apiVersion":"{GROUP}/v1","kind":"{}AdmissionPolicyBinding","metadata":{{"name":"{name}"}},"spec":{{
-                "policyName":"{policy}","paramRef":{{{param_ref},"parameterNotFoundAction":"Allow"}}{}}}}}"#,
-            self.prefix, self.binding_spec
-        )
+    fn binding(&self, name: &str, policy: &str, param_ref: &Json) -> Json {
+        let mut spec = (self.binding_spec)();
+        spec["policyName"] = json!(policy);
+        spec["paramRef"] = with(json!({"parameterNotFoundAction": "Allow"}), param_ref);
+        self.object("AdmissionPolicyBinding", name, spec)
+    }
+
+    fn object(&self, suffix: &str, name: &str, spec: Json) -> Json {
+        let kind = format!("{}{suffix}", self.prefix);
+        json!({"apiVersion": format!("{GROUP}/v1"), "kind": kind, "metadata": {"name": name}, "spec": spec})
     }
 
     /// Error of a binding whose parameter `bob` may not read.
@@ -81,11 +91,12 @@ fn writes(collection: &str) -> [(String, &'static str); 5] {
 }
 
 /// The object with the resourceVersion of the object `old`, if the request needs one.
-async fn versioned(cluster: &Cluster, line: &str, object: String) -> String {
-    let Some(path) = line.strip_prefix("PUT ") else { return object };
-    let stored = super::body(&cluster.server.get(path).await);
-    let version = stored.text_at(&["metadata", "resourceVersion"]);
-    object.replace(r#""metadata":{"#, &format!(r#""metadata":{{"resourceVersion":"{version}","#))
+async fn versioned(cluster: &Cluster, line: &str, mut object: Json) -> Json {
+    if let Some(path) = line.strip_prefix("PUT ") {
+        let stored = cluster.server.get(path).await.json();
+        object["metadata"]["resourceVersion"] = json!(stored.text_at(&["metadata", "resourceVersion"]));
+    }
+    object
 }
 
 #[tokio::test]
@@ -127,8 +138,10 @@ async fn param_kind_needs_the_right_to_get_all_its_objects() {
 async fn param_ref_needs_the_right_to_read_its_objects() {
     let cluster = start().await;
     cluster.grant_to("bob", "default", &rule("get", "", "secrets", "mine")).await;
-    let mine = r#""namespace":"default","name":"mine""#;
-    let other = r#""namespace":"default","name":"other""#;
+    let mine = &json!({"namespace": "default", "name": "mine"});
+    let other = &json!({"namespace": "default", "name": "other"});
+    let without_namespace = &json!({"name": "mine"});
+    let by_selector = &json!({"namespace": "a", "selector": {}});
 
     for kinds in [VALIDATING, MUTATING] {
         let create_policy = format!("POST {}", kinds.policies());
@@ -151,8 +164,8 @@ async fn param_ref_needs_the_right_to_read_its_objects() {
             )
         };
         for (policy, param_ref, check, error) in [
-            ("p", r#""name":"mine""#, "get /v1 secrets/ /mine", kinds.param_ref_error("get")),
-            ("p", r#""namespace":"a","selector":{}"#, "list /v1 secrets/ a/", kinds.param_ref_error("list")),
+            ("p", without_namespace, "get /v1 secrets/ /mine", kinds.param_ref_error("get")),
+            ("p", by_selector, "list /v1 secrets/ a/", kinds.param_ref_error("list")),
             ("missing", mine, "get */* */ default/mine", unknown("get policy missing")),
             (
                 "unknown",
@@ -161,11 +174,8 @@ async fn param_ref_needs_the_right_to_read_its_objects() {
                 unknown("resolve paramKind &{a.test/v2 Unknown}"),
             ),
         ] {
-            assert_fails(
-                &cluster.as_bob(&create, &kinds.binding("new", policy, param_ref)).await,
-                422,
-                &error,
-            );
+            let binding = kinds.binding("new", policy, param_ref);
+            assert_fails(&cluster.as_bob(&create, &binding).await, 422, &error);
             assert_eq!(cluster.denied_checks(), [check]);
         }
 
@@ -189,7 +199,7 @@ async fn parameters_are_rejected_while_an_authorizer_fails() {
     assert_fails(&reply, 422, &format!("spec.paramKind: Forbidden: {failure}"));
 
     for (kinds, prefix) in [(VALIDATING, "failed to authorize request: "), (MUTATING, "")] {
-        let binding = kinds.binding("b", "p", r#""name":"a""#);
+        let binding = kinds.binding("b", "p", &json!({"name": "a"}));
         let reply = cluster.as_bob(&format!("POST {}", kinds.bindings()), &binding).await;
         assert_fails(&reply, 422, &format!("spec.paramRef: Forbidden: {prefix}{failure}"));
     }

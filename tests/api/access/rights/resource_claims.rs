@@ -1,7 +1,9 @@
 //! Admin access to devices, and the two writers of the status of a ResourceClaim.
 
-use super::{Cluster, assert_fails, assert_succeeds, body, rule};
+use super::{Cluster, assert_fails, assert_succeeds};
+use crate::fixtures::{rule, with};
 use pintle_tests::{Reply, TOKEN};
+use serde_json::{Value as Json, json};
 
 const GROUP: &str = "resource.k8s.io";
 const CLAIMS: &str = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims";
@@ -9,76 +11,70 @@ const TEMPLATES: &str = "/apis/resource.k8s.io/v1/namespaces/default/resourcecla
 const DRIVER: &str = "system:serviceaccount:default:driver";
 const NO_LABEL: &str = "adminAccess: Forbidden: admin access to devices requires the \
     `resource.kubernetes.io/admin-access: true` label on the containing namespace";
+const ADMIN: [(&str, &str); 1] = [("authorization", TOKEN)];
+const BOB: [(&str, &str); 1] = [("authorization", super::BOB)];
 
-fn spec(admin_access: bool) -> String {
-    format!(
-        r#"{{"devices":{{"requests":[{{"name":"r","exactly":{{"deviceClassName":"c"}}}},
-            {{"name":"s","exactly":{{"deviceClassName":"c","adminAccess":{admin_access}}}}}]}}}}"#
-    )
+fn claim_spec(admin_access: bool) -> Json {
+    let plain = json!({"name": "r", "exactly": {"deviceClassName": "c"}});
+    let admin = json!({"name": "s", "exactly": {"deviceClassName": "c", "adminAccess": admin_access}});
+    json!({"devices": {"requests": [plain, admin]}})
 }
 
-fn claim(name: &str, spec: &str, status: &str) -> String {
-    format!(
-        r#"{{"apiVersion":"{GROUP}/v1","kind":"ResourceClaim","metadata":{{"name":"{name}"}},"spec":{spec},
-            "status":{{{status}}}}}"#
-    )
+fn claim(name: &str, admin_access: bool, status: &Json) -> Json {
+    json!({
+        "apiVersion": "resource.k8s.io/v1", "kind": "ResourceClaim", "metadata": {"name": name},
+        "spec": claim_spec(admin_access), "status": status,
+    })
 }
 
-/// Allocation of one device of each of the drivers `a.test` and `b.test`, on the node `n1`.
-fn allocation(admin_access: bool) -> String {
-    format!(
-        r#""allocation":{{"devices":{{"results":[{{"request":"r","driver":"a.test","pool":"p","device":"d"}},
-            {{"request":"s","driver":"b.test","pool":"p","device":"d","adminAccess":{admin_access}}}]}},
-            "nodeSelector":{{"nodeSelectorTerms":[{{"matchFields":[
-                {{"key":"metadata.name","operator":"In","values":["n1"]}}]}}]}}}}"#
-    )
+/// Status that allocates one device of each of the drivers `a.test` and `b.test`, on the node `n1`.
+fn allocation(admin_access: bool) -> Json {
+    let results = json!([
+        {"request": "r", "driver": "a.test", "pool": "p", "device": "d"},
+        {"request": "s", "driver": "b.test", "pool": "p", "device": "d", "adminAccess": admin_access},
+    ]);
+    let term = json!({"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["n1"]}]});
+    json!({"allocation": {"devices": {"results": results}, "nodeSelector": {"nodeSelectorTerms": [term]}}})
 }
 
-/// Status of the devices of these drivers, each with its data.
-fn devices(drivers: &[(&str, &str)]) -> String {
-    let device = |(driver, data): &(&str, &str)| {
-        format!(r#"{{"driver":"{driver}","pool":"p","device":"d","data":{data}}}"#)
-    };
-    format!(r#""devices":[{}]"#, drivers.iter().map(device).collect::<Vec<_>>().join(","))
+/// Status with a device of each of these drivers. Its data is an empty object.
+fn devices(drivers: &[&str]) -> Json {
+    let device = |driver: &&str| json!({"driver": driver, "pool": "p", "device": "d", "data": {}});
+    let devices: Json = drivers.iter().map(device).collect();
+    json!({"devices": devices})
 }
 
 /// Server with the claim `c`, whose status `bob` may write.
 async fn start() -> Cluster {
     let cluster = Cluster::start(&[]).await;
     cluster.grant(&rule("update,patch", GROUP, "resourceclaims/status", "")).await;
-    cluster.as_admin(&format!("POST {CLAIMS}"), &claim("c", &spec(false), "")).await;
+    cluster.as_admin(&format!("POST {CLAIMS}"), &claim("c", false, &json!({}))).await;
     cluster
 }
 
-async fn patch_status(cluster: &Cluster, headers: &[(&str, &str)], status: &str) -> Reply {
-    cluster.send(headers, &format!("PATCH {CLAIMS}/c/status"), &format!(r#"{{"status":{{{status}}}}}"#)).await
+async fn patch_status(cluster: &Cluster, headers: &[(&str, &str)], status: &Json) -> Reply {
+    let patch = json!({"status": status});
+    cluster.send(headers, &format!("PATCH {CLAIMS}/c/status"), &patch).await
 }
-
-const ADMIN: [(&str, &str); 1] = [("authorization", TOKEN)];
-const BOB: [(&str, &str); 1] = [("authorization", super::BOB)];
 
 #[tokio::test]
 async fn admin_access_needs_a_label_on_the_namespace() {
     let cluster = start().await;
-    let template = format!(r#"{{"metadata":{{"name":"t"}},"spec":{{"spec":{}}}}}"#, spec(true));
+    let template = json!({"metadata": {"name": "t"}, "spec": {"spec": claim_spec(true)}});
+    let allocated = json!({"status": allocation(true)});
     let requests = "spec.devices.requests[1]";
     let writes = [
-        (format!("POST {CLAIMS}"), claim("a", &spec(true), ""), requests),
-        (format!("APPLY {CLAIMS}/b"), claim("b", &spec(true), ""), requests),
+        (format!("POST {CLAIMS}"), claim("a", true, &json!({})), requests),
+        (format!("APPLY {CLAIMS}/b"), claim("b", true, &json!({})), requests),
         (format!("POST {TEMPLATES}"), template, requests),
-        (
-            format!("PATCH {CLAIMS}/c/status"),
-            format!(r#"{{"status":{{{}}}}}"#, allocation(true)),
-            "status.allocation.devices.results[1]",
-        ),
+        (format!("PATCH {CLAIMS}/c/status"), allocated, "status.allocation.devices.results[1]"),
     ];
-    let label = async |value: &str| {
-        let patch =
-            format!(r#"{{"metadata":{{"labels":{{"resource.kubernetes.io/admin-access":{value}}}}}}}"#);
+    let label = async |value: Option<&str>| {
+        let patch = json!({"metadata": {"labels": {"resource.kubernetes.io/admin-access": value}}});
         cluster.as_admin("PATCH /api/v1/namespaces/default", &patch).await;
     };
 
-    for value in ["null", r#""false""#] {
+    for value in [None, Some("false")] {
         label(value).await;
         for (line, object, path) in &writes {
             let error = format!("is invalid: {path}.{NO_LABEL}");
@@ -86,15 +82,15 @@ async fn admin_access_needs_a_label_on_the_namespace() {
         }
     }
 
-    label(r#""true""#).await;
+    label(Some("true")).await;
     for (line, object, _) in &writes {
         cluster.as_admin(line, object).await;
     }
 
     // Existing access is not checked again.
-    label("null").await;
+    label(None).await;
     cluster.as_admin(&format!("PATCH {CLAIMS}/a"), r#"{"metadata":{"labels":{"a":"b"}}}"#).await;
-    assert_succeeds(&patch_status(&cluster, &ADMIN, &devices(&[("a.test", "{}")])).await);
+    assert_succeeds(&patch_status(&cluster, &ADMIN, &devices(&["a.test"])).await);
     cluster.server.stop().await;
 }
 
@@ -103,7 +99,7 @@ async fn allocation_and_consumers_need_the_cluster_wide_right_to_bind() {
     let cluster = start().await;
     let binds = rule("update,patch", GROUP, "resourceclaims/binding", "");
     cluster.grant_to("bob", "default", &binds).await;
-    let allocated = claim("c", &spec(false), &allocation(false));
+    let allocated = claim("c", false, &allocation(false));
 
     for (method, verb) in [("PUT", "update"), ("PATCH", "patch"), ("APPLY", "patch")] {
         let reply = cluster.as_bob(&format!("{method} {CLAIMS}/c/status"), &allocated).await;
@@ -118,18 +114,18 @@ async fn allocation_and_consumers_need_the_cluster_wide_right_to_bind() {
     }
 
     assert_succeeds(&patch_status(&cluster, &ADMIN, &allocation(false)).await);
-    let unchanged = format!(r#"{},"reservedFor":[]"#, allocation(false));
+    let unchanged = with(allocation(false), &json!({"reservedFor": []}));
     assert_succeeds(&patch_status(&cluster, &BOB, &unchanged).await);
     let changes = [
-        r#""reservedFor":[{"resource":"pods","name":"p","uid":"1"}]"#,
-        r#""allocation":null,"reservedFor":null"#,
+        json!({"reservedFor": [{"resource": "pods", "name": "p", "uid": "1"}]}),
+        json!({"allocation": null, "reservedFor": null}),
     ];
-    for change in changes {
+    for change in &changes {
         assert_fails(&patch_status(&cluster, &BOB, change).await, 422, "at the cluster scope");
     }
 
     cluster.grant(&binds).await;
-    for change in changes {
+    for change in &changes {
         assert_succeeds(&patch_status(&cluster, &BOB, change).await);
     }
     cluster.server.stop().await;
@@ -139,12 +135,14 @@ async fn allocation_and_consumers_need_the_cluster_wide_right_to_bind() {
 async fn device_status_needs_the_right_for_each_modified_driver() {
     let cluster = start().await;
     cluster.grant(&rule("arbitrary-node:patch", GROUP, "resourceclaims/driver", "a.test")).await;
-    let status = format!("{},{}", allocation(false), devices(&[("b.test", "{}")]));
+    let status = with(allocation(false), &devices(&["b.test"]));
     assert_succeeds(&patch_status(&cluster, &ADMIN, &status).await);
 
-    assert_succeeds(&patch_status(&cluster, &BOB, &devices(&[("a.test", "{}"), ("b.test", "{}")])).await);
-    for other in [&[("b.test", r#"{"a":1}"#)][..], &[]] {
-        let reply = patch_status(&cluster, &BOB, &devices(other)).await;
+    assert_succeeds(&patch_status(&cluster, &BOB, &devices(&["a.test", "b.test"])).await);
+    let mut changed = devices(&["b.test"]);
+    changed["devices"][0]["data"] = json!({"a": 1});
+    for status in [changed, devices(&[])] {
+        let reply = patch_status(&cluster, &BOB, &status).await;
         let error = format!(
             "is invalid: status.devices: Forbidden: changing status.devices requires \
              resource=\"resourceclaims/driver\", verb=\"[arbitrary-node:patch]\" permission: resourceclaims.{GROUP} \
@@ -157,16 +155,16 @@ async fn device_status_needs_the_right_for_each_modified_driver() {
     }
 
     // A merge patch can't set a null.
-    let status =
-        format!("{},{}", allocation(false), devices(&[("a.test", "{}"), ("b.test", r#"{"a":null}"#)]));
-    let reply = cluster.as_bob(&format!("PUT {CLAIMS}/c/status"), &claim("c", &spec(false), &status)).await;
+    let mut status = with(allocation(false), &devices(&["a.test", "b.test"]));
+    status["devices"][1]["data"] = json!({"a": null});
+    let reply = cluster.as_bob(&format!("PUT {CLAIMS}/c/status"), &claim("c", false, &status)).await;
     assert_eq!(reply.status, 422);
     let check = format!("arbitrary-node:update {GROUP}/v1 resourceclaims/driver default/b.test");
     assert_eq!(cluster.denied_checks(), [check]);
 
     // Deallocation drops the status of all drivers.
     cluster.grant(&rule("patch", GROUP, "resourceclaims/binding", "")).await;
-    assert_succeeds(&patch_status(&cluster, &BOB, r#""allocation":null"#).await);
+    assert_succeeds(&patch_status(&cluster, &BOB, &json!({"allocation": null})).await);
     cluster.server.stop().await;
 }
 
@@ -180,8 +178,7 @@ async fn driver_on_the_allocated_node_may_have_a_narrower_right() {
     assert_succeeds(&patch_status(&cluster, &ADMIN, &allocation(false)).await);
     let patch = async |user: &str, node: &str, driver: &str| {
         let node = ("impersonate-extra-authentication.kubernetes.io%2fnode-name", node);
-        patch_status(&cluster, &[ADMIN[0], ("impersonate-user", user), node], &devices(&[(driver, "{}")]))
-            .await
+        patch_status(&cluster, &[ADMIN[0], ("impersonate-user", user), node], &devices(&[driver])).await
     };
 
     for (user, node, driver, verbs) in [
@@ -189,9 +186,10 @@ async fn driver_on_the_allocated_node_may_have_a_narrower_right() {
         ("no-service-account", "n1", "a.test", "[arbitrary-node:patch]"),
         (DRIVER, "n1", "b.test", "[associated-node:patch arbitrary-node:patch]"),
     ] {
-        cluster.grant_to(user, "default", &rules.join(",")).await;
-        let reply = patch(user, node, driver).await;
-        assert!(reply.status == 422 && reply.text().contains(verbs), "{}", reply.text());
+        for rule in &rules {
+            cluster.grant_to(user, "default", rule).await;
+        }
+        patch(user, node, driver).await.assert_contains(422, verbs);
     }
     assert_succeeds(&patch(DRIVER, "n1", "a.test").await);
     cluster.server.stop().await;
@@ -200,8 +198,8 @@ async fn driver_on_the_allocated_node_may_have_a_narrower_right() {
 #[tokio::test]
 async fn missing_rights_are_reported_before_the_errors_of_validation() {
     let cluster = start().await;
-    let status = format!("{},{}", allocation(true), devices(&[("c.test", "{}")]));
-    let reply = body(&patch_status(&cluster, &BOB, &status).await);
+    let status = with(allocation(true), &devices(&["c.test"]));
+    let reply = patch_status(&cluster, &BOB, &status).await.json();
 
     let causes = reply.items_at(&["details", "causes"]);
     let fields: Vec<&str> = causes.iter().map(|cause| cause.text_at(&["field"])).collect();

@@ -1,6 +1,8 @@
 //! Nobody grants more rights than they have, except with the verbs `escalate` and `bind`.
 
-use super::{Cluster, RBAC, assert_fails, assert_succeeds, binding, role, rule};
+use super::{Cluster, assert_fails, assert_succeeds};
+use crate::fixtures::{RBAC, role, role_binding, rule};
+use serde_json::Value as Json;
 
 const GROUP: &str = "rbac.authorization.k8s.io";
 const NOT_HELD: &str = "is attempting to grant RBAC permissions not currently held:\n\
@@ -14,7 +16,7 @@ async fn start() -> Cluster {
     cluster
 }
 
-fn reads_pods() -> String {
+fn reads_pods() -> Json {
     rule("list,get,watch", "", "pods", "")
 }
 
@@ -61,10 +63,10 @@ async fn bindings_need_the_rights_of_their_role_or_the_verb_bind() {
         (in_namespace, "default", "ClusterRole", "clusterroles"),
         (format!("{RBAC}/clusterrolebindings"), "", "ClusterRole", "clusterroles"),
     ] {
-        cluster.as_admin(&format!("POST {bindings}"), &binding(resource, kind, "r", "eve")).await;
+        cluster.as_admin(&format!("POST {bindings}"), &role_binding(resource, kind, "r", "eve")).await;
         let writes = [
-            (format!("POST {bindings}"), binding(&format!("new-{resource}"), kind, "r", "jane")),
-            (format!("PUT {bindings}/{resource}"), binding(resource, kind, "r", "jane")),
+            (format!("POST {bindings}"), role_binding(&format!("new-{resource}"), kind, "r", "jane")),
+            (format!("PUT {bindings}/{resource}"), role_binding(resource, kind, "r", "jane")),
         ];
         for (line, binding) in &writes {
             assert_fails(&cluster.as_bob(line, binding).await, 403, NOT_HELD);
@@ -113,11 +115,11 @@ async fn errors_about_missing_roles_name_the_resource_of_the_request() {
         (&in_namespace, "Role", "..", 400, "Name parameter invalid: \"..\": may not be '..'"),
         (&in_namespace, "Other", "x", 500, "unsupported role reference kind: \"Other\""),
     ] {
-        assert_fails(&cluster.as_bob(line, &binding("b", kind, name, "bob")).await, status, error);
+        assert_fails(&cluster.as_bob(line, &role_binding("b", kind, name, "bob")).await, status, error);
     }
 
-    cluster.as_admin(&in_namespace, &binding("z", "Role", "second", "bob")).await;
-    cluster.as_admin(&in_namespace, &binding("a", "ClusterRole", "first", "bob")).await;
+    cluster.as_admin(&in_namespace, &role_binding("z", "Role", "second", "bob")).await;
+    cluster.as_admin(&in_namespace, &role_binding("a", "ClusterRole", "first", "bob")).await;
     let reply =
         cluster.as_bob(&format!("POST {RBAC}/namespaces/default/roles"), &role("r", &reads_pods())).await;
     let errors = format!("[[roles.{GROUP} \"first\" not found, roles.{GROUP} \"second\" not found]]");

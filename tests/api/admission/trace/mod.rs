@@ -3,9 +3,9 @@
 mod outcomes;
 mod rejections;
 
-use super::{ADMISSION, Backend, CONFIG_MAPS, configure, patch, respond, rules, start};
+use super::{Backend, configure, patch, respond, rules, start};
+use crate::fixtures::{ADMISSION, CONFIG_MAPS, SECRETS, grant};
 use pintle_meta::Value;
-use pintle_meta::value::parse;
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Cluster, Directory, Planned, Protocol, Reply, TOKEN, pintle, request};
 use serde_json::{Value as Json, json};
@@ -13,8 +13,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 use tokio::process::Command;
 
-const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
-const SECRETS: &str = "/api/v1/namespaces/default/secrets";
 const TIMEOUT: Duration = Duration::from_secs(180);
 /// A secret value, and the same in base64.
 const PASSWORD: [&str; 2] = ["swordfish", "c3dvcmRmaXNo"];
@@ -28,10 +26,9 @@ struct Fixture {
 impl Fixture {
     async fn start() -> Fixture {
         let directory = Directory::new();
-        let policy = directory
-            .write("audit.yaml", "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}");
-        let policy = format!("--audit-policy-file={}", policy.display());
-        let log = format!("--audit-log-path={}", directory.path().join("audit.log").display());
+        let policy = "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}";
+        let policy = directory.write_flag("--audit-policy-file", "audit.yaml", policy);
+        let log = directory.flag("--audit-log-path", "audit.log");
         let cluster = start(&[&policy, &log]).await;
 
         let server = json!({
@@ -91,14 +88,7 @@ impl Fixture {
 
     /// Gives a user a ClusterRole of the same name.
     async fn grant(&mut self, user: &str, rules: Json) {
-        let role = json!({"metadata": {"name": user}, "rules": rules});
-        let binding = json!({
-            "metadata": {"name": user},
-            "roleRef": {"kind": "ClusterRole", "name": user},
-            "subjects": [{"kind": "User", "name": user}],
-        });
-        self.cluster.ok("POST", &format!("{RBAC}/clusterroles"), &role.to_string()).await;
-        self.cluster.ok("POST", &format!("{RBAC}/clusterrolebindings"), &binding.to_string()).await;
+        grant(&mut self.cluster, user, user, rules).await;
     }
 
     /// Creates a policy and its binding. `phase` is `mutating` or `validating`.
@@ -106,7 +96,7 @@ impl Fixture {
         binding["policyName"] = name.into();
         for (plural, spec) in [("admissionpolicies", spec), ("admissionpolicybindings", binding)] {
             let object = json!({"metadata": {"name": name}, "spec": spec});
-            self.cluster.ok("POST", &format!("{ADMISSION}/{phase}{plural}"), &object.to_string()).await;
+            self.cluster.ok("POST", &format!("{ADMISSION}/{phase}{plural}"), &object).await;
         }
     }
 }
@@ -151,9 +141,10 @@ async fn traces_explain_requests_and_leak_nothing() {
     let mutating = Backend::start(Planned::Made(copy_data)).await;
     let validating = Backend::start(Planned::Made(deny_by_name)).await;
     for resource in ["configmaps", "secrets"] {
-        let patient = json!({"timeoutSeconds": 30, "objectSelector": {"matchLabels": {"hooked": "yes"}}});
-        configure(&mut fixture.cluster, "mutating", resource, mutating.webhook(resource, &patient)).await;
-        configure(&mut fixture.cluster, "validating", resource, validating.webhook(resource, &patient)).await;
+        let settings = json!({"timeoutSeconds": 30, "objectSelector": {"matchLabels": {"hooked": "yes"}}});
+        configure(&mut fixture.cluster, "mutating", resource, mutating.webhook(resource, &settings)).await;
+        configure(&mut fixture.cluster, "validating", resource, validating.webhook(resource, &settings))
+            .await;
     }
 
     dry_run_shows_each_stage(&mut fixture).await;
@@ -209,14 +200,14 @@ async fn dry_run_shows_each_stage(fixture: &mut Fixture) {
             "201 Created",
         ],
     );
+
     assert_eq!(fixture.cluster.names("/api/v1/pods").await, [""; 0]);
     fixture.cluster.ok("DELETE", &format!("{ADMISSION}/validatingwebhookconfigurations/broken"), "").await;
 }
 
 async fn apply_shows_field_managers_and_watches(fixture: &mut Fixture) {
     let live = json!({"metadata": {"name": "menu"}, "data": {"soup": "leek"}});
-    let live =
-        fixture.cluster.ok("POST", &format!("{CONFIG_MAPS}?fieldManager=cook"), &live.to_string()).await;
+    let live = fixture.cluster.ok("POST", &format!("{CONFIG_MAPS}?fieldManager=cook"), &live).await;
 
     let mut connection = fixture.cluster.server.connect(Protocol::H2).await;
     let mut watches = Vec::new();
@@ -261,9 +252,8 @@ async fn read_shows_the_missing_or_the_allowing_rule(fixture: &mut Fixture) {
         &["user: jane groups: dev", "rejected missing:", rule, "kubectl create rolebinding", "403 Forbidden"],
     );
 
-    fixture
-        .grant("jane", json!([{"apiGroups": ["apps"], "resources": ["deployments"], "verbs": ["list"]}]))
-        .await;
+    let rules = json!([{"apiGroups": ["apps"], "resources": ["deployments"], "verbs": ["list"]}]);
+    fixture.grant("jane", rules).await;
     let allowed = fixture.trace("get deployments.apps -A --as jane", "").await;
     assert_in_order(&allowed.stdout, &[r#"ClusterRoleBinding "jane" of ClusterRole "jane""#, rule, "200 OK"]);
 }
@@ -294,9 +284,8 @@ async fn bad_input_sends_nothing(fixture: &Fixture) {
 async fn viewer_sees_only_what_they_may_read(fixture: &mut Fixture) {
     let traces = json!({"nonResourceURLs": ["/debug/trace"], "verbs": ["get"]});
     let config_maps = |verb| json!({"apiGroups": [""], "resources": ["configmaps"], "verbs": [verb]});
-    fixture
-        .grant("writer", json!([config_maps("create"), {"nonResourceURLs": ["/ui/*"], "verbs": ["get"]}]))
-        .await;
+    let ui = json!({"nonResourceURLs": ["/ui/*"], "verbs": ["get"]});
+    fixture.grant("writer", json!([config_maps("create"), ui])).await;
     fixture.grant("viewer", json!([traces])).await;
     fixture.grant("reader", json!([traces, config_maps("get")])).await;
 
@@ -394,7 +383,7 @@ async fn requests_of_others_are_sampled_while_somebody_looks(fixture: &mut Fixtu
 
     let id = unauthorized["id"].as_int().unwrap();
     let reply = fixture.cluster.send("GET", &format!("/debug/trace?id={id}"), "").await;
-    assert_eq!(parse(&reply.body).unwrap()["code"], Value::Int(401));
+    assert_eq!(reply.json()["code"], Value::Int(401));
     assert_in_order(reply.text(), &["rejected", "invalid bearer token"]);
     assert_lacks(reply.text(), &PASSWORD);
 }

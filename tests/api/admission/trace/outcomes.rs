@@ -1,9 +1,9 @@
 //! Traces of deletes, of warnings about other objects, and of rejections by quotas and flow control.
 
-use super::{CONFIG_MAPS, Fixture, assert_in_order, assert_lacks};
-use crate::admission::pod;
+use super::{Fixture, assert_in_order, assert_lacks};
+use crate::fixtures::{CONFIG_MAPS, find_condition, plain_pod};
 use pintle_meta::Value;
-use serde_json::json;
+use serde_json::{Value as Json, json};
 
 const SHOP: &str = "/api/v1/namespaces/shop";
 const FLOW_CONTROL: &str = "/apis/flowcontrol.apiserver.k8s.io/v1";
@@ -23,11 +23,11 @@ pub(super) async fn check(fixture: &mut Fixture) {
 async fn deletes_show_what_is_stored(fixture: &mut Fixture) {
     let path = format!("{CONFIG_MAPS}/kept");
     let kept = json!({"metadata": {"name": "kept", "finalizers": ["example.com/keep"]}});
-    fixture.cluster.ok("POST", CONFIG_MAPS, &kept.to_string()).await;
+    fixture.cluster.ok("POST", CONFIG_MAPS, &kept).await;
     assert_eq!(fixture.request_traced("mark", "", "DELETE", &path, &json!({})).await.status, 200);
     assert_in_order(&fixture.trace_of("mark").await, &[r#""name":"write""#, "configmaps/default/kept"]);
 
-    let mut marked: serde_json::Value =
+    let mut marked: Json =
         serde_json::from_slice(&fixture.cluster.send("GET", &path, "").await.body).unwrap();
     marked["metadata"]["finalizers"] = json!([]);
     assert_eq!(fixture.request_traced("finish", "", "PUT", &path, &marked).await.status, 200);
@@ -91,7 +91,7 @@ async fn warning_names_pods_only_to_their_readers(fixture: &mut Fixture) {
     fixture.grant("clerk", json!([traces, readable])).await;
 
     let pods = format!("{SHOP}/pods");
-    fixture.cluster.ok("POST", &pods, &pod("payroll")).await;
+    fixture.cluster.ok("POST", &pods, &plain_pod("payroll")).await;
     // A consistent list, so that the plugin finds the pod in the watch cache.
     assert_eq!(fixture.cluster.names(&pods).await, ["payroll"]);
 
@@ -109,9 +109,9 @@ async fn quota_is_named_only_to_its_readers(fixture: &mut Fixture) {
     let hard = json!({"configmaps": "0"});
     let quotas = format!("{SHOP}/resourcequotas");
     let quota = json!({"metadata": {"name": "budget"}, "spec": {"hard": hard}});
-    fixture.cluster.ok("POST", &quotas, &quota.to_string()).await;
+    fixture.cluster.ok("POST", &quotas, &quota).await;
     let status = json!({"status": {"hard": hard, "used": hard}});
-    fixture.cluster.ok("PATCH", &format!("{quotas}/budget/status"), &status.to_string()).await;
+    fixture.cluster.ok("PATCH", &format!("{quotas}/budget/status"), &status).await;
     assert_eq!(fixture.cluster.names(&quotas).await, ["budget"]);
 
     let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "more"}});
@@ -135,10 +135,8 @@ async fn rejection_by_flow_control_has_its_reason(fixture: &mut Fixture) {
         "limitResponse": {"type": "Queue", "queuing": {"queues": 1, "handSize": 1, "queueLengthLimit": 1}},
     });
     let level = json!({"metadata": {"name": "closed"}, "spec": {"type": "Limited", "limited": limited}});
-    fixture
-        .cluster
-        .ok("POST", &format!("{FLOW_CONTROL}/prioritylevelconfigurations"), &level.to_string())
-        .await;
+    let levels = format!("{FLOW_CONTROL}/prioritylevelconfigurations");
+    fixture.cluster.ok("POST", &levels, &level).await;
 
     let rule = json!({
         "subjects": [{"kind": "User", "user": {"name": "flood"}}],
@@ -146,13 +144,8 @@ async fn rejection_by_flow_control_has_its_reason(fixture: &mut Fixture) {
     });
     let spec = json!({"priorityLevelConfiguration": {"name": "closed"}, "rules": [rule]});
     let schemas = format!("{FLOW_CONTROL}/flowschemas");
-    fixture
-        .cluster
-        .ok("POST", &schemas, &json!({"metadata": {"name": "flood"}, "spec": spec}).to_string())
-        .await;
-    let is_in_effect = |schema: &Value| {
-        schema.items_at(&["status", "conditions"]).iter().any(|found| found.text_at(&["status"]) == "False")
-    };
+    fixture.cluster.ok("POST", &schemas, &json!({"metadata": {"name": "flood"}, "spec": spec})).await;
+    let is_in_effect = |schema: &Value| find_condition(schema, "status", "False").is_some();
     fixture.cluster.until(&format!("{schemas}/flood"), is_in_effect).await;
 
     // It waits for a quarter of its time limit. On a starved server, the whole limit may pass first.

@@ -1,7 +1,8 @@
 //! A rejected request has one rejected step. Only audit and the response follow its stage, and the command says
 //! what to do next.
 
-use super::{CONFIG_MAPS, Fixture, assert_in_order, assert_lacks};
+use super::{Fixture, assert_in_order, assert_lacks};
+use crate::fixtures::{CONFIG_MAPS, rule, with};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use serde_json::{Value as Json, json};
@@ -9,9 +10,7 @@ use serde_json::{Value as Json, json};
 pub(super) async fn check(fixture: &mut Fixture) {
     let live = config_map("wine", &json!({"data": {"red": "rioja"}})).to_string();
     fixture.cluster.ok("POST", &format!("{CONFIG_MAPS}?fieldManager=sommelier"), &live).await;
-    fixture
-        .grant("patcher", json!([{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["patch"]}]))
-        .await;
+    fixture.grant("patcher", json!([rule("patch", "", "configmaps", "")])).await;
 
     each_stage_is_named(fixture).await;
     conflict_names_the_field_and_its_manager(fixture).await;
@@ -20,7 +19,7 @@ pub(super) async fn check(fixture: &mut Fixture) {
 
 /// A ConfigMap with the members of `more`.
 fn config_map(name: &str, more: &Json) -> Json {
-    crate::admission::with(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}}), more)
+    with(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}}), more)
 }
 
 async fn each_stage_is_named(fixture: &Fixture) {

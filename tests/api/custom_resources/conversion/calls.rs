@@ -1,8 +1,10 @@
 //! How often a webhook is called.
 
-use super::{CRDS, V1, V2, Watch, converted, start_with_webhook, tab, text};
+use super::{V1, V2, Watch, converted, start_with_webhook, tab};
+use crate::fixtures::{CRDS, json_text};
 use pintle_meta::value::parse;
 use pintle_tests::{Planned, Protocol};
+use serde_json::json;
 
 #[tokio::test]
 async fn thousand_watchers_cost_one_call_for_each_revision() {
@@ -36,7 +38,7 @@ async fn change_of_the_crd_invalidates_converted_objects() {
     let (mut cluster, webhook) = start_with_webhook().await;
     cluster.ok("POST", V1, &tab("v1", "one", r#"{"a":"1"}"#)).await;
     let one = format!("{V2}/one?resourceVersion=0");
-    assert_eq!(text(&cluster.ok("GET", &one, "").await["spec"]), r#"{"b":"1"}"#);
+    assert_eq!(json_text(&cluster.ok("GET", &one, "").await["spec"]), r#"{"b":"1"}"#);
 
     webhook.plan(&[Planned::Made(|review| converted(review).replace(r#""b":"1""#, r#""b":"new""#))]);
     let patch = r#"{"spec":{"conversion":{"webhook":{"conversionReviewVersions":["v1","v1beta1"]}}}}"#;
@@ -52,7 +54,7 @@ async fn gets_and_writes_use_a_corrected_webhook_at_once() {
 
     webhook.plan(&[Planned::Made(|review| converted(review).replace("kept", "lost"))]);
     for path in [V2, &one] {
-        assert!(text(&cluster.ok("GET", path, "").await).contains("lost"));
+        assert!(json_text(&cluster.ok("GET", path, "").await).contains("lost"));
     }
 
     webhook.plan(&[Planned::Made(converted)]);
@@ -78,7 +80,7 @@ async fn webhook_that_rejects_several_objects_gets_one_at_a_time() {
 async fn failure_of_the_last_call_for_a_long_list_is_its_status() {
     let (mut cluster, webhook) = start_with_webhook().await;
     // The first object fills a call.
-    let long = format!(r#"{{"a":"{}"}}"#, "x".repeat(1024 * 1024));
+    let long = json!({"a": "x".repeat(1024 * 1024)});
     cluster.ok("POST", V1, &tab("v1", "first", &long)).await;
     cluster.ok("POST", V1, &tab("v1", "last", "{}")).await;
     webhook.plan(&[Planned::Made(converted), Planned::Body(404, String::new())]);

@@ -1,22 +1,15 @@
 //! Field managers that use different versions.
 
-#![allow(clippy::disallowed_methods, reason = "`json!` calls them")]
-
-use super::{
-    CRDS, V1, V2, apply, start_with_webhook, start_without_webhook, text, version, version_with_schema,
-};
+use super::{V1, V2, apply, start_with_webhook, start_without_webhook, version};
+use crate::custom_resources::object_schema;
+use crate::fixtures::{CRDS, crd_version, json_text};
 use pintle_meta::Value;
-use pintle_meta::value::parse;
 use pintle_tests::{Planned, Reply};
 use serde_json::json;
 
 fn spec(reply: &Reply) -> String {
     assert!(reply.status < 300, "{}", reply.text());
-    text(&parse(&reply.body).unwrap()["spec"])
-}
-
-fn message(reply: &Reply) -> String {
-    parse(&reply.body).unwrap().text_at(&["message"]).to_owned()
+    json_text(&reply.json()["spec"])
 }
 
 /// Fields of the spec that a manager owns.
@@ -33,11 +26,11 @@ async fn apply_conflicts_with_the_manager_of_a_renamed_field() {
     spec(&apply(&mut cluster, "v1", "old", r#"{"a":"1","c":"1"}"#).await);
 
     let rejected = apply(&mut cluster, "v2", "new", r#"{"b":"2"}"#).await;
-    assert_eq!(message(&rejected), r#"Apply failed with 1 conflict: conflict with "old": .spec.a"#);
+    assert_eq!(rejected.message(), r#"Apply failed with 1 conflict: conflict with "old": .spec.a"#);
 
     let forced = apply(&mut cluster, "v2", "new&force=true", r#"{"b":"2"}"#).await;
     assert_eq!(spec(&forced), r#"{"b":"2","c":"1"}"#);
-    assert_eq!(owned(&parse(&forced.body).unwrap(), "old"), ["c"]);
+    assert_eq!(owned(&forced.json(), "old"), ["c"]);
 }
 
 #[tokio::test]
@@ -78,10 +71,10 @@ async fn failed_webhook_fails_an_apply_and_costs_an_update_no_managers() {
     let rejected = apply(&mut cluster, "v1", "old", r#"{"a":"2"}"#).await;
     let error = "conversion webhook for example.com/v1, Kind=Tab failed: the server could not find the \
                  requested resource";
-    assert_eq!((rejected.status, message(&rejected).as_str()), (500, error));
+    assert_eq!((rejected.status, rejected.message().as_str()), (500, error));
 
     let patched = cluster.ok("PATCH", &format!("{V1}/one?fieldManager=edit"), r#"{"spec":{"c":"1"}}"#).await;
-    assert_eq!(text(&patched["spec"]), r#"{"a":"1","c":"1"}"#);
+    assert_eq!(json_text(&patched["spec"]), r#"{"a":"1","c":"1"}"#);
     assert_eq!(owned(&patched, "new"), ["b"]);
     assert_eq!(owned(&patched, "edit"), ["c"]);
 }
@@ -93,11 +86,11 @@ async fn forced_apply_needs_the_webhook_only_to_remove_fields() {
     webhook.plan(&[Planned::Body(404, String::new())]);
 
     for value in ["1", "2"] {
-        let applied = json!({"c": value, "d": value}).to_string();
+        let applied = json!({"c": value, "d": value});
         let forced = apply(&mut cluster, "v1", "gitops&force=true", &applied).await;
         assert_eq!(spec(&forced), json!({"a": "1", "c": value, "d": value}).to_string());
 
-        let object = parse(&forced.body).unwrap();
+        let object = forced.json();
         assert_eq!(owned(&object, "new"), ["b"]);
         assert_eq!(owned(&object, "gitops"), ["c", "d"]);
     }
@@ -114,7 +107,7 @@ async fn apply_sets_and_removes_fields_that_the_version_of_a_manager_lacks() {
         "mode": {"type": "string", "default": "on"},
         "tags": {"type": "array", "x-kubernetes-list-type": "set", "items": string},
     }});
-    let versions = [version_with_schema("v1", &format!(r#""spec":{newer}"#), ""), version("v2", "a", "")];
+    let versions = [crd_version("v1", &object_schema(json!({"spec": newer}))), version("v2", "a")];
     let mut cluster = start_without_webhook(&versions).await;
 
     for (version, manager, applied, expected) in [
@@ -125,7 +118,7 @@ async fn apply_sets_and_removes_fields_that_the_version_of_a_manager_lacks() {
         ("v1", "gitops", json!({"tags": ["x"]}), json!({"c": "1", "mode": "on", "tags": ["x"]})),
         ("v1", "gitops", json!({"a": "2"}), json!({"a": "2", "c": "1", "mode": "on"})),
     ] {
-        let reply = apply(&mut cluster, version, manager, &applied.to_string()).await;
+        let reply = apply(&mut cluster, version, manager, &applied).await;
         assert_eq!(spec(&reply), expected.to_string(), "{manager} applies {applied}");
     }
 
@@ -134,17 +127,17 @@ async fn apply_sets_and_removes_fields_that_the_version_of_a_manager_lacks() {
 
 #[tokio::test]
 async fn apply_drops_only_the_managers_of_a_removed_version() {
-    let mut cluster = start_without_webhook(&[version("v1", "a", ""), version("v2", "a", "")]).await;
+    let mut cluster = start_without_webhook(&[version("v1", "a"), version("v2", "a")]).await;
     spec(&apply(&mut cluster, "v2", "old", r#"{"a":"1"}"#).await);
     spec(&apply(&mut cluster, "v1", "other", r#"{"c":"1"}"#).await);
-    let only_v1 = format!(r#"{{"spec":{{"versions":[{}]}}}}"#, version("v1", "a", ""));
+    let only_v1 = json!({"spec": {"versions": [version("v1", "a")]}});
     cluster.ok("PATCH", &format!("{CRDS}/tabs.example.com"), &only_v1).await;
     cluster.server.until(V2, 404).await;
 
     let applied = apply(&mut cluster, "v1", "new", r#"{"a":"2"}"#).await;
     assert_eq!(spec(&applied), r#"{"a":"2","c":"1"}"#);
 
-    let object = parse(&applied.body).unwrap();
+    let object = applied.json();
     assert!(owned(&object, "old").is_empty());
     assert_eq!(owned(&object, "other"), ["c"]);
 }

@@ -1,9 +1,7 @@
 //! Reads of metadata in a version that needs the webhook.
 
-#![allow(clippy::disallowed_methods, reason = "`json!` calls them")]
-
-use super::{Cluster, V1, V2, Watch, converted, start_with_webhook};
-use pintle_tests::{Planned, Reply, TOKEN, WebhookServer, request};
+use super::{V1, V2, Watch, converted, start_with_webhook};
+use pintle_tests::{Cluster, JsonLines, Planned, Reply, TOKEN, WebhookServer, request};
 use serde_json::json;
 
 const LIST: &str = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
@@ -15,7 +13,7 @@ async fn start_with_labelled_object(response: Planned) -> (Cluster, WebhookServe
         "apiVersion": "example.com/v1", "kind": "Tab",
         "metadata": {"name": "one", "labels": {"from": "storage"}},
     });
-    cluster.ok("POST", V1, &object.to_string()).await;
+    cluster.ok("POST", V1, &object).await;
 
     webhook.plan(&[response]);
     (cluster, webhook)
@@ -50,8 +48,8 @@ async fn metadata_is_served_as_stored_while_the_webhook_fails_or_hangs() {
         for query in ["watch=1", "watch=1&labelSelector=from"] {
             let watch =
                 request("GET", &format!("{V2}?{query}"), &[("authorization", TOKEN), ("accept", OBJECT)], "");
-            let body = cluster.client.open(watch).await.unwrap().into_body();
-            assert_eq!(Watch { body, unread: Vec::new() }.next().await, "ADDED one null");
+            let mut watch = Watch(JsonLines::new(cluster.client.open(watch).await.unwrap()));
+            assert_eq!(watch.next().await, "ADDED one null");
         }
     }
 }

@@ -2,11 +2,12 @@
 
 use super::{V1, V2, Watch, converted, start_with_webhook, tab};
 use pintle_tests::{Cluster, Planned, Protocol};
+use serde_json::json;
 
 /// Creates the objects `t0`, `t1`, ... with these values of `spec.a`.
 async fn create(cluster: &mut Cluster, values: &[&str]) {
-    for (at, value) in values.iter().enumerate() {
-        cluster.ok("POST", V1, &tab("v1", &format!("t{at}"), &format!(r#"{{"a":"{value}"}}"#))).await;
+    for (index, value) in values.iter().enumerate() {
+        cluster.ok("POST", V1, &tab("v1", &format!("t{index}"), &json!({"a": value}))).await;
     }
 }
 
@@ -47,8 +48,8 @@ async fn objects_enter_and_leave_the_selection_of_a_watch() {
     let mut watch = Watch::open(&mut connection, &format!("{V2}?{query}")).await;
     assert_eq!(watch.next().await, r#"ADDED t1 {"b":"1"}"#);
 
-    for spec in [r#"{"a":"3"}"#, r#"{"a":"1"}"#, r#"{"c":"x"}"#, r#"{"a":"2"}"#] {
-        cluster.ok("PATCH", &format!("{V1}/t0"), &format!(r#"{{"spec":{spec}}}"#)).await;
+    for (field, value) in [("a", "3"), ("a", "1"), ("c", "x"), ("a", "2")] {
+        cluster.ok("PATCH", &format!("{V1}/t0"), &json!({"spec": {field: value}})).await;
     }
     cluster.ok("DELETE", V1, "").await;
 

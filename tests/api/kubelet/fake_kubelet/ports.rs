@@ -17,8 +17,9 @@ pub(super) async fn forward<S: AsyncRead + AsyncWrite + Send>(io: S) {
     let mut writer = Writer::new(to);
     let (data_sender, mut data) = channel::<StreamData>(16);
     let (reply_sender, mut reply_receiver) = channel::<u32>(16);
+
     let reading = async {
-        let mut pods = HashMap::<u32, OwnedWriteHalf>::new();
+        let mut connections = HashMap::<u32, OwnedWriteHalf>::new();
         let mut tasks = JoinSet::new();
         while let Ok(frame) = reader.next().await {
             match frame {
@@ -26,23 +27,24 @@ pub(super) async fn forward<S: AsyncRead + AsyncWrite + Send>(io: S) {
                     if headers["streamtype"] == "data" {
                         let port: u16 = headers["port"].parse().unwrap();
                         let (from, to) = TcpStream::connect(("127.0.0.1", port)).await.unwrap().into_split();
-                        pods.insert(stream, to);
+                        connections.insert(stream, to);
                         tasks.spawn(send_data(stream, from, data_sender.clone()));
                     }
                     reply_sender.send(stream).await.unwrap();
                 }
                 Frame::Data { stream, bytes, last } => {
-                    if let Some(pod) = pods.get_mut(&stream) {
-                        pod.write_all(&bytes).await.unwrap();
+                    if let Some(connection) = connections.get_mut(&stream) {
+                        connection.write_all(&bytes).await.unwrap();
                     }
                     if last {
-                        pods.remove(&stream);
+                        connections.remove(&stream);
                     }
                 }
                 Frame::Other => {}
             }
         }
     };
+
     let writing = async {
         loop {
             // The client may have closed the connection.
@@ -55,6 +57,7 @@ pub(super) async fn forward<S: AsyncRead + AsyncWrite + Send>(io: S) {
             }
         }
     };
+
     tokio::select! {
         () = reading => {}
         () = writing => {}

@@ -21,7 +21,7 @@ impl KubeletRequest {
     }
 
     /// Operation, such as `exec`.
-    pub(crate) fn what(&self) -> &str {
+    pub(crate) fn operation(&self) -> &str {
         &self.path[0]
     }
 
@@ -41,9 +41,9 @@ impl KubeletRequest {
 
 fn decoded(text: &str) -> String {
     let mut bytes = text.bytes();
-    let mut all = Vec::new();
+    let mut decoded_bytes = Vec::new();
     while let Some(byte) = bytes.next() {
-        all.push(match byte {
+        decoded_bytes.push(match byte {
             b'+' => b' ',
             b'%' => {
                 let digits = [bytes.next().unwrap(), bytes.next().unwrap()];
@@ -52,5 +52,5 @@ fn decoded(text: &str) -> String {
             other => other,
         });
     }
-    String::from_utf8(all).unwrap()
+    String::from_utf8(decoded_bytes).unwrap()
 }

@@ -2,6 +2,7 @@
 //! implements.
 
 use super::request::KubeletRequest;
+use serde_json::json;
 use std::path::Path;
 use std::process::Stdio;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
@@ -13,7 +14,7 @@ use tokio::sync::mpsc::{Receiver, Sender};
 pub(crate) enum Input {
     Stdin(Vec<u8>),
     /// End of standard input.
-    Over,
+    StdinClosed,
     /// Terminal size, as JSON.
     Size(Vec<u8>),
 }
@@ -51,7 +52,7 @@ async fn echo(mut input: Receiver<Input>, output: &Sender<Output>) -> String {
             break;
         }
     }
-    ended(0)
+    exit_status(0)
 }
 
 /// Sends the next `count` terminal sizes back.
@@ -61,7 +62,7 @@ async fn sizes(count: usize, mut input: Receiver<Input>, output: &Sender<Output>
             output.send(Output::Stdout(size)).await.unwrap();
         }
     }
-    ended(0)
+    exit_status(0)
 }
 
 async fn process(
@@ -75,24 +76,26 @@ async fn process(
     command.args(words).current_dir(directory).kill_on_drop(true);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let Ok(mut child) = command.spawn() else {
-        return format!(
-            r#"{{"metadata":{{}},"status":"Failure","message":"exec: {program}: not found","code":500}}"#
-        );
+        let message = format!("exec: {program}: not found");
+        return json!({"metadata": {}, "status": "Failure", "message": message, "code": 500}).to_string();
     };
+
     let mut stdin = child.stdin.take();
     let stdout = child.stdout.take().unwrap();
     let stderr = child.stderr.take().unwrap();
+
     let reading = async {
         while let Some(input) = input.recv().await {
             match (input, &mut stdin) {
                 // The process may have closed its standard input.
                 (Input::Stdin(bytes), Some(stdin)) => drop(stdin.write_all(&bytes).await),
-                (Input::Over, _) => drop(stdin.take()),
+                (Input::StdinClosed, _) => drop(stdin.take()),
                 _ => {}
             }
         }
         std::future::pending::<()>().await;
     };
+
     let writing = async {
         tokio::join!(
             copy_output(stdout, output, Output::Stdout),
@@ -100,28 +103,36 @@ async fn process(
         );
         child.wait().await.unwrap().code().unwrap()
     };
+
     tokio::select! {
-        code = writing => ended(code),
+        code = writing => exit_status(code),
         () = reading => unreachable!("reading does not end"),
     }
 }
 
-async fn copy_output(mut from: impl AsyncRead + Unpin, output: &Sender<Output>, how: fn(Vec<u8>) -> Output) {
+async fn copy_output(
+    mut from: impl AsyncRead + Unpin,
+    output: &Sender<Output>,
+    variant: fn(Vec<u8>) -> Output,
+) {
     let mut buffer = vec![0; 32 * 1024];
     loop {
         let read = from.read(&mut buffer).await.unwrap();
-        if read == 0 || output.send(how(buffer[..read].to_vec())).await.is_err() {
+        if read == 0 || output.send(variant(buffer[..read].to_vec())).await.is_err() {
             return;
         }
     }
 }
 
 /// `Status` of a process that exited with this code.
-fn ended(code: i32) -> String {
+fn exit_status(code: i32) -> String {
     if code == 0 {
         return r#"{"metadata":{},"status":"Success"}"#.to_owned();
     }
-    format!(
-        r#"{{"metadata":{{}},"status":"Failure","message":"command terminated with non-zero exit code","reason":"NonZeroExitCode","details":{{"causes":[{{"reason":"ExitCode","message":"{code}"}}]}}}}"#
-    )
+
+    let status = json!({
+        "metadata": {}, "status": "Failure", "message": "command terminated with non-zero exit code",
+        "reason": "NonZeroExitCode", "details": {"causes": [{"reason": "ExitCode", "message": code.to_string()}]},
+    });
+    status.to_string()
 }

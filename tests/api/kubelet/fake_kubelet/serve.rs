@@ -6,7 +6,7 @@ use super::{ports, spdy, websocket};
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
-use http::{HeaderMap, Request, Response};
+use http::{Request, Response};
 use http_body::Frame;
 use http_body_util::StreamBody;
 use hyper::body::Incoming;
@@ -51,7 +51,7 @@ pub(crate) struct Files {
 struct Shared {
     address: SocketAddr,
     directory: Directory,
-    spoken: Mutex<Vec<String>>,
+    upgrades: Mutex<Vec<String>>,
 }
 
 impl Kubelet {
@@ -61,7 +61,8 @@ impl Kubelet {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         std::fs::create_dir(directory.path().join("container")).unwrap();
-        let shared = Arc::new(Shared { address, directory, spoken: Mutex::default() });
+
+        let shared = Arc::new(Shared { address, directory, upgrades: Mutex::default() });
         let mut tasks = JoinSet::new();
         tasks.spawn(serve(listener, TlsAcceptor::from(Arc::new(tls)), Arc::clone(&shared)));
         (Kubelet { address, shared, _tasks: tasks }, files)
@@ -73,8 +74,8 @@ impl Kubelet {
     }
 
     /// Returns the upgrades requested since the last call: protocol and offered subprotocols.
-    pub(crate) fn spoken(&self) -> Vec<String> {
-        std::mem::take(&mut self.shared.spoken.lock())
+    pub(crate) fn upgrades(&self) -> Vec<String> {
+        std::mem::take(&mut self.shared.upgrades.lock())
     }
 }
 
@@ -86,7 +87,7 @@ impl Shared {
 
 fn certificates(directory: &Directory) -> (ServerConfig, Files) {
     let authority = Authority::generate();
-    let own = authority.issue(Subject::hosts(&["127.0.0.1"]));
+    let server = authority.issue(Subject::hosts(&["127.0.0.1"]));
     let client = authority.issue(Subject::hosts(&["kube-apiserver"]));
     let files = Files {
         ca: directory.write("ca.crt", &authority.pem()),
@@ -100,8 +101,8 @@ fn certificates(directory: &Directory) -> (ServerConfig, Files) {
     let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider));
     let tls = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
     let tls = tls.with_client_cert_verifier(verifier.build().unwrap());
-    let key = PrivateKeyDer::from_pem_slice(own.key.as_bytes()).unwrap();
-    let tls = tls.with_single_cert(vec![CertificateDer::from(own.der)], key);
+    let key = PrivateKeyDer::from_pem_slice(server.key.as_bytes()).unwrap();
+    let tls = tls.with_single_cert(vec![CertificateDer::from(server.der)], key);
     (tls.unwrap(), files)
 }
 
@@ -114,6 +115,7 @@ async fn serve(listener: TcpListener, acceptor: TlsAcceptor, shared: Arc<Shared>
         connections.spawn(async move {
             // Connections without a client certificate are closed.
             let Ok(tls) = acceptor.accept(tcp).await else { return };
+
             let streams = Arc::new(Mutex::new(JoinSet::new()));
             let service = service_fn(|request| {
                 let response = respond(&shared, &streams, request);
@@ -121,6 +123,7 @@ async fn serve(listener: TcpListener, acceptor: TlsAcceptor, shared: Arc<Shared>
             });
             let http = hyper::server::conn::http1::Builder::new();
             let _ = http.serve_connection(TokioIo::new(tls), service).with_upgrades().await;
+
             let mut streams = std::mem::take(&mut *streams.lock());
             while streams.join_next().await.is_some() {}
         });
@@ -142,9 +145,10 @@ fn respond(
         response.headers_mut().insert("location", elsewhere.parse().unwrap());
         return response;
     }
-    if target.what() == "containerLogs" {
+    if target.operation() == "containerLogs" {
         return log(&target);
     }
+
     let header = |name: &str| {
         let values = request.headers().get_all(name).iter().map(|value| value.to_str().unwrap());
         values.collect::<Vec<_>>().join(",")
@@ -153,19 +157,21 @@ fn respond(
     let key = header("sec-websocket-key");
     let is_websocket = upgrade == "websocket";
     let offered = header(if is_websocket { "sec-websocket-protocol" } else { "x-stream-protocol-version" });
-    shared.spoken.lock().push(format!("{upgrade} {offered}"));
-    let wanted = match (target.what(), is_websocket) {
+    shared.upgrades.lock().push(format!("{upgrade} {offered}"));
+
+    let wanted = match (target.operation(), is_websocket) {
         ("portForward", true) => "SPDY/3.1+portforward.k8s.io",
         ("portForward", false) => "portforward.k8s.io",
         (_, true) => "v5.channel.k8s.io",
         _ => "v4.channel.k8s.io",
     };
     assert!(offered.split(',').any(|protocol| protocol.trim() == wanted), "{offered}");
+
     let client = hyper::upgrade::on(&mut request);
     let directory = shared.container();
     streams.lock().spawn(async move {
         let client = TokioIo::new(client.await.unwrap());
-        let forwards = target.what() == "portForward";
+        let forwards = target.operation() == "portForward";
         match (forwards, is_websocket) {
             (true, false) => ports::forward(client).await,
             (false, false) => spdy::session(client, target, directory).await,
@@ -179,8 +185,9 @@ fn respond(
             }
         }
     });
+
     let mut response = text(101, "");
-    let mut headers = HeaderMap::new();
+    let headers = response.headers_mut();
     headers.insert("connection", "Upgrade".parse().unwrap());
     headers.insert("upgrade", upgrade.parse().unwrap());
     if is_websocket {
@@ -189,7 +196,6 @@ fn respond(
     } else {
         headers.insert("x-stream-protocol-version", wanted.parse().unwrap());
     }
-    *response.headers_mut() = headers;
     response
 }
 
@@ -201,6 +207,7 @@ fn log(target: &KubeletRequest) -> Response<Body> {
     if !target.has("follow") {
         return text(200, &first);
     }
+
     let container = target.container().to_owned();
     let more = stream::unfold(4, move |number| {
         let line = format!("{container} {number}\n");
@@ -215,8 +222,12 @@ fn log(target: &KubeletRequest) -> Response<Body> {
 
 fn text(code: u16, text: &str) -> Response<Body> {
     let bytes = Bytes::copy_from_slice(text.as_bytes());
-    let frames = stream::iter((!bytes.is_empty()).then(|| Ok(Frame::data(bytes))));
-    let mut response = Response::new(StreamBody::new(frames.boxed()));
+    let mut frames = Vec::new();
+    if !bytes.is_empty() {
+        frames.push(Ok(Frame::data(bytes)));
+    }
+
+    let mut response = Response::new(StreamBody::new(stream::iter(frames).boxed()));
     *response.status_mut() = code.try_into().unwrap();
     response
 }

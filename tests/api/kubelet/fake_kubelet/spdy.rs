@@ -10,9 +10,11 @@ use tokio::io::{AsyncRead, AsyncWrite, split};
 use tokio::sync::mpsc::{Sender, channel};
 
 /// Number of streams that the client opens for a request.
-fn expected(target: &KubeletRequest) -> usize {
-    let outputs = target.has("output") as usize + (target.has("error") && !target.has("tty")) as usize;
-    1 + outputs + target.has("input") as usize + target.has("tty") as usize
+fn stream_count(target: &KubeletRequest) -> usize {
+    // With a terminal, standard error is a part of standard output. The exit status always has a stream.
+    let has_stderr = target.has("error") && !target.has("tty");
+    let optional = [target.has("input"), target.has("output"), has_stderr, target.has("tty")];
+    1 + optional.into_iter().filter(|is_opened| *is_opened).count()
 }
 
 pub(super) async fn session<S: AsyncRead + AsyncWrite + Send>(
@@ -23,12 +25,14 @@ pub(super) async fn session<S: AsyncRead + AsyncWrite + Send>(
     let (from, to) = split(io);
     let mut reader = Reader::new(from);
     let mut writer = Writer::new(to);
+
     let mut streams = HashMap::new();
-    while streams.len() < expected(&target) {
+    while streams.len() < stream_count(&target) {
         let Frame::Opened { stream, headers } = reader.next().await.unwrap() else { continue };
         writer.reply(stream).await.unwrap();
         streams.insert(headers["streamtype"].clone(), stream);
     }
+
     let (input_sender, input) = channel(4);
     let (output_sender, mut output) = channel(4);
     let stdin = streams.get("stdin").copied();
@@ -37,6 +41,7 @@ pub(super) async fn session<S: AsyncRead + AsyncWrite + Send>(
         listen(&mut reader, stdin, resize, input_sender).await;
         std::future::pending::<()>().await;
     };
+
     let writing = async {
         while let Some(output) = output.recv().await {
             match output {
@@ -51,11 +56,13 @@ pub(super) async fn session<S: AsyncRead + AsyncWrite + Send>(
                     for stream in streams.values() {
                         writer.reset(*stream).await.unwrap();
                     }
-                    return writer.go_away().await.unwrap();
+                    writer.go_away().await.unwrap();
+                    return;
                 }
             }
         }
     };
+
     tokio::select! {
         ((), ()) = async { tokio::join!(run(target, &directory, input, output_sender), writing) } => {}
         () = reading => unreachable!("reading does not end"),
@@ -75,10 +82,11 @@ async fn listen(
             stream if stream == resize => Input::Size(bytes.to_vec()),
             _ => continue,
         };
+
         if !bytes.is_empty() && input_sender.send(input).await.is_err() {
             return;
         }
-        if last && Some(stream) == stdin && input_sender.send(Input::Over).await.is_err() {
+        if last && Some(stream) == stdin && input_sender.send(Input::StdinClosed).await.is_err() {
             return;
         }
     }

@@ -20,12 +20,13 @@ where
     let (mut to_client, mut from_client) = client.split();
     let (input_sender, input) = channel(4);
     let (output_sender, mut output) = channel(4);
+
     let reading = async {
         while let Some(Ok(Message::Binary(bytes))) = from_client.next().await {
             let input = match bytes[0] {
                 0 => Input::Stdin(bytes[1..].to_vec()),
                 4 => Input::Size(bytes[1..].to_vec()),
-                255 => Input::Over,
+                255 => Input::StdinClosed,
                 _ => continue,
             };
             if input_sender.send(input).await.is_err() {
@@ -34,6 +35,7 @@ where
         }
         std::future::pending::<()>().await;
     };
+
     let writing = async {
         while let Some(output) = output.recv().await {
             let (channel, bytes) = match output {
@@ -47,6 +49,7 @@ where
         let normal = CloseFrame { code: CloseCode::Normal, reason: Utf8Bytes::default() };
         let _ = to_client.send(Message::Close(Some(normal))).await;
     };
+
     tokio::select! {
         ((), ()) = async { tokio::join!(run(target, &directory, input, output_sender), writing) } => {}
         () = reading => unreachable!("reading does not end"),
@@ -61,11 +64,13 @@ where
     let (ours, theirs) = duplex(64 * 1024);
     let (mut to_client, mut from_client) = client.split();
     let (mut from_us, mut to_us) = split(ours);
+
     let up = async {
         while let Some(Ok(Message::Binary(bytes))) = from_client.next().await {
             to_us.write_all(&bytes).await.unwrap();
         }
     };
+
     let down = async {
         let mut buffer = vec![0; 32 * 1024];
         while let Ok(read @ 1..) = from_us.read(&mut buffer).await {
@@ -75,6 +80,7 @@ where
             }
         }
     };
+
     tokio::select! {
         () = up => {}
         ((), ()) = async { tokio::join!(down, handler(theirs)) } => {}

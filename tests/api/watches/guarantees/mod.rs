@@ -32,16 +32,21 @@ pub(crate) fn session(history: &History, session: &Session, bounds: Bounds) -> R
         Since::Revision(revision) => (revision, &session.frames[..]),
         Since::Initial => {
             let (first, rest) = session.frames.split_at(session.initial_events());
-            let Some(Frame::Bookmark { revision, .. }) = rest.first() else { return stored(history, first) };
-            initial(history, session, first, *revision)?;
+            let Some(Frame::Bookmark { revision, .. }) = rest.first() else {
+                return check_stored(history, first);
+            };
+            check_initial_events(history, session, first, *revision)?;
             (*revision, &rest[1..])
         }
     };
-    bookmarks(frames, since, bounds.newest)?;
+
+    check_order(frames, since, bounds.newest)?;
     let through = session.reached().unwrap_or(since);
     let wanted = history.observed(since, through, &session.interest);
     let observed: Vec<ObservedEvent> = frames.iter().filter_map(Frame::event).cloned().collect();
-    same(&wanted, &observed).map_err(|fault| format!("events after {since} through {through}: {fault}"))?;
+    compare(&wanted, &observed)
+        .map_err(|fault| format!("events after {since} through {through}: {fault}"))?;
+
     match session.end {
         End::Gone if through >= bounds.compacted => Err(format!(
             "410 after revision {through}, but only revisions before {} are compacted",
@@ -79,20 +84,23 @@ pub(crate) fn list(history: &History, listed: &Listed, bounds: Bounds) -> Result
             ));
         }
     };
+
     let revision = revisions[0];
     if revisions.iter().any(|page| *page != revision) {
         return Err(format!("pages of one list have several revisions: {revisions:?}"));
     }
-    let right = match listed.requested {
+
+    let is_as_requested = match listed.requested {
         RequestedVersion::Newest { acknowledged } => revision >= acknowledged,
         RequestedVersion::Any => true,
         RequestedVersion::NotOlderThan(oldest) => revision >= oldest,
         RequestedVersion::Exact(exact) => revision == exact,
     };
-    if !right || revision > bounds.newest {
+    if !is_as_requested || revision > bounds.newest {
         return Err(format!("{:?} returned the state at {revision}", listed.requested));
     }
-    same(&history.at(revision, &listed.interest), items)
+
+    compare(&history.at(revision, &listed.interest), items)
         .map_err(|fault| format!("list at {revision}: {fault}"))
 }
 
@@ -107,7 +115,7 @@ pub(crate) fn written(history: &History, written: &Written) -> Result<(), Fault>
 }
 
 /// Checks incomplete initial events: each object must have been stored in this version at some time.
-fn stored(history: &History, frames: &[Frame]) -> Result<(), Fault> {
+fn check_stored(history: &History, frames: &[Frame]) -> Result<(), Fault> {
     let events = frames.iter().filter_map(Frame::event).filter(|observed| observed.kind != Kind::Deleted);
     for observed in events {
         if !history.has(&observed.key, observed.revision, &observed.serial) {
@@ -117,32 +125,38 @@ fn stored(history: &History, frames: &[Frame]) -> Result<(), Fault> {
     Ok(())
 }
 
-fn initial(history: &History, session: &Session, frames: &[Frame], revision: u64) -> Result<(), Fault> {
+fn check_initial_events(
+    history: &History,
+    session: &Session,
+    frames: &[Frame],
+    revision: u64,
+) -> Result<(), Fault> {
     let mut known = BTreeMap::new();
     for frame in frames {
         let Frame::Event(observed) = frame else {
             return Err("bookmark among the initial events".to_owned());
         };
-        let there = known.contains_key(&observed.key);
-        if there != (observed.kind != Kind::Added) {
-            return Err(format!(
-                "{observed:?} among the initial events, where it is {}known",
-                if there { "" } else { "not " }
-            ));
+        let is_known = known.contains_key(&observed.key);
+        if is_known == (observed.kind == Kind::Added) {
+            let state = if is_known { "known" } else { "not known" };
+            return Err(format!("{observed:?} among the initial events, where it is {state}"));
         }
-        match observed.kind {
-            Kind::Deleted => drop(known.remove(&observed.key)),
-            _ => drop(known.insert(observed.key.clone(), (observed.revision, observed.serial.clone()))),
+
+        if observed.kind == Kind::Deleted {
+            known.remove(&observed.key);
+        } else {
+            known.insert(observed.key.clone(), (observed.revision, observed.serial.clone()));
         }
     }
+
     let item = |(key, (revision, serial))| Item { key, revision, serial };
     let folded: Vec<Item> = known.into_iter().map(item).collect();
-    same(&history.at(revision, &session.interest), &folded)
+    compare(&history.at(revision, &session.interest), &folded)
         .map_err(|fault| format!("initial events through {revision}: {fault}"))
 }
 
 /// Checks that revisions of events and bookmarks are in order, and that no bookmark exceeds `newest`.
-fn bookmarks(frames: &[Frame], since: u64, newest: u64) -> Result<(), Fault> {
+fn check_order(frames: &[Frame], since: u64, newest: u64) -> Result<(), Fault> {
     let mut reached = since;
     for frame in frames {
         match frame {
@@ -161,11 +175,12 @@ fn bookmarks(frames: &[Frame], since: u64, newest: u64) -> Result<(), Fault> {
     Ok(())
 }
 
-fn same<T: PartialEq + std::fmt::Debug>(wanted: &[T], got: &[T]) -> Result<(), Fault> {
+fn compare<T: PartialEq + std::fmt::Debug>(wanted: &[T], got: &[T]) -> Result<(), Fault> {
     let index = wanted.iter().zip(got).take_while(|(wanted, got)| wanted == got).count();
     if index == wanted.len() && index == got.len() {
         return Ok(());
     }
+
     let wanted_len = wanted.len();
     let got_len = got.len();
     let wanted = wanted.get(index);

@@ -52,11 +52,16 @@ fn correct() -> Session {
 }
 
 #[track_caller]
+fn assert_fault(result: Result<(), Fault>, part: &str) {
+    let fault = result.unwrap_err();
+    assert!(fault.contains(part), "{fault}");
+}
+
+#[track_caller]
 fn assert_detects(part: &str, change: impl FnOnce(&mut Session)) {
     let mut broken = correct();
     change(&mut broken);
-    let fault = session(&history(), &broken, BOUNDS).unwrap_err();
-    assert!(fault.contains(part), "{fault}");
+    assert_fault(session(&history(), &broken, BOUNDS), part);
 }
 
 #[test]
@@ -98,9 +103,7 @@ fn wrong_bookmarks_are_detected() {
 
 #[test]
 fn status_410_without_compaction_is_detected() {
-    let mut gone = correct();
-    (gone.since, gone.end) = (Since::Revision(4), End::Gone);
-    gone.frames.clear();
+    let gone = Session { since: Since::Revision(4), end: End::Gone, frames: Vec::new(), ..correct() };
     session(&history(), &gone, BOUNDS).unwrap();
     assert_detects("410 after revision", |watch| {
         watch.frames.clear();
@@ -119,31 +122,26 @@ fn wrong_initial_events_are_detected() {
     });
     let begun = |frames: &[Frame]| Session { since: Since::Initial, frames: frames.to_vec(), ..correct() };
     let check = |frames: &[Frame]| session(&history(), &begun(frames), BOUNDS);
+
     check(&[b.clone(), end(12)]).unwrap();
     check(&[b.clone(), observed(Kind::Added, 10, "4"), end(10), observed(Kind::Deleted, 12, "4")]).unwrap();
-    check(&[
-        observed(Kind::Added, 9, "3"),
-        b.clone(),
-        observed(Kind::Modified, 10, "4"),
-        end(10),
-        observed(Kind::Deleted, 12, "4"),
-    ])
-    .unwrap();
+    let modified = observed(Kind::Modified, 10, "4");
+    check(&[observed(Kind::Added, 9, "3"), b.clone(), modified, end(10), observed(Kind::Deleted, 12, "4")])
+        .unwrap();
+
     // Too few, too many, outdated. Events after the bookmark are checked from its revision on.
-    assert!(check(&[end(12)]).unwrap_err().contains("0 in place of 1"));
-    assert!(
-        check(&[b.clone(), observed(Kind::Added, 10, "4"), end(12)]).unwrap_err().contains("2 in place of 1")
+    assert_fault(check(&[end(12)]), "0 in place of 1");
+    assert_fault(check(&[b.clone(), observed(Kind::Added, 10, "4"), end(12)]), "2 in place of 1");
+    assert_fault(check(&[b.clone(), observed(Kind::Added, 9, "3"), end(11)]), "number 0");
+    assert_fault(check(&[b.clone(), b.clone(), end(12)]), "where it is known");
+    assert_fault(
+        check(&[b.clone(), observed(Kind::Added, 10, "4"), end(10), bookmark(13)]),
+        "0 in place of 1",
     );
-    assert!(check(&[b.clone(), observed(Kind::Added, 9, "3"), end(11)]).unwrap_err().contains("number 0"));
-    assert!(check(&[b.clone(), b.clone(), end(12)]).unwrap_err().contains("where it is known"));
-    assert!(
-        check(&[b.clone(), observed(Kind::Added, 10, "4"), end(10), bookmark(13)])
-            .unwrap_err()
-            .contains("0 in place of 1")
-    );
+
     // Interrupted initial events may be incomplete, but each must have been stored.
     check(&[observed(Kind::Added, 9, "3")]).unwrap();
-    assert!(check(&[observed(Kind::Added, 9, "4")]).unwrap_err().contains("was never stored"));
+    assert_fault(check(&[observed(Kind::Added, 9, "4")]), "was never stored");
 }
 
 #[test]
@@ -153,7 +151,7 @@ fn watch_that_skips_revisions_is_detected() {
     second.since = Since::Revision(20);
     resumed(&[first.clone(), second.clone()]).unwrap();
     second.since = Since::Revision(21);
-    assert!(resumed(&[first, second]).unwrap_err().contains("resumed after 21"));
+    assert_fault(resumed(&[first, second]), "resumed after 21");
 }
 
 #[test]
@@ -165,24 +163,22 @@ fn wrong_lists_are_detected() {
         let response = ListResult::Items { revisions: revisions.to_vec(), items };
         list(&history(), &Listed { interest: red(), requested, response }, BOUNDS)
     };
+
     check(RequestedVersion::Any, &[12], &[&b]).unwrap();
     check(RequestedVersion::Newest { acknowledged: 10 }, &[10, 10], &[&a, &b]).unwrap();
     check(RequestedVersion::Exact(11), &[11], &[&a, &b]).unwrap();
-    assert!(check(RequestedVersion::Any, &[12], &[&a, &b]).unwrap_err().contains("2 in place of 1"));
-    assert!(check(RequestedVersion::Any, &[10], &[&b, &a]).unwrap_err().contains("number 0"));
-    assert!(check(RequestedVersion::Any, &[10, 11], &[&a, &b]).unwrap_err().contains("several revisions"));
-    assert!(
-        check(RequestedVersion::Newest { acknowledged: 12 }, &[11], &[&a, &b])
-            .unwrap_err()
-            .contains("returned the state")
+
+    assert_fault(check(RequestedVersion::Any, &[12], &[&a, &b]), "2 in place of 1");
+    assert_fault(check(RequestedVersion::Any, &[10], &[&b, &a]), "number 0");
+    assert_fault(check(RequestedVersion::Any, &[10, 11], &[&a, &b]), "several revisions");
+    assert_fault(
+        check(RequestedVersion::Newest { acknowledged: 12 }, &[11], &[&a, &b]),
+        "returned the state",
     );
-    assert!(
-        check(RequestedVersion::NotOlderThan(12), &[11], &[&a, &b])
-            .unwrap_err()
-            .contains("returned the state")
-    );
-    assert!(check(RequestedVersion::Exact(10), &[11], &[&a, &b]).unwrap_err().contains("returned the state"));
-    assert!(check(RequestedVersion::Any, &[21], &[&b]).unwrap_err().contains("returned the state"));
+    assert_fault(check(RequestedVersion::NotOlderThan(12), &[11], &[&a, &b]), "returned the state");
+    assert_fault(check(RequestedVersion::Exact(10), &[11], &[&a, &b]), "returned the state");
+    assert_fault(check(RequestedVersion::Any, &[21], &[&b]), "returned the state");
+
     let gone = |revision| Listed {
         interest: red(),
         requested: RequestedVersion::Exact(revision),
@@ -194,13 +190,13 @@ fn wrong_lists_are_detected() {
 
 #[test]
 fn lost_writes_are_detected() {
-    let made = |revision, serial: &str| Written {
+    let write = |revision, serial: &str| Written {
         resource: Resource::Pods,
         key: POD.into(),
         revision,
         serial: serial.into(),
     };
-    written(&history(), &made(9, "3")).unwrap();
-    written(&history(), &made(9, "4")).unwrap_err();
-    written(&history(), &made(8, "3")).unwrap_err();
+    written(&history(), &write(9, "3")).unwrap();
+    written(&history(), &write(9, "4")).unwrap_err();
+    written(&history(), &write(8, "3")).unwrap_err();
 }
