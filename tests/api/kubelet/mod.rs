@@ -5,10 +5,10 @@
 //! kubectl, old and new; a WebSocket client  -->  pintle apiserver  -->  fake_kubelet (TLS with a client certificate)
 //! ```
 
-mod by_hand;
 mod cluster;
 mod commands;
 mod fake_kubelet;
 mod logs;
 mod ports;
 mod service_proxy;
+mod streams;

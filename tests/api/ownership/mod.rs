@@ -3,13 +3,13 @@
 
 mod applies;
 mod status;
-mod story;
 mod versions;
+mod writes;
 
 use crate::fixtures::named;
 use pintle_samples::recordings;
 use pintle_tests::Server;
-use story::WriteSequence;
+use writes::WriteSequence;
 
 #[tokio::test]
 async fn every_resource_tracks_managed_fields() {

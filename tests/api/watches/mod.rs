@@ -5,7 +5,6 @@
 //! `PINTLE_SEED` sets the random seed, `PINTLE_WATCH_OPERATIONS` the total number of writes.
 #![allow(clippy::print_stdout, reason = "tests print a summary")]
 
-mod by_hand;
 mod client;
 mod fleet;
 mod guarantees;
@@ -13,8 +12,9 @@ mod history;
 mod interest;
 mod lister;
 mod record;
+mod recorder;
 mod run;
-mod truth;
+mod single;
 mod watcher;
 mod writer;
 

@@ -5,7 +5,7 @@ use super::fleet::{Fleet, Loss};
 use super::guarantees::{self, Bounds, Fault};
 use super::interest::{Interest, NAMESPACES};
 use super::record::{End, Frame, ListResult, Listed, Since, Written};
-use super::truth::Recorder;
+use super::recorder::Recorder;
 use super::watcher::{self, Watched};
 use super::{lister, writer};
 use pintle_tests::pintle;
