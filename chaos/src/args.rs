@@ -46,7 +46,7 @@ pub(crate) struct Args {
     #[arg(help_heading = STORAGE_TEST, long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) keys: u32,
     /// Faults to choose from; all possible ones by default
-    #[arg(help_heading = STORAGE_TEST, long, value_name = "FAULTS", value_delimiter = ',', long_help = faults())]
+    #[arg(help_heading = STORAGE_TEST, long, value_name = "FAULTS", value_delimiter = ',', long_help = faults_help())]
     pub(crate) only: Vec<String>,
     /// Do not create namespaces; disables faults of networks and disks
     #[arg(help_heading = STORAGE_TEST, long)]
@@ -77,7 +77,7 @@ impl Args {
     }
 }
 
-fn faults() -> String {
+fn faults_help() -> String {
     let names: Vec<&str> = FAULTS.iter().map(|(_, name, _)| *name).collect();
     format!("Faults to choose from; all possible ones by default:\n{}", names.join(", "))
 }

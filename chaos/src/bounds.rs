@@ -1,9 +1,9 @@
 //! Times within which a cluster must recover. Each follows from Pintle's timers with default flags. The simulation
-//! holds a cluster to the tight value, because its time is virtual. Real processes get more.
+//! enforces the tight value, because its time is virtual. Real processes get more.
 
 use std::time::Duration;
 
-/// Room for real processes to get their CPU time on a busy machine, and for TCP to send again after a partition.
+/// Margin for real processes to get their CPU time on a busy machine, and for TCP to retransmit after a partition.
 const LOAD_FACTOR: u32 = 4;
 
 /// Time within which a healthy majority acknowledges a write: the 5 s after which a leader regards its disk as

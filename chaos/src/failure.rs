@@ -10,12 +10,12 @@ pub(crate) enum Failure {
     #[error("{0}")]
     System(#[from] io::Error),
     /// A system program failed.
-    #[error("`{command}`: {why}")]
+    #[error("`{command}`: {reason}")]
     Tool {
         /// Its command line.
         command: String,
         /// Its output, or its exit status.
-        why: String,
+        reason: String,
     },
     /// The program of the members does not exist.
     #[error("{} does not exist\nhelp: set --binary to the path of `pintle`, or build it beside this program", .0.display())]

@@ -1,7 +1,7 @@
 //! History of all client operations and their outcomes.
 
 use parking_lot::Mutex;
-use pintle_storage::Revision;
+use pintle_storage::{OpResponse, Revision, TxnResponse};
 use std::sync::atomic::{AtomicI64, Ordering};
 
 /// Requested operation.
@@ -22,6 +22,16 @@ pub enum KeyRequest {
     Delete,
 }
 
+impl KeyRequest {
+    /// The value that it writes, if it succeeds.
+    pub fn value(self) -> Option<u64> {
+        match self {
+            KeyRequest::Put(value) | KeyRequest::Swap { to: value, .. } => Some(value),
+            KeyRequest::Delete | KeyRequest::Get => None,
+        }
+    }
+}
+
 /// Outcome of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CallOutcome {
@@ -33,6 +43,22 @@ pub enum CallOutcome {
     Rejected,
     /// It is unknown whether the operation was applied.
     Unknown,
+}
+
+impl CallOutcome {
+    /// Outcome of a write, from the response to its [transaction](crate::keys::write_txn).
+    pub fn of_write(response: &TxnResponse) -> CallOutcome {
+        let deleted_nothing = matches!(response.responses.first(), Some(OpResponse::Delete { deleted: 0 }));
+        if !response.succeeded || deleted_nothing {
+            return CallOutcome::Rejected;
+        }
+        CallOutcome::Written(response.revision)
+    }
+
+    /// Revision of an acknowledged write.
+    pub fn revision(self) -> Option<Revision> {
+        if let CallOutcome::Written(revision) = self { Some(revision) } else { None }
+    }
 }
 
 /// Operation of a client.
@@ -65,9 +91,11 @@ impl History {
         self.clock.fetch_add(1, Ordering::SeqCst)
     }
 
-    /// Appends a finished operation.
-    pub fn add(&self, call: Call) {
-        self.calls.lock().push(call);
+    /// Appends an operation that has just ended.
+    pub fn add(&self, client: u32, key: u32, request: KeyRequest, outcome: CallOutcome, begun: i64) {
+        // A write with an unknown outcome may be applied at any later time.
+        let ended = if outcome == CallOutcome::Unknown { i64::MAX } else { self.now() };
+        self.calls.lock().push(Call { client, key, request, outcome, begun, ended });
     }
 
     /// Number of operations.

@@ -17,15 +17,15 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-/// Shortest result of [`patience`].
-const PATIENCE_MIN: Duration = Duration::from_secs(4);
+/// Shortest result of [`connect_timeout`].
+const CONNECT_TIMEOUT_MIN: Duration = Duration::from_secs(4);
 /// Silence after which an HTTP/2 connection is checked.
 const PING_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Time for a new connection, for new credentials, and for the check of a silent connection. It is shorter than
 /// the timeout of a request, so that the request is known not to be sent.
-pub(crate) fn patience(request_timeout: Duration) -> Duration {
-    (request_timeout / 5 * 4).max(PATIENCE_MIN)
+pub(crate) fn connect_timeout(request_timeout: Duration) -> Duration {
+    (request_timeout / 5 * 4).max(CONNECT_TIMEOUT_MIN)
 }
 
 /// Connection to the server of the kubeconfig's current context, or to `server` (a URL) in its place. It
@@ -35,18 +35,18 @@ pub(crate) async fn connection(
     server: Option<&str>,
 ) -> Result<Arc<dyn Connection>, Box<dyn std::error::Error + Send + Sync>> {
     let choice = KubeconfigChoice { path: Some(kubeconfig.to_owned()), context: None };
-    let mut endpoint = ApiEndpoint::load(&choice, PATIENCE_MIN)?;
+    let mut endpoint = ApiEndpoint::load(&choice, CONNECT_TIMEOUT_MIN)?;
     if let Some(url) = server {
         endpoint = endpoint.with_server(url)?;
     }
-    Ok(Arc::new(Https::new(endpoint, PATIENCE_MIN).await?))
+    Ok(Arc::new(Https::new(endpoint, CONNECT_TIMEOUT_MIN).await?))
 }
 
 /// Client of one API server. It uses HTTP/2 if the server offers it.
 #[derive(Debug)]
 pub(crate) struct Https {
     endpoint: ApiEndpoint,
-    patience: Duration,
+    connect_timeout: Duration,
     /// `None` until a request needs it.
     pool: parking_lot::Mutex<Option<Pool>>,
     /// At most one task that gets credentials. A slow plugin goes on when the request that started it gives up.
@@ -62,10 +62,13 @@ struct Pool {
 
 impl Https {
     /// Gets the first credentials, without a timeout: a plugin may ask the user to log in.
-    pub(crate) async fn new(endpoint: ApiEndpoint, patience: Duration) -> Result<Https, EndpointError> {
+    pub(crate) async fn new(
+        endpoint: ApiEndpoint,
+        connect_timeout: Duration,
+    ) -> Result<Https, EndpointError> {
         endpoint.credentials().await?;
 
-        Ok(Https { endpoint, patience, pool: Default::default(), authentication: Default::default() })
+        Ok(Https { endpoint, connect_timeout, pool: Default::default(), authentication: Default::default() })
     }
 
     async fn exchange(&self, mut request: Request<Bytes>) -> Result<Response<Body>, SendError> {
@@ -98,14 +101,14 @@ impl Https {
             running.join_next().await.expect("the set has a task")
         };
 
-        match timeout(self.patience, get).await {
+        match timeout(self.connect_timeout, get).await {
             Ok(Ok(credentials)) => credentials.map_err(|error| error.to_string()),
             Ok(Err(_panic)) => Err("getting credentials failed".to_owned()),
             Err(_late) => Err("waiting for new credentials".to_owned()),
         }
     }
 
-    /// A busy connection would keep an expired certificate for ever, so the pool is replaced with it.
+    /// A busy connection would keep an expired certificate forever, so a new certificate replaces the pool.
     fn start(&self, request: Request<Bytes>, tls_generation: u64) -> legacy::ResponseFuture {
         let mut pool = self.pool.lock();
         pool.take_if(|pool| pool.tls_generation < tls_generation);
@@ -120,7 +123,7 @@ impl Https {
             .timer(TokioTimer::new())
             .pool_timer(TokioTimer::new())
             .http2_keep_alive_interval(PING_INTERVAL)
-            .http2_keep_alive_timeout(self.patience)
+            .http2_keep_alive_timeout(self.connect_timeout)
             .http2_keep_alive_while_idle(true)
             .build(self.endpoint.dialer())
     }
@@ -152,9 +155,9 @@ mod tests {
         let server = format!("http://{}", socket.local_addr().unwrap());
         let flags = EndpointFlags { server, insecure_skip_tls_verify: true, ..EndpointFlags::default() };
 
-        let patience = Duration::from_secs(60);
-        let endpoint = ApiEndpoint::of_flags(&flags, patience).unwrap();
-        (socket, Https::new(endpoint, patience).await.unwrap())
+        let connect_timeout = Duration::from_secs(60);
+        let endpoint = ApiEndpoint::of_flags(&flags, connect_timeout).unwrap();
+        (socket, Https::new(endpoint, connect_timeout).await.unwrap())
     }
 
     async fn get(client: &Https, path: &str) -> Result<StatusCode, SendError> {

@@ -1,7 +1,8 @@
 //! Keys and values of the history. Each value is a number that is written only once.
 
+use crate::history::KeyRequest;
 use bytes::Bytes;
-use pintle_storage::{KeyValue, Payload};
+use pintle_storage::{Compare, KeyValue, Op, Payload, Relation, Target, Txn};
 
 /// Prefix of all keys.
 pub const PREFIX: &str = "/chaos/";
@@ -16,8 +17,8 @@ pub fn name(key: u32) -> Bytes {
 /// Stored value of a number: the number, followed by padding whose length depends on it, so that values have many
 /// sizes.
 pub fn text(value: u64) -> Bytes {
-    let padding =
-        usize::try_from(value.wrapping_mul(0x9e37_79b9_7f4a_7c15) % PADDING_MAX).unwrap_or_default();
+    let hash = value.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    let padding = (hash % PADDING_MAX) as usize;
     format!("{value} {:.<padding$}", "").into()
 }
 
@@ -27,7 +28,24 @@ pub fn value_of(kv: &KeyValue) -> Option<u64> {
     let text = std::str::from_utf8(bytes).ok()?;
     let (number, padding) = text.split_once(' ').unwrap_or((text, ""));
     let number = number.parse().ok()?;
-    (padding.is_empty() || self::text(number) == *bytes).then_some(number)
+
+    // The simulation writes numbers without padding.
+    let is_intact = padding.is_empty() || self::text(number) == *bytes;
+    if is_intact { Some(number) } else { None }
+}
+
+/// Transaction of a request that is not a read. `encode` returns the stored value of a number.
+pub fn write_txn(key: u32, request: KeyRequest, encode: fn(u64) -> Bytes) -> Txn {
+    let put = |value| Op::put(name(key), encode(value));
+
+    match request {
+        KeyRequest::Put(value) => Txn::new().then(put(value)),
+        KeyRequest::Swap { from, to } => {
+            let expected = from.map_or(Target::Version(0), |value| Target::Value(encode(value)));
+            Txn::new().when(Compare::new(name(key), Relation::Equal, expected)).then(put(to))
+        }
+        KeyRequest::Delete | KeyRequest::Get => Txn::new().then(Op::delete(name(key))),
+    }
 }
 
 #[cfg(test)]
@@ -36,13 +54,11 @@ mod tests {
     use pintle_storage::Revision;
 
     fn read(payload: Bytes) -> Option<u64> {
-        let create_revision = Revision::FIRST;
-        let mod_revision = Revision::FIRST;
         value_of(&KeyValue {
             key: name(1),
             payload: Payload::Bytes(payload),
-            create_revision,
-            mod_revision,
+            create_revision: Revision::FIRST,
+            mod_revision: Revision::FIRST,
             version: 1,
             lease: None,
             stale: false,
@@ -55,6 +71,7 @@ mod tests {
             assert_eq!(read(text(value)), Some(value));
         }
         assert_eq!(read("77".into()), Some(77));
+
         let whole = text(7);
         assert_eq!(read(whole.slice(..whole.len() - 1)), None);
         assert_eq!(read("".into()), None);

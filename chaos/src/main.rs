@@ -39,9 +39,9 @@ fn main() -> ExitCode {
 
 /// Runs the test of the storage cluster, and prints its report.
 fn test_storage(args: Args) -> ExitCode {
-    isolate::run(args.plain, async |why_not| {
-        let report = run::run(&args, why_not).await?;
+    isolate::run(args.plain, async |skip_reason| {
+        let report = run::run(&args, skip_reason).await?;
         print!("{report}");
-        Ok(report.is_good())
+        Ok(report.has_passed())
     })
 }

@@ -28,6 +28,7 @@ impl Model for Key {
 
     fn step(state: &Option<u64>, call: &Call) -> (bool, Option<u64>) {
         let matches = |from: Option<u64>| *state == from;
+
         match (call.request, call.outcome) {
             (KeyRequest::Get, CallOutcome::Found(found)) => (matches(found), *state),
             (KeyRequest::Put(value), CallOutcome::Written(_) | CallOutcome::Unknown) => (true, Some(value)),
@@ -67,7 +68,7 @@ mod tests {
         Call { client, key: 0, request, outcome, begun, ended }
     }
 
-    fn linearizable(calls: &[Call]) -> bool {
+    fn is_linearizable(calls: &[Call]) -> bool {
         check_operations(&operations(calls))
     }
 
@@ -78,9 +79,10 @@ mod tests {
         let second = call(0, KeyRequest::Put(2), written, 2, 3);
         let read =
             |found, begun, ended| call(1, KeyRequest::Get, CallOutcome::Found(Some(found)), begun, ended);
-        assert!(linearizable(&[first, second, read(2, 4, 5)]));
-        assert!(!linearizable(&[first, second, read(1, 4, 5)]));
-        assert!(linearizable(&[first, second, read(1, 1, 5)]), "concurrent with the second write");
+
+        assert!(is_linearizable(&[first, second, read(2, 4, 5)]));
+        assert!(!is_linearizable(&[first, second, read(1, 4, 5)]));
+        assert!(is_linearizable(&[first, second, read(1, 1, 5)]), "concurrent with the second write");
     }
 
     #[test]
@@ -88,11 +90,12 @@ mod tests {
         let written = CallOutcome::Written(Revision::new(2));
         let none = call(1, KeyRequest::Get, CallOutcome::Found(None), 2, 3);
         let some = call(1, KeyRequest::Get, CallOutcome::Found(Some(1)), 4, 5);
-        assert!(!linearizable(&[call(0, KeyRequest::Put(1), written, 0, 1), none]));
+        assert!(!is_linearizable(&[call(0, KeyRequest::Put(1), written, 0, 1), none]));
+
         let unknown = call(0, KeyRequest::Put(1), CallOutcome::Unknown, 0, i64::MAX);
-        assert!(linearizable(&[unknown, none]));
-        assert!(linearizable(&[unknown, none, some]));
+        assert!(is_linearizable(&[unknown, none]));
+        assert!(is_linearizable(&[unknown, none, some]));
         let gone = call(1, KeyRequest::Get, CallOutcome::Found(None), 6, 7);
-        assert!(!linearizable(&[unknown, none, some, gone]), "a visible value disappears");
+        assert!(!is_linearizable(&[unknown, none, some, gone]), "a visible value disappears");
     }
 }

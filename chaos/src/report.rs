@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// Maximum number of violations to print; many may have the same cause.
-const SHOWN: usize = 20;
+const PRINTED_MAX: usize = 20;
 
 /// Result of a run.
 #[derive(Debug)]
@@ -18,19 +18,20 @@ pub(crate) struct Report {
     pub(crate) nodes: u8,
     pub(crate) time: Duration,
     pub(crate) statistics: Statistics,
-    pub(crate) evidence: Observations,
+    pub(crate) observations: Observations,
     pub(crate) violations: Vec<String>,
-    pub(crate) left_out: Vec<String>,
+    pub(crate) skipped: Vec<String>,
 }
 
 impl Report {
-    pub(crate) fn is_good(&self) -> bool {
-        self.violations.is_empty() && self.statistics.broken.is_empty()
+    pub(crate) fn has_passed(&self) -> bool {
+        self.violations.is_empty() && self.statistics.violations.is_empty()
     }
 
-    fn calls(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let calls = &self.evidence.calls;
+    fn write_calls(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let calls = &self.observations.calls;
         writeln!(f, "\n{:10} {:>8} {:>8} {:>8}", "calls", "ok", "rejected", "unknown")?;
+
         type IsKind = fn(KeyRequest) -> bool;
         let kinds: [(&str, IsKind); 4] = [
             ("get", |request| request == KeyRequest::Get),
@@ -38,6 +39,7 @@ impl Report {
             ("swap", |request| matches!(request, KeyRequest::Swap { .. })),
             ("delete", |request| request == KeyRequest::Delete),
         ];
+
         for (name, is_kind) in kinds {
             let count = |wanted: fn(CallOutcome) -> bool| {
                 calls.iter().filter(|call| is_kind(call.request) && wanted(call.outcome)).count()
@@ -48,7 +50,8 @@ impl Report {
             let unknown = count(|outcome| outcome == CallOutcome::Unknown);
             writeln!(f, "{name:10} {succeeded:8} {rejected:8} {unknown:8}")?;
         }
-        let rejections = &self.evidence.rejections;
+
+        let rejections = &self.observations.rejections;
         let no_space = rejections.no_space.load(Ordering::Relaxed);
         let others = rejections.others.load(Ordering::Relaxed);
         writeln!(
@@ -57,62 +60,60 @@ impl Report {
         )
     }
 
-    fn others(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Observations { readings, held, watched, slow, end, .. } = &self.evidence;
-        let linearizable = readings.iter().filter(|reading| reading.linearizable).count();
-        let serializable = readings.len() - linearizable;
+    fn write_reads_and_watches(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Observations { reads, leases, watched, slow, end, .. } = &self.observations;
+        let linearizable = reads.iter().filter(|read| read.linearizable).count();
+        let serializable = reads.len() - linearizable;
         writeln!(f, "\nreads of each member: {linearizable} linearizable, {serializable} serializable")?;
+
         let events = watched.first().map_or(0, |watched| watched.history.events.len());
         let begun: usize = watched.iter().map(|watched| watched.history.begun).sum();
-        let (half, most) = self.evidence.delays();
+        let (median, p99) = self.observations.delays();
         let watches = watched.len();
         writeln!(
             f,
-            "watches: {watches}, started {begun} times, {events} events each; latency after the acknowledgement: median {:.1} ms, \
-             99th percentile {:.1} ms",
-            half.as_secs_f64() * 1e3,
-            most.as_secs_f64() * 1e3
+            "watches: {watches}, started {begun} times, {events} events each; latency after the acknowledgement: \
+             median {:.1} ms, 99th percentile {:.1} ms",
+            median.as_secs_f64() * 1e3,
+            p99.as_secs_f64() * 1e3
         )?;
+
         let steps = || slow.iter().flatten();
         let events = steps().filter(|step| matches!(step, Step::Event(_))).count();
         let overtaken = steps().count() - events;
-        writeln!(
-            f,
-            "slow watches: {}, {events} events, canceled by compaction {overtaken} times",
-            slow.len()
-        )?;
-        writeln!(
-            f,
-            "leases: {} kept alive and then abandoned; keys at the end: {}",
-            held.len(),
-            end.values.len()
-        )
+        let watches = slow.len();
+        writeln!(f, "slow watches: {watches}, {events} events, canceled by compaction {overtaken} times")?;
+
+        let keys = end.values.len();
+        writeln!(f, "leases: {} kept alive and then abandoned; keys at the end: {keys}", leases.len())
     }
 }
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.statistics.write_table(f, &self.evidence.outages)?;
-        self.calls(f)?;
-        self.others(f)?;
-        for left_out in &self.left_out {
-            writeln!(f, "skipped: {left_out}")?;
+        self.statistics.write_table(f, &self.observations.outages)?;
+        self.write_calls(f)?;
+        self.write_reads_and_watches(f)?;
+        for skipped in &self.skipped {
+            writeln!(f, "skipped: {skipped}")?;
         }
-        let times = self.statistics.times();
-        let kills = self.statistics.kills();
+
+        let totals = self.statistics.totals();
         let seconds = self.time.as_secs();
-        let nodes = self.nodes;
-        writeln!(f, "\n{times} faults, {kills} kills, {seconds} s, {nodes} members, seed {}", self.seed)?;
-        let broken: Vec<&String> = self.statistics.broken.iter().chain(&self.violations).collect();
-        if broken.is_empty() {
+        writeln!(f, "\n{totals}, {seconds} s, {} members, seed {}", self.nodes, self.seed)?;
+
+        let violations: Vec<&String> = self.statistics.violations.iter().chain(&self.violations).collect();
+        if violations.is_empty() {
             return writeln!(
                 f,
-                "no violations: no acknowledged write was lost, the history is linearizable, and watches are complete and in order"
+                "no violations: no acknowledged write was lost, the history is linearizable, and watches are \
+                 complete and in order"
             );
         }
-        writeln!(f, "{} VIOLATIONS", broken.len())?;
-        for broken in broken.into_iter().take(SHOWN) {
-            writeln!(f, "  {broken}")?;
+
+        writeln!(f, "{} VIOLATIONS", violations.len())?;
+        for violation in violations.into_iter().take(PRINTED_MAX) {
+            writeln!(f, "  {violation}")?;
         }
         Ok(())
     }

@@ -8,7 +8,7 @@ use crate::cluster::{Cluster, Settings, find_binary};
 use crate::environment::DEVICE_BYTES;
 use crate::failure::Failure;
 use crate::nemesis::{FAULTS, NO_FAULT, Nemesis, should_grow};
-use crate::observations::{Observations, hashes, reversions};
+use crate::observations::{Observations, check_hashes, check_reversions};
 use crate::report::Report;
 use indicatif::{ProgressBar, ProgressStyle};
 use pintle_chaos::checks;
@@ -31,16 +31,16 @@ struct Clients {
 }
 
 /// Runs the test, and returns its report.
-pub(crate) async fn run(args: &Args, why_not: Option<String>) -> Result<Report, Failure> {
+pub(crate) async fn run(args: &Args, skip_reason: Option<String>) -> Result<Report, Failure> {
     let mut faults = args.faults()?;
     if faults.is_empty() {
         faults = FAULTS.iter().map(|(fault, ..)| *fault).collect();
     }
+
     let seed = args.seed.unwrap_or_else(rand::random);
-    let nodes = args.nodes;
-    let clients = args.clients;
-    let minutes = args.minutes;
+    let Args { nodes, clients, minutes, .. } = *args;
     println!("chaos: seed {seed}, {nodes} members, {clients} clients, {minutes} minutes");
+
     let mut cluster = Cluster::prepare(Settings {
         members: nodes.into(),
         apiservers: 0,
@@ -48,47 +48,47 @@ pub(crate) async fn run(args: &Args, why_not: Option<String>) -> Result<Report, 
         directory: args.directory.as_deref(),
         device_bytes: DEVICE_BYTES,
         has_default_reserve: false,
-        why_not,
+        skip_reason,
     })?;
     cluster.start(should_grow(seed, &faults)).await?;
-    for left_out in &cluster.environment.left_out {
-        println!("skipped: {left_out}");
+    for skipped in &cluster.environment.skipped {
+        println!("skipped: {skipped}");
     }
+
     let clients = Clients::start(args, seed, &cluster).await?;
     let mut nemesis = Nemesis::new(seed, &clients.outages);
     nemesis.select(&cluster, |fault| faults.contains(&fault));
+
     let begun = Instant::now();
-    let done = match inject(args, &mut nemesis, &mut cluster, &clients).await {
+    let result = match inject(args, &mut nemesis, &mut cluster, &clients).await {
         Ok(()) => clients.end(&mut cluster, &mut nemesis).await,
         Err(failure) => Err(failure),
     };
-    let evidence = match done {
-        Ok(evidence) => evidence,
+    let observations = match result {
+        Ok(observations) => observations,
         Err(failure) => {
-            println!(
-                "seed {seed}, {} faults, {} kills",
-                nemesis.statistics.times(),
-                nemesis.statistics.kills()
-            );
-            for broken in &nemesis.statistics.broken {
-                println!("VIOLATION: {broken}");
+            println!("seed {seed}, {}", nemesis.statistics.totals());
+            for violation in &nemesis.statistics.violations {
+                println!("VIOLATION: {violation}");
             }
             cluster.stop(false).await;
             return Err(failure);
         }
     };
-    let violations = evidence.violations();
-    let is_good = violations.is_empty() && nemesis.statistics.broken.is_empty();
-    let left_out = cluster.environment.left_out.clone();
-    cluster.stop(is_good).await;
+
+    let violations = observations.violations();
+    let has_passed = violations.is_empty() && nemesis.statistics.violations.is_empty();
+    let skipped = cluster.environment.skipped.clone();
+    cluster.stop(has_passed).await;
+
     Ok(Report {
         seed,
         nodes,
         time: begun.elapsed(),
         statistics: nemesis.statistics,
-        evidence,
+        observations,
         violations,
-        left_out,
+        skipped,
     })
 }
 
@@ -100,23 +100,24 @@ async fn inject(
     clients: &Clients,
 ) -> Result<(), Failure> {
     let begun = Instant::now();
-    let time = Duration::from_secs_f64((args.minutes * 60.0).max(1.0));
-    let progress = progress(time);
+    let duration = Duration::from_secs_f64((args.minutes * 60.0).max(1.0));
+    let progress = progress(duration);
     let storage = cluster.client()?;
     let mut compacted = Revision::ZERO;
-    while begun.elapsed() < time || nemesis.statistics.kills() < args.kills {
+
+    while begun.elapsed() < duration || nemesis.statistics.kills() < args.kills {
         nemesis.inject(cluster).await?;
         nemesis.compactable = compactable(clients.delivered());
         compacted = compact(&storage, nemesis.compactable, compacted).await.map_err(Failure::Ended)?;
-        progress.set_position(begun.elapsed().as_secs().min(time.as_secs()));
-        let statistics = &nemesis.statistics;
-        let calls = clients.history.len();
+
+        progress.set_position(begun.elapsed().as_secs().min(duration.as_secs()));
         progress.set_message(format!(
-            "{} faults, {} kills, {calls} operations",
-            statistics.times(),
-            statistics.kills()
+            "{}, {} operations",
+            nemesis.statistics.totals(),
+            clients.history.len()
         ));
     }
+
     progress.finish_and_clear();
     Ok(())
 }
@@ -130,6 +131,7 @@ impl Clients {
             let seed = seed.wrapping_add(1000 + index as u64);
             watchers.push(Watcher::start(cluster.client_of(index)?, &history, Some(seed)));
         }
+
         Ok(Clients {
             watchers,
             slow: SlowWatchers::start(cluster).await?,
@@ -151,27 +153,31 @@ impl Clients {
     async fn end(self, cluster: &mut Cluster, nemesis: &mut Nemesis) -> Result<Observations, Failure> {
         cluster.heal().await?;
         self.outages.begin(NO_FAULT);
+
         let rejections = Arc::clone(&self.workload.rejections);
-        let (acknowledged, unused) = self.workload.stop().await;
-        let readings = self.readers.stop().await?;
-        let (held, gone) = self.holders.stop().await?;
+        let (acknowledged, unused_value) = self.workload.stop().await;
+        let reads = self.readers.stop().await?;
+        let (leases, deletions) = self.holders.stop().await?;
+
         let storage = cluster.client()?;
-        let last = put_until_acknowledged(&storage, &self.history, unused).await;
+        // The watches end at a known revision: that of this write.
+        let last = put_until_acknowledged(&storage, &self.history, unused_value).await;
         let end = checks::read_final_state(&*storage).await.map_err(Failure::Ended)?;
         let mut watched = Vec::new();
         for watcher in self.watchers {
             watched.push(watcher.until(last).await?);
         }
         let slow = self.slow.stop().await;
-        hashes(cluster, last, &mut nemesis.statistics.broken).await?;
-        reversions(cluster, &mut nemesis.statistics);
+
+        check_hashes(cluster, last, &mut nemesis.statistics.violations).await?;
+        check_reversions(cluster, &mut nemesis.statistics);
         let calls = self.history.take();
         let outages = self.outages;
         Ok(Observations {
             calls,
-            readings,
-            held,
-            gone,
+            reads,
+            leases,
+            deletions,
             end,
             watched,
             slow,
@@ -183,8 +189,8 @@ impl Clients {
 }
 
 /// Progress bar of a run with this duration.
-pub(crate) fn progress(time: Duration) -> ProgressBar {
-    let bar = ProgressBar::new(time.as_secs());
+pub(crate) fn progress(duration: Duration) -> ProgressBar {
+    let bar = ProgressBar::new(duration.as_secs());
     if let Ok(style) = ProgressStyle::with_template("{bar:30} {pos}/{len} s  {msg}") {
         bar.set_style(style);
     }

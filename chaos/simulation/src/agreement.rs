@@ -27,7 +27,7 @@ struct State {
 impl Agreement {
     /// Compares a node with the others. Returns a violation, if any. With `hash`, the contents are compared as well,
     /// which is slower.
-    pub(crate) fn look(&mut self, address: Address, node: &Node, hash: bool) -> Option<String> {
+    pub(crate) fn check(&mut self, address: Address, node: &Node, hash: bool) -> Option<String> {
         let leadership = node.leadership();
         let id = node.identity().member;
         if leadership.is_leader {
@@ -36,11 +36,14 @@ impl Agreement {
                 return Some(format!("two leaders in term {}: {known:x} and {id:x}", leadership.term));
             }
         }
+
         let store = node.store();
         let applied = store.applied()?;
-        if self.last.insert(address, applied.index) == Some(applied.index) && !hash {
+        let last_index = self.last.insert(address, applied.index);
+        if last_index == Some(applied.index) && !hash {
             return None;
         }
+
         let state = State {
             term: applied.term,
             revision: store.revision(),
@@ -49,14 +52,15 @@ impl Agreement {
             leases: store.leases(),
         };
         let known = self.applied.entry(applied.index).or_insert_with(|| state.clone());
-        let fits = State { hash: known.hash, ..state.clone() } == *known;
-        let hashes = known.hash.is_none() || state.hash.is_none() || known.hash == state.hash;
-        if !fits || !hashes {
+        let has_same_state = State { hash: known.hash, ..state.clone() } == *known;
+        let hashes_differ = known.hash.is_some() && state.hash.is_some() && known.hash != state.hash;
+        if !has_same_state || hashes_differ {
+            let index = applied.index;
             return Some(format!(
-                "after entry {} node {address} has {state:?}, another node had {known:?}",
-                applied.index
+                "after entry {index} node {address} has {state:?}, another node had {known:?}"
             ));
         }
+
         known.hash = known.hash.or(state.hash);
         None
     }

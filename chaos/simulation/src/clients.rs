@@ -6,17 +6,18 @@ use crate::host::MEMBERS;
 use crate::network::{Address, CLIENTS, Network, RequestOptions};
 use crate::observations::{Keys, Leased, Read, Version, Written};
 use crate::random::Random;
+use crate::simulation::HOSTS;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use parking_lot::Mutex;
-use pintle_chaos::history::{Call, CallOutcome, History, KeyRequest};
-use pintle_chaos::keys::{PREFIX, name, value_of};
+use pintle_chaos::history::{CallOutcome, History, KeyRequest};
+use pintle_chaos::keys::{PREFIX, name, value_of, write_txn};
 use pintle_raftstore::embedded::Embedded;
 use pintle_raftstore::node::NodeError;
 use pintle_raftstore::raft::PeerError;
 use pintle_storage::{
-    Compare, Error, KeyRange, LeaseId, Op, OpResponse, RangeRequest, RangeResponse, Reason, Relation,
-    Revision, Storage, StorageFuture, Target, Txn, TxnResponse,
+    Error, KeyRange, LeaseId, Op, OpResponse, RangeRequest, RangeResponse, Reason, Revision, Storage,
+    StorageFuture, Txn, TxnResponse,
 };
 use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::etcdserverpb::{PutRequest, RequestOp, TxnRequest};
@@ -50,9 +51,9 @@ pub(crate) struct Records {
     /// Time at which the last put was acknowledged.
     pub(crate) last_write: AtomicU64,
     values: AtomicU64,
-    pub(crate) over: AtomicBool,
+    pub(crate) is_stopped: AtomicBool,
     /// Number of running clients; their last operations are not recorded yet.
-    pub(crate) at_work: AtomicU64,
+    pub(crate) running_clients: AtomicU64,
 }
 
 /// Number of requests by outcome.
@@ -76,8 +77,6 @@ pub(crate) struct Client {
     pub(crate) net: Network,
     pub(crate) random: Random,
     pub(crate) records: Arc<Records>,
-    /// Number of possible node addresses.
-    pub(crate) hosts: u64,
     /// Maximum delay between two operations, in milliseconds.
     pub(crate) pause: u64,
 }
@@ -85,7 +84,7 @@ pub(crate) struct Client {
 impl Client {
     /// Sends requests until the run is over.
     pub(crate) async fn work(mut self) {
-        while !self.records.over.load(Ordering::Relaxed) {
+        while !self.records.is_stopped.load(Ordering::Relaxed) {
             match self.random.below(100) {
                 0..66 => self.one_key().await,
                 66..78 => self.read().await,
@@ -96,11 +95,11 @@ impl Client {
             }
             tokio::time::sleep(Duration::from_millis(self.random.below(self.pause) + 1)).await;
         }
-        self.records.at_work.fetch_sub(1, Ordering::Relaxed);
+        self.records.running_clients.fetch_sub(1, Ordering::Relaxed);
     }
 
     async fn one_key(&mut self) {
-        let key = u32::try_from(self.random.below(KEYS)).unwrap_or_default();
+        let key = self.random.below(KEYS) as u32;
         let request = match self.random.below(10) {
             0..4 => KeyRequest::Get,
             4..7 => KeyRequest::Put(self.value()),
@@ -113,16 +112,17 @@ impl Client {
             }
             _ => KeyRequest::Delete,
         };
+
         let begun = self.records.history.now();
         let outcome = match request {
             KeyRequest::Get => self.get(key).await,
             request => self.write(key, request).await,
         };
-        let ended = if outcome == Some(CallOutcome::Unknown) { i64::MAX } else { self.records.history.now() };
+
         // Operations that were certainly not applied are not part of the history.
         if let Some(outcome) = outcome {
             self.net.note(format_args!("client {} {key} {request:?} {outcome:?}", self.number));
-            self.records.history.add(Call { client: self.number, key, request, outcome, begun, ended });
+            self.records.history.add(self.number, key, request, outcome, begun);
         }
     }
 
@@ -133,24 +133,8 @@ impl Client {
     }
 
     async fn write(&mut self, key: u32, request: KeyRequest) -> Option<CallOutcome> {
-        let put = |value: u64| Op::put(name(key), value.to_string());
-        let txn = match request {
-            KeyRequest::Put(value) => Txn::new().then(put(value)),
-            KeyRequest::Swap { from, to } => {
-                let target = match from {
-                    Some(value) => Target::Value(value.to_string().into()),
-                    None => Target::Version(0),
-                };
-                Txn::new().when(Compare::new(name(key), Relation::Equal, target)).then(put(to))
-            }
-            KeyRequest::Delete | KeyRequest::Get => Txn::new().then(Op::delete(name(key))),
-        };
-        match self.txn(txn).await {
-            Ok(response) if !response.succeeded => Some(CallOutcome::Rejected),
-            Ok(response) => match response.responses.first() {
-                Some(OpResponse::Delete { deleted: 0 }) => Some(CallOutcome::Rejected),
-                _ => Some(CallOutcome::Written(response.revision)),
-            },
+        match self.txn(write_txn(key, request, |value| value.to_string().into())).await {
+            Ok(response) => Some(CallOutcome::of_write(&response)),
             Err(error) if error.may_have_applied() => Some(CallOutcome::Unknown),
             Err(_) => None,
         }
@@ -158,24 +142,26 @@ impl Client {
 
     /// Reads a prefix: linearizable, serializable, or at an older revision.
     async fn read(&mut self) {
-        let range = KeyRange::prefix(self.random.pick(&[PREFIX, TOGETHER, "/"]).copied().unwrap_or("/"));
+        let range = KeyRange::prefix(self.random.choose(&[PREFIX, TOGETHER, "/"]));
         let mut request = RangeRequest::new(range.clone());
-        let is_old = self.random.one_in(3);
-        let known = self.records.acknowledged.load(Ordering::Relaxed);
-        if is_old {
+        let is_serializable = self.random.one_in(3);
+        let acknowledged = self.records.acknowledged.load(Ordering::Relaxed);
+        if is_serializable {
             request = request.serializable();
-        } else if self.random.one_in(4) && known > 2 {
-            let at = self.random.within(known.saturating_sub(20).max(2), known + 1);
+        } else if self.random.one_in(4) && acknowledged > 2 {
+            let at = self.random.within(acknowledged.saturating_sub(20).max(2), acknowledged + 1);
             request = request.at(Revision::new(at));
         }
+
         let at = request.revision;
-        let floor = if is_old { 0 } else { known };
+        let floor = if is_serializable { 0 } else { acknowledged };
         let host = self.host();
         let outcome = self.call(host, "range", move |storage| storage.range(request)).await;
         let Some(response) = self.count(outcome) else { return };
-        if !is_old {
+        if !is_serializable {
             self.acknowledge(response.revision);
         }
+
         let header = response.revision.get();
         let revision = at.unwrap_or(response.revision).get();
         self.net.note(format_args!("client {} reads at {revision}", self.number));
@@ -190,6 +176,7 @@ impl Client {
             (0..self.random.within(2, 5)).map(|number| Bytes::from(format!("{TOGETHER}{number}"))).collect();
         let put = |txn: Txn, key: &Bytes| txn.then(Op::put(key.clone(), value.clone()));
         let txn = keys.iter().fold(Txn::new(), put);
+
         if let Ok(response) = self.txn(txn).await {
             let revision = response.revision.get();
             self.records.written.lock().push(Written { revision, keys, value });
@@ -201,6 +188,7 @@ impl Client {
         let watched = self.records.watched.load(Ordering::Relaxed);
         let keep = self.random.below(60);
         let Some(revision) = watched.checked_sub(keep).filter(|revision| *revision > 2) else { return };
+
         let host = self.host();
         let outcome =
             self.call(host, "compact", move |storage| storage.compact(Revision::new(revision))).await;
@@ -214,13 +202,13 @@ impl Client {
         let key = Bytes::from(format!("{TOGETHER}nested"));
         let value = Bytes::from(self.value().to_string());
         let put = PutRequest { key: key.clone(), value: value.clone(), ..PutRequest::default() };
-        let within = |request| TxnRequest {
+        let nest = |request| TxnRequest {
             success: vec![RequestOp { request: Some(request) }],
             ..TxnRequest::default()
         };
+
         let levels = self.random.within(44, 52);
-        let txn =
-            (0..levels).fold(within(Request::RequestPut(put)), |txn, _| within(Request::RequestTxn(txn)));
+        let txn = (0..levels).fold(nest(Request::RequestPut(put)), |txn, _| nest(Request::RequestTxn(txn)));
         let host = self.host();
         let outcome = self.call(host, "txn", move |storage| {
             Box::pin(async move {
@@ -231,11 +219,10 @@ impl Client {
             })
         });
         let outcome = outcome.await;
-        self.net.note(format_args!(
-            "client {} sends {levels} nested transactions: {}",
-            self.number,
-            outcome.is_ok()
-        ));
+
+        let is_ok = outcome.is_ok();
+        self.net.note(format_args!("client {} sends {levels} nested transactions: {is_ok}", self.number));
+
         let header = self.count(outcome).and_then(|response| response.header);
         if let Some(revision) = header.and_then(|header| u64::try_from(header.revision).ok()) {
             self.acknowledge(Revision::new(revision));
@@ -249,14 +236,15 @@ impl Client {
         let ttl = Duration::from_secs(self.random.within(1, 4));
         let Some((id, number)) = self.leased_key(ttl, None).await else { return };
         if self.random.one_in(4) {
-            tokio::time::sleep(ttl * u32::try_from(self.random.below(100)).unwrap_or_default() / 100).await;
+            tokio::time::sleep(ttl * self.random.below(100) as u32 / 100).await;
             if self.revoke(id, number).await {
                 self.leased_key(ttl, Some(id)).await;
             }
             return;
         }
+
         for _ in 0..self.random.below(4) {
-            let pause = *self.random.pick(&[900, 900, 3000]).unwrap_or(&900);
+            let pause = self.random.choose(&[900, 900, 3000]);
             tokio::time::sleep(Duration::from_millis(self.random.below(pause))).await;
             self.keep_alive(id, number).await;
         }
@@ -271,6 +259,7 @@ impl Client {
         let host = self.host();
         let outcome = self.call(host, "grant", move |storage| storage.lease_grant(ttl, id)).await;
         let lease = self.count(outcome)?;
+
         let ttl = u64::try_from(lease.ttl.as_micros()).unwrap_or(u64::MAX);
         let (key, number) = {
             let mut leases = self.records.leases.lock();
@@ -278,8 +267,10 @@ impl Client {
             leases.push(Leased { key: key.clone(), ttl, alive: begun, revoked: false });
             (key, leases.len() - 1)
         };
+
         let put = Txn::new().then(Op::put_leased(key, "here", lease.id));
-        self.txn(put).await.ok().map(|_| (lease.id, number))
+        self.txn(put).await.ok()?;
+        Some((lease.id, number))
     }
 
     async fn revoke(&mut self, id: LeaseId, number: usize) -> bool {
@@ -293,11 +284,12 @@ impl Client {
         let begun = self.net.now();
         let host = self.host();
         let outcome = self.call(host, "keep alive", move |storage| storage.lease_keep_alive(id)).await;
-        let is_over = matches!(outcome, Err(Error::LeaseNotFound));
+        let is_not_found = matches!(outcome, Err(Error::LeaseNotFound));
         if self.count(outcome).is_some() {
             self.records.leases.lock()[number].alive = begun;
         }
-        if is_over {
+
+        if is_not_found {
             let key = self.records.leases.lock()[number].key.clone();
             let found = self.range(RangeRequest::new(KeyRange::key(key.clone()))).await;
             if found.is_some_and(|found| !found.kvs.is_empty()) {
@@ -346,6 +338,7 @@ impl Client {
             }
             .boxed()
         });
+
         match response.await {
             // etcd returns this text only where nothing was written, and its clients rely on that.
             Ok(Err(Error::Unknown(Reason::LeaderChanged))) => Err(Error::NotApplied(Reason::LeaderChanged)),
@@ -359,19 +352,17 @@ impl Client {
 
     fn count<T>(&self, outcome: Result<T, Error>) -> Option<T> {
         let counts = &self.records.counts;
-        match outcome {
-            Ok(value) => {
-                counts.done.fetch_add(1, Ordering::Relaxed);
-                Some(value)
-            }
-            Err(error) => {
-                let unknown = error.may_have_applied();
-                let count = if unknown { &counts.unknown } else { &counts.rejected };
-                count.fetch_add(1, Ordering::Relaxed);
-                self.net.note(format_args!("client {} receives an error: {error}", self.number));
-                None
-            }
+        let count = match &outcome {
+            Ok(_) => &counts.done,
+            Err(error) if error.may_have_applied() => &counts.unknown,
+            Err(_) => &counts.rejected,
+        };
+        count.fetch_add(1, Ordering::Relaxed);
+
+        if let Err(error) = &outcome {
+            self.net.note(format_args!("client {} receives an error: {error}", self.number));
         }
+        outcome.ok()
     }
 
     fn acknowledge(&self, revision: Revision) {
@@ -380,8 +371,8 @@ impl Client {
 
     /// Random address, mostly of an initial member.
     fn host(&mut self) -> Address {
-        let among = if self.random.one_in(5) { self.hosts } else { MEMBERS as u64 };
-        usize::try_from(self.random.below(among)).unwrap_or_default()
+        let hosts = if self.random.one_in(5) { HOSTS } else { MEMBERS };
+        self.random.index(hosts)
     }
 
     fn value(&self) -> u64 {

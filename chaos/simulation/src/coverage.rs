@@ -46,7 +46,9 @@ impl Coverage {
         let mut state = self.0.lock();
         let is_needed = state.needs(scenario);
 
-        state.extra_seeds += usize::from(is_needed);
+        if is_needed {
+            state.extra_seeds += 1;
+        }
         is_needed
     }
 }

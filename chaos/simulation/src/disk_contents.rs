@@ -14,24 +14,26 @@ pub(crate) fn after_power_loss(disk: &Disk, random: &mut Random) -> Disk {
 pub(crate) fn damage_newest_snapshot(disk: &Disk, random: &mut Random) -> Option<String> {
     let names = disk.snapshots.list().ok()?;
     let newest = names.into_iter().filter(|name| name.ends_with(".snapshot")).max()?;
-    let size = disk.snapshots.bytes(&newest).len() as u64;
-    disk.snapshots.flip(&newest, usize::try_from(random.below(size.max(1))).ok()?);
+    let size = disk.snapshots.bytes(&newest).len();
+
+    disk.snapshots.flip(&newest, random.index(size));
     Some(newest)
 }
 
 /// Flips a bit of the state. Returns false if there is none.
 pub(crate) fn damage_state(disk: &Disk, random: &mut Random) -> bool {
     let Some(state) = disk.volume.newest() else { return false };
-    let mut done = false;
+
+    let mut is_damaged = false;
     state.damage(|map| {
-        let index = usize::try_from(random.below((map.len() as u64).max(1))).unwrap_or_default();
+        let index = random.index(map.len());
         if let Some(value) = map.values_mut().nth(index).filter(|value| !value.is_empty()) {
-            let at = usize::try_from(random.below(value.len() as u64)).unwrap_or_default();
+            let at = random.index(value.len());
             value[at] ^= 0x10;
-            done = true;
+            is_damaged = true;
         }
     });
-    done
+    is_damaged
 }
 
 /// Size of a log record that exceeds `max` although it could have been split; `None` if there is no such record.
@@ -45,19 +47,21 @@ pub(crate) fn oversized_record(disk: &Disk, max: usize) -> Option<usize> {
 fn oversized_record_in(mut segment: &[u8], max: usize) -> Option<usize> {
     /// Header, kind, index and checksum of an entry, and small operations that may follow it.
     const OVERHEAD: usize = 128;
-    let number = |bytes: &[u8], at: usize| {
+    let u32_at = |bytes: &[u8], at: usize| {
         let bytes = bytes.get(at..at + 4)?.try_into().ok()?;
         usize::try_from(u32::from_le_bytes(bytes)).ok()
     };
+
     loop {
-        let length = number(segment, 0).filter(|length| *length > 0)?;
+        let length = u32_at(segment, 0).filter(|length| *length > 0)?;
         let (record, rest) = segment.split_at_checked(8 + length)?;
         let first_entry = match record.get(8..10) {
-            Some([2, 1]) => number(record, 22),
+            Some([2, 1]) => u32_at(record, 22),
             // A compressed group, which is longer than a record only if it has a single entry.
-            Some([2, 6]) if number(record, 14) > Some(max) => number(record, 10),
+            Some([2, 6]) if u32_at(record, 14) > Some(max) => u32_at(record, 10),
             _ => None,
         };
+
         let first_entry = first_entry.unwrap_or_default();
         if record.len() > max.max(first_entry) + OVERHEAD {
             return Some(record.len());

@@ -146,17 +146,10 @@ impl Simulation {
             return;
         }
 
-        let total = WEIGHTS.iter().map(|(_, weight)| weight).sum();
-        let mut drawn = self.random.below(total);
-        for (fault, weight) in WEIGHTS {
-            if drawn < weight {
-                self.net.note(format_args!("{fault:?}"));
-                if self.carry_out(fault) {
-                    self.count(format!("{fault:?}"));
-                }
-                return;
-            }
-            drawn -= weight;
+        let fault = self.random.choose_weighted(&WEIGHTS);
+        self.net.note(format_args!("{fault:?}"));
+        if self.apply_fault(fault) {
+            self.count(format!("{fault:?}"));
         }
     }
 
@@ -166,19 +159,20 @@ impl Simulation {
     }
 
     /// Returns whether the fault was possible.
-    fn carry_out(&mut self, fault: Fault) -> bool {
+    fn apply_fault(&mut self, fault: Fault) -> bool {
         let Some(victim) = self.victim() else { return false };
+
         match fault {
             Fault::Kill => self.kill(victim),
-            Fault::Power => self.end(victim, true),
+            Fault::Power => self.crash(victim, true),
             Fault::Blackout => {
                 for address in self.running() {
-                    self.end(address, true);
+                    self.crash(address, true);
                 }
             }
             Fault::CrashPoints => {
                 for _ in 0..ARMED_AT_ONCE {
-                    self.active.crash_points.extend(self.random.pick(&CrashPoint::ALL));
+                    self.active.crash_points.insert(self.random.choose(&CrashPoint::ALL));
                 }
             }
             Fault::Pause => {
@@ -194,7 +188,7 @@ impl Simulation {
             }
             Fault::LogFails => self.fail_log(victim),
             Fault::LogMissing => {
-                self.end(victim, false);
+                self.crash(victim, false);
                 return self.hosts[victim].disk.unmount_log();
             }
             Fault::SnapshotsFail => self.hosts[victim].disk.snapshots.fail_once_after(self.random.below(12)),
@@ -206,12 +200,16 @@ impl Simulation {
             Fault::SlowDisk => self.slow_down_disk(victim),
             Fault::HungDisk => self.hang_disk(victim),
             Fault::SnapshotDamaged => {
-                return self.cut_power_for_damage(victim)
-                    && damage_newest_snapshot(&self.hosts[victim].disk, &mut self.random).is_some();
+                if !self.cut_power_for_damage(victim) {
+                    return false;
+                }
+                return damage_newest_snapshot(&self.hosts[victim].disk, &mut self.random).is_some();
             }
             Fault::StateDamaged => {
-                return self.cut_power_for_damage(victim)
-                    && damage_state(&self.hosts[victim].disk, &mut self.random);
+                if !self.cut_power_for_damage(victim) {
+                    return false;
+                }
+                return damage_state(&self.hosts[victim].disk, &mut self.random);
             }
             Fault::Wipe => return self.wipe_member(victim),
             Fault::OldDisk => return self.revert_disk(victim),
@@ -245,7 +243,7 @@ impl Simulation {
     }
 
     fn kill(&mut self, victim: Address) {
-        self.end(victim, false);
+        self.crash(victim, false);
         if let Some(end) = self.begin_long_fault(LONG_RARITY) {
             self.hosts[victim].restart_at = Some(end);
         }
@@ -268,15 +266,15 @@ impl Simulation {
     }
 
     /// Schedules the end of a fault that is about to begin, and may be a long one.
-    fn schedule_end(&mut self, most: u64, rarity: u64, undo: Undo) {
+    fn schedule_end(&mut self, duration_max: u64, rarity: u64, undo: Undo) {
         match self.begin_long_fault(rarity) {
             Some(end) => self.active.undo.push((end, undo)),
-            None => self.undo_within(most, undo),
+            None => self.undo_within(duration_max, undo),
         }
     }
 
-    fn undo_within(&mut self, most: u64, undo: Undo) {
-        let due = self.net.now() + self.random.within(200_000, most);
+    fn undo_within(&mut self, duration_max: u64, undo: Undo) {
+        let due = self.net.now() + self.random.within(200_000, duration_max);
         self.active.undo.push((due, undo));
     }
 
@@ -284,6 +282,7 @@ impl Simulation {
     pub(crate) fn undo(&mut self, everything: bool) {
         let now = self.net.now();
         let due: Vec<_> = self.active.undo.extract_if(.., |(due, _)| everything || *due <= now).collect();
+
         for (_, undo) in due {
             self.net.note(format_args!("{undo:?} ends"));
             match undo {

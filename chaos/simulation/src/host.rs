@@ -118,7 +118,7 @@ impl Host {
             pace: 1000,
             wall_offset: 0,
             flags: Flags::default(),
-            timeouts: options::SETTINGS,
+            timeouts: options::RAFT_TIMEOUTS,
             running: None,
             lost_member: None,
             restart_at: None,
@@ -197,6 +197,7 @@ impl Host {
         if running.pause != Some(Pause::Machine) {
             self.behind += time * self.pace;
         }
+
         // tokio timers have a resolution of one millisecond.
         let millis = self.behind / 1_000_000;
         if running.pause.is_some() || millis == 0 {
@@ -219,7 +220,7 @@ impl Host {
     }
 
     /// Returns what has changed since the last call.
-    pub(crate) fn news(&mut self, net: &Network) -> ProcessEvent {
+    pub(crate) fn take_event(&mut self, net: &Network) -> ProcessEvent {
         let Some(running) = &mut self.running else { return ProcessEvent::None };
         if let Some(crash) = running.crash.take() {
             self.disk = crash.disk;
@@ -230,6 +231,7 @@ impl Host {
         if let Some(failed) = failed {
             return ProcessEvent::Ended(failed);
         }
+
         match started {
             None => ProcessEvent::None,
             Some(Err(error)) => ProcessEvent::StartFailed(error),
@@ -242,13 +244,14 @@ impl Host {
         }
     }
 
-    /// Kills the process. With `power`, data that was not synced may be lost.
-    pub(crate) fn crash(&mut self, net: &Network, power: Option<&mut Random>) {
+    /// Kills the process. In a `power_loss`, data that was not synced may be lost.
+    pub(crate) fn crash(&mut self, net: &Network, power_loss: Option<&mut Random>) {
         net.leave(self.address);
-        self.disk = match power {
+        self.disk = match power_loss {
             Some(random) => after_power_loss(&self.disk, random),
             None => self.disk.after_exit(),
         };
+
         // Writes during the shutdown of the runtime go to the old disk, which is not used anymore.
         self.running = None;
     }
@@ -262,6 +265,7 @@ pub(crate) fn clock(seed: u64) -> Runtime {
     builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&seed.to_le_bytes()));
     #[cfg(not(tokio_unstable))]
     let _ = seed;
+
     let runtime = builder.enable_time().start_paused(true).build();
     runtime.expect("a runtime without I/O and threads needs no system resources")
 }

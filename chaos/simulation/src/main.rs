@@ -19,6 +19,8 @@ use std::time::{Duration, Instant, SystemTime};
 
 /// One out of this many seeds is run twice, to check that the simulation is deterministic.
 const TWICE_EVERY: u64 = 50;
+/// Capacity of the channel of results.
+const WAITING_MAX: usize = 64;
 
 /// Simulate clusters with random faults, and check the guarantees of the storage or of the Kubernetes API
 #[derive(Parser)]
@@ -105,12 +107,15 @@ impl Args {
 
 fn main() -> ExitCode {
     let args = Args::parse();
-    let first = args.seed.unwrap_or_else(of_the_clock);
+    let first = args.seed.unwrap_or_else(seed_from_clock);
     if let Some(directory) = &args.run_in
         && let Some(seed) = args.api_seed(first)
     {
-        let ran = run_in_this_process(seed, directory).inspect_err(|error| eprintln!("error: {error}"));
-        return if ran.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE };
+        if let Err(error) = run_in_this_process(seed, directory) {
+            eprintln!("error: {error}");
+            return ExitCode::FAILURE;
+        }
+        return ExitCode::SUCCESS;
     }
 
     if let Some(duration) = args.soak {
@@ -128,11 +133,12 @@ fn main() -> ExitCode {
     } else if !args.is_repeatable() {
         println!("not on Linux with glibc: replaying a seed with API servers may give another result");
     }
+
     // Given seeds are replays, which need not cover everything.
     let coverage = Coverage::new(args.api_servers.is_some() && args.seeds.is_none());
     let total = run(&args, first, begun, &coverage);
     total.print(begun.elapsed());
-    if !total.broken.is_empty() {
+    if !total.failed_seeds.is_empty() {
         return ExitCode::FAILURE;
     }
 
@@ -144,32 +150,34 @@ fn main() -> ExitCode {
 }
 
 fn run(args: &Args, first: u64, begun: Instant, coverage: &Coverage) -> Total {
-    let time = args.time_limit();
+    let time_limit = args.time_limit();
     let next = AtomicU64::new(0);
-    let is_enough = AtomicBool::new(false);
+    let should_stop = AtomicBool::new(false);
     let (sender, outcomes) = mpsc::sync_channel(WAITING_MAX);
     let mut total = Total::default();
+
     thread::scope(|scope| {
         for _ in 0..args.threads.max(1) {
             let sender = sender.clone();
             let next = &next;
-            let is_enough = &is_enough;
+            let should_stop = &should_stop;
             scope.spawn(move || {
                 loop {
                     let number = next.fetch_add(1, Ordering::Relaxed);
                     let is_over = match args.seeds {
                         Some(seeds) => number >= seeds,
-                        None => begun.elapsed() >= time,
+                        None => begun.elapsed() >= time_limit,
                     };
-                    if (is_over && !coverage.needs_more_seeds()) || is_enough.load(Ordering::Relaxed) {
+                    if (is_over && !coverage.needs_more_seeds()) || should_stop.load(Ordering::Relaxed) {
                         return;
                     }
+
                     let seed = first.wrapping_add(number);
                     if is_over && !args.api_seed(seed).is_some_and(|seed| coverage.admits(seed.scenario())) {
                         continue;
                     }
 
-                    let outcome = one(args, seed, number);
+                    let outcome = run_seed(args, seed, number);
                     coverage.add(&outcome);
                     if sender.send(outcome).is_err() {
                         return;
@@ -178,25 +186,23 @@ fn run(args: &Args, first: u64, begun: Instant, coverage: &Coverage) -> Total {
             });
         }
         drop(sender);
+
         // Also receives the results of seeds that are still running.
         for outcome in outcomes {
             total.add(args, outcome);
-            is_enough.store(!total.broken.is_empty() && !args.keep_going, Ordering::Relaxed);
+            should_stop.store(!total.failed_seeds.is_empty() && !args.keep_going, Ordering::Relaxed);
         }
     });
     total
 }
 
-/// Capacity of the channel of results.
-const WAITING_MAX: usize = 64;
-
 /// Runs a seed, and some of them twice.
-fn one(args: &Args, seed: u64, number: u64) -> Outcome {
+fn run_seed(args: &Args, seed: u64, number: u64) -> Outcome {
     let mut outcome = args.simulate(seed);
     if args.is_repeatable() && number.is_multiple_of(TWICE_EVERY) {
         let again = args.simulate(seed);
         if again.trace != outcome.trace {
-            outcome.broken.push("a second run of the same seed was different".to_owned());
+            outcome.violations.push("a second run of the same seed was different".to_owned());
         }
     }
     outcome
@@ -210,7 +216,7 @@ struct Total {
     calls: [u64; 3],
     revisions: u64,
     faults: BTreeMap<String, u64>,
-    broken: Vec<(u64, Vec<String>)>,
+    failed_seeds: Vec<u64>,
 }
 
 impl Total {
@@ -225,14 +231,15 @@ impl Total {
         for (fault, count) in outcome.faults {
             *self.faults.entry(fault).or_default() += count;
         }
-        if !outcome.broken.is_empty() {
+
+        if !outcome.violations.is_empty() {
             let seed = outcome.seed;
             eprintln!("seed {seed} has violations:");
-            for broken in outcome.broken.iter().take(10) {
-                eprintln!("  - {}", shortened(broken));
+            for violation in outcome.violations.iter().take(10) {
+                eprintln!("  - {violation:.20000}");
             }
             eprintln!("replay: {}", args.replay_command(seed));
-            self.broken.push((seed, outcome.broken));
+            self.failed_seeds.push(seed);
         }
     }
 
@@ -247,13 +254,15 @@ impl Total {
             self.millis as f64 / 1000.0,
             self.events
         );
+
         println!(
             "{} revisions; requests: {done} successful, {rejected} rejected, {unknown} unknown",
             self.revisions
         );
         let faults = self.faults.iter().map(|(fault, count)| format!("{fault} {count}"));
         println!("{}", faults.collect::<Vec<_>>().join(", "));
-        let seeds: Vec<u64> = self.broken.iter().map(|(seed, _)| *seed).collect();
+
+        let seeds = &self.failed_seeds;
         if seeds.is_empty() {
             println!("no violations");
         } else {
@@ -262,18 +271,13 @@ impl Total {
     }
 }
 
-/// Truncates long texts.
-fn shortened(text: &str) -> String {
-    text.chars().take(20_000).collect()
-}
-
 #[expect(clippy::disallowed_methods, reason = "the duration of a run is measured in real time")]
 fn now() -> Instant {
     Instant::now()
 }
 
 #[expect(clippy::disallowed_methods, reason = "any new seed is suitable, and it is printed")]
-fn of_the_clock() -> u64 {
+fn seed_from_clock() -> u64 {
     let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     since.as_secs() * 1_000_000
 }

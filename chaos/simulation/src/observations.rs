@@ -120,7 +120,7 @@ impl WatchEvent {
         let is_put = event.r#type == i32::from(EventType::Put);
         WatchEvent {
             revision: u64::try_from(kv.mod_revision).unwrap_or_default(),
-            version: is_put.then(|| Version::of_wire(&kv)),
+            version: if is_put { Some(Version::of_wire(&kv)) } else { None },
             prev: event.prev_kv.as_ref().map(Version::of_wire),
             key: kv.key,
         }

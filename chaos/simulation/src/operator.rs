@@ -17,7 +17,7 @@ use tokio::time::sleep;
 /// Timeout of a membership change.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Interval between attempts.
-const RETRY: Duration = Duration::from_millis(200);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Change of a machine.
 #[derive(Clone, Debug)]
@@ -74,7 +74,7 @@ impl Operator {
     pub(crate) async fn work(mut self) {
         let mut next_change = 0;
         loop {
-            sleep(RETRY).await;
+            sleep(RETRY_INTERVAL).await;
             let job = self.pending.lock().jobs.front().copied();
             if let Some(job) = job {
                 self.complete(job).await;
@@ -98,12 +98,13 @@ impl Operator {
             Job::Replace { address, member } => {
                 // Learners that never start would make the cluster reject the changes, so they go first.
                 let is_in_the_way = |other: &MemberStatus| other.id == member || other.is_learner;
-                let next = |members: Vec<MemberStatus>| {
+                let next_to_remove = |members: Vec<MemberStatus>| {
                     members.into_iter().filter(is_in_the_way).max_by_key(|other| other.is_learner)
                 };
-                while let Some(other) = next(self.members().await) {
+
+                while let Some(other) = next_to_remove(self.members().await) {
                     self.remove(&other).await;
-                    sleep(RETRY).await;
+                    sleep(RETRY_INTERVAL).await;
                 }
                 self.add_voter(address, false).await;
             }
@@ -116,11 +117,11 @@ impl Operator {
             if let Some(added) = self.add(address, is_learner).await {
                 break added.id;
             }
-            sleep(RETRY).await;
+            sleep(RETRY_INTERVAL).await;
         };
 
         while self.members().await.iter().any(|member| member.id == id && member.is_learner) {
-            sleep(RETRY).await;
+            sleep(RETRY_INTERVAL).await;
             if is_learner {
                 self.call(move |node| async move { node.promote_member(id).await }).await;
             }
@@ -147,7 +148,7 @@ impl Operator {
         let outcome = self.call(move |node| async move { node.remove_member(id).await }).await;
         self.net.note(format_args!("the operator removes {:?}: {outcome:?}", member.member.peer_urls));
 
-        if self.members().await.iter().all(|left| left.id != id) {
+        if self.members().await.iter().all(|remaining| remaining.id != id) {
             self.pending.lock().machines.extend(machine(member).map(MachineChange::Retire));
         }
     }
@@ -158,7 +159,7 @@ impl Operator {
             if let Some(Ok(members)) = self.call(|node| async move { node.members(true).await }).await {
                 return members;
             }
-            sleep(RETRY).await;
+            sleep(RETRY_INTERVAL).await;
         }
     }
 

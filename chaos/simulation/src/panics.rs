@@ -9,7 +9,7 @@ thread_local! {
 }
 
 /// Starts to capture the panics of this thread, and discards earlier ones.
-pub(crate) fn forget() {
+pub(crate) fn capture() {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
         let before = panic::take_hook();

@@ -26,18 +26,39 @@ impl Random {
         self.0.random_range(0..bound)
     }
 
-    /// Number from `least` up to, but not including, `most`.
-    pub(crate) fn within(&mut self, least: u64, most: u64) -> u64 {
-        self.0.random_range(least..most)
+    /// Number from `start` up to, but not including, `end`.
+    pub(crate) fn within(&mut self, start: u64, end: u64) -> u64 {
+        self.0.random_range(start..end)
     }
 
-    pub(crate) fn one_in(&mut self, many: u64) -> bool {
-        self.below(many) == 0
+    pub(crate) fn one_in(&mut self, rarity: u64) -> bool {
+        self.below(rarity) == 0
+    }
+
+    /// Index below `length`; 0 if that is 0.
+    pub(crate) fn index(&mut self, length: usize) -> usize {
+        self.below(length.max(1) as u64) as usize
     }
 
     /// Random element; `None` if the slice is empty.
-    pub(crate) fn pick<'a, T>(&mut self, among: &'a [T]) -> Option<&'a T> {
-        let index = usize::try_from(self.below((among.len() as u64).max(1))).ok()?;
-        among.get(index)
+    pub(crate) fn pick<'a, T>(&mut self, items: &'a [T]) -> Option<&'a T> {
+        items.get(self.index(items.len()))
+    }
+
+    /// Random element of a slice that is not empty.
+    pub(crate) fn choose<T: Copy>(&mut self, items: &[T]) -> T {
+        items[self.index(items.len())]
+    }
+
+    /// Random element, by the relative frequencies.
+    pub(crate) fn choose_weighted<T: Copy>(&mut self, weights: &[(T, u64)]) -> T {
+        let mut drawn = self.below(weights.iter().map(|(_, weight)| weight).sum());
+        for &(item, weight) in weights {
+            if drawn < weight {
+                return item;
+            }
+            drawn -= weight;
+        }
+        unreachable!("the number is below the sum of the weights")
     }
 }

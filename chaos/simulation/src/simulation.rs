@@ -55,7 +55,7 @@ pub(crate) struct Simulation {
     pub(crate) hosts: Vec<Host>,
     pub(crate) random: Random,
     /// Violations.
-    pub(crate) broken: Vec<String>,
+    pub(crate) violations: Vec<String>,
     /// Factor of the nodes' limits in bytes, for clients that store more. Set it before the members start.
     pub(crate) scale: u64,
     pub(crate) active: ActiveFaults,
@@ -79,7 +79,7 @@ impl Simulation {
             net,
             hosts: (0..HOSTS).map(Host::new).collect(),
             random,
-            broken: Vec::new(),
+            violations: Vec::new(),
             scale: 1,
             active: ActiveFaults::default(),
             pending: Arc::default(),
@@ -146,8 +146,8 @@ impl Simulation {
         for address in 0..HOSTS {
             self.check_node(address, now.is_multiple_of(HASHED_EVERY * self.scale));
         }
-        self.broken.extend(self.net.broken());
-        self.broken.extend(panics::take().into_iter().map(|panic| format!("panicked: {panic}")));
+        self.violations.extend(self.net.take_violations());
+        self.violations.extend(panics::take().into_iter().map(|panic| format!("panicked: {panic}")));
     }
 
     /// Addresses of the machines that have a process.

@@ -32,7 +32,7 @@ pub(crate) fn run(soak: &Soak, limit: Duration) -> ExitCode {
     });
 
     let mut days = 0;
-    let goes_on = |reached: Duration| {
+    let should_continue = |reached: Duration| {
         if reached.as_secs() / DAY_SECONDS > days {
             days += 1;
             println!("day {days} is over");
@@ -40,7 +40,7 @@ pub(crate) fn run(soak: &Soak, limit: Duration) -> ExitCode {
         !is_over.load(Ordering::Relaxed)
     };
 
-    match pintle_simulation::soak(soak, goes_on) {
+    match pintle_simulation::soak(soak, should_continue) {
         Ok(SoakOutcome { reached, rounds, report }) => {
             println!(
                 "{rounds} rounds in {:.1} of {:.1} simulated hours, which took {:.0} s",

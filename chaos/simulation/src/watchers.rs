@@ -7,6 +7,7 @@ use crate::clients::Records;
 use crate::network::{Address, CLIENTS, Network, RequestOptions, pipe};
 use crate::observations::Watched;
 use crate::random::Random;
+use crate::simulation::HOSTS;
 use futures_util::stream::BoxStream;
 use futures_util::{FutureExt, StreamExt};
 use parking_lot::Mutex;
@@ -14,13 +15,13 @@ use pintle_storage::Revision;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use streams::{End, Opening, Update};
+use streams::{End, Update, WatchOptions};
 use tokio::runtime::Handle;
 
 /// Timeout for starting a watch.
 const START_TIMEOUT: Duration = Duration::from_secs(5);
 /// One out of this many progress notifications makes the client disconnect.
-const LEAVES: u64 = 12;
+const DISCONNECT_RARITY: u64 = 12;
 
 /// Simulated watch client.
 pub(crate) struct Watcher {
@@ -28,7 +29,6 @@ pub(crate) struct Watcher {
     pub(crate) random: Random,
     pub(crate) records: Arc<Records>,
     pub(crate) watched: Arc<Mutex<Watched>>,
-    pub(crate) hosts: u64,
     /// Maximum processing time of a message, in milliseconds; 0 for the complete watch.
     pub(crate) slow: u64,
 }
@@ -39,7 +39,7 @@ impl Watcher {
     /// Watches from this revision until the end of the run.
     pub(crate) async fn work(mut self, mut next: Revision) {
         loop {
-            let host = usize::try_from(self.random.below(self.hosts)).unwrap_or_default();
+            let host = self.random.index(HOSTS);
             if let Some(updates) = self.begin(host, next).await {
                 self.watched.lock().begin(next);
                 if let Some(compacted) = self.record_events(updates, &mut next).await {
@@ -52,45 +52,48 @@ impl Watcher {
     }
 
     async fn begin(&mut self, host: Address, from: Revision) -> Option<Updates> {
-        let (outlet, updates) = pipe(&self.net, host, CLIENTS, "watch", || Err(End::Lost));
+        let (sender, updates) = pipe(&self.net, host, CLIENTS, "watch", || Err(End::Lost));
         let (range, prev) = {
             let watched = self.watched.lock();
             (watched.range.clone(), watched.prev)
         };
         let over_etcd_api = self.random.one_in(2);
         let progress_interval = Duration::from_millis(self.random.within(10, 400));
-        let opening = Opening { range, prev, from, over_etcd_api, progress_interval };
+        let watch_options = WatchOptions { range, prev, from, over_etcd_api, progress_interval };
+
         let options =
             RequestOptions { from: CLIENTS, to: host, member: None, time: START_TIMEOUT, kind: "watch" };
         let begun = self.net.call(options, move |node| {
             async move {
-                Handle::current().spawn(streams::serve(node, opening, outlet));
+                Handle::current().spawn(streams::serve(node, watch_options, sender));
                 Ok(())
             }
             .boxed()
         });
-        begun.await.ok().map(|()| updates)
+        begun.await.ok()?;
+        Some(updates)
     }
 
     /// Records events until the watch ends. Returns the compact revision if it was canceled by compaction.
     async fn record_events(&mut self, mut updates: Updates, next: &mut Revision) -> Option<u64> {
         while let Some(update) = updates.next().await {
-            match update {
-                Ok(update) => {
-                    let is_progress = update.events.is_empty();
-                    *next = Revision::new(update.through).next().max(*next);
-                    self.note(update);
-                    if self.slow == 0 {
-                        self.records.watched.store(next.get() - 1, Ordering::Relaxed);
-                    } else {
-                        tokio::time::sleep(Duration::from_millis(self.random.below(self.slow))).await;
-                    }
-                    if is_progress && self.random.one_in(LEAVES) {
-                        return None;
-                    }
-                }
+            let update = match update {
+                Ok(update) => update,
                 Err(End::Compacted(revision)) => return Some(revision),
                 Err(End::Lost) => return None,
+            };
+
+            let is_progress = update.events.is_empty();
+            *next = Revision::new(update.through).next().max(*next);
+            self.note(update);
+
+            if self.slow == 0 {
+                self.records.watched.store(next.get() - 1, Ordering::Relaxed);
+            } else {
+                tokio::time::sleep(Duration::from_millis(self.random.below(self.slow))).await;
+            }
+            if is_progress && self.random.one_in(DISCONNECT_RARITY) {
+                return None;
             }
         }
         None

@@ -11,7 +11,7 @@ fn same_seed_gives_the_same_trace() {
         ApiSeed { seed: 12, api_servers: 2, fault_seconds: 1, prints_trace: false, prints_logs: false };
 
     let outcome = simulate_api(program, &seed);
-    assert_eq!(outcome.broken, Vec::<String>::new());
+    assert_eq!(outcome.violations, Vec::<String>::new());
     assert!(outcome.revisions > 0 && outcome.calls[0] > 0, "{outcome:?}");
     assert!(!outcome.observed.is_empty(), "{outcome:?}");
 

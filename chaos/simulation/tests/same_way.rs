@@ -8,7 +8,7 @@ fn same_seed_gives_the_same_trace_and_other_seeds_do_not() {
     let mut traces = Vec::new();
     for seed in 1..=last {
         let outcome = simulate(seed, false);
-        assert_eq!(outcome.broken, Vec::<String>::new(), "seed {seed}");
+        assert_eq!(outcome.violations, Vec::<String>::new(), "seed {seed}");
         assert!(!traces.contains(&outcome.trace), "seed {seed}");
         traces.push(outcome.trace);
 

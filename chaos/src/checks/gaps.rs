@@ -18,28 +18,32 @@ pub enum Step {
 }
 
 /// Finds gaps and repetitions. `events` contains all events of a complete watch.
-pub fn gaps(steps: &[Step], events: &[KeyEvent], broken: &mut Vec<String>) {
+pub fn check_gaps(steps: &[Step], events: &[KeyEvent], violations: &mut Vec<String>) {
     let mut next = 0;
     for step in steps {
-        let due = events.get(next).map(|event| event.revision);
+        let expected = events.get(next).map(|event| event.revision);
+
         match *step {
             Step::Event(revision) => {
-                if due != Some(revision) {
-                    broken.push(format!("a slow watch received {revision:?} instead of {due:?}"));
+                if expected != Some(revision) {
+                    violations.push(format!("a slow watch received {revision:?} instead of {expected:?}"));
                 }
                 next = events.partition_point(|event| event.revision <= revision);
             }
             Step::Overtaken { next: from, oldest } => {
                 if from >= oldest {
-                    broken.push(format!(
+                    violations.push(format!(
                         "a slow watch was canceled at {from:?} although {oldest:?} was still available"
                     ));
                 }
-                if let Some(due) = due.filter(|due| *due < from) {
-                    broken.push(format!(
-                        "a slow watch received progress up to {from:?}, but no event for {due:?}"
+                if let Some(expected) = expected
+                    && expected < from
+                {
+                    violations.push(format!(
+                        "a slow watch received progress up to {from:?}, but no event for {expected:?}"
                     ));
                 }
+
                 next = events.partition_point(|event| event.revision < oldest).max(next);
             }
         }
@@ -58,29 +62,30 @@ mod tests {
         let delivered = |revision| Step::Event(Revision::new(revision));
         let overtaken =
             |next, oldest| Step::Overtaken { next: Revision::new(next), oldest: Revision::new(oldest) };
-        let broken = |steps: &[Step]| {
-            let mut broken = Vec::new();
-            gaps(steps, &all, &mut broken);
-            broken.len()
+        let count_violations = |steps: &[Step]| {
+            let mut violations = Vec::new();
+            check_gaps(steps, &all, &mut violations);
+            violations.len()
         };
-        assert_eq!(broken(&[delivered(2), delivered(3), delivered(5)]), 0);
-        assert_eq!(broken(&[delivered(2), delivered(5), delivered(8)]), 1, "3 is missing");
-        assert_eq!(broken(&[delivered(2), delivered(2), delivered(3)]), 1, "repeated");
-        assert_eq!(broken(&[delivered(2), delivered(4), delivered(5)]), 1, "4 does not exist");
-        assert_eq!(broken(&[delivered(2), overtaken(3, 5), delivered(5)]), 0);
+
+        assert_eq!(count_violations(&[delivered(2), delivered(3), delivered(5)]), 0);
+        assert_eq!(count_violations(&[delivered(2), delivered(5), delivered(8)]), 1, "3 is missing");
+        assert_eq!(count_violations(&[delivered(2), delivered(2), delivered(3)]), 1, "repeated");
+        assert_eq!(count_violations(&[delivered(2), delivered(4), delivered(5)]), 1, "4 does not exist");
+        assert_eq!(count_violations(&[delivered(2), overtaken(3, 5), delivered(5)]), 0);
         assert_eq!(
-            broken(&[delivered(2), delivered(3), delivered(5), overtaken(6, 7), delivered(8)]),
+            count_violations(&[delivered(2), delivered(3), delivered(5), overtaken(6, 7), delivered(8)]),
             0,
             "no event was lost"
         );
         assert_eq!(
-            broken(&[delivered(2), overtaken(3, 3), delivered(3)]),
+            count_violations(&[delivered(2), overtaken(3, 3), delivered(3)]),
             1,
             "its revision was not compacted"
         );
-        assert_eq!(broken(&[delivered(2), overtaken(3, 4), delivered(8)]), 1, "5 is missing");
+        assert_eq!(count_violations(&[delivered(2), overtaken(3, 4), delivered(8)]), 1, "5 is missing");
         assert_eq!(
-            broken(&[delivered(2), overtaken(4, 5), delivered(5)]),
+            count_violations(&[delivered(2), overtaken(4, 5), delivered(5)]),
             1,
             "progress was reported without the event at 3"
         );

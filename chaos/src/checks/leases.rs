@@ -18,34 +18,30 @@ pub struct LeasedKey {
     pub not_found_at: Option<Instant>,
 }
 
-/// Finds leases that expired too early or not at all. `gone` contains the deletions that a watch received, with their
-/// times.
-pub fn leases(held: &[LeasedKey], gone: &[(Bytes, Instant)], broken: &mut Vec<String>) {
-    let mut deletions: HashMap<&Bytes, Vec<Instant>> = HashMap::new();
-    for (key, at) in gone {
-        deletions.entry(key).or_default().push(*at);
+/// Finds leases that expired too early or not at all. `deletions` are those that a watch received, with their times.
+pub fn check_leases(leased_keys: &[LeasedKey], deletions: &[(Bytes, Instant)], violations: &mut Vec<String>) {
+    let mut deletions_by_key: HashMap<&Bytes, Vec<Instant>> = HashMap::new();
+    for (key, at) in deletions {
+        deletions_by_key.entry(key).or_default().push(*at);
     }
-    for lease in held {
-        let due = lease.renewed + lease.ttl;
-        let deletions = deletions.get(&lease.key).map_or(&[] as &[_], Vec::as_slice);
-        if let Some(not_found_at) = lease.not_found_at
-            && not_found_at < due
+
+    for LeasedKey { key, ttl, renewed, not_found_at } in leased_keys {
+        let expiry = *renewed + *ttl;
+        if let Some(not_found_at) = *not_found_at
+            && not_found_at < expiry
         {
-            let early = due - not_found_at;
-            broken
-                .push(format!("the lease of {:?} was not found {early:?} before it could expire", lease.key));
+            let early = expiry - not_found_at;
+            violations.push(format!("the lease of {key:?} was not found {early:?} before it could expire"));
         }
-        match deletions {
-            [] => broken.push(format!("the lease of {:?} never expired", lease.key)),
-            [gone] if *gone < due => {
-                broken.push(format!(
-                    "{:?} was deleted {:?} before its lease could expire",
-                    lease.key,
-                    due - *gone
-                ));
+
+        match deletions_by_key.get(key).map_or(&[] as &[_], Vec::as_slice) {
+            [] => violations.push(format!("the lease of {key:?} never expired")),
+            [deleted_at] if *deleted_at < expiry => {
+                let early = expiry - *deleted_at;
+                violations.push(format!("{key:?} was deleted {early:?} before its lease could expire"));
             }
             [_] => {}
-            more => broken.push(format!("{:?} was deleted {} times", lease.key, more.len())),
+            several => violations.push(format!("{key:?} was deleted {} times", several.len())),
         }
     }
 }
@@ -58,23 +54,22 @@ mod tests {
     fn early_repeated_and_missing_expirations_are_detected() {
         let begun = Instant::now();
         let after = |seconds| begun + Duration::from_secs(seconds);
-        let held =
+        let lease =
             LeasedKey { key: "k".into(), ttl: Duration::from_secs(5), renewed: begun, not_found_at: None };
-        let broken = |held: &LeasedKey, gone: &[u64]| {
-            let gone: Vec<_> = gone.iter().map(|seconds| (held.key.clone(), after(*seconds))).collect();
-            let mut broken = Vec::new();
-            leases(std::slice::from_ref(held), &gone, &mut broken);
-            broken.len()
+        let not_found_after = |seconds| LeasedKey { not_found_at: Some(after(seconds)), ..lease.clone() };
+        let count_violations = |lease: &LeasedKey, deleted_after: &[u64]| {
+            let deletion = |seconds: &u64| (lease.key.clone(), after(*seconds));
+            let deletions: Vec<_> = deleted_after.iter().map(deletion).collect();
+            let mut violations = Vec::new();
+            check_leases(std::slice::from_ref(lease), &deletions, &mut violations);
+            violations.len()
         };
-        assert_eq!(broken(&held, &[5]), 0);
-        assert_eq!(broken(&held, &[4]), 1, "too early");
-        assert_eq!(broken(&held, &[]), 1, "never");
-        assert_eq!(broken(&held, &[6, 7]), 1, "twice");
-        assert_eq!(
-            broken(&LeasedKey { not_found_at: Some(after(3)), ..held.clone() }, &[6]),
-            1,
-            "not found too early"
-        );
-        assert_eq!(broken(&LeasedKey { not_found_at: Some(after(8)), ..held }, &[6]), 0);
+
+        assert_eq!(count_violations(&lease, &[5]), 0);
+        assert_eq!(count_violations(&lease, &[4]), 1, "too early");
+        assert_eq!(count_violations(&lease, &[]), 1, "never");
+        assert_eq!(count_violations(&lease, &[6, 7]), 1, "twice");
+        assert_eq!(count_violations(&not_found_after(3), &[6]), 1, "not found too early");
+        assert_eq!(count_violations(&not_found_after(8), &[6]), 0);
     }
 }

@@ -1,9 +1,9 @@
 //! Checks of all guarantees.
 //!
 //! ```text
-//! linearizable   operations are linearizable            resolve    outcomes of unknown writes, from a watch
-//! promises       operations agree with watch events     readings   reads agree with events at their revision
-//! leases         expiration of leases                   gaps       slow watches
+//! check_linearizable   operations are linearizable          resolve       outcomes of unknown writes, from a watch
+//! check_watch          operations agree with watch events   check_reads   reads agree with events at their revision
+//! check_leases         expiration of leases                 check_gaps    slow watches
 //! ```
 
 mod gaps;
@@ -11,12 +11,12 @@ mod leases;
 mod reads;
 mod resolve;
 
-pub use gaps::{Step, gaps};
-pub use leases::{LeasedKey, leases};
-pub use reads::{KeyRead, readings};
+pub use gaps::{Step, check_gaps};
+pub use leases::{LeasedKey, check_leases};
+pub use reads::{KeyRead, check_reads};
 pub use resolve::resolve;
 
-use crate::history::{Call, CallOutcome, KeyRequest};
+use crate::history::{Call, CallOutcome};
 use crate::keys::{PREFIX, name, value_of};
 use crate::model::operations;
 use crate::watch_history::{KeyEvent, WatchHistory};
@@ -27,7 +27,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 /// Timeout of the linearizability checker.
-const THINK_MAX: Duration = Duration::from_secs(300);
+const CHECK_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Final state of the storage.
 #[derive(Debug)]
@@ -43,29 +43,22 @@ pub struct FinalState {
 /// # Errors
 /// Errors that can't be retried.
 pub async fn read_final_state(storage: &impl Storage) -> Result<FinalState, Error> {
-    let found = loop {
+    let response = loop {
         match storage.range(RangeRequest::new(KeyRange::prefix(PREFIX))).await {
-            Ok(found) => break found,
+            Ok(response) => break response,
             Err(error) if error.may_retry() => tokio::time::sleep(Duration::from_millis(100)).await,
             Err(error) => return Err(error),
         }
     };
-    let last = found.kvs.iter().map(|kv| kv.mod_revision).max().unwrap_or(Revision::FIRST);
-    let values = found.kvs.iter().map(|kv| (kv.key.clone(), value_of(kv))).collect();
-    Ok(FinalState { revision: last, values })
-}
 
-/// All violations that [`linearizable`] and [`promises`] find.
-pub fn violations(calls: &[Call], watched: &WatchHistory, end: &FinalState) -> Vec<String> {
-    let mut broken = Vec::new();
-    broken.extend(linearizable(calls));
-    broken.extend(promises(calls, watched, end));
-    broken
+    let last_revision = response.kvs.iter().map(|kv| kv.mod_revision).max().unwrap_or(Revision::FIRST);
+    let values = response.kvs.iter().map(|kv| (kv.key.clone(), value_of(kv))).collect();
+    Ok(FinalState { revision: last_revision, values })
 }
 
 /// Checks that the operations are linearizable. If many outcomes are unknown, [`resolve`] them first.
-pub fn linearizable(calls: &[Call]) -> Option<String> {
-    match check_operations_timeout(&operations(calls), THINK_MAX) {
+pub fn check_linearizable(calls: &[Call]) -> Option<String> {
+    match check_operations_timeout(&operations(calls), CHECK_TIMEOUT) {
         CheckResult::Ok => None,
         CheckResult::Illegal => Some("the history is not linearizable".to_owned()),
         CheckResult::Unknown => {
@@ -75,43 +68,63 @@ pub fn linearizable(calls: &[Call]) -> Option<String> {
 }
 
 /// Checks that a watch delivers all acknowledged writes, and nothing else, exactly once and in order.
-pub fn promises(calls: &[Call], watched: &WatchHistory, end: &FinalState) -> Vec<String> {
-    let mut broken = Vec::new();
-    order(&watched.events, &mut broken);
-    one_after_the_other(calls, &mut broken);
-    acknowledged(calls, &watched.events, &mut broken);
-    invented(calls, &watched.events, &mut broken);
-    last(&watched.events, end, &mut broken);
-    broken
+pub fn check_watch(calls: &[Call], watch: &WatchHistory, final_state: &FinalState) -> Vec<String> {
+    let mut violations = Vec::new();
+    check_event_order(&watch.events, &mut violations);
+    check_real_time_order(calls, &mut violations);
+    check_acknowledged_writes(calls, &watch.events, &mut violations);
+    check_no_invented_events(calls, &watch.events, &mut violations);
+    check_final_state(&watch.events, final_state, &mut violations);
+    violations
+}
+
+/// The highest revision that any response has had so far, by the logical time of the responses.
+struct HighWaterMarks(Vec<(i64, Revision)>);
+
+impl HighWaterMarks {
+    fn new(responses: impl Iterator<Item = (i64, Revision)>) -> HighWaterMarks {
+        let mut marks: Vec<_> = responses.collect();
+        marks.sort_unstable();
+
+        let mut highest = Revision::ZERO;
+        for (_, revision) in &mut marks {
+            highest = highest.max(*revision);
+            *revision = highest;
+        }
+        HighWaterMarks(marks)
+    }
+
+    fn of_writes(calls: &[Call]) -> HighWaterMarks {
+        HighWaterMarks::new(calls.iter().filter_map(|call| Some((call.ended, call.outcome.revision()?))))
+    }
+
+    /// Zero before the first response.
+    fn before(&self, time: i64) -> Revision {
+        let earlier = self.0.partition_point(|(ended, _)| *ended < time);
+        self.0[..earlier].last().map_or(Revision::ZERO, |(_, revision)| *revision)
+    }
 }
 
 /// Revisions of events strictly increase.
-fn order(events: &[KeyEvent], broken: &mut Vec<String>) {
+fn check_event_order(events: &[KeyEvent], violations: &mut Vec<String>) {
     for pair in events.windows(2) {
         if pair[0].revision >= pair[1].revision {
-            broken.push(format!("the watch delivered {:?} after {:?}", pair[1], pair[0]));
+            violations.push(format!("the watch delivered {:?} after {:?}", pair[1], pair[0]));
         }
     }
 }
 
 /// A write that starts after another one was acknowledged has a higher revision, even for different keys.
-fn one_after_the_other(calls: &[Call], broken: &mut Vec<String>) {
-    let written = |call: &Call| match call.outcome {
-        CallOutcome::Written(revision) => Some((call.begun, call.ended, revision)),
-        _ => None,
-    };
-    let mut by_end: Vec<_> = calls.iter().filter_map(written).collect();
-    let mut by_begin = by_end.clone();
-    by_end.sort_unstable_by_key(|(_, ended, _)| *ended);
-    by_begin.sort_unstable_by_key(|(begun, ..)| *begun);
-    let mut before = by_end.into_iter().peekable();
-    let mut highest = Revision::ZERO;
-    for (begun, _, revision) in by_begin {
-        while let Some((.., known)) = before.next_if(|(_, ended, _)| *ended < begun) {
-            highest = highest.max(known);
-        }
+fn check_real_time_order(calls: &[Call], violations: &mut Vec<String>) {
+    let acknowledged = HighWaterMarks::of_writes(calls);
+    let mut writes: Vec<(i64, Revision)> =
+        calls.iter().filter_map(|call| Some((call.begun, call.outcome.revision()?))).collect();
+    writes.sort_unstable();
+
+    for (begun, revision) in writes {
+        let highest = acknowledged.before(begun);
         if revision <= highest {
-            broken.push(format!(
+            violations.push(format!(
                 "{revision:?} was assigned to a write that started after {highest:?} was acknowledged"
             ));
         }
@@ -119,62 +132,60 @@ fn one_after_the_other(calls: &[Call], broken: &mut Vec<String>) {
 }
 
 /// Each acknowledged write has an event with its value.
-fn acknowledged(calls: &[Call], events: &[KeyEvent], broken: &mut Vec<String>) {
+fn check_acknowledged_writes(calls: &[Call], events: &[KeyEvent], violations: &mut Vec<String>) {
     let delivered: BTreeMap<Revision, &KeyEvent> =
         events.iter().map(|event| (event.revision, event)).collect();
+
     for call in calls {
         let CallOutcome::Written(revision) = call.outcome else { continue };
-        let value = match call.request {
-            KeyRequest::Put(value) | KeyRequest::Swap { to: value, .. } => Some(value),
-            KeyRequest::Delete | KeyRequest::Get => None,
-        };
-        let expected = KeyEvent { revision, key: name(call.key), value };
+        let expected = KeyEvent { revision, key: name(call.key), value: call.request.value() };
+
         match delivered.get(&revision) {
-            Some(found) if **found == expected => {}
-            Some(found) => {
-                broken.push(format!("{expected:?} was acknowledged, but the watch delivered {found:?}"))
+            Some(event) if **event == expected => {}
+            Some(event) => {
+                violations.push(format!("{expected:?} was acknowledged, but the watch delivered {event:?}"))
             }
-            None => broken.push(format!("{expected:?} was acknowledged, but never delivered")),
+            None => violations.push(format!("{expected:?} was acknowledged, but never delivered")),
         }
     }
 }
 
 /// Each event belongs to a write that may have been applied.
-fn invented(calls: &[Call], events: &[KeyEvent], broken: &mut Vec<String>) {
-    let written =
-        calls.iter().filter(|call| matches!(call.outcome, CallOutcome::Written(_) | CallOutcome::Unknown));
-    let values: HashSet<(Bytes, u64)> = written
-        .filter_map(|call| match call.request {
-            KeyRequest::Put(value) | KeyRequest::Swap { to: value, .. } => Some((name(call.key), value)),
-            KeyRequest::Delete | KeyRequest::Get => None,
-        })
+fn check_no_invented_events(calls: &[Call], events: &[KeyEvent], violations: &mut Vec<String>) {
+    let values: HashSet<(Bytes, u64)> = calls
+        .iter()
+        .filter(|call| matches!(call.outcome, CallOutcome::Written(_) | CallOutcome::Unknown))
+        .filter_map(|call| Some((name(call.key), call.request.value()?)))
         .collect();
+
     for event in events {
         if let Some(value) = event.value
             && !values.contains(&(event.key.clone(), value))
         {
-            broken.push(format!("the watch delivered {event:?}, which was never written or was rejected"));
+            let violation = format!("the watch delivered {event:?}, which was never written or was rejected");
+            violations.push(violation);
         }
     }
 }
 
 /// The last event of each key agrees with the final state.
-fn last(events: &[KeyEvent], end: &FinalState, broken: &mut Vec<String>) {
-    let mut values: BTreeMap<Bytes, Option<u64>> = BTreeMap::new();
+fn check_final_state(events: &[KeyEvent], final_state: &FinalState, violations: &mut Vec<String>) {
+    let mut values = BTreeMap::new();
     for event in events {
-        match event.value {
-            Some(value) => drop(values.insert(event.key.clone(), Some(value))),
-            None => drop(values.remove(&event.key)),
-        }
+        values.insert(event.key.clone(), event.value);
     }
-    if values != end.values {
-        broken.push(format!("the watch ends with {values:?}, but the storage has {:?}", end.values));
+    values.retain(|_, value| value.is_some());
+
+    let stored = &final_state.values;
+    if values != *stored {
+        violations.push(format!("the watch ends with {values:?}, but the storage has {stored:?}"));
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::history::KeyRequest;
 
     fn written(client: u32, key: u32, value: u64, revision: u64, begun: i64) -> Call {
         let outcome = CallOutcome::Written(Revision::new(revision));
@@ -185,10 +196,10 @@ mod tests {
         KeyEvent { revision: Revision::new(revision), key: name(key), value }
     }
 
-    fn broken(calls: &[Call], events: &[KeyEvent], left: &[(u32, u64)]) -> Vec<String> {
-        let values = left.iter().map(|(key, value)| (name(*key), Some(*value))).collect();
-        let end = FinalState { revision: Revision::new(9), values };
-        promises(calls, &WatchHistory { events: events.to_vec(), begun: 1 }, &end)
+    fn find_violations(calls: &[Call], events: &[KeyEvent], stored: &[(u32, u64)]) -> Vec<String> {
+        let values = stored.iter().map(|(key, value)| (name(*key), Some(*value))).collect();
+        let final_state = FinalState { revision: Revision::new(9), values };
+        check_watch(calls, &WatchHistory { events: events.to_vec(), begun: 1 }, &final_state)
     }
 
     #[test]
@@ -196,39 +207,45 @@ mod tests {
         let unknown = Call { outcome: CallOutcome::Unknown, ..written(1, 1, 2, 0, 0) };
         let calls = [written(0, 0, 1, 2, 0), unknown, written(0, 0, 3, 4, 4)];
         let events = [event(0, Some(1), 2), event(1, Some(2), 3), event(0, Some(3), 4)];
-        assert_eq!(broken(&calls, &events, &[(0, 3), (1, 2)]), [] as [&str; 0]);
+
+        assert_eq!(find_violations(&calls, &events, &[(0, 3), (1, 2)]), [] as [&str; 0]);
     }
 
     #[test]
     fn missing_repeated_reordered_and_invented_events_are_detected() {
         let calls = [written(0, 0, 1, 2, 0), written(0, 1, 2, 3, 2)];
-        let one = event(0, Some(1), 2);
-        let two = event(1, Some(2), 3);
-        let is_found = |events: &[KeyEvent], left: &[(u32, u64)], message: &str| {
-            let broken = broken(&calls, events, left);
-            assert!(broken.iter().any(|broken| broken.contains(message)), "{message}: {broken:?}");
+        let first = event(0, Some(1), 2);
+        let second = event(1, Some(2), 3);
+        let assert_detected = |events: &[KeyEvent], stored: &[(u32, u64)], message: &str| {
+            let violations = find_violations(&calls, events, stored);
+            assert!(
+                violations.iter().any(|violation| violation.contains(message)),
+                "{message}: {violations:?}"
+            );
         };
         let both = [(0, 1), (1, 2)];
-        is_found(std::slice::from_ref(&two), &both, "never delivered");
-        is_found(&[one.clone(), one.clone(), two.clone()], &both, "after");
-        is_found(&[two.clone(), one.clone()], &both, "after");
-        is_found(&[one.clone(), two.clone(), event(0, Some(7), 4)], &both, "never written");
-        is_found(&[event(0, Some(2), 2), two.clone()], &both, "the watch delivered");
-        is_found(&[one, two], &[(0, 1)], "the storage has");
+
+        assert_detected(std::slice::from_ref(&second), &both, "never delivered");
+        assert_detected(&[first.clone(), first.clone(), second.clone()], &both, "after");
+        assert_detected(&[second.clone(), first.clone()], &both, "after");
+        assert_detected(&[first.clone(), second.clone(), event(0, Some(7), 4)], &both, "never written");
+        assert_detected(&[event(0, Some(2), 2), second.clone()], &both, "the watch delivered");
+        assert_detected(&[first, second], &[(0, 1)], "the storage has");
     }
 
     #[test]
     fn lost_acknowledged_write_is_detected() {
         let calls = [written(0, 0, 1, 2, 0)];
-        let broken = broken(&calls, &[event(0, Some(1), 2)], &[]);
-        assert!(broken[0].contains("the storage has {}"), "{broken:?}");
+        let violations = find_violations(&calls, &[event(0, Some(1), 2)], &[]);
+        assert!(violations[0].contains("the storage has {}"), "{violations:?}");
     }
 
     #[test]
     fn revisions_that_contradict_real_time_are_detected_across_keys() {
         let calls = [written(0, 0, 1, 3, 0), written(1, 1, 2, 2, 5)];
         let events = [event(1, Some(2), 2), event(0, Some(1), 3)];
-        assert_eq!(broken(&calls, &events, &[(0, 1), (1, 2)]).len(), 1);
-        assert!(linearizable(&calls).is_none(), "each key alone is linearizable");
+
+        assert_eq!(find_violations(&calls, &events, &[(0, 1), (1, 2)]).len(), 1);
+        assert!(check_linearizable(&calls).is_none(), "each key alone is linearizable");
     }
 }

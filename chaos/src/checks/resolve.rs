@@ -18,45 +18,44 @@ pub fn resolve(calls: &[Call], events: &[(KeyEvent, i64)]) -> Vec<Call> {
         .iter()
         .filter_map(|(event, at)| Some(((&event.key, event.value?), (event.revision, *at))))
         .collect();
-    let mut resolved: Vec<Call> = calls.iter().filter_map(|call| known(call, &puts)).collect();
-    resolved.extend(deletions(calls, events));
+
+    let mut resolved: Vec<Call> = calls.iter().filter_map(|call| resolve_put(call, &puts)).collect();
+    resolved.extend(resolve_deletes(calls, events));
     resolved
 }
 
-fn known(call: &Call, puts: &HashMap<(&Bytes, u64), (Revision, i64)>) -> Option<Call> {
+/// `None` for a put that was never applied, and for a delete with an unknown outcome.
+fn resolve_put(call: &Call, puts: &HashMap<(&Bytes, u64), (Revision, i64)>) -> Option<Call> {
     if call.outcome != CallOutcome::Unknown {
         return Some(*call);
     }
-    let (KeyRequest::Put(value) | KeyRequest::Swap { to: value, .. }) = call.request else { return None };
-    let (revision, at) = *puts.get(&(&name(call.key), value))?;
+
+    let (revision, at) = *puts.get(&(&name(call.key), call.request.value()?))?;
     Some(Call { outcome: CallOutcome::Written(revision), ended: at, ..*call })
 }
 
 /// Assigns deletions. An event does not identify the request, so each deletion without an acknowledgement is attributed
 /// to the earliest request with an unknown outcome.
-fn deletions(calls: &[Call], events: &[(KeyEvent, i64)]) -> Vec<Call> {
+fn resolve_deletes(calls: &[Call], events: &[(KeyEvent, i64)]) -> Vec<Call> {
     let is_deletion = |call: &&Call| call.request == KeyRequest::Delete;
-    let acknowledged: BTreeSet<Revision> = calls
-        .iter()
-        .filter(is_deletion)
-        .filter_map(
-            |call| if let CallOutcome::Written(revision) = call.outcome { Some(revision) } else { None },
-        )
-        .collect();
-    let mut first: BTreeMap<Bytes, &Call> = BTreeMap::new();
+    let acknowledged: BTreeSet<Revision> =
+        calls.iter().filter(is_deletion).filter_map(|call| call.outcome.revision()).collect();
+
+    let mut earliest_by_key: BTreeMap<Bytes, &Call> = BTreeMap::new();
     for call in calls.iter().filter(is_deletion).filter(|call| call.outcome == CallOutcome::Unknown) {
-        let earliest = first.entry(name(call.key)).or_insert(call);
+        let earliest = earliest_by_key.entry(name(call.key)).or_insert(call);
         if call.begun < earliest.begun {
             *earliest = call;
         }
     }
-    let unclaimed =
+
+    let is_unacknowledged =
         |(event, _): &&(KeyEvent, i64)| event.value.is_none() && !acknowledged.contains(&event.revision);
     events
         .iter()
-        .filter(unclaimed)
+        .filter(is_unacknowledged)
         .filter_map(|(event, at)| {
-            let call = **first.get(&event.key)?;
+            let call = **earliest_by_key.get(&event.key)?;
             Some(Call { outcome: CallOutcome::Written(event.revision), ended: *at, ..call })
         })
         .collect()
@@ -65,10 +64,10 @@ fn deletions(calls: &[Call], events: &[(KeyEvent, i64)]) -> Vec<Call> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checks::linearizable;
+    use crate::checks::check_linearizable;
 
     fn is_linearizable(calls: &[Call]) -> bool {
-        linearizable(calls).is_none()
+        check_linearizable(calls).is_none()
     }
 
     fn call(request: KeyRequest, outcome: CallOutcome, begun: i64, ended: i64) -> Call {
@@ -88,6 +87,7 @@ mod tests {
         ];
         let events = [event(2, Some(1), 5), event(3, None, 9)];
         let written = |revision| CallOutcome::Written(Revision::new(revision));
+
         let resolved = resolve(&unknown, &events);
         assert_eq!(resolved.len(), 2);
         assert_eq!((resolved[0].outcome, resolved[0].ended), (written(2), 5));
@@ -100,6 +100,7 @@ mod tests {
         let unknown = call(KeyRequest::Put(1), CallOutcome::Unknown, 0, i64::MAX);
         let read = |begun| call(KeyRequest::Get, CallOutcome::Found(None), begun, begun + 1);
         let events = [event(2, Some(1), 5)];
+
         assert!(is_linearizable(&resolve(&[unknown, read(3)], &events)));
         assert!(!is_linearizable(&resolve(&[unknown, read(6)], &events)));
         assert!(is_linearizable(&[unknown, read(6)]), "undetected without the watch");
@@ -113,6 +114,7 @@ mod tests {
         calls.push(call(KeyRequest::Get, CallOutcome::Found(Some(7)), 600, 601));
         let events = [event(2, Some(7), 590)];
         assert!(is_linearizable(&resolve(&calls, &events)));
+
         calls.push(call(KeyRequest::Get, CallOutcome::Found(None), 602, 603));
         assert!(!is_linearizable(&resolve(&calls, &events)));
     }

@@ -4,20 +4,21 @@ use pintle_storage::etcd::Etcd;
 use pintle_storage::{Error, Revision, Storage};
 
 /// Number of revisions that are retained behind the slowest regular watcher.
-const KEPT: u64 = 500;
+const RETAINED_REVISIONS: u64 = 500;
 /// Minimum number of revisions to compact.
-const WORTH: u64 = 1500;
+const COMPACTED_MIN: u64 = 1500;
 
 /// Revision up to which a compaction disturbs no regular watcher, if all have received `delivered`.
 pub(crate) fn compactable(delivered: Revision) -> Revision {
-    Revision::new(delivered.get().saturating_sub(KEPT))
+    Revision::new(delivered.get().saturating_sub(RETAINED_REVISIONS))
 }
 
 /// Compacts up to `to`, if enough revisions were written since `last`. Returns the last known compact revision.
 pub(crate) async fn compact(storage: &Etcd, to: Revision, last: Revision) -> Result<Revision, Error> {
-    if to.get() < last.get() + WORTH {
+    if to.get() < last.get() + COMPACTED_MIN {
         return Ok(last);
     }
+
     match storage.compact(to).await {
         // An earlier attempt with an unknown outcome has succeeded.
         Ok(_) | Err(Error::Compacted { .. }) => Ok(to),

@@ -24,12 +24,12 @@ const HOLDERS: u64 = 4;
 /// TTL of the leases.
 const TTL: Duration = Duration::from_secs(4);
 /// Interval of keepalives.
-const KEEP: Duration = Duration::from_millis(700);
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_millis(700);
 /// Timeout for abandoned leases to expire once the cluster is healthy.
-const END_MAX: Duration = Duration::from_secs(60);
+const EXPIRY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Deleted keys, with the time at which the watch received the event.
-type Gone = Arc<Mutex<Vec<(Bytes, Instant)>>>;
+type Deletions = Arc<Mutex<Vec<(Bytes, Instant)>>>;
 
 /// Running clients.
 #[derive(Debug)]
@@ -37,9 +37,9 @@ pub(crate) struct Holders {
     storage: Arc<Etcd>,
     holders: JoinSet<Result<(), Error>>,
     watching: JoinSet<Result<(), Error>>,
-    over: Arc<AtomicBool>,
-    held: Arc<Mutex<Vec<LeasedKey>>>,
-    gone: Gone,
+    is_stopped: Arc<AtomicBool>,
+    leases: Arc<Mutex<Vec<LeasedKey>>>,
+    deletions: Deletions,
     /// Revision up to which the watch has received events; later ones must not be compacted.
     revision: Arc<AtomicU64>,
 }
@@ -50,35 +50,36 @@ impl Holders {
             storage: Arc::clone(&storage),
             holders: JoinSet::new(),
             watching: JoinSet::new(),
-            over: Arc::default(),
-            held: Arc::default(),
-            gone: Arc::default(),
+            is_stopped: Arc::default(),
+            leases: Arc::default(),
+            deletions: Arc::default(),
             revision: Arc::new(AtomicU64::new(Revision::FIRST.get())),
         };
-        started.watching.spawn(watch(
-            Arc::clone(&storage),
-            Arc::clone(&started.gone),
-            Arc::clone(&started.revision),
-        ));
+        let watching =
+            watch(Arc::clone(&storage), Arc::clone(&started.deletions), Arc::clone(&started.revision));
+        started.watching.spawn(watching);
+
         for number in 0..HOLDERS {
             let mut random = StdRng::seed_from_u64(seed.wrapping_add(number));
             let storage = Arc::clone(&storage);
-            let held = Arc::clone(&started.held);
-            let over = Arc::clone(&started.over);
+            let leases = Arc::clone(&started.leases);
+            let is_stopped = Arc::clone(&started.is_stopped);
+
             started.holders.spawn(async move {
                 for round in 0_u64.. {
-                    if over.load(Ordering::Relaxed) {
+                    if is_stopped.load(Ordering::Relaxed) {
                         break;
                     }
+
                     let key = Bytes::from(format!("{PREFIX}{number}-{round}"));
-                    let keeps = random.random_range(0..12);
-                    match hold(&storage, key, keeps).await {
-                        Ok(lease) => held.lock().extend(lease),
+                    let keep_alives = random.random_range(0..12);
+                    match hold(&storage, key, keep_alives).await {
+                        Ok(lease) => leases.lock().extend(lease),
                         Err(error) if error.may_retry() || error.may_have_applied() => {}
                         Err(Error::NoSpace) => {}
                         Err(error) => return Err(error),
                     }
-                    tokio::time::sleep(KEEP).await;
+                    tokio::time::sleep(KEEP_ALIVE_INTERVAL).await;
                 }
                 Ok(())
             });
@@ -94,47 +95,51 @@ impl Holders {
     /// Stops the clients, and waits until all leases have expired. Returns the leases and the deletions that the watch
     /// received.
     pub(crate) async fn stop(mut self) -> Result<(Vec<LeasedKey>, Vec<(Bytes, Instant)>), Failure> {
-        self.over.store(true, Ordering::Relaxed);
+        self.is_stopped.store(true, Ordering::Relaxed);
         while let Some(ended) = self.holders.join_next().await {
             if let Ok(Err(error)) = ended {
                 return Err(Failure::Ended(error));
             }
         }
-        let deadline = Instant::now() + END_MAX;
-        let held = std::mem::take(&mut *self.held.lock());
+
+        let deadline = Instant::now() + EXPIRY_TIMEOUT;
+        let leases = std::mem::take(&mut *self.leases.lock());
         // A lease that never expires is detected by the checks.
-        while Instant::now() < deadline && !self.are_gone(&held).await {
+        while Instant::now() < deadline && !self.have_expired(&leases).await {
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
+
         if let Some(Ok(Err(error))) = self.watching.try_join_next() {
             return Err(Failure::Ended(error));
         }
-        let gone = self.gone.lock().clone();
-        Ok((held, gone))
+        let deletions = self.deletions.lock().clone();
+        Ok((leases, deletions))
     }
 
     /// Whether all keys with leases are deleted, and the watch has received the events.
-    async fn are_gone(&self, held: &[LeasedKey]) -> bool {
-        let left = self.storage.range(RangeRequest::new(KeyRange::prefix(PREFIX)).count_only()).await;
-        let gone = self.gone.lock();
-        left.is_ok_and(|left| left.count == 0)
-            && held.iter().all(|held| gone.iter().any(|(key, _)| *key == held.key))
+    async fn have_expired(&self, leases: &[LeasedKey]) -> bool {
+        let remaining = self.storage.range(RangeRequest::new(KeyRange::prefix(PREFIX)).count_only()).await;
+        let deletions = self.deletions.lock();
+        let has_event = |lease: &LeasedKey| deletions.iter().any(|(key, _)| *key == lease.key);
+
+        remaining.is_ok_and(|remaining| remaining.count == 0) && leases.iter().all(has_event)
     }
 }
 
 /// Keeps one lease with one key alive, and then abandons it. `None` if it is unknown whether the key was written.
-async fn hold(storage: &Etcd, key: Bytes, keeps: u32) -> Result<Option<LeasedKey>, Error> {
+async fn hold(storage: &Etcd, key: Bytes, keep_alives: u32) -> Result<Option<LeasedKey>, Error> {
     let mut renewed = Instant::now();
     let Lease { id, ttl } = storage.lease_grant(TTL, None).await?;
-    let put = Op::Put { key: key.clone(), value: "held".into(), lease: Some(id) };
-    match storage.txn(Txn { compares: Vec::new(), success: vec![put], failure: Vec::new() }).await {
+    match storage.txn(Txn::new().then(Op::put_leased(key.clone(), "held", id))).await {
         // The lease expired before the write.
         Err(Error::LeaseNotFound) => return Ok(None),
-        written => drop(written?),
+        Err(error) => return Err(error),
+        Ok(_) => {}
     }
+
     let mut not_found_at = None;
-    for _ in 0..keeps {
-        tokio::time::sleep(KEEP).await;
+    for _ in 0..keep_alives {
+        tokio::time::sleep(KEEP_ALIVE_INTERVAL).await;
         let begun = Instant::now();
         match storage.lease_keep_alive(id).await {
             Ok(_) => renewed = begun,
@@ -150,10 +155,10 @@ async fn hold(storage: &Etcd, key: Bytes, keeps: u32) -> Result<Option<LeasedKey
     Ok(Some(LeasedKey { key, ttl, renewed, not_found_at }))
 }
 
-async fn watch(storage: Arc<Etcd>, gone: Gone, revision: Arc<AtomicU64>) -> Result<(), Error> {
+async fn watch(storage: Arc<Etcd>, deletions: Deletions, revision: Arc<AtomicU64>) -> Result<(), Error> {
     let mut next = Revision::FIRST;
     loop {
-        match watch_once(&storage, &gone, &revision, &mut next).await {
+        match watch_once(&storage, &deletions, &revision, &mut next).await {
             Ok(()) | Err(Error::LeaderLost) => {}
             Err(error) if error.may_retry() => {}
             Err(error) => return Err(error),
@@ -164,7 +169,7 @@ async fn watch(storage: Arc<Etcd>, gone: Gone, revision: Arc<AtomicU64>) -> Resu
 
 async fn watch_once(
     storage: &Etcd,
-    gone: &Gone,
+    deletions: &Deletions,
     revision: &AtomicU64,
     next: &mut Revision,
 ) -> Result<(), Error> {
@@ -173,10 +178,11 @@ async fn watch_once(
         let update = update?;
         *next = update.revision().next().max(*next);
         revision.store(next.get().saturating_sub(1), Ordering::SeqCst);
+
         let WatchUpdate::Events(events) = update else { continue };
         let now = Instant::now();
         let deleted = events.iter().filter(|event| matches!(event, Event::Delete { .. }));
-        gone.lock().extend(deleted.map(|event| (event.key().clone(), now)));
+        deletions.lock().extend(deleted.map(|event| (event.key().clone(), now)));
     }
     Ok(())
 }

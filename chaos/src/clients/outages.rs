@@ -60,8 +60,8 @@ impl Outages {
     /// Longest outages of writes and reads during a fault.
     pub(crate) fn longest(&self, fault: &str) -> (Duration, Duration) {
         let state = self.0.lock();
-        let of = |gap: &Gap| gap.longest.get(fault).copied().unwrap_or_default();
-        (of(&state.writes), of(&state.reads))
+        let longest_of = |gap: &Gap| gap.longest.get(fault).copied().unwrap_or_default();
+        (longest_of(&state.writes), longest_of(&state.reads))
     }
 }
 

@@ -22,7 +22,7 @@ const PAUSE: Duration = Duration::from_millis(25);
 #[derive(Debug)]
 pub(crate) struct Readers {
     readers: JoinSet<Result<(), Error>>,
-    readings: Arc<Mutex<Vec<KeyRead>>>,
+    reads: Arc<Mutex<Vec<KeyRead>>>,
 }
 
 struct Reader {
@@ -31,7 +31,7 @@ struct Reader {
     incarnation: Arc<AtomicU64>,
     keys: u32,
     history: Arc<History>,
-    readings: Arc<Mutex<Vec<KeyRead>>>,
+    reads: Arc<Mutex<Vec<KeyRead>>>,
     random: StdRng,
 }
 
@@ -42,7 +42,7 @@ impl Readers {
         seed: u64,
         history: &Arc<History>,
     ) -> Result<Readers, Failure> {
-        let mut started = Readers { readers: JoinSet::new(), readings: Arc::default() };
+        let mut started = Readers { readers: JoinSet::new(), reads: Arc::default() };
         for index in 0..cluster.len() {
             let mut reader = Reader {
                 member: index,
@@ -50,7 +50,7 @@ impl Readers {
                 incarnation: Arc::clone(&cluster.members[index].process.incarnation),
                 keys,
                 history: Arc::clone(history),
-                readings: Arc::clone(&started.readings),
+                reads: Arc::clone(&started.reads),
                 random: StdRng::seed_from_u64(seed.wrapping_add(index as u64)),
             };
             started.readers.spawn(async move {
@@ -69,7 +69,7 @@ impl Readers {
             return Err(Failure::Ended(error));
         }
         self.readers.shutdown().await;
-        Ok(std::mem::take(&mut *self.readings.lock()))
+        Ok(std::mem::take(&mut *self.reads.lock()))
     }
 }
 
@@ -79,6 +79,7 @@ impl Reader {
         let linearizable = self.random.random_bool(0.5);
         let request = RangeRequest::new(KeyRange::key(name(key)));
         let request = if linearizable { request } else { request.serializable() };
+
         let life = self.incarnation.load(Ordering::SeqCst);
         let begun = self.history.now();
         let response = match self.storage.range(request).await {
@@ -88,12 +89,13 @@ impl Reader {
             Err(Error::NoSpace) if linearizable => return Ok(()),
             Err(error) => return Err(error),
         };
+
         let ended = self.history.now();
-        let is_same = self.incarnation.load(Ordering::SeqCst) == life;
+        let is_same_process = self.incarnation.load(Ordering::SeqCst) == life;
         let found = response.kvs.first().map(|kv| (value_of(kv).unwrap_or(u64::MAX), kv.mod_revision));
-        self.readings.lock().push(KeyRead {
+        self.reads.lock().push(KeyRead {
             member: Some(self.member),
-            life: is_same.then_some(life),
+            life: is_same_process.then_some(life),
             linearizable,
             key,
             revision: response.revision,

@@ -22,14 +22,14 @@ use tokio_rustls::TlsConnector;
 use tonic::transport::Endpoint;
 
 /// Number of bytes that the proxy forwards at a time.
-const SIP: usize = 128;
+const CHUNK_BYTES: usize = 128;
 /// Delay after each of them.
 const PAUSE: Duration = Duration::from_millis(250);
 /// Receive buffer of the proxy, in bytes; small, so that the member notices the backpressure.
-const HELD: u32 = 4096;
+const RECEIVE_BUFFER_BYTES: u32 = 4096;
 
 /// Interval of progress requests.
-const ASK_EVERY: Duration = Duration::from_secs(3);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
 /// IDs of the checked watch, and of another one on the same stream.
 const WATCH: i64 = 1;
 const QUIET: i64 = 2;
@@ -49,11 +49,12 @@ impl SlowWatchers {
     pub(crate) async fn start(cluster: &Cluster) -> Result<SlowWatchers, Failure> {
         let mut started = SlowWatchers { watching: JoinSet::new(), steps: Vec::new() };
         let tls = TlsConnector::from(Arc::clone(&cluster.environment.certificates.client));
+
         for member in cluster.members.iter().chain(&cluster.members) {
             let listener = TcpListener::bind("127.0.0.1:0").await?;
             let url = format!("http://{}", listener.local_addr()?);
-            let target = SocketAddr::new(member.address, member.client_port);
-            started.watching.spawn(pipes(listener, target, tls.clone()));
+            started.watching.spawn(proxy(listener, member.client_address(), tls.clone()));
+
             let steps = Steps::default();
             started.steps.push(Arc::clone(&steps));
             started.watching.spawn(async move {
@@ -81,6 +82,7 @@ async fn watch(url: &str, next: &mut i64, steps: &Mutex<Vec<Step>>) {
     let Ok(channel) = endpoint.connect_timeout(Duration::from_secs(5)).connect().await else { return };
     let Ok(responses) = WatchClient::new(channel).watch(requests(*next)).await else { return };
     let mut responses = responses.into_inner();
+
     // Progress notifications before the creation of the watch do not cover it.
     let mut is_created = false;
     while let Ok(Some(response)) = responses.message().await {
@@ -88,15 +90,17 @@ async fn watch(url: &str, next: &mut i64, steps: &Mutex<Vec<Step>>) {
         if response.created || !is_created || response.watch_id == QUIET {
             continue;
         }
+
         if response.compact_revision > 0 {
             let oldest = revision(response.compact_revision);
             steps.lock().push(Step::Overtaken { next: revision(*next), oldest });
             *next = response.compact_revision;
             return;
         }
+
         for event in response.events {
-            let at = event.kv.map_or(0, |kv| kv.mod_revision);
-            steps.lock().push(Step::Event(revision(at)));
+            let mod_revision = event.kv.map_or(0, |kv| kv.mod_revision);
+            steps.lock().push(Step::Event(revision(mod_revision)));
         }
         *next = response.header.map_or(*next, |header| header.revision + 1);
     }
@@ -114,10 +118,11 @@ fn requests(from: i64) -> impl Stream<Item = wire::WatchRequest> + Send + 'stati
             ..wire::WatchCreateRequest::default()
         })
     };
+
     let progress = || RequestUnion::ProgressRequest(wire::WatchProgressRequest {});
     let first = [create(QUIET, "/quiet/", "/quiet0", 0), progress(), create(WATCH, PREFIX, "/chaos0", from)];
     let later = stream::unfold((), move |()| async move {
-        tokio::time::sleep(ASK_EVERY).await;
+        tokio::time::sleep(PROGRESS_INTERVAL).await;
         Some((progress(), ()))
     });
     stream::iter(first).chain(later).map(|request| wire::WatchRequest { request_union: Some(request) })
@@ -128,38 +133,40 @@ fn revision(number: i64) -> Revision {
 }
 
 /// Forwards connections to a member. TLS begins here, because a whole record would take half a minute.
-async fn pipes(listener: TcpListener, target: SocketAddr, tls: TlsConnector) {
-    let mut carrying = JoinSet::new();
+async fn proxy(listener: TcpListener, target: SocketAddr, tls: TlsConnector) {
+    let mut connections = JoinSet::new();
     while let Ok((client, _)) = listener.accept().await {
-        while carrying.try_join_next().is_some() {}
+        while connections.try_join_next().is_some() {}
         let tls = tls.clone();
-        carrying.spawn(async move {
+        connections.spawn(async move {
             // It ends when either side closes the connection.
-            let _ = carry(client, target, tls).await;
+            let _ = forward(client, target, tls).await;
         });
     }
 }
 
-async fn carry(client: TcpStream, target: SocketAddr, tls: TlsConnector) -> io::Result<()> {
+async fn forward(client: TcpStream, target: SocketAddr, tls: TlsConnector) -> io::Result<()> {
     let socket = if target.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
-    socket.set_recv_buffer_size(HELD)?;
+    socket.set_recv_buffer_size(RECEIVE_BUFFER_BYTES)?;
     let member = tls.connect(target.ip().into(), socket.connect(target).await?).await?;
+
     let (mut from_member, mut to_member) = tokio::io::split(member);
     let (mut from_client, mut to_client) = client.into_split();
-    let questions = tokio::io::copy(&mut from_client, &mut to_member);
+    let upstream = tokio::io::copy(&mut from_client, &mut to_member);
     let responses = async {
-        let mut sip = [0; SIP];
+        let mut buffer = [0; CHUNK_BYTES];
         loop {
-            let length = from_member.read(&mut sip).await?;
+            let length = from_member.read(&mut buffer).await?;
             if length == 0 {
                 return Ok(());
             }
-            to_client.write_all(&sip[..length]).await?;
+            to_client.write_all(&buffer[..length]).await?;
             tokio::time::sleep(PAUSE).await;
         }
     };
+
     tokio::select! {
-        done = questions => done.map(drop),
+        done = upstream => done.map(drop),
         done = responses => done,
     }
 }

@@ -44,17 +44,18 @@ struct Watching {
     history: Arc<History>,
     state: watch::Sender<Watched>,
     /// Random duration of each watch; `None` to stay connected.
-    stays: Option<StdRng>,
+    lifetimes: Option<StdRng>,
 }
 
 impl Watcher {
-    /// Starts a watch. With the seed `leaves`, it reconnects at random times.
-    pub(crate) fn start(storage: Arc<Etcd>, history: &Arc<History>, leaves: Option<u64>) -> Watcher {
+    /// Starts a watch. With a `reconnect_seed`, it reconnects at random times.
+    pub(crate) fn start(storage: Arc<Etcd>, history: &Arc<History>, reconnect_seed: Option<u64>) -> Watcher {
         let (sender, state) = watch::channel(Watched::default());
         let history = Arc::clone(history);
-        let stays = leaves.map(StdRng::seed_from_u64);
+        let lifetimes = reconnect_seed.map(StdRng::seed_from_u64);
+
         let mut watching = JoinSet::new();
-        watching.spawn(Watching { storage, history, state: sender, stays }.run());
+        watching.spawn(Watching { storage, history, state: sender, lifetimes }.run());
         Watcher { state, watching }
     }
 
@@ -66,15 +67,15 @@ impl Watcher {
     /// Waits until all events up to `revision` were delivered, and stops the watch.
     pub(crate) async fn until(mut self, revision: Revision) -> Result<Watched, Failure> {
         let is_delivered =
-            |known: &Watched| known.history.events.last().is_some_and(|last| last.revision >= revision);
+            |watched: &Watched| watched.history.events.last().is_some_and(|last| last.revision >= revision);
         tokio::select! {
             // Missing events are detected by the checks.
             _ = tokio::time::timeout(DELIVERY_TIMEOUT, self.state.wait_for(is_delivered)) => {}
             Some(Ok(Err(error))) = self.watching.join_next() => return Err(Failure::Ended(error)),
         }
+
         self.watching.shutdown().await;
-        let watched = self.state.borrow().clone();
-        Ok(watched)
+        Ok(self.state.borrow().clone())
     }
 }
 
@@ -82,7 +83,7 @@ impl Watching {
     async fn run(mut self) -> Result<(), Error> {
         let mut next = Revision::FIRST;
         loop {
-            self.state.send_modify(|known| known.history.begun += 1);
+            self.state.send_modify(|watched| watched.history.begun += 1);
             match self.watch(&mut next).await {
                 Ok(()) | Err(Error::LeaderLost) => {}
                 Err(error) if error.may_retry() => {}
@@ -94,22 +95,25 @@ impl Watching {
 
     /// Watches once, starting at `next`.
     async fn watch(&mut self, next: &mut Revision) -> Result<(), Error> {
-        let stay = self.stays.as_mut().map_or(u64::from(u32::MAX), |random| random.random_range(500..8000));
-        let until = Instant::now() + Duration::from_millis(stay);
+        let lifetime_millis =
+            self.lifetimes.as_mut().map_or(u64::from(u32::MAX), |random| random.random_range(500..8000));
+        let deadline = Instant::now() + Duration::from_millis(lifetime_millis);
         let request = WatchRequest::new(KeyRange::prefix(PREFIX)).from(*next);
         let mut updates = self.storage.watch(request).await?;
+
         let mut requests = JoinSet::new();
         requests.spawn(request_progress(Arc::clone(&self.storage)));
-        while let Ok(Some(update)) = timeout_at(until, updates.next()).await {
+
+        while let Ok(Some(update)) = timeout_at(deadline, updates.next()).await {
             let update = update?;
             *next = update.revision().next().max(*next);
             if let WatchUpdate::Events(events) = update {
                 let at = self.history.now();
                 let when = Instant::now();
-                self.state.send_modify(|known| {
-                    known.at.extend(events.iter().map(|_| at));
-                    known.when.extend(events.iter().map(|_| when));
-                    known.history.events.extend(events.iter().map(KeyEvent::from));
+                self.state.send_modify(|watched| {
+                    watched.at.extend(events.iter().map(|_| at));
+                    watched.when.extend(events.iter().map(|_| when));
+                    watched.history.events.extend(events.iter().map(KeyEvent::from));
                 });
             }
         }

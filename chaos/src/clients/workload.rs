@@ -4,12 +4,10 @@ use super::Outages;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use parking_lot::Mutex;
-use pintle_chaos::history::{Call, CallOutcome, History, KeyRequest};
-use pintle_chaos::keys::{name, text, value_of};
+use pintle_chaos::history::{CallOutcome, History, KeyRequest};
+use pintle_chaos::keys::{name, text, value_of, write_txn};
 use pintle_storage::etcd::Etcd;
-use pintle_storage::{
-    Compare, Error, KeyRange, Op, OpResponse, RangeRequest, Relation, Revision, Storage, Target, Txn,
-};
+use pintle_storage::{Error, KeyRange, RangeRequest, Revision, Storage};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use std::sync::Arc;
@@ -25,7 +23,7 @@ const PAUSE_MAX: u64 = 30;
 #[derive(Debug)]
 pub(crate) struct Workload {
     clients: JoinSet<()>,
-    over: Arc<AtomicBool>,
+    is_stopped: Arc<AtomicBool>,
     pub(crate) rejections: Arc<Rejections>,
     /// Real time of each acknowledged write, for the report.
     acknowledged: Arc<Mutex<Vec<(Revision, Instant)>>>,
@@ -65,28 +63,30 @@ impl Workload {
     ) -> Result<Workload, Failure> {
         let mut workload = Workload {
             clients: JoinSet::new(),
-            over: Arc::default(),
+            is_stopped: Arc::default(),
             rejections: Arc::default(),
             acknowledged: Arc::default(),
             values: Arc::new(AtomicU64::new(1)),
         };
-        for (number, index) in (0..clients).zip(0_u32..) {
-            let one = (number / 2) % cluster.len();
-            let storage = if number % 2 == 0 { cluster.client()? } else { cluster.client_of(one)? };
+
+        for (index, number) in (0..clients).zip(0_u32..) {
+            let member = (index / 2) % cluster.len();
+            let storage = if index % 2 == 0 { cluster.client()? } else { cluster.client_of(member)? };
             let mut client = Client {
-                number: index,
+                number,
                 keys,
                 storage,
                 history: Arc::clone(history),
                 values: Arc::clone(&workload.values),
-                random: StdRng::seed_from_u64(seed.wrapping_add(u64::from(index) + 1)),
+                random: StdRng::seed_from_u64(seed.wrapping_add(u64::from(number) + 1)),
                 rejections: Arc::clone(&workload.rejections),
                 outages: Arc::clone(outages),
                 acknowledged: Arc::clone(&workload.acknowledged),
             };
-            let over = Arc::clone(&workload.over);
+
+            let is_stopped = Arc::clone(&workload.is_stopped);
             workload.clients.spawn(async move {
-                while !over.load(Ordering::Relaxed) {
+                while !is_stopped.load(Ordering::Relaxed) {
                     client.work().await;
                 }
             });
@@ -96,7 +96,7 @@ impl Workload {
 
     /// Stops the clients after their current operation. Returns the times of acknowledged writes, and an unused value.
     pub(crate) async fn stop(mut self) -> (Vec<(Revision, Instant)>, u64) {
-        self.over.store(true, Ordering::Relaxed);
+        self.is_stopped.store(true, Ordering::Relaxed);
         while self.clients.join_next().await.is_some() {}
         (std::mem::take(&mut *self.acknowledged.lock()), self.values.load(Ordering::Relaxed))
     }
@@ -106,16 +106,17 @@ impl Client {
     async fn work(&mut self) {
         let key = self.random.random_range(0..self.keys);
         let request = self.choose(key).await;
+
         let begun = self.history.now();
         let outcome = match request {
             KeyRequest::Get => self.get(key).await,
             request => self.write(key, request).await,
         };
-        let ended = if outcome == Some(CallOutcome::Unknown) { i64::MAX } else { self.history.now() };
         // Operations that were certainly not applied are not part of the history.
         if let Some(outcome) = outcome {
-            self.history.add(Call { client: self.number, key, request, outcome, begun, ended });
+            self.history.add(self.number, key, request, outcome, begun);
         }
+
         let pause = self.random.random_range(0..PAUSE_MAX);
         tokio::time::sleep(Duration::from_millis(pause)).await;
     }
@@ -141,29 +142,26 @@ impl Client {
     }
 
     async fn get(&self, key: u32) -> Option<CallOutcome> {
-        let found = match self.storage.range(RangeRequest::new(KeyRange::key(name(key)))).await {
-            Ok(found) => found,
-            Err(_) => {
-                self.rejections.others.fetch_add(1, Ordering::Relaxed);
-                return None;
-            }
+        let Ok(response) = self.storage.range(RangeRequest::new(KeyRange::key(name(key)))).await else {
+            self.rejections.others.fetch_add(1, Ordering::Relaxed);
+            return None;
         };
+
         self.outages.read();
-        Some(CallOutcome::Found(found.kvs.first().and_then(value_of)))
+        Some(CallOutcome::Found(response.kvs.first().and_then(value_of)))
     }
 
     async fn write(&self, key: u32, request: KeyRequest) -> Option<CallOutcome> {
         let sent = Instant::now();
-        match self.storage.txn(txn(key, request)).await {
-            Ok(response) if !response.succeeded => Some(CallOutcome::Rejected),
-            Ok(response) => match response.responses.first() {
-                Some(OpResponse::Delete { deleted: 0 }) => Some(CallOutcome::Rejected),
-                _ => {
+        match self.storage.txn(write_txn(key, request, text)).await {
+            Ok(response) => {
+                let outcome = CallOutcome::of_write(&response);
+                if let CallOutcome::Written(revision) = outcome {
                     self.outages.written(sent);
-                    self.acknowledged.lock().push((response.revision, Instant::now()));
-                    Some(CallOutcome::Written(response.revision))
+                    self.acknowledged.lock().push((revision, Instant::now()));
                 }
-            },
+                Some(outcome)
+            }
             Err(error) if is_full(&error) => {
                 self.rejections.no_space.fetch_add(1, Ordering::Relaxed);
                 None
@@ -177,25 +175,10 @@ impl Client {
     }
 }
 
-fn txn(key: u32, request: KeyRequest) -> Txn {
-    let put = |value: u64| Op::Put { key: name(key), value: text(value), lease: None };
-    let (compares, op) = match request {
-        KeyRequest::Put(value) => (Vec::new(), put(value)),
-        KeyRequest::Swap { from, to } => {
-            let target = match from {
-                Some(value) => Target::Value(text(value)),
-                None => Target::Version(0),
-            };
-            (vec![Compare::new(name(key), Relation::Equal, target)], put(to))
-        }
-        KeyRequest::Delete | KeyRequest::Get => (Vec::new(), Op::Delete { range: KeyRange::key(name(key)) }),
-    };
-    Txn { compares, success: vec![op], failure: Vec::new() }
-}
-
 /// Whether the error is NOSPACE. With etcd, the write may have been applied nevertheless; `pintle storage` guarantees
 /// that it was not.
 pub(crate) fn is_full(error: &Error) -> bool {
+    // For a write, the storage client reports it as `Error::Unknown`, with only etcd's text.
     error.to_string() == Error::NoSpace.to_string()
 }
 
@@ -204,15 +187,17 @@ pub(crate) async fn put_until_acknowledged(storage: &Etcd, history: &History, mu
     loop {
         let begun = history.now();
         let request = KeyRequest::Put(value);
-        let call = |outcome, ended| Call { client: u32::MAX, key: 0, request, outcome, begun, ended };
-        match storage.txn(txn(0, request)).await {
+        let record = |outcome| history.add(u32::MAX, 0, request, outcome, begun);
+
+        match storage.txn(write_txn(0, request, text)).await {
             Ok(response) => {
-                history.add(call(CallOutcome::Written(response.revision), history.now()));
+                record(CallOutcome::Written(response.revision));
                 return response.revision;
             }
-            Err(error) if error.may_have_applied() => history.add(call(CallOutcome::Unknown, i64::MAX)),
+            Err(error) if error.may_have_applied() => record(CallOutcome::Unknown),
             Err(_) => {}
         }
+
         value += 1;
         tokio::time::sleep(Duration::from_millis(100)).await;
     }

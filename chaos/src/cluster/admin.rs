@@ -10,13 +10,13 @@ use tokio::time::Instant;
 use tonic::transport::{Channel, ClientTlsConfig, Endpoint};
 
 /// Timeout of a request; a membership change waits for other members.
-const ASK_MAX: Duration = Duration::from_secs(20);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout of a connection.
-const CONNECT_MAX: Duration = Duration::from_secs(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout of a membership change, including retries.
-const CHANGE_MAX: Duration = Duration::from_secs(90);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(90);
 /// Delay between two attempts.
-const PAUSE: Duration = Duration::from_millis(200);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Administration client, independent of the cluster so that faults can be injected in the meantime.
 #[derive(Clone, Debug)]
@@ -29,7 +29,7 @@ pub(crate) struct Admin {
     pub(super) directory: PathBuf,
 }
 
-/// What a member says of the cluster version.
+/// Cluster versions that a member reports.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ClusterVersions {
     pub(crate) current: u32,
@@ -61,7 +61,7 @@ impl Admin {
         member.status(wire::StatusRequest {}).await.ok().map(tonic::Response::into_inner)
     }
 
-    /// The cluster versions of a member; `None` if it does not tell them.
+    /// The cluster versions of a member; `None` if it does not report them.
     pub(crate) async fn cluster_versions(&self, index: usize) -> Option<ClusterVersions> {
         let mut member = MaintenanceClient::new(self.channel(index).ok()?);
         let response = member.status(wire::StatusRequest {}).await.ok()?;
@@ -87,43 +87,42 @@ impl Admin {
     /// Defragments the state database of a member.
     pub(crate) async fn defragment(&self, index: usize) -> Result<(), Failure> {
         let mut member = MaintenanceClient::new(self.channel(index)?);
-        let response = member.defragment(wire::DefragmentRequest {}).await;
-
-        response
-            .map(drop)
-            .map_err(|status| self.unhealthy(format!("m{index} was not defragmented: {status}")))
+        if let Err(status) = member.defragment(wire::DefragmentRequest {}).await {
+            return Err(self.unhealthy(format!("m{index} was not defragmented: {status}")));
+        }
+        Ok(())
     }
 
     /// Adds a learner. Retries until it is listed.
     pub(crate) async fn add_learner(&self, index: usize) -> Result<(), Failure> {
-        self.change(index, "added as a learner", async |contact, known| {
-            if known.is_some() {
+        self.change(index, "added as a learner", async |client, listed| {
+            if listed.is_some() {
                 return Ok(true);
             }
             let request =
                 wire::MemberAddRequest { peer_ur_ls: vec![self.peer_urls[index].clone()], is_learner: true };
-            contact.member_add(request).await.map(|_| true)
+            client.member_add(request).await.map(|_| true)
         })
         .await
     }
 
     /// Promotes a learner. Retries until it has caught up.
     pub(crate) async fn promote(&self, index: usize) -> Result<(), Failure> {
-        self.change(index, "promoted", async |contact, known| match known {
-            Some(known) if known.is_learner => {
-                contact.member_promote(wire::MemberPromoteRequest { id: known.id }).await.map(|_| true)
+        self.change(index, "promoted", async |client, listed| match listed {
+            Some(listed) if listed.is_learner => {
+                client.member_promote(wire::MemberPromoteRequest { id: listed.id }).await.map(|_| true)
             }
-            known => Ok(known.is_some()),
+            listed => Ok(listed.is_some()),
         })
         .await
     }
 
     /// Removes a member, whatever its current ID is. Retries until it is no longer listed.
     pub(crate) async fn remove(&self, index: usize) -> Result<(), Failure> {
-        self.change(index, "removed", async |contact, known| {
-            let Some(known) = known else { return Ok(true) };
+        self.change(index, "removed", async |client, listed| {
+            let Some(listed) = listed else { return Ok(true) };
             // The next list shows the outcome.
-            contact.member_remove(wire::MemberRemoveRequest { id: known.id }).await.map(|_| false)
+            client.member_remove(wire::MemberRemoveRequest { id: listed.id }).await.map(|_| false)
         })
         .await
     }
@@ -131,15 +130,15 @@ impl Admin {
     /// Adds a member. Retries until it is a voting member.
     pub(crate) async fn add(&self, index: usize) -> Result<(), Failure> {
         let peer_ur_ls = vec![self.peer_urls[index].clone()];
-        self.change(index, "added", async |contact, known| match known {
-            Some(known) if !known.is_learner => Ok(true),
+        self.change(index, "added", async |client, listed| match listed {
+            Some(listed) if !listed.is_learner => Ok(true),
             // The leader failed between adding and promoting the learner, so it is removed and added again.
-            Some(half) => {
-                contact.member_remove(wire::MemberRemoveRequest { id: half.id }).await.map(|_| false)
+            Some(learner) => {
+                client.member_remove(wire::MemberRemoveRequest { id: learner.id }).await.map(|_| false)
             }
             None => {
                 let request = wire::MemberAddRequest { peer_ur_ls: peer_ur_ls.clone(), is_learner: false };
-                contact.member_add(request).await.map(|_| false)
+                client.member_add(request).await.map(|_| false)
             }
         })
         .await
@@ -147,11 +146,11 @@ impl Admin {
 
     /// Updates the peer URL of a member. Retries until the update is visible.
     pub(crate) async fn update(&self, index: usize, peer_url: &str) -> Result<(), Failure> {
-        self.change(index, "updated", async |contact, known| {
+        self.change(index, "updated", async |client, listed| {
             // The member is looked up by its old URL.
-            let Some(known) = known else { return Ok(true) };
-            let request = wire::MemberUpdateRequest { id: known.id, peer_ur_ls: vec![peer_url.to_owned()] };
-            contact.member_update(request).await.map(|_| false)
+            let Some(listed) = listed else { return Ok(true) };
+            let request = wire::MemberUpdateRequest { id: listed.id, peer_ur_ls: vec![peer_url.to_owned()] };
+            client.member_update(request).await.map(|_| false)
         })
         .await
     }
@@ -159,19 +158,15 @@ impl Admin {
     /// Requests the removal of a member once. Returns whether it was removed.
     pub(crate) async fn try_remove(&self, contact: usize, index: usize) -> Result<bool, Failure> {
         let mut client = ClusterClient::new(self.channel(contact)?);
-        let url = &self.peer_urls[index];
-        let Ok(listed) = client.member_list(wire::MemberListRequest { linearizable: true }).await else {
+        let Ok(before) = client.member_list(wire::MemberListRequest { linearizable: true }).await else {
             return Ok(false);
         };
-        let listed = listed.into_inner().members;
-        let Some(known) = listed.iter().find(|known| known.peer_ur_ls.contains(url)) else {
-            return Ok(false);
-        };
+        let Some(wire::Member { id, .. }) = self.find(before.into_inner(), index) else { return Ok(false) };
+
         // The outcome is determined by the member list, not by the response.
-        let _ = client.member_remove(wire::MemberRemoveRequest { id: known.id }).await;
-        let request = wire::MemberListRequest { linearizable: false };
-        let left = client.member_list(request).await.map(tonic::Response::into_inner);
-        Ok(left.is_ok_and(|left| left.members.iter().all(|member| member.id != known.id)))
+        let _ = client.member_remove(wire::MemberRemoveRequest { id }).await;
+        let after = client.member_list(wire::MemberListRequest { linearizable: false }).await;
+        Ok(after.is_ok_and(|after| after.get_ref().members.iter().all(|member| member.id != id)))
     }
 
     /// Requests the addition of a voting member once. Returns whether it was added, after removing it again.
@@ -179,6 +174,7 @@ impl Admin {
         let mut client = ClusterClient::new(self.channel(contact)?);
         let request = wire::MemberAddRequest { peer_ur_ls: vec![peer_url.to_owned()], is_learner: false };
         let Ok(added) = client.member_add(request).await else { return Ok(false) };
+
         if let Some(member) = added.into_inner().member {
             // If the removal fails, the cluster has lost its quorum, which the next request detects.
             let _ = client.member_remove(wire::MemberRemoveRequest { id: member.id }).await;
@@ -187,9 +183,9 @@ impl Admin {
     }
 
     /// Waits until the cluster knows the client URLs of a member.
-    pub(crate) async fn is_announced(&self, index: usize) -> Result<(), Failure> {
-        self.change(index, "announced", async |_, known| {
-            Ok(known.is_some_and(|known| !known.client_ur_ls.is_empty()))
+    pub(crate) async fn await_announced(&self, index: usize) -> Result<(), Failure> {
+        self.change(index, "announced", async |_, listed| {
+            Ok(listed.is_some_and(|listed| !listed.client_ur_ls.is_empty()))
         })
         .await
     }
@@ -199,9 +195,9 @@ impl Admin {
         let revision = i64::try_from(revision).unwrap_or(i64::MAX);
         let mut member = MaintenanceClient::new(self.channel(index)?);
         let response = member.hash_kv(wire::HashKvRequest { revision }).await;
-        let response =
-            response.map_err(|status| self.unhealthy(format!("m{index} returned no hash: {status}")))?;
-        let response = response.into_inner();
+        let no_hash = |status| self.unhealthy(format!("m{index} returned no hash: {status}"));
+
+        let response = response.map_err(no_hash)?.into_inner();
         Ok((response.hash, response.compact_revision))
     }
 
@@ -213,31 +209,37 @@ impl Admin {
         what: &str,
         step: impl AsyncFn(&mut ClusterClient<Channel>, Option<wire::Member>) -> Result<bool, tonic::Status>,
     ) -> Result<(), Failure> {
-        let deadline = Instant::now() + CHANGE_MAX;
-        let mut why = "no member responds".to_owned();
+        let deadline = Instant::now() + CHANGE_TIMEOUT;
+        let mut last_error = "no member responds".to_owned();
+
         while Instant::now() < deadline {
             for contact in (0..self.client_urls.len()).filter(|contact| *contact != index) {
-                let mut contact = ClusterClient::new(self.channel(contact)?);
-                let listed = contact.member_list(wire::MemberListRequest { linearizable: true }).await;
-                let Ok(listed) = listed.map(tonic::Response::into_inner) else { continue };
-                let url = &self.peer_urls[index];
-                let known = listed.members.into_iter().find(|known| known.peer_ur_ls.contains(url));
-                match step(&mut contact, known).await {
+                let mut client = ClusterClient::new(self.channel(contact)?);
+                let list = client.member_list(wire::MemberListRequest { linearizable: true }).await;
+                let Ok(list) = list else { continue };
+
+                match step(&mut client, self.find(list.into_inner(), index)).await {
                     Ok(true) => return Ok(()),
                     Ok(false) => {}
-                    Err(status) => why = status.message().to_owned(),
+                    Err(status) => last_error = status.message().to_owned(),
                 }
             }
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(RETRY_INTERVAL).await;
         }
-        Err(self.unhealthy(format!("m{index} could not be {what}: {why}")))
+
+        Err(self.unhealthy(format!("m{index} could not be {what}: {last_error}")))
+    }
+
+    /// The entry with the peer URL of a member.
+    fn find(&self, list: wire::MemberListResponse, index: usize) -> Option<wire::Member> {
+        list.members.into_iter().find(|member| member.peer_ur_ls.contains(&self.peer_urls[index]))
     }
 
     fn channel(&self, index: usize) -> Result<Channel, Failure> {
         let endpoint = Endpoint::from_shared(self.client_urls[index].clone());
         let endpoint = endpoint.and_then(|endpoint| endpoint.tls_config(self.tls.clone()));
         let endpoint = endpoint.map_err(|error| self.unhealthy(format!("m{index}: {error}")))?;
-        Ok(endpoint.timeout(ASK_MAX).connect_timeout(CONNECT_MAX).connect_lazy())
+        Ok(endpoint.timeout(REQUEST_TIMEOUT).connect_timeout(CONNECT_TIMEOUT).connect_lazy())
     }
 
     fn unhealthy(&self, what: String) -> Failure {

@@ -17,7 +17,7 @@ impl Cluster {
         Ok(backup)
     }
 
-    /// What `pintle ctl snapshot status` says of a backup, in JSON.
+    /// Output of `pintle ctl snapshot status` for a backup, in JSON.
     pub(crate) fn backup_status(&self, backup: &Path) -> Result<String, Failure> {
         self.run_snapshot_command("status", backup, &["--write-out=json".to_owned()])
     }

@@ -2,7 +2,7 @@
 
 use super::Process;
 use crate::environment::Certificates;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
 /// Value of --disk-reserve-bytes: small, so that the disks can be small.
@@ -46,6 +46,22 @@ pub(crate) struct Member {
 }
 
 impl Member {
+    /// An initial member of `pintle storage` with the small reserve. `ports` are those for clients and for peers.
+    pub(crate) fn new(process: Process, address: IpAddr, ports: &[u16], disk: PathBuf) -> Member {
+        Member {
+            process,
+            address,
+            client_port: ports[0],
+            peer_port: ports[1],
+            disk,
+            directories: 0,
+            bootstrap: Bootstrap::Together,
+            has_default_reserve: false,
+            max_cluster_version: None,
+            embedded_in: None,
+        }
+    }
+
     /// Free space below which it rejects writes.
     pub(crate) fn reserve_bytes(&self) -> u64 {
         if self.has_default_reserve { DEFAULT_RESERVE_BYTES } else { SMALL_RESERVE_BYTES }
@@ -53,6 +69,10 @@ impl Member {
 
     pub(crate) fn directory(&self) -> PathBuf {
         self.disk.join(format!("directory.{}", self.directories))
+    }
+
+    pub(crate) fn client_address(&self) -> SocketAddr {
+        SocketAddr::new(self.address, self.client_port)
     }
 
     pub(crate) fn client_url(&self) -> String {

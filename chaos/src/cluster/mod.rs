@@ -11,7 +11,7 @@ pub(crate) use member::{Bootstrap, Member};
 pub(crate) use process::{Log, Process};
 pub(crate) use start::{Settings, find_binary};
 
-use crate::environment::{Disk, Environment};
+use crate::environment::{Disk, Environment, tool};
 use crate::failure::Failure;
 use pintle_storage::Storage;
 use pintle_storage::etcd::{Etcd, Options};
@@ -26,9 +26,9 @@ const REVERTED: &str = "follower log is reverted";
 /// Error of a new member that has not reached the others in time.
 const NO_RESPONSE: &str = "no member of the cluster at --initial-cluster responds";
 /// Timeout for the cluster to recover when no fault is active.
-pub(crate) const HEAL_MAX: Duration = Duration::from_secs(90);
+pub(crate) const HEAL_TIMEOUT: Duration = Duration::from_secs(90);
 /// Interval of health checks.
-const PAUSE: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Cluster of processes.
 #[derive(Debug)]
@@ -83,10 +83,9 @@ impl Cluster {
 
     /// An unused peer port for a member.
     pub(crate) fn free_peer_port(&self, index: usize) -> Result<u16, Failure> {
-        let now = self.members[index].peer_port;
         // In its own network namespace, only the ports of the member itself are in use.
         if self.environment.network.supports_faults() {
-            return Ok(if now == 2380 { 2390 } else { 2380 });
+            return Ok(if self.members[index].peer_port == 2380 { 2390 } else { 2380 });
         }
         Ok(free_ports(1)?[0])
     }
@@ -109,8 +108,8 @@ impl Cluster {
     }
 
     /// Pauses or resumes a member.
-    pub(crate) fn hold(&self, index: usize, still: bool) -> Result<(), Failure> {
-        self.members[index].process.hold(still)
+    pub(crate) fn set_paused(&self, index: usize, is_paused: bool) -> Result<(), Failure> {
+        self.members[index].process.set_paused(is_paused)
     }
 
     /// Waits until a member has ended by itself. Returns false after the timeout.
@@ -123,7 +122,9 @@ impl Cluster {
     pub(crate) async fn restart_if_unanswered(&mut self, index: usize) -> Result<bool, Failure> {
         let process = &mut self.members[index].process;
         let has_ended = !process.is_running() || process.has_exited();
-        if !has_ended || !process.log.tail().lines().last().is_some_and(|line| line.contains(NO_RESPONSE)) {
+        let is_unanswered =
+            || process.log.tail().lines().last().is_some_and(|line| line.contains(NO_RESPONSE));
+        if !has_ended || !is_unanswered() {
             return Ok(false);
         }
 
@@ -160,12 +161,13 @@ impl Cluster {
         self.environment.network.heal()?;
         for index in 0..self.len() {
             if self.is_running(index) {
-                self.hold(index, false)?;
+                self.set_paused(index, false)?;
             } else {
                 self.run(index)?;
             }
         }
-        let deadline = Instant::now() + HEAL_MAX;
+
+        let deadline = Instant::now() + HEAL_TIMEOUT;
         for index in 0..self.len() {
             let client = self.client_of(index)?;
             while let Err(error) = client.revision().await {
@@ -174,12 +176,11 @@ impl Cluster {
                     return Err(self.unhealthy(format!("m{index} ended during recovery:\n{log}")));
                 }
                 if Instant::now() > deadline {
-                    let within = HEAL_MAX.as_secs();
-                    return Err(
-                        self.unhealthy(format!("m{index} does not respond within {within} s: {error}"))
-                    );
+                    let what =
+                        format!("m{index} does not respond within {} s: {error}", HEAL_TIMEOUT.as_secs());
+                    return Err(self.unhealthy(what));
                 }
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         }
         Ok(())
@@ -190,20 +191,26 @@ impl Cluster {
     }
 
     /// Kills all members. Their files are kept after a failed run.
-    pub(crate) async fn stop(mut self, is_good: bool) {
+    pub(crate) async fn stop(mut self, has_passed: bool) {
         for index in 0..self.len() {
             // Member processes end with this one in any case.
             let _ = self.kill(index).await;
         }
-        if is_good && self.is_temporary {
-            let removed = self.environment.disks.iter().try_for_each(Disk::remove);
-            if let Err(failure) = removed.and_then(|()| Ok(std::fs::remove_dir_all(&self.directory)?)) {
+
+        if has_passed && self.is_temporary {
+            if let Err(failure) = self.remove_files() {
                 println!("can't remove {}: {failure}", self.directory.display());
             }
             return;
         }
+
         self.keep_files();
         println!("logs and data directories: {}", self.directory.display());
+    }
+
+    fn remove_files(&self) -> Result<(), Failure> {
+        self.environment.disks.iter().try_for_each(Disk::remove)?;
+        Ok(std::fs::remove_dir_all(&self.directory)?)
     }
 
     /// Copies data directories from devices that are unmounted when this process ends.
@@ -211,10 +218,7 @@ impl Cluster {
         let disks = self.members.iter().zip(&self.environment.disks);
         for (member, _) in disks.filter(|(_, disk)| disk.is_device()) {
             let copy = self.directory.join(format!("files-of-{}", member.process.name));
-            let argv = ["cp", "-a", "--sparse=always"].map(str::to_owned);
-            let paths = [&member.disk, &copy].map(|path| path.display().to_string());
-            let argv: Vec<&str> = argv.iter().chain(&paths).map(String::as_str).collect();
-            if let Err(failure) = crate::environment::tool::run(&argv) {
+            if let Err(failure) = tool::copy_directory(&member.disk, &copy) {
                 println!("can't copy the data directory of {}: {failure}", member.process.name);
             }
         }

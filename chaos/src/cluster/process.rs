@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::process::{Child, Command};
 
 /// Size of the log excerpt in error messages, in bytes.
-const SHOWN: u64 = 1500;
+const TAIL_BYTES: u64 = 1500;
 /// Threads of a multi-threaded runtime. More than the processors of a small machine cause more interleavings.
 const WORKER_THREADS: &str = "TOKIO_WORKER_THREADS=4";
 
@@ -118,8 +118,8 @@ impl Process {
     }
 
     /// Pauses or resumes it.
-    pub(crate) fn hold(&self, still: bool) -> Result<(), Failure> {
-        self.signal(if still { Signal::STOP } else { Signal::CONT })
+    pub(crate) fn set_paused(&self, is_paused: bool) -> Result<(), Failure> {
+        self.signal(if is_paused { Signal::STOP } else { Signal::CONT })
     }
 
     /// Makes writes fail beyond this file size (RLIMIT_FSIZE).
@@ -162,6 +162,6 @@ impl Log {
 
     /// Its end, for error messages.
     pub(crate) fn tail(&self) -> String {
-        self.since(self.length().saturating_sub(SHOWN))
+        self.since(self.length().saturating_sub(TAIL_BYTES))
     }
 }

@@ -1,6 +1,6 @@
 //! Start of a new cluster: all members at once, or one that the others join.
 
-use super::{Bootstrap, Cluster, Member, PAUSE, Process};
+use super::{Bootstrap, Cluster, Member, POLL_INTERVAL, Process};
 use crate::environment::Environment;
 use crate::failure::Failure;
 use pintle_storage::suite::free_ports;
@@ -22,7 +22,7 @@ pub(crate) struct Settings<'a> {
     /// Whether members keep as much disk space free as by default.
     pub(crate) has_default_reserve: bool,
     /// The reason if there are no namespaces.
-    pub(crate) why_not: Option<String>,
+    pub(crate) skip_reason: Option<String>,
 }
 
 impl Cluster {
@@ -33,15 +33,10 @@ impl Cluster {
         let directory = std::path::absolute(settings.directory.map_or_else(temporary, Path::to_owned))?;
         std::fs::create_dir_all(&directory)?;
 
-        let why_not = settings.why_not.clone();
+        let Settings { members, apiservers, device_bytes, .. } = settings;
+        let skip_reason = settings.skip_reason.clone();
         let mut cluster = Cluster {
-            environment: Environment::prepare(
-                settings.members,
-                settings.apiservers,
-                settings.device_bytes,
-                &directory,
-                why_not,
-            )?,
+            environment: Environment::prepare(members, apiservers, device_bytes, &directory, skip_reason)?,
             directory,
             is_temporary: settings.directory.is_none(),
             token: "chaos".to_owned(),
@@ -49,7 +44,7 @@ impl Cluster {
             members: Vec::new(),
         };
 
-        for index in 0..settings.members {
+        for index in 0..members {
             let member = cluster.new_member(index, &settings)?;
             cluster.members.push(member);
         }
@@ -76,18 +71,10 @@ impl Cluster {
         // On a small machine a member has a single thread. The test of storage alone covers that too.
         process.is_multi_threaded = settings.apiservers > 0 || index.is_multiple_of(2);
 
-        Ok(Member {
-            process,
-            address: network.address(index),
-            client_port: ports[0],
-            peer_port: ports[1],
-            disk: self.environment.disks[index].path(),
-            directories: 0,
-            bootstrap: Bootstrap::Together,
-            has_default_reserve: settings.has_default_reserve,
-            max_cluster_version: None,
-            embedded_in: None,
-        })
+        let mut member =
+            Member::new(process, network.address(index), &ports, self.environment.disks[index].path());
+        member.has_default_reserve = settings.has_default_reserve;
+        Ok(member)
     }
 
     /// Starts the latest member as kubeadm does: the first one alone, and each other one as a learner.
@@ -105,7 +92,7 @@ impl Cluster {
 
         let mut promoted = pin!(admin.promote(index));
         loop {
-            if let Ok(promoted) = timeout(PAUSE, &mut promoted).await {
+            if let Ok(promoted) = timeout(POLL_INTERVAL, &mut promoted).await {
                 return promoted;
             }
             self.restart_if_unanswered(index).await?;

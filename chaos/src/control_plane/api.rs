@@ -77,13 +77,14 @@ impl Api {
     }
 
     async fn send(&self, method: Method, target: &str, applied: Option<&Value>) -> Response {
-        let why = match tokio::time::timeout(REQUEST_TIMEOUT, self.exchange(method, target, applied)).await {
+        let reason = match tokio::time::timeout(REQUEST_TIMEOUT, self.exchange(method, target, applied)).await
+        {
             Ok(Ok(response)) => return response,
             Ok(Err(error)) => error.to_string(),
             Err(_) => "the request timed out".to_owned(),
         };
 
-        Response { code: None, body: why.into() }
+        Response { code: None, body: reason.into() }
     }
 
     async fn exchange(
@@ -102,8 +103,8 @@ impl Api {
 
         let response = self.0.send(request).await?;
         let code = response.status().as_u16();
-        let pieces: Vec<Bytes> = response.into_body().try_collect().await?;
-        let text = pieces.concat();
+        let chunks: Vec<Bytes> = response.into_body().try_collect().await?;
+        let text = chunks.concat();
         let body = serde_json::from_slice(&text).unwrap_or_else(|_| String::from_utf8_lossy(&text).into());
 
         Ok(Response { code: Some(code), body })

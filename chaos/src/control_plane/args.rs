@@ -115,11 +115,10 @@ impl Args {
 
 /// Names of the faults of both tiers.
 fn names() -> impl Iterator<Item = &'static str> {
-    API_FAULTS
-        .iter()
-        .map(|(_, name, _)| *name)
-        .chain(FAULTS.iter().map(|(_, name, _)| *name))
-        .chain([ROTATION])
+    let of_api_servers = API_FAULTS.iter().map(|(_, name, _)| *name);
+    let of_storage = FAULTS.iter().map(|(_, name, _)| *name);
+
+    of_api_servers.chain(of_storage).chain([ROTATION])
 }
 
 fn minutes(text: &str) -> Result<Duration, String> {

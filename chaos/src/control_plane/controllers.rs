@@ -23,7 +23,7 @@ impl ControlPlane {
             self.nemesis.kill_process(&mut self.processes[leader]).await?;
             self.nemesis.note("killed");
         } else {
-            self.processes[leader].hold(true)?;
+            self.processes[leader].set_paused(true)?;
             self.nemesis.note("paused");
         }
 
@@ -31,13 +31,15 @@ impl ControlPlane {
         garbage["metadata"]["ownerReferences"] = json!([
             {"apiVersion": "v1", "kind": "ConfigMap", "name": "absent", "uid": "00000000-0000-4000-8000-000000000000"}
         ]);
-        self.insist(other, "accept a write", async |api| api.apply(CONFIG_MAPS, &garbage).await).await?;
+        self.until_success(other, "accept a write", async |api| api.apply(CONFIG_MAPS, &garbage).await)
+            .await?;
+
         let target = format!("{CONFIG_MAPS}/garbage");
         let what = "see the garbage collector of a new leader work";
         self.poll(other, what, async |api| api.get(&target).await, Response::is_not_found).await?;
         self.nemesis.recovered(Bound::TAKEOVER, stopped);
 
-        self.processes[leader].hold(false)?;
+        self.processes[leader].set_paused(false)?;
         self.processes[leader].start()
     }
 

@@ -9,7 +9,7 @@ use crate::environment::tool;
 use crate::failure::Failure;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use pintle_storage::{KeyRange, RangeRequest, Storage};
+use pintle_storage::{KeyRange, KeyValue, RangeRequest, Storage};
 use rand::Rng;
 use serde_json::{Value, json};
 use std::path::PathBuf;
@@ -123,8 +123,8 @@ impl ControlPlane {
             self.nemesis.note("reloaded");
         }
 
-        let printed = tool::run(&["sha256sum", &file(&self.servers[index]).to_string_lossy()])?;
-        let hash = format!("sha256:{}", printed.split(' ').next().unwrap_or_default());
+        let output = tool::run(&["sha256sum", &file(&self.servers[index]).to_string_lossy()])?;
+        let hash = format!("sha256:{}", output.split(' ').next().unwrap_or_default());
         let status = async |api: &Api| {
             sleep(STATUS_INTERVAL).await;
             api.get("/debug/encryption").await
@@ -153,12 +153,11 @@ impl ControlPlane {
         let config_maps = RangeRequest::new(KeyRange::prefix("/registry/configmaps/"));
         let stored = self.cluster.client()?.range(config_maps).await.map_err(Failure::Ended)?;
         let prefix = format!("k8s:enc:{}:v1:{}:", key.provider(), key.name());
-        let other =
-            stored.kvs.iter().find(|kv| !kv.bytes().is_ok_and(|value| value.starts_with(prefix.as_bytes())));
+        let has_key = |kv: &KeyValue| kv.bytes().is_ok_and(|value| value.starts_with(prefix.as_bytes()));
 
-        match other {
+        match stored.kvs.iter().find(|kv| !has_key(kv)) {
             Some(kv) => {
-                self.nemesis.broken(format!("the value of {:?} does not begin with {prefix}", kv.key))
+                self.nemesis.add_violation(format!("the value of {:?} does not begin with {prefix}", kv.key))
             }
             None => self.nemesis.note("completed"),
         }

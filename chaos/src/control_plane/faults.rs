@@ -107,13 +107,14 @@ impl ControlPlane {
             ApiFault::Restore => self.restore().await,
             ApiFault::FillDisks => self.fill_disks().await,
         };
+
         injected.map_err(|failure| failure.under(fault.name()))
     }
 
     async fn kill_one(&mut self) -> Result<(), Failure> {
         let index = self.any_server();
         self.nemesis.kill_process(&mut self.processes[index]).await?;
-        self.nemesis.rest(10..400).await;
+        self.nemesis.sleep(10..400).await;
         self.nemesis.expect_progress().await;
 
         self.processes[index].start()
@@ -137,11 +138,11 @@ impl ControlPlane {
     /// The server continues with an outdated cache, and with requests that its clients have given up.
     async fn hold(&mut self) -> Result<(), Failure> {
         let index = self.any_server();
-        self.processes[index].hold(true)?;
-        self.nemesis.rest(500..7000).await;
+        self.processes[index].set_paused(true)?;
+        self.nemesis.sleep(500..7000).await;
         self.nemesis.expect_progress().await;
 
-        self.processes[index].hold(false)
+        self.processes[index].set_paused(false)
     }
 
     /// Clients still reach the server, and must not get outdated responses.
@@ -150,7 +151,7 @@ impl ControlPlane {
         let index = self.nemesis.random.random_range(1..self.servers.len());
         let members = self.cluster.len();
         self.cluster.environment.network.isolate(members + index, 0..members)?;
-        self.nemesis.rest(1000..12_000).await;
+        self.nemesis.sleep(1000..12_000).await;
         self.nemesis.expect_progress().await;
 
         self.cluster.environment.network.heal()
@@ -159,11 +160,12 @@ impl ControlPlane {
     /// The server can't know whether its writes are applied, and must not repeat them.
     async fn lose_responses(&mut self) -> Result<(), Failure> {
         for _ in 0..4 {
-            self.insist(0, "reach storage", async |api| api.get("/api/v1/namespaces/default").await).await?;
-            self.nemesis.rest(100..300).await;
+            self.until_success(0, "reach storage", async |api| api.get("/api/v1/namespaces/default").await)
+                .await?;
+            self.nemesis.sleep(100..300).await;
 
             self.relay.lose_responses();
-            self.nemesis.rest(200..700).await;
+            self.nemesis.sleep(200..700).await;
             self.relay.reset();
         }
         Ok(())

@@ -1,5 +1,5 @@
-//! `--small-disks`: updates of a few objects fill the disks with history. Nobody deletes, compacts or enlarges anything:
-//! the compactions of the API servers must free the space.
+//! `--small-disks`: updates of a few objects fill the disks with history. Nobody deletes, compacts or enlarges
+//! anything: the compactions of the API servers must free the space.
 
 use super::Args;
 use super::api::{CONFIG_MAPS, Response, config_map};
@@ -61,8 +61,10 @@ impl ControlPlane {
         let acknowledged = self.update_until_full().await?;
         let last = self.cluster.client()?.revision().await.map_err(Failure::Ended)?;
         let fault = FAULTS.choose(&mut self.nemesis.random).copied().flatten();
-        if let Some(fault) = fault.filter(|fault| fault.is_possible(&self.cluster)) {
-            self.nemesis.carry_out(&mut self.cluster, fault).await?;
+        if let Some(fault) = fault
+            && fault.is_possible(&self.cluster)
+        {
+            self.nemesis.apply_fault(&mut self.cluster, fault).await?;
             self.nemesis.note(fault.name());
         }
 
@@ -130,13 +132,13 @@ impl ControlPlane {
 
             // An update with an unknown outcome may have followed.
             if version_of(&stored.body).unwrap_or_default() < version {
-                self.nemesis.broken(format!("the acknowledged version {version} of {target} is lost"));
+                self.nemesis.add_violation(format!("the acknowledged version {version} of {target} is lost"));
             }
 
             let large = large_object(index);
-            self.insist(0, "accept a large write", async |api| api.apply(CONFIG_MAPS, &large).await).await?;
-            self.poll(0, "delete an object", async |api| api.delete(&target).await, Response::is_not_found)
+            self.until_success(0, "accept a large write", async |api| api.apply(CONFIG_MAPS, &large).await)
                 .await?;
+            self.delete("delete an object", &target).await?;
         }
         Ok(())
     }

@@ -50,8 +50,9 @@ impl Markers {
         let mut marker = config_map(&name, value);
         marker["metadata"]["labels"] = json!({LABEL: self.series});
 
-        let written =
-            plane.insist(0, "accept a write", async |api| api.apply(CONFIG_MAPS, &marker).await).await?;
+        let written = plane
+            .until_success(0, "accept a write", async |api| api.apply(CONFIG_MAPS, &marker).await)
+            .await?;
         self.versions.insert(name, Version::of(&written.body));
         Ok(())
     }
@@ -60,9 +61,7 @@ impl Markers {
         let name = format!("{}-{key}", self.series);
         let target = format!("{CONFIG_MAPS}/{name}");
 
-        plane
-            .poll(0, "delete an object", async |api| api.delete(&target).await, Response::is_not_found)
-            .await?;
+        plane.delete("delete an object", &target).await?;
         self.versions.remove(&name);
         Ok(())
     }
@@ -73,13 +72,13 @@ impl Markers {
         let cached = format!("{consistent}&resourceVersion=0");
 
         for index in 0..plane.servers.len() {
-            let list = plane.insist(index, "serve a list", async |api| api.get(&consistent).await).await?;
+            let list =
+                plane.until_success(index, "serve a list", async |api| api.get(&consistent).await).await?;
             let listed = versions(&list);
             if listed != self.versions {
                 let name = &plane.servers[index].name;
-                plane
-                    .nemesis
-                    .broken(format!("{name} listed {listed:?}, but storage has {:?}", self.versions));
+                let violation = format!("{name} listed {listed:?}, but storage has {:?}", self.versions);
+                plane.nemesis.add_violation(violation);
                 return Ok(());
             }
 

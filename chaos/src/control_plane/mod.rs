@@ -36,5 +36,5 @@ use std::process::ExitCode;
 
 /// Runs the test, and prints its report.
 pub(crate) fn main(args: &Args) -> ExitCode {
-    isolate::run(args.plain, async |why_not| rounds::run(args, why_not).await)
+    isolate::run(args.plain, async |skip_reason| rounds::run(args, skip_reason).await)
 }

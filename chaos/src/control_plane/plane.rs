@@ -5,7 +5,7 @@ use super::relay::Relay;
 use super::servers::{ApiServer, storage_flags};
 use super::{Args, probes, second_storage};
 use crate::clients::Outages;
-use crate::cluster::{Cluster, HEAL_MAX, Member, Process};
+use crate::cluster::{Cluster, HEAL_TIMEOUT, Member, Process};
 use crate::failure::Failure;
 use crate::nemesis::Nemesis;
 use pintle_chaos::bounds::Bound;
@@ -42,11 +42,7 @@ impl ControlPlane {
         cluster: Cluster,
         nemesis: Nemesis,
     ) -> Result<ControlPlane, Failure> {
-        let members: Vec<SocketAddr> = cluster
-            .members
-            .iter()
-            .map(|member| SocketAddr::new(member.address, member.client_port))
-            .collect();
+        let members: Vec<SocketAddr> = cluster.members.iter().map(Member::client_address).collect();
         let mut plane = ControlPlane {
             second: if args.second_storage { second_storage::members(&cluster)? } else { Vec::new() },
             servers: Vec::new(),
@@ -116,12 +112,12 @@ impl ControlPlane {
         self.cluster.heal().await?;
 
         for index in 0..self.servers.len() {
-            self.insist(index, "become ready", async |api| api.get("/readyz").await).await?;
+            self.until_success(index, "become ready", async |api| api.get("/readyz").await).await?;
 
             let write = async |api: &Api| {
                 api.apply(CONFIG_MAPS, &config_map("healed", &rand::random::<u64>().to_string())).await
             };
-            self.insist(index, "accept a write", write).await?;
+            self.until_success(index, "accept a write", write).await?;
         }
 
         self.nemesis.recovered(Bound::RECOVERY, fault_ended);
@@ -145,7 +141,7 @@ impl ControlPlane {
         let process = choose(self);
         process.signal(Signal::TERM)?;
 
-        if !process.await_end(HEAL_MAX).await? {
+        if !process.await_end(HEAL_TIMEOUT).await? {
             process.kill().await?;
             self.nemesis.note("killed, because SIGTERM took too long");
         }
@@ -153,13 +149,18 @@ impl ControlPlane {
     }
 
     /// Repeats a request to a server until it succeeds. `what` completes "the server did not".
-    pub(super) async fn insist(
+    pub(super) async fn until_success(
         &mut self,
         index: usize,
         what: &str,
         request: impl AsyncFn(&Api) -> Response,
     ) -> Result<Response, Failure> {
         self.poll(index, what, request, Response::is_success).await
+    }
+
+    /// Deletes an object through the first server, until it is not found.
+    pub(super) async fn delete(&mut self, what: &str, target: &str) -> Result<(), Failure> {
+        self.poll(0, what, async |api| api.delete(target).await, Response::is_not_found).await.map(drop)
     }
 
     /// Repeats a request to a server until its response is the expected one.
@@ -173,6 +174,7 @@ impl ControlPlane {
         let api = self.servers[index].api.clone();
         let limit = Bound::RECOVERY.real();
         let deadline = Instant::now() + limit;
+
         loop {
             let response = request(&api).await;
             if is_expected(&response) {
@@ -207,7 +209,7 @@ impl ControlPlane {
     }
 
     /// Kills all processes. Their files are kept after a failed run.
-    pub(super) async fn stop(mut self, is_good: bool) {
+    pub(super) async fn stop(mut self, has_passed: bool) {
         for process in &mut self.processes {
             // The processes end with this one in any case.
             let _ = process.kill().await;
@@ -215,6 +217,6 @@ impl ControlPlane {
         for member in &mut self.second {
             let _ = member.process.kill().await;
         }
-        self.cluster.stop(is_good).await;
+        self.cluster.stop(has_passed).await;
     }
 }

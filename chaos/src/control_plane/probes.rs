@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, timeout};
 /// Pause between two writes of a probe.
 const PAUSE: Duration = Duration::from_millis(100);
 /// Time after which a probe sends its next write without a response to the earlier ones.
-const PATIENCE: Duration = Duration::from_millis(300);
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(300);
 /// Number of writes for each read.
 const WRITES_PER_READ: u64 = 3;
 
@@ -27,9 +27,9 @@ async fn probe(api: Api, name: String, outages: Arc<Outages>) {
     for number in 0_u64.. {
         attempts.spawn(attempt(api.clone(), name.clone(), number, Arc::clone(&outages)));
 
-        // A request that hangs on a silent member says nothing about the next one. It continues beside that.
+        // A request that hangs on a silent member says nothing about the next one, so both run concurrently.
         let all_ended = async { while attempts.join_next().await.is_some() {} };
-        let _hangs = timeout(PATIENCE, all_ended).await;
+        let _hangs = timeout(RESPONSE_TIMEOUT, all_ended).await;
         sleep(PAUSE).await;
     }
 }

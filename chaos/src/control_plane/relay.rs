@@ -60,15 +60,17 @@ async fn accept(listener: TcpListener, member: SocketAddr, switch: Arc<Switch>) 
         while connections.try_join_next().is_some() {}
 
         // An error closes the connection, which is how the API server learns of it.
-        connections.spawn(carry(client, member, Arc::clone(&switch)));
+        connections.spawn(forward(client, member, Arc::clone(&switch)));
     }
 }
 
-async fn carry(mut client: TcpStream, member: SocketAddr, switch: Arc<Switch>) -> io::Result<()> {
+async fn forward(mut client: TcpStream, member: SocketAddr, switch: Arc<Switch>) -> io::Result<()> {
+    // Created before the first await, so that a reset during the connect closes this connection too.
     let closed = switch.closed.notified();
     let mut member = TcpStream::connect(member).await?;
     member.set_nodelay(true)?;
     client.set_nodelay(true)?;
+
     let (mut from_member, mut to_member) = member.split();
     let (mut from_client, mut to_client) = client.split();
 
@@ -88,6 +90,7 @@ async fn carry(mut client: TcpStream, member: SocketAddr, switch: Arc<Switch>) -
             }
         }
     };
+
     tokio::select! {
         ended = tokio::io::copy(&mut from_client, &mut to_member) => ended.map(drop),
         ended = responses => ended,

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Maximum number of violations to print; many may have the same cause.
-const SHOWN: usize = 10;
+const PRINTED_MAX: usize = 10;
 
 /// What remains of the histories of all rounds.
 #[derive(Debug, Default)]
@@ -94,16 +94,16 @@ pub(super) struct Report {
     pub(super) findings: Findings,
     /// The reason if the run has ended early.
     pub(super) failure: Option<Failure>,
-    pub(super) left_out: Vec<String>,
+    pub(super) skipped: Vec<String>,
 }
 
 impl Report {
-    pub(super) fn is_good(&self) -> bool {
+    pub(super) fn has_passed(&self) -> bool {
         self.has_no_errors() && self.findings.unobserved().is_empty()
     }
 
     fn has_no_errors(&self) -> bool {
-        self.failure.is_none() && self.statistics.broken.is_empty() && self.findings.violations.is_empty()
+        self.failure.is_none() && self.statistics.violations.is_empty() && self.findings.violations.is_empty()
     }
 }
 
@@ -112,22 +112,21 @@ impl fmt::Display for Report {
         self.statistics.write_table(f, &self.outages)?;
         self.statistics.write_recoveries(f)?;
         writeln!(f, "{}", self.findings)?;
-        for left_out in &self.left_out {
-            writeln!(f, "skipped: {left_out}")?;
+        for skipped in &self.skipped {
+            writeln!(f, "skipped: {skipped}")?;
         }
 
         writeln!(
             f,
-            "{} faults, {} kills, {} rounds, {} s, seed {}{}",
-            self.statistics.times(),
-            self.statistics.kills(),
+            "{}, {} rounds, {} s, seed {}{}",
+            self.statistics.totals(),
             self.findings.rounds,
             self.time.as_secs(),
             self.seed,
             if self.has_grown { "; the storage cluster grew from one member" } else { "" }
         )?;
 
-        write_list(f, "VIOLATIONS", &[&self.statistics.broken[..], &self.findings.violations].concat())?;
+        write_list(f, "VIOLATIONS", &[&self.statistics.violations[..], &self.findings.violations].concat())?;
         if let Some(failure) = &self.failure {
             writeln!(f, "FAILED: {failure}")?;
         }
@@ -135,7 +134,7 @@ impl fmt::Display for Report {
         if self.has_no_errors() {
             write_list(f, "NOT CHECKED", &self.findings.unobserved())?;
         }
-        if self.is_good() {
+        if self.has_passed() {
             writeln!(f, "no violations")?;
         }
         Ok(())
@@ -146,7 +145,7 @@ fn write_list(f: &mut fmt::Formatter<'_>, title: &str, violations: &[String]) ->
     if !violations.is_empty() {
         writeln!(f, "{} {title}", violations.len())?;
     }
-    violations.iter().take(SHOWN).try_for_each(|violation| writeln!(f, "  {violation}"))
+    violations.iter().take(PRINTED_MAX).try_for_each(|violation| writeln!(f, "  {violation}"))
 }
 
 #[cfg(test)]
@@ -165,22 +164,19 @@ mod tests {
             outages: Arc::new(Outages::new(NO_FAULT)),
             findings: Findings::default(),
             failure: None,
-            left_out: Vec::new(),
+            skipped: Vec::new(),
         };
 
         report.findings.add_evidence(&lists(0));
-        assert!(!report.is_good());
-        assert!(
-            report
-                .to_string()
-                .contains("1 NOT CHECKED\n  a list is the state at its resourceVersion: no lists")
-        );
+        let not_checked = "1 NOT CHECKED\n  a list is the state at its resourceVersion: no lists";
+        assert!(!report.has_passed());
+        assert!(report.to_string().contains(not_checked));
 
         report.findings.add_evidence(&lists(3));
         report.findings.add_evidence(&lists(0));
-        assert!(report.is_good());
+        assert!(report.has_passed());
 
         report.findings.forget_observations();
-        assert!(!report.is_good());
+        assert!(!report.has_passed());
     }
 }

@@ -11,7 +11,7 @@ use crate::cluster::{Cluster, Settings, find_binary};
 use crate::environment::Disk;
 use crate::failure::Failure;
 use crate::nemesis::{FAULTS, Fault, NO_FAULT, Nemesis, should_grow};
-use crate::observations::{hashes, reversions};
+use crate::observations::{check_hashes, check_reversions};
 use crate::run::progress;
 use futures_util::FutureExt;
 use indicatif::ProgressBar;
@@ -40,18 +40,15 @@ const ROUND: &str = "round";
 const ROTATION_WEIGHT: u32 = 20;
 
 /// Runs the test, and prints its report. Returns whether it has passed.
-pub(super) async fn run(args: &Args, why_not: Option<String>) -> Result<bool, Failure> {
+pub(super) async fn run(args: &Args, skip_reason: Option<String>) -> Result<bool, Failure> {
     let seed = args.seed.unwrap_or_else(rand::random);
     let binary = find_binary(args.binary.as_deref())?;
     let first_binary = find_binary(args.upgrade_from.as_deref().or(Some(&binary)))?;
     if args.embedded {
         println!("control plane: seed {seed}, one API server with embedded storage");
     } else {
-        println!(
-            "control plane: seed {seed}, {} members, {} API servers",
-            args.members(),
-            args.separate_servers()
-        );
+        let members = args.members();
+        println!("control plane: seed {seed}, {members} members, {} API servers", args.separate_servers());
     }
 
     let begun = Instant::now();
@@ -62,9 +59,9 @@ pub(super) async fn run(args: &Args, why_not: Option<String>) -> Result<bool, Fa
         directory: args.directory.as_deref(),
         device_bytes: full_disks::device_bytes(args),
         has_default_reserve: args.embedded || args.small_disks,
-        why_not,
+        skip_reason,
     })?;
-    let left_out = cluster.environment.left_out.clone();
+    let skipped = cluster.environment.skipped.clone();
     let outages = Arc::new(Outages::new(NO_FAULT));
     let plane = ControlPlane::new(args, cluster, Nemesis::new(seed, &outages)).await?;
 
@@ -72,6 +69,7 @@ pub(super) async fn run(args: &Args, why_not: Option<String>) -> Result<bool, Fa
     if args.upgrade_from.is_some() {
         run.steps.extend(upgrade::plan(args, &first_binary, &binary));
     }
+
     let faults: Vec<Fault> =
         FAULTS.iter().filter(|(_, name, _)| args.wants(name)).map(|(fault, ..)| *fault).collect();
     let has_grown = should_grow(seed, &faults) && !args.embedded;
@@ -86,11 +84,11 @@ pub(super) async fn run(args: &Args, why_not: Option<String>) -> Result<bool, Fa
         outages,
         findings: run.findings,
         failure,
-        left_out,
+        skipped,
     };
     print!("{report}");
-    run.plane.stop(report.is_good()).await;
-    Ok(report.is_good())
+    run.plane.stop(report.has_passed()).await;
+    Ok(report.has_passed())
 }
 
 /// What is injected next.
@@ -167,7 +165,7 @@ impl Run<'_> {
             self.clean_up(workload).await?;
         }
 
-        reversions(&self.plane.cluster, &mut self.plane.nemesis.statistics);
+        check_reversions(&self.plane.cluster, &mut self.plane.nemesis.statistics);
         Ok(())
     }
 
@@ -202,7 +200,7 @@ impl Run<'_> {
     }
 
     fn has_violations(&self) -> bool {
-        !self.findings.violations.is_empty() || !self.plane.nemesis.statistics.broken.is_empty()
+        !self.findings.violations.is_empty() || !self.plane.nemesis.statistics.violations.is_empty()
     }
 
     /// Compacts the history before the previous round, and starts the workload of the next one.
@@ -210,9 +208,8 @@ impl Run<'_> {
         // Small disks must get their space back without an operator.
         if !self.args.small_disks {
             let storage = self.plane.cluster.client()?;
-            compact(&storage, self.plane.nemesis.compactable, Revision::ZERO)
-                .await
-                .map_err(Failure::Ended)?;
+            let compactable = self.plane.nemesis.compactable;
+            compact(&storage, compactable, Revision::ZERO).await.map_err(Failure::Ended)?;
         }
         self.plane.nemesis.compactable = self.revision().await?;
 
@@ -242,22 +239,21 @@ impl Run<'_> {
     async fn inject_faults(&mut self, workload: &Workload) -> Result<Option<ApiFault>, Failure> {
         let start = self.elapsed;
         let end = start.saturating_add(self.args.round);
+
         loop {
             let begun = Instant::now();
             let may_restore = self.elapsed - start >= TIME_BEFORE_RESTORE.min(self.args.round / 2);
             let has_steps = !self.steps.is_empty();
-            let choice = if !has_steps || self.needs_faults() || self.steps.has_upgrade() {
-                self.choose(may_restore)
-            } else {
-                None
-            };
+            let wants_fault = !has_steps || self.needs_faults() || self.steps.has_upgrade();
+            let choice = if wants_fault { self.choose(may_restore) } else { None };
 
             match choice {
                 Some(Choice::Api(fault)) if fault.is_restore() => return Ok(Some(fault)),
                 Some(choice) => self.inject(choice).await?,
                 None if has_steps => {}
-                None => self.plane.nemesis.rest(500..1000).await,
+                None => self.plane.nemesis.sleep(500..1000).await,
             }
+
             self.steps.take_next(&mut self.plane).await?;
             self.plane.check_for_exits().await?;
             self.elapsed += begun.elapsed();
@@ -273,18 +269,19 @@ impl Run<'_> {
     fn choose(&mut self, may_restore: bool) -> Option<Choice> {
         let args = self.args;
         let is_mixed = self.steps.has_upgrade();
-        let is_suitable = |fault: Fault| {
+        let is_wanted = |fault: Fault| {
             // The copy of a data directory may not fit on a small disk.
-            (!is_mixed || fault.suits_any_release()) && !(args.small_disks && fault == Fault::OldDisk)
+            let is_too_large = args.small_disks && fault == Fault::OldDisk;
+            args.wants(fault.name()) && (!is_mixed || fault.suits_any_release()) && !is_too_large
         };
-        self.plane
-            .nemesis
-            .select(&self.plane.cluster, |fault| args.wants(fault.name()) && is_suitable(fault));
+
+        self.plane.nemesis.select(&self.plane.cluster, is_wanted);
         let mut weights = vec![(Choice::Storage, self.plane.nemesis.weight())];
 
         // The manual has one procedure at a time, and an extension must not cause the next one.
         let may_begin_procedure =
             self.steps.is_empty() && self.duration == args.duration && self.needs_faults();
+
         for (fault, name, usual) in API_FAULTS {
             let is_allowed = match fault {
                 ApiFault::Restore | ApiFault::RestoreTwice => may_begin_procedure && may_restore,
@@ -295,6 +292,7 @@ impl Run<'_> {
                 weights.push((Choice::Api(fault), self.plane.nemesis.statistics.weight(name, usual)));
             }
         }
+
         if args.encryption && args.wants(ROTATION) && may_begin_procedure {
             weights.push((Choice::Rotation, ROTATION_WEIGHT));
         }
@@ -316,7 +314,7 @@ impl Run<'_> {
         } else if matches!(choice, Choice::Api(_)) {
             self.plane.nemesis.expect_progress().await;
         }
-        self.plane.nemesis.rest(100..700).await;
+        self.plane.nemesis.sleep(100..700).await;
         Ok(())
     }
 
@@ -328,10 +326,9 @@ impl Run<'_> {
         self.plane.inject(restore).await?;
 
         let restored = self.resting_objects().await?;
-        if let Some(name) =
-            saved.keys().chain(restored.keys()).find(|name| saved.get(*name) != restored.get(*name))
-        {
-            self.plane.nemesis.broken(format!("{name} differs from before the backup"));
+        let mut names = saved.keys().chain(restored.keys());
+        if let Some(name) = names.find(|name| saved.get(*name) != restored.get(*name)) {
+            self.plane.nemesis.add_violation(format!("{name} differs from before the backup"));
         }
 
         self.plane.nemesis.compactable = Revision::ZERO;
@@ -348,7 +345,8 @@ impl Run<'_> {
         let mut objects = BTreeMap::new();
         for resource in ["configmaps", "pods"] {
             let path = format!("/api/v1/{resource}");
-            let list = self.plane.insist(0, "serve a list", async |api| api.get(&path).await).await?.body;
+            let list =
+                self.plane.until_success(0, "serve a list", async |api| api.get(&path).await).await?.body;
 
             for object in list["items"].as_array().into_iter().flatten() {
                 let text = |field| object["metadata"][field].as_str().unwrap_or_default();
@@ -375,16 +373,15 @@ impl Run<'_> {
         // After `heal`, each member has applied this revision.
         let revision = self.revision().await?;
         self.plane.cluster.heal().await?;
-        hashes(&self.plane.cluster, revision, &mut self.plane.nemesis.statistics.broken).await?;
+        check_hashes(&self.plane.cluster, revision, &mut self.plane.nemesis.statistics.violations).await?;
         self.plane.check_for_exits().await?;
         Ok(violations)
     }
 
     /// Deletes the objects of a workload.
     async fn clean_up(&mut self, workload: Workload) -> Result<(), Failure> {
-        let cleaned = workload.clean_up().await;
-        cleaned
-            .map_err(|error| self.plane.cluster.unhealthy(format!("the objects of a round remain: {error}")))
+        let Err(error) = workload.clean_up().await else { return Ok(()) };
+        Err(self.plane.cluster.unhealthy(format!("the objects of a round remain: {error}")))
     }
 
     async fn revision(&self) -> Result<Revision, Failure> {
@@ -392,13 +389,10 @@ impl Run<'_> {
     }
 
     fn show_progress(&self, workload: &Workload) {
-        let statistics = &self.plane.nemesis.statistics;
+        let totals = self.plane.nemesis.statistics.totals();
+        let requests = self.findings.requests + workload.history().requests();
+
         self.progress.set_position(self.elapsed.min(self.args.duration).as_secs());
-        self.progress.set_message(format!(
-            "{} faults, {} kills, {} requests",
-            statistics.times(),
-            statistics.kills(),
-            self.findings.requests + workload.history().requests()
-        ));
+        self.progress.set_message(format!("{totals}, {requests} requests"));
     }
 }

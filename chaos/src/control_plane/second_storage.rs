@@ -4,7 +4,7 @@
 //! directories.
 
 use super::plane::ControlPlane;
-use crate::cluster::{Bootstrap, Cluster, Member, Process};
+use crate::cluster::{Cluster, Member, Process};
 use crate::failure::Failure;
 use pintle_storage::suite::free_ports;
 use rand::Rng;
@@ -22,20 +22,11 @@ pub(super) fn members(main: &Cluster) -> Result<Vec<Member>, Failure> {
         let disk = main.directory.join(&name);
         std::fs::create_dir_all(&disk)?;
 
-        members.push(Member {
-            process: Process::new(name, &main.members[0].process.binary, &main.directory, Vec::new()),
-            address: main.environment.network.own_address(),
-            client_port: ports[0],
-            peer_port: ports[1],
-            disk,
-            directories: 0,
-            bootstrap: Bootstrap::Together,
-            has_default_reserve: false,
-            max_cluster_version: None,
-            embedded_in: None,
-        });
+        let process = Process::new(name, &main.members[0].process.binary, &main.directory, Vec::new());
+        members.push(Member::new(process, main.environment.network.own_address(), ports, disk));
     }
 
+    // Each command line names all members.
     let arguments = |member: &Member| member.arguments(&members, TOKEN, &main.environment.certificates);
     let all: Vec<Vec<String>> = members.iter().map(arguments).collect();
     for (member, arguments) in members.iter_mut().zip(all) {
@@ -49,6 +40,7 @@ pub(super) fn flag(members: &[Member]) -> Option<String> {
     if members.is_empty() {
         return None;
     }
+
     let servers: Vec<String> = members.iter().map(Member::client_url).collect();
     let entries = RESOURCES.map(|resource| format!("{resource}#{}", servers.join(";")));
 
@@ -59,7 +51,7 @@ impl ControlPlane {
     pub(super) async fn kill_second_member(&mut self) -> Result<(), Failure> {
         let index = self.nemesis.random.random_range(0..self.second.len());
         self.nemesis.kill_process(&mut self.second[index].process).await?;
-        self.nemesis.rest(10..1500).await;
+        self.nemesis.sleep(10..1500).await;
 
         self.second[index].process.start()
     }
@@ -69,7 +61,7 @@ impl ControlPlane {
         for member in &mut self.second {
             self.nemesis.kill_process(&mut member.process).await?;
         }
-        self.nemesis.rest(500..5000).await;
+        self.nemesis.sleep(500..5000).await;
         self.nemesis.expect_progress().await;
 
         self.second.iter_mut().try_for_each(|member| member.process.start())
@@ -77,10 +69,10 @@ impl ControlPlane {
 
     /// The same with requests that hang, and that may be applied after their quotas were counted again.
     pub(super) async fn hold_second_cluster(&mut self) -> Result<(), Failure> {
-        self.second.iter().try_for_each(|member| member.process.hold(true))?;
-        self.nemesis.rest(500..7000).await;
+        self.second.iter().try_for_each(|member| member.process.set_paused(true))?;
+        self.nemesis.sleep(500..7000).await;
         self.nemesis.expect_progress().await;
 
-        self.second.iter().try_for_each(|member| member.process.hold(false))
+        self.second.iter().try_for_each(|member| member.process.set_paused(false))
     }
 }

@@ -10,7 +10,7 @@ use serde_json::json;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-/// The way to an API server.
+/// Address, kubeconfig and client of an API server.
 #[derive(Debug)]
 pub(super) struct ApiServer {
     pub(super) name: String,

@@ -4,7 +4,7 @@ use super::Args;
 use super::markers::Markers;
 use super::plane::ControlPlane;
 use super::steps::Step;
-use crate::cluster::HEAL_MAX;
+use crate::cluster::HEAL_TIMEOUT;
 use crate::failure::Failure;
 use crate::nemesis::within;
 use std::path::{Path, PathBuf};
@@ -43,9 +43,10 @@ pub(super) fn plan(args: &Args, earlier: &Path, tested: &Path) -> Vec<Step> {
     let mut passes = Vec::new();
 
     if args.max_cluster_version.is_some() {
-        let held = Release { max_cluster_version: args.max_cluster_version, ..new.clone() };
-        passes.push(("upgrade-held-back", [members(args.members(), &old, &held), servers(&held)].concat()));
-        passes.push(("downgrade", [servers(&old), members(args.members(), &held, &old)].concat()));
+        let capped = Release { max_cluster_version: args.max_cluster_version, ..new.clone() };
+        passes
+            .push(("upgrade-held-back", [members(args.members(), &old, &capped), servers(&capped)].concat()));
+        passes.push(("downgrade", [servers(&old), members(args.members(), &capped, &old)].concat()));
     }
 
     let mut upgrade = [members(args.members(), &old, &new), servers(&new)].concat();
@@ -55,10 +56,11 @@ pub(super) fn plan(args: &Args, earlier: &Path, tested: &Path) -> Vec<Step> {
     }
     passes.push(("upgrade", upgrade));
 
-    let steps = passes
-        .into_iter()
-        .flat_map(|(pass, steps)| steps.into_iter().map(move |step| Step::Upgrade(pass, step)));
-    steps.collect()
+    let mut plan = Vec::new();
+    for (pass, steps) in passes {
+        plan.extend(steps.into_iter().map(|step| Step::Upgrade(pass, step)));
+    }
+    plan
 }
 
 /// Replaces all members. After the first one, a snapshot goes in each direction between the releases, if the cluster
@@ -120,11 +122,10 @@ impl ControlPlane {
             let is_newest = async || {
                 admin.cluster_versions(index).await.is_some_and(|versions| versions.current == versions.max)
             };
-            if !within(HEAL_MAX, is_newest).await {
+            if !within(HEAL_TIMEOUT, is_newest).await {
                 let versions = admin.cluster_versions(index).await;
-                return Err(self
-                    .cluster
-                    .unhealthy(format!("the cluster version did not rise: m{index} has {versions:?}")));
+                let what = format!("the cluster version did not rise: m{index} has {versions:?}");
+                return Err(self.cluster.unhealthy(what));
             }
         }
         Ok(())

@@ -26,15 +26,19 @@ impl ControlPlane {
         let listener = TcpListener::bind((environment.network.own_address(), 0)).await?;
         let url = format!("https://{}/", listener.local_addr()?);
         let authority = std::fs::read(&environment.certificates.authority)?;
+
         let mut webhook = JoinSet::new();
         webhook.spawn(accept(listener, Arc::clone(&environment.certificates.server).into()));
 
         let policy = if self.nemesis.random.random_bool(0.5) { "Fail" } else { "Ignore" };
         let configuration = configuration(&url, &authority, policy);
-        self.insist(0, "register a webhook", async |api| api.apply(CONFIGURATIONS, &configuration).await)
-            .await?;
+        self.until_success(0, "register a webhook", async |api| {
+            api.apply(CONFIGURATIONS, &configuration).await
+        })
+        .await?;
         self.nemesis.note(format!("failurePolicy {policy}"));
-        self.nemesis.rest(2000..5000).await;
+
+        self.nemesis.sleep(2000..5000).await;
         self.nemesis.expect_progress().await;
 
         let write = async |api: &Api| api.apply(CANARIES, &config_map("canary", &url)).await;
@@ -46,11 +50,9 @@ impl ControlPlane {
         };
         self.poll(0, "follow the failure policy of a webhook", &write, follows_policy).await?;
 
-        let target = format!("{CONFIGURATIONS}/{NAME}");
-        self.poll(0, "remove a webhook", async |api| api.delete(&target).await, Response::is_not_found)
-            .await?;
+        self.delete("remove a webhook", &format!("{CONFIGURATIONS}/{NAME}")).await?;
         for index in 0..self.servers.len() {
-            self.insist(index, "stop calling a removed webhook", &write).await?;
+            self.until_success(index, "stop calling a removed webhook", &write).await?;
         }
         Ok(())
     }

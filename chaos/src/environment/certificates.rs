@@ -51,6 +51,7 @@ impl Certificates {
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let chain = vec![certificate.der().clone()];
         let private_key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
+
         let mut roots = RootCertStore::empty();
         roots.add(authority.der().clone())?;
         let mut client = ClientConfig::builder_with_provider(Arc::clone(&provider))
@@ -58,6 +59,7 @@ impl Certificates {
             .with_root_certificates(roots)
             .with_client_auth_cert(chain.clone(), private_key.clone_key())?;
         client.alpn_protocols = vec![b"h2".to_vec()];
+
         let server = ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
             .with_no_client_auth()

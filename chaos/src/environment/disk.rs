@@ -25,7 +25,8 @@ const SLACK_BYTES: u64 = 64 << 10;
 /// Maximum of the same under a high write load.
 const SLACK_MAX: u64 = 8 << 20;
 /// Shuts down a file system without flushing its journal (linux/fs.h, EXT4_IOC_SHUTDOWN with NOLOGFLUSH).
-const SHUT_DOWN: &str = "import fcntl,os,struct,sys\nfcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x8004587d, struct.pack('I', 2))";
+const SHUT_DOWN: &str = "import fcntl,os,struct,sys\n\
+    fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x8004587d, struct.pack('I', 2))";
 
 /// Disk of a member.
 #[derive(Debug)]
@@ -50,9 +51,11 @@ impl Disk {
         std::fs::create_dir_all(&tmpfs)?;
         let size = format!("size={}", bytes + OVERHEAD_BYTES);
         run(&["mount", "-t", "tmpfs", "-o", &size, "pintle-chaos", text(&tmpfs)])?;
+
         let device = tmpfs.join("device");
         File::create(&device)?.set_len(bytes)?;
         run(&["mkfs.ext4", "-q", "-F", "-b", "4096", text(&device)])?;
+
         std::fs::create_dir(tmpfs.join("mounted"))?;
         let disk = Disk::Device { tmpfs, bytes, can_lose_power: exists("python3") };
         disk.mount()?;
@@ -82,6 +85,7 @@ impl Disk {
         let disk = rustix::fs::statvfs(self.path()).map_err(std::io::Error::from)?;
         let bytes = disk.f_bavail.saturating_mul(disk.f_frsize).saturating_sub(leave);
         let ballast = File::create(self.path().join("ballast"))?;
+
         match rustix::fs::fallocate(&ballast, FallocateFlags::empty(), 0, bytes.max(1)) {
             // Concurrent writes may have used the remaining space.
             Ok(()) | Err(rustix::io::Errno::NOSPC) => Ok(()),
@@ -95,13 +99,14 @@ impl Disk {
     }
 
     /// Makes writes to unused blocks fail.
-    pub(crate) fn breaks(&self) -> Result<(), Failure> {
+    pub(crate) fn fail_writes(&self) -> Result<(), Failure> {
         let Disk::Device { tmpfs, .. } = self else { return Ok(()) };
+
         // Concurrent writes increase the usage, so the limit is raised until it is accepted.
         let mut slack = SLACK_BYTES;
         loop {
-            let made_of = rustix::fs::statvfs(tmpfs).map_err(std::io::Error::from)?;
-            let used = made_of.f_blocks.saturating_sub(made_of.f_bfree) * made_of.f_frsize;
+            let usage = rustix::fs::statvfs(tmpfs).map_err(std::io::Error::from)?;
+            let used = usage.f_blocks.saturating_sub(usage.f_bfree) * usage.f_frsize;
             match run(&["mount", "-o", &format!("remount,size={}", used + slack), text(tmpfs)]) {
                 Ok(_) => return Ok(()),
                 Err(failure) if slack > SLACK_MAX => return Err(failure),
@@ -116,6 +121,7 @@ impl Disk {
         run(&["umount", text(&self.path())])?;
         let size = format!("remount,size={}", bytes + OVERHEAD_BYTES);
         run(&["mount", "-o", &size, text(tmpfs)])?;
+
         match run(&["e2fsck", "-y", text(&tmpfs.join("device"))]) {
             // Exit status 1 means that errors were corrected.
             Ok(_) | Err(Failure::Tool { .. }) => {}
@@ -146,6 +152,7 @@ impl Disk {
     fn mount(&self) -> Result<(), Failure> {
         let Disk::Device { tmpfs, .. } = self else { return Ok(()) };
         run(&["mount", "-o", "loop,discard", text(&tmpfs.join("device")), text(&self.path())])?;
+
         // Linux (6.18) reports a partial write to a loop device as a success, also to fsync. Requests of a single page
         // can't be partial.
         let device = rustix::fs::stat(self.path()).map_err(std::io::Error::from)?.st_dev;

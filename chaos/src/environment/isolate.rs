@@ -31,7 +31,7 @@ fn try_run(
     plain: bool,
     test: impl AsyncFnOnce(Option<String>) -> Result<bool, Failure>,
 ) -> Result<bool, Failure> {
-    let why_not = if is_inside() {
+    let skip_reason = if is_inside() {
         None
     } else if plain {
         Some("--plain".to_owned())
@@ -45,7 +45,7 @@ fn try_run(
     runtime.block_on(async {
         let mut terminate = signal(SignalKind::terminate())?;
         tokio::select! {
-            has_passed = test(why_not) => has_passed,
+            has_passed = test(skip_reason) => has_passed,
             _ = tokio::signal::ctrl_c() => Err(Failure::Stopped),
             _ = terminate.recv() => Err(Failure::Stopped),
         }
@@ -53,29 +53,31 @@ fn try_run(
 }
 
 /// Whether this process runs inside of its own namespaces.
-pub(crate) fn is_inside() -> bool {
+fn is_inside() -> bool {
     std::env::var_os(INSIDE).is_some()
 }
 
 /// Reason why namespaces can't be created; `None` if they can.
-pub(crate) fn obstacle() -> Option<String> {
+fn obstacle() -> Option<String> {
     if !rustix::process::geteuid().is_root() {
         return Some("network namespaces and mounts require root".to_owned());
     }
     if let Some(missing) = TOOLS.iter().find(|tool| !exists(tool)) {
         return Some(format!("the program `{missing}` is not installed"));
     }
+
     let mut argv = UNSHARE.to_vec();
     argv.push("true");
     tool::run(&argv).err().map(|failure| failure.to_string())
 }
 
 /// Executes this program again inside of new namespaces. Only returns on failure.
-pub(crate) fn enter() -> Failure {
+fn enter() -> Failure {
     let program = match std::env::current_exe() {
         Ok(program) => program,
         Err(error) => return error.into(),
     };
+
     let error = Command::new(UNSHARE[0])
         .args(&UNSHARE[1..])
         .arg(program)

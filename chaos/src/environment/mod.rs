@@ -28,7 +28,7 @@ pub(crate) struct Environment {
     /// Whether system calls can be delayed, or made to fail.
     pub(crate) has_strace: bool,
     /// Faults that can't be injected on this machine, with the reason.
-    pub(crate) left_out: Vec<String>,
+    pub(crate) skipped: Vec<String>,
 }
 
 impl Environment {
@@ -41,30 +41,30 @@ impl Environment {
         apiservers: usize,
         device_bytes: u64,
         directory: &Path,
-        why_not: Option<String>,
+        skip_reason: Option<String>,
     ) -> Result<Environment, Failure> {
-        let mut left_out = Vec::new();
-        let (network, disks) = match why_not {
-            Some(why) => {
-                left_out.push(format!(
-                    "network partitions, slow and lossy links, full and failing disks, power losses: {why}"
+        let mut skipped = Vec::new();
+        let (network, disks) = match skip_reason {
+            Some(reason) => {
+                skipped.push(format!(
+                    "network partitions, slow and lossy links, full and failing disks, power losses: {reason}"
                 ));
                 (Network::Loopback, directories(members, directory)?)
             }
             None => (
-                network(members, apiservers, &mut left_out),
-                disks(members, device_bytes, directory, &mut left_out)?,
+                network(members, apiservers, &mut skipped),
+                disks(members, device_bytes, directory, &mut skipped)?,
             ),
         };
 
         let faketime = Clock::library();
         if faketime.is_none() {
-            left_out.push("clock jumps: libfaketime is not installed".to_owned());
+            skipped.push("clock jumps: libfaketime is not installed".to_owned());
         }
         let has_strace = tool::exists("strace");
         if !has_strace {
-            left_out
-                .push("slow and hung disks, read errors: the program `strace` is not installed".to_owned());
+            let reason = "the program `strace` is not installed";
+            skipped.push(format!("slow and hung disks, read errors: {reason}"));
         }
 
         let mut addresses: Vec<_> = (0..members + apiservers).map(|index| network.address(index)).collect();
@@ -72,13 +72,13 @@ impl Environment {
         addresses.dedup();
         let certificates = Certificates::create(directory, &addresses)?;
 
-        Ok(Environment { network, disks, certificates, faketime, has_strace, left_out })
+        Ok(Environment { network, disks, certificates, faketime, has_strace, skipped })
     }
 }
 
-fn network(members: usize, apiservers: usize, left_out: &mut Vec<String>) -> Network {
+fn network(members: usize, apiservers: usize, skipped: &mut Vec<String>) -> Network {
     Network::namespaces(members, apiservers).unwrap_or_else(|failure| {
-        left_out.push(format!("network partitions, slow and lossy links: {failure}"));
+        skipped.push(format!("network partitions, slow and lossy links: {failure}"));
         Network::Loopback
     })
 }
@@ -87,30 +87,29 @@ fn disks(
     count: usize,
     bytes: u64,
     directory: &Path,
-    left_out: &mut Vec<String>,
+    skipped: &mut Vec<String>,
 ) -> Result<Vec<Disk>, Failure> {
     let devices: Result<Vec<Disk>, Failure> =
         (0..count).map(|index| Disk::device(directory, index, bytes)).collect();
     match devices {
         Ok(devices) => {
             if !devices.iter().all(Disk::can_lose_power) {
-                left_out.push("power losses: the program `python3` is not installed".to_owned());
+                skipped.push("power losses: the program `python3` is not installed".to_owned());
             }
             Ok(devices)
         }
         Err(failure) => {
-            left_out.push(format!("full and failing disks, power losses: {failure}"));
+            skipped.push(format!("full and failing disks, power losses: {failure}"));
             directories(count, directory)
         }
     }
 }
 
 fn directories(count: usize, directory: &Path) -> Result<Vec<Disk>, Failure> {
-    (0..count)
-        .map(|index| {
-            let path = directory.join(format!("directory-{index}"));
-            std::fs::create_dir_all(&path)?;
-            Ok(Disk::Directory(path))
-        })
-        .collect()
+    let create = |index: usize| {
+        let path = directory.join(format!("directory-{index}"));
+        std::fs::create_dir_all(&path)?;
+        Ok(Disk::Directory(path))
+    };
+    (0..count).map(create).collect()
 }

@@ -33,7 +33,7 @@ pub(crate) enum Network {
         /// Members whose responses to clients are dropped.
         mute: BTreeSet<usize>,
         /// Members with a slow or lossy link.
-        bad: BTreeSet<usize>,
+        degraded: BTreeSet<usize>,
     },
 }
 
@@ -54,25 +54,29 @@ impl Network {
         run(&["mount", "-t", "tmpfs", "pintle-chaos", "/run/netns"])?;
         run(&["ip", "link", "set", "lo", "up"])?;
         std::fs::write("/proc/sys/net/ipv4/ip_forward", "1")?;
+
         for index in 0..members + apiservers {
             let name = name(index);
             let router = interface(index);
             let gateway = format!("10.213.{index}.1");
             let address = format!("10.213.{index}.2");
+
             run(&["ip", "netns", "add", &name])?;
             run(&["ip", "link", "add", &router, "type", "veth", "peer", "name", "eth0", "netns", &name])?;
             run(&["ip", "address", "add", &format!("{gateway}/24"), "dev", &router])?;
             run(&["ip", "link", "set", &router, "up"])?;
+
             run(&["ip", "-n", &name, "address", "add", &format!("{address}/24"), "dev", "eth0"])?;
             run(&["ip", "-n", &name, "link", "set", "lo", "up"])?;
             run(&["ip", "-n", &name, "link", "set", "eth0", "up"])?;
             run(&["ip", "-n", &name, "route", "add", "default", "via", &gateway])?;
         }
+
         Ok(Network::Namespaces {
             apiservers: members..members + apiservers,
             cut: BTreeSet::new(),
             mute: BTreeSet::new(),
-            bad: BTreeSet::new(),
+            degraded: BTreeSet::new(),
         })
     }
 
@@ -112,7 +116,7 @@ impl Network {
     pub(crate) fn cut(&mut self, from: usize, to: usize) -> Result<(), Failure> {
         let Network::Namespaces { cut, .. } = self else { return Ok(()) };
         if cut.insert((from, to)) {
-            rule("add", from, to)?;
+            partition_rule("add", from, to)?;
         }
         Ok(())
     }
@@ -131,20 +135,21 @@ impl Network {
     pub(crate) fn mute(&mut self, index: usize) -> Result<(), Failure> {
         let Network::Namespaces { mute, apiservers, .. } = self else { return Ok(()) };
         if mute.insert(index) {
-            silence("add", index)?;
+            mute_rule("add", index)?;
         }
         apiservers.clone().try_for_each(|apiserver| self.cut(index, apiserver))
     }
 
     /// Makes the link to a member slow or lossy until [`heal`](Self::heal).
-    pub(crate) fn spoil(&mut self, index: usize, line: LinkFault) -> Result<(), Failure> {
-        let Network::Namespaces { bad, .. } = self else { return Ok(()) };
-        bad.insert(index);
+    pub(crate) fn degrade(&mut self, index: usize, fault: LinkFault) -> Result<(), Failure> {
+        let Network::Namespaces { degraded, .. } = self else { return Ok(()) };
+        degraded.insert(index);
+
         let device = interface(index);
-        match line {
+        match fault {
             LinkFault::Lossy(percent) => {
                 run(&["tc", "qdisc", "add", "dev", &device, "clsact"])?;
-                let program = losing(percent);
+                let program = loss_filter(percent);
                 run(&["tc", "filter", "add", "dev", &device, "egress", "bpf", "da", "bytecode", &program])?;
             }
             LinkFault::Slow(kilobits) => {
@@ -160,14 +165,15 @@ impl Network {
 
     /// Removes all faults.
     pub(crate) fn heal(&mut self) -> Result<(), Failure> {
-        let Network::Namespaces { cut, mute, bad, .. } = self else { return Ok(()) };
+        let Network::Namespaces { cut, mute, degraded, .. } = self else { return Ok(()) };
         for (from, to) in std::mem::take(cut) {
-            rule("del", from, to)?;
+            partition_rule("del", from, to)?;
         }
         for index in std::mem::take(mute) {
-            silence("del", index)?;
+            mute_rule("del", index)?;
         }
-        for index in std::mem::take(bad) {
+
+        for index in std::mem::take(degraded) {
             let device = interface(index);
             // Only one of both exists.
             let lossy = run(&["tc", "qdisc", "del", "dev", &device, "clsact"]);
@@ -190,21 +196,21 @@ fn octet(index: usize) -> u8 {
     u8::try_from(index).expect("a cluster has few members")
 }
 
-fn rule(what: &str, from: usize, to: usize) -> Result<(), Failure> {
+fn partition_rule(action: &str, from: usize, to: usize) -> Result<(), Failure> {
     let from = format!("10.213.{from}.2");
     let to = format!("10.213.{to}.2");
-    run(&["ip", "rule", what, "from", &from, "to", &to, "blackhole", "pref", PREFERENCE]).map(drop)
+    run(&["ip", "rule", action, "from", &from, "to", &to, "blackhole", "pref", PREFERENCE]).map(drop)
 }
 
-fn silence(what: &str, index: usize) -> Result<(), Failure> {
+fn mute_rule(action: &str, index: usize) -> Result<(), Failure> {
     let name = name(index);
     let client = format!("10.213.{index}.1");
-    run(&["ip", "-n", &name, "rule", what, "to", &client, "blackhole", "pref", PREFERENCE]).map(drop)
+    run(&["ip", "-n", &name, "rule", action, "to", &client, "blackhole", "pref", PREFERENCE]).map(drop)
 }
 
 /// Classic BPF program that drops packets at random (linux/filter.h): load a random number, and drop the packet if it
 /// is below the threshold.
-fn losing(percent: u32) -> String {
+fn loss_filter(percent: u32) -> String {
     const RANDOM: u32 = 0xffff_f000 + 56;
     let threshold = u32::MAX / 100 * percent.min(100);
     format!("4,32 0 0 {RANDOM},37 1 0 {threshold},6 0 0 2,6 0 0 0")
@@ -216,7 +222,7 @@ mod tests {
 
     #[test]
     fn packet_filter_contains_the_threshold() {
-        assert_eq!(losing(50), "4,32 0 0 4294963256,37 1 0 2147483600,6 0 0 2,6 0 0 0");
-        assert!(losing(200).contains(" 4294967200,"));
+        assert_eq!(loss_filter(50), "4,32 0 0 4294963256,37 1 0 2147483600,6 0 0 2,6 0 0 0");
+        assert!(loss_filter(200).contains(" 4294967200,"));
     }
 }

@@ -35,6 +35,7 @@ impl Injection {
     pub(crate) async fn start(pid: u32, fault: &SyscallFault) -> Result<Option<Injection>, Failure> {
         let mut command = Command::new("strace");
         command.args(["-f", "-o", "/dev/null", "-p", &pid.to_string()]);
+
         let (calls, action) = match fault {
             SyscallFault::DelaySyncs(delay) => (SYNCS, format!("delay_enter={}", delay.as_micros())),
             SyscallFault::FailReads { files, from } => {
@@ -44,6 +45,7 @@ impl Injection {
                 (READS, format!("error=EIO:when={from}+"))
             }
         };
+
         command.args(["-e", &format!("trace={calls}"), "-e", &format!("inject={calls}:{action}")]);
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         let mut strace = command.kill_on_drop(true).spawn()?;

@@ -82,10 +82,11 @@ impl Nemesis {
             POINTS.iter().filter(|(_, work)| cluster.len() > 2 || !needs_others(*work)).collect();
         let (name, work) = *points[self.next_crash_point % points.len()];
         self.next_crash_point += 1;
+
         let storage = cluster.client()?;
         let admin = cluster.admin();
 
-        let index = self.down(cluster).await?;
+        let index = self.kill_any(cluster).await?;
         if work == Work::ReceiveSnapshot {
             let leader = self.leader(cluster).await;
             let directory = cluster.members[leader].directory();
@@ -109,6 +110,7 @@ impl Nemesis {
             }
             Work::ReceiveSnapshot | Work::ChangeMembers => {}
         };
+
         match work {
             Work::ChangeMembers => self.replace_other(cluster, &admin, &armed).await?,
             Work::WriteSnapshot => self.supervise(cluster, &armed, armed.repeat(POLL_INTERVAL, step)).await?,
@@ -170,10 +172,8 @@ impl Nemesis {
             }
 
             if !armed.has_crashed() {
-                let log = armed.log.tail();
-                return Err(
-                    cluster.unhealthy(format!("m{} ended before its crash point:\n{log}", armed.index))
-                );
+                let what = format!("m{} ended before its crash point:\n{}", armed.index, armed.log.tail());
+                return Err(cluster.unhealthy(what));
             }
             cluster.kill(armed.index).await?;
             cluster.run(armed.index)?;

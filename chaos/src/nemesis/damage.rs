@@ -14,25 +14,30 @@ use tokio::time::{Instant, sleep};
 /// Timeout for a member to reject its data directory.
 pub(super) const EXIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout until another member has a suitable snapshot.
-const FETCH_MAX: Duration = Duration::from_secs(90);
-/// Interval at which a starting member is looked at, and at which its start is repeated.
+const FETCH_TIMEOUT: Duration = Duration::from_secs(90);
+/// Interval at which a starting member is polled, and at which its start is repeated.
 const START_POLL: Duration = Duration::from_millis(500);
 /// Size of the header of a log record: length and checksum.
-const FRAME: usize = 8;
+const HEADER_BYTES: usize = 8;
 
 impl Nemesis {
     /// Detected damage must cause the state to be rebuilt; undetected damage must not affect any response.
     pub(super) async fn flip_state(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
-        let index = self.down(cluster).await?;
+        let index = self.kill_any(cluster).await?;
         let state = cluster.members[index].directory().join("state");
+
         // Skip state that was moved aside earlier.
-        let mut used = files(&state)?;
-        used.retain(|(path, _)| !path.components().any(|part| part.as_os_str() == "damaged"));
-        if let Some(largest) = used.into_iter().max_by_key(|(_, size)| *size) {
-            let offset = self.random.random_range(0..largest.1.max(1));
-            flip(&largest.0, offset)?;
+        let mut in_use = files(&state)?;
+        in_use.retain(|(path, _)| !path.components().any(|part| part.as_os_str() == "damaged"));
+        if let Some((largest, size)) = in_use.into_iter().max_by_key(|(_, size)| *size) {
+            flip(&largest, self.random.random_range(0..size.max(1)))?;
         }
-        let log = self.up(cluster, index).await?;
+
+        let length = cluster.members[index].process.log.length();
+        cluster.run(index)?;
+        cluster.heal().await?;
+
+        let log = cluster.members[index].process.log.since(length);
         self.note(if log.contains("set aside") { "state rebuilt" } else { "not detected" });
         Ok(())
     }
@@ -40,7 +45,7 @@ impl Nemesis {
     /// An older snapshot and the log must suffice. If there is none, or both are damaged, the member must fetch one
     /// from another member, as soon as that has one that is recent enough.
     pub(super) async fn flip_snapshot(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
-        let index = self.down(cluster).await?;
+        let index = self.kill_any(cluster).await?;
         let directory = cluster.members[index].directory();
         let mut snapshots = files(&directory.join("snapshots"))?;
         snapshots.retain(|(path, _)| path.extension().is_some_and(|extension| extension == "snapshot"));
@@ -54,40 +59,51 @@ impl Nemesis {
         for (path, size) in snapshots.iter().rev().take(flipped) {
             flip(path, self.random.random_range(0..(*size).max(1)))?;
         }
+        // Without its state, the member needs a snapshot.
         std::fs::remove_dir_all(directory.join("state"))?;
+
         let length = cluster.members[index].process.log.length();
         self.start_with_snapshot(cluster, index).await?;
         cluster.heal().await?;
+
         let log = cluster.members[index].process.log.since(length);
         if !snapshots.is_empty() && !log.contains("a snapshot can't be used") {
-            self.broken(format!("m{index} did not detect a bit flip in its latest snapshot"));
+            self.add_violation(format!("m{index} did not detect a bit flip in its latest snapshot"));
         }
-        self.note(match (log.contains("asking the other members"), snapshots.len() > flipped) {
-            (true, _) => "restored from another member",
-            (false, true) => "restored from the older snapshot",
-            (false, false) => "restored from the log",
-        });
+
+        if log.contains("asking the other members") {
+            self.note("restored from another member");
+        } else if snapshots.len() > flipped {
+            self.note("restored from the older snapshot");
+        } else {
+            self.note("restored from the log");
+        }
         Ok(())
     }
 
     /// The member must fail to start and report the position of the damage. It is then replaced.
     pub(super) async fn flip_log(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
-        let index = self.down(cluster).await?;
+        let index = self.kill_any(cluster).await?;
         let mut segments = files(&cluster.members[index].directory().join("log"))?;
         segments.sort();
+
         let mut records = Vec::new();
         for (path, _) in &segments {
-            records.extend(bodies(&std::fs::read(path)?).into_iter().map(|(at, length)| (path, at, length)));
+            let bodies = record_bodies(&std::fs::read(path)?);
+            records.extend(bodies.into_iter().map(|(offset, length)| (path, offset, length)));
         }
+
         // Damage of the last record can't be distinguished from a write that was interrupted.
         records.pop();
         if records.is_empty() {
             self.note("the log was empty");
             return cluster.heal().await;
         }
-        let (path, at, length) = records[self.random.random_range(0..records.len())];
-        flip(path, at + self.random.random_range(0..length))?;
+
+        let (path, offset, length) = records[self.random.random_range(0..records.len())];
+        flip(path, offset + self.random.random_range(0..length))?;
         self.expect_failed_start(cluster, index, &["is damaged at byte"]).await?;
+
         cluster.replace(index).await?;
         self.note("rejected, member replaced");
         cluster.heal().await
@@ -99,7 +115,7 @@ impl Nemesis {
         cluster: &mut Cluster,
         index: usize,
     ) -> Result<(), Failure> {
-        let deadline = Instant::now() + FETCH_MAX;
+        let deadline = Instant::now() + FETCH_TIMEOUT;
         let log = cluster.members[index].process.log.clone();
         let bootstrap = cluster.members[index].bootstrap;
         let mut length = log.length();
@@ -128,19 +144,11 @@ impl Nemesis {
     }
 
     /// Kills a member of a healthy cluster.
-    pub(super) async fn down(&mut self, cluster: &mut Cluster) -> Result<usize, Failure> {
+    pub(super) async fn kill_any(&mut self, cluster: &mut Cluster) -> Result<usize, Failure> {
         cluster.heal().await?;
-        let index = self.any(cluster);
+        let index = self.any_member(cluster);
         self.kill(cluster, index).await?;
         Ok(index)
-    }
-
-    /// Restarts a member, and waits until the cluster is healthy. Returns the log output of the member.
-    async fn up(&mut self, cluster: &mut Cluster, index: usize) -> Result<String, Failure> {
-        let length = cluster.members[index].process.log.length();
-        cluster.run(index)?;
-        cluster.heal().await?;
-        Ok(cluster.members[index].process.log.since(length))
     }
 
     /// Starts a member, which must end with one of these messages.
@@ -152,10 +160,11 @@ impl Nemesis {
     ) -> Result<(), Failure> {
         let length = cluster.members[index].process.log.length();
         cluster.run(index)?;
+
         let deadline = Instant::now() + EXIT_TIMEOUT;
         loop {
             if !cluster.await_end(index, EXIT_TIMEOUT).await? {
-                self.broken(format!("m{index} started, but must be rejected: {messages:?}"));
+                self.add_violation(format!("m{index} started, but must be rejected: {messages:?}"));
                 return cluster.kill(index).await;
             }
             if Instant::now() > deadline || !cluster.restart_if_unanswered(index).await? {
@@ -165,7 +174,9 @@ impl Nemesis {
 
         let output = cluster.members[index].process.log.since(length);
         if !messages.iter().any(|message| output.contains(message)) {
-            self.broken(format!("m{index} was rejected without one of the messages {messages:?}:\n{output}"));
+            self.add_violation(format!(
+                "m{index} was rejected without one of the messages {messages:?}:\n{output}"
+            ));
         }
         Ok(())
     }
@@ -176,27 +187,29 @@ pub(super) fn files(directory: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
     let mut found = Vec::new();
     for entry in std::fs::read_dir(directory)? {
         let entry = entry?;
-        match entry.metadata()? {
-            metadata if metadata.is_dir() => found.extend(files(&entry.path())?),
-            metadata => found.push((entry.path(), metadata.len())),
+        let metadata = entry.metadata()?;
+        if metadata.is_dir() {
+            found.extend(files(&entry.path())?);
+        } else {
+            found.push((entry.path(), metadata.len()));
         }
     }
     Ok(found)
 }
 
 /// Positions and lengths of the record bodies in a log segment.
-fn bodies(segment: &[u8]) -> Vec<(u64, u64)> {
-    let mut found = Vec::new();
-    let mut at = 0;
-    while let Some(head) = segment.get(at..at + 4) {
+fn record_bodies(segment: &[u8]) -> Vec<(u64, u64)> {
+    let mut bodies = Vec::new();
+    let mut offset = 0;
+    while let Some(head) = segment.get(offset..offset + 4) {
         let length = u32::from_le_bytes(head.try_into().expect("the slice has four bytes")) as usize;
-        if length == 0 || at + FRAME + length > segment.len() {
+        if length == 0 || offset + HEADER_BYTES + length > segment.len() {
             break;
         }
-        found.push(((at + FRAME) as u64, length as u64));
-        at += FRAME + length;
+        bodies.push(((offset + HEADER_BYTES) as u64, length as u64));
+        offset += HEADER_BYTES + length;
     }
-    found
+    bodies
 }
 
 /// Flips one bit of a file, and syncs it.
@@ -216,8 +229,9 @@ mod tests {
     fn record_bodies_are_found_up_to_the_preallocated_part() {
         let record = |length: u8| [vec![length, 0, 0, 0, 9, 9, 9, 9], vec![1; length.into()]].concat();
         let segment = [record(3), record(5), vec![0; 20]].concat();
-        assert_eq!(bodies(&segment), [(8, 3), (19, 5)]);
-        assert_eq!(bodies(&segment[..20]), [(8, 3)], "the second is torn");
-        assert!(bodies(&[]).is_empty());
+
+        assert_eq!(record_bodies(&segment), [(8, 3), (19, 5)]);
+        assert_eq!(record_bodies(&segment[..20]), [(8, 3)], "the second is torn");
+        assert!(record_bodies(&[]).is_empty());
     }
 }

@@ -4,7 +4,7 @@
 use super::Nemesis;
 use super::damage::EXIT_TIMEOUT;
 use super::disks::{put, within};
-use crate::cluster::{Bootstrap, Cluster, HEAL_MAX};
+use crate::cluster::{Bootstrap, Cluster, HEAL_TIMEOUT};
 use crate::environment::tool;
 use crate::failure::Failure;
 
@@ -19,7 +19,7 @@ const LONG_ELECTION_TIMEOUT: &str = "ETCD_ELECTION_TIMEOUT=10000";
 impl Nemesis {
     /// Any member starts with an empty data directory.
     pub(super) async fn lose_directory(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
-        let index = self.any(cluster);
+        let index = self.any_member(cluster);
         self.wipe(cluster, index).await
     }
 
@@ -37,7 +37,7 @@ impl Nemesis {
 
     async fn wipe(&mut self, cluster: &mut Cluster, index: usize) -> Result<(), Failure> {
         cluster.heal().await?;
-        cluster.admin().is_announced(index).await?;
+        cluster.admin().await_announced(index).await?;
         let reversions = cluster.reversions();
 
         self.kill(cluster, index).await?;
@@ -58,26 +58,27 @@ impl Nemesis {
         let reversions = cluster.reversions();
 
         self.kill(cluster, index).await?;
-        tool::run(&["cp", "-a", "--sparse=always", &directory.to_string_lossy(), &copy.to_string_lossy()])?;
+        tool::copy_directory(&directory, &copy)?;
         cluster.heal().await?;
 
         // The member acknowledges entries that the copy lacks. Only the leader of this term knows that.
         let admin = cluster.admin();
         let leadership = admin.leadership().await.filter(|leadership| leadership.index != index);
         let client = cluster.client_of(index)?;
-        if !within(HEAL_MAX, async || put(&client).await.is_ok()).await {
+        if !within(HEAL_TIMEOUT, async || put(&client).await.is_ok()).await {
             return Err(cluster.unhealthy(format!("writes through m{index} fail after its restart")));
         }
-        self.rest(500..1500).await;
+        self.sleep(500..1500).await;
 
         self.kill(cluster, index).await?;
         std::fs::remove_dir_all(&directory)?;
         std::fs::rename(&copy, &directory)?;
         cluster.run(index)?;
+
         if cluster.await_end(index, EXIT_TIMEOUT).await? {
             self.note("rejected, member replaced");
         } else if leadership.is_some() && leadership == admin.leadership().await {
-            self.broken(format!("m{index} runs with an old copy of its data directory"));
+            self.add_violation(format!("m{index} runs with an old copy of its data directory"));
         } else {
             self.note("not detected, because the leader has changed");
         }

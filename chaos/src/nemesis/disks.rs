@@ -11,11 +11,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Timeout for members to react to a full disk, or to free space.
-const NOTICE_MAX: Duration = Duration::from_secs(20);
+const REACTION_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout for a member to stop after its log can't be written.
-const END_MAX: Duration = Duration::from_secs(40);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(40);
 /// Time for a stopped process to leave its current system call.
-const STOP_MAX: Duration = Duration::from_millis(150);
+const STOP_DELAY: Duration = Duration::from_millis(150);
 /// Key of the writes that test whether the storage accepts them.
 const PROBE: &str = "/probe";
 
@@ -24,15 +24,17 @@ impl Nemesis {
     /// must not stop.
     pub(super) async fn fill_one(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         cluster.heal().await?;
-        let index = self.any(cluster);
+        let index = self.any_member(cluster);
         let client = cluster.client_of(index)?;
         cluster.environment.disks[index].fill(cluster.members[index].reserve_bytes() / 2)?;
-        self.rest(1500..6000).await;
-        if !within(NOTICE_MAX, async || put(&client).await.is_ok()).await {
-            self.broken(format!("the disk of m{index} was full, and writes to it failed"));
+
+        self.sleep(1500..6000).await;
+        if !within(REACTION_TIMEOUT, async || put(&client).await.is_ok()).await {
+            self.add_violation(format!("the disk of m{index} was full, and writes to it failed"));
         }
         self.expect_progress_without_one(cluster).await;
         self.check_for_exits(cluster).await?;
+
         cluster.environment.disks[index].free()?;
         cluster.heal().await
     }
@@ -42,40 +44,46 @@ impl Nemesis {
     pub(super) async fn fill_all(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         cluster.heal().await?;
         let client = cluster.client()?;
+
         for (disk, member) in cluster.environment.disks.iter().zip(&cluster.members) {
             disk.fill(member.reserve_bytes() / 2)?;
         }
-        if !within(NOTICE_MAX, async || put(&client).await.is_err_and(|error| is_full(&error))).await {
-            self.broken("all disks were full, but writes were not rejected with NOSPACE".to_owned());
+
+        if !within(REACTION_TIMEOUT, async || put(&client).await.is_err_and(|error| is_full(&error))).await {
+            self.add_violation("all disks were full, but writes were not rejected with NOSPACE".to_owned());
         }
-        if !within(NOTICE_MAX, async || delete(&client).await.is_ok()).await {
-            self.broken("all disks were full, and deletes failed".to_owned());
+        if !within(REACTION_TIMEOUT, async || delete(&client).await.is_ok()).await {
+            self.add_violation("all disks were full, and deletes failed".to_owned());
         }
         let read = async || client.range(RangeRequest::new(KeyRange::key(PROBE))).await.is_ok();
-        if !within(NOTICE_MAX, read).await {
-            self.broken("all disks were full, and reads failed".to_owned());
+        if !within(REACTION_TIMEOUT, read).await {
+            self.add_violation("all disks were full, and reads failed".to_owned());
         }
-        self.rest(500..3000).await;
+
+        self.sleep(500..3000).await;
         self.check_for_exits(cluster).await?;
+
         for disk in &cluster.environment.disks {
             disk.free()?;
         }
-        if !within(NOTICE_MAX, async || put(&client).await.is_ok()).await {
-            self.broken("there was free space again, but writes were still rejected".to_owned());
+        if !within(REACTION_TIMEOUT, async || put(&client).await.is_ok()).await {
+            self.add_violation("there was free space again, but writes were still rejected".to_owned());
         }
         cluster.heal().await
     }
 
     /// Another program uses the last free byte before the member can react. The member may stop, but must start again
     /// when there is free space.
-    pub(super) async fn fill_to_the_brim(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
+    pub(super) async fn fill_completely(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         cluster.heal().await?;
-        let index = self.any(cluster);
+        let index = self.any_member(cluster);
         cluster.environment.disks[index].fill(0)?;
-        self.rest(1500..5000).await;
+
+        self.sleep(1500..5000).await;
         self.expect_progress_without_one(cluster).await;
         let has_ended = cluster.members[index].process.has_exited();
         self.note(if has_ended { "member stopped" } else { "member continued" });
+
         cluster.environment.disks[index].free()?;
         if has_ended {
             cluster.kill(index).await?;
@@ -86,15 +94,17 @@ impl Nemesis {
     /// The member must stop at the first error, without acknowledging further writes. The others continue.
     pub(super) async fn break_disk(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         cluster.heal().await?;
-        let index = self.any(cluster);
-        cluster.environment.disks[index].breaks()?;
-        if cluster.await_end(index, END_MAX).await? {
+        let index = self.any_member(cluster);
+        cluster.environment.disks[index].fail_writes()?;
+
+        if cluster.await_end(index, EXIT_TIMEOUT).await? {
             self.note("member stopped");
         } else {
             // Only blocks that were already allocated have been written.
             self.note("no write failed");
             self.kill(cluster, index).await?;
         }
+
         self.expect_progress_without_one(cluster).await;
         cluster.environment.disks[index].repair()?;
         cluster.run(index)?;
@@ -102,17 +112,19 @@ impl Nemesis {
     }
 
     /// Only a part of a log write succeeds, and all later ones fail.
-    pub(super) async fn cut_short(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
+    pub(super) async fn truncate_writes(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         cluster.heal().await?;
-        let index = self.any(cluster);
+        let index = self.any_member(cluster);
         let bytes = self.random.random_range(20_000..200_000);
         cluster.members[index].process.limit_files(bytes)?;
-        if cluster.await_end(index, END_MAX).await? {
+
+        if cluster.await_end(index, EXIT_TIMEOUT).await? {
             self.note("member stopped");
         } else {
-            self.broken(format!("m{index} continues although its log can't be written"));
+            self.add_violation(format!("m{index} continues although its log can't be written"));
             self.kill(cluster, index).await?;
         }
+
         cluster.run(index)?;
         cluster.heal().await
     }
@@ -120,21 +132,25 @@ impl Nemesis {
     /// Simulates power losses: first the processes are stopped, then the file systems are shut down without flushing.
     /// In the opposite order, a concurrent fsync could return success.
     pub(super) async fn lose_power(&mut self, cluster: &mut Cluster, all: bool) -> Result<(), Failure> {
-        let indexes: Vec<usize> = if all { (0..cluster.len()).collect() } else { vec![self.any(cluster)] };
+        let indexes: Vec<usize> =
+            if all { (0..cluster.len()).collect() } else { vec![self.any_member(cluster)] };
+
         for index in &indexes {
-            cluster.hold(*index, true)?;
+            cluster.set_paused(*index, true)?;
         }
-        tokio::time::sleep(STOP_MAX).await;
+        tokio::time::sleep(STOP_DELAY).await;
         for index in &indexes {
             cluster.environment.disks[*index].power_off()?;
         }
+
         for index in &indexes {
             self.kill(cluster, *index).await?;
         }
         for index in &indexes {
             cluster.environment.disks[*index].power_on()?;
         }
-        self.rest(10..500).await;
+
+        self.sleep(10..500).await;
         for index in indexes {
             cluster.run(index)?;
         }
@@ -147,11 +163,11 @@ pub(super) async fn put(client: &Etcd) -> Result<(), Error> {
 }
 
 async fn delete(client: &Etcd) -> Result<(), Error> {
-    write(client, Op::Delete { range: KeyRange::key(PROBE) }).await
+    write(client, Op::delete(PROBE)).await
 }
 
 async fn write(client: &Etcd, op: Op) -> Result<(), Error> {
-    client.txn(Txn { compares: Vec::new(), success: vec![op], failure: Vec::new() }).await.map(drop)
+    client.txn(Txn::new().then(op)).await.map(drop)
 }
 
 /// Whether a condition becomes true before the timeout.

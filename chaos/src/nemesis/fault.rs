@@ -151,30 +151,26 @@ impl Fault {
     pub(crate) fn is_possible(self, cluster: &Cluster) -> bool {
         let network = &cluster.environment.network;
         let disks = &cluster.environment.disks;
-        let is_embedded = cluster.is_embedded();
+        // Embedded storage has no crash points and no flag for frequent snapshots, and its log differs.
+        let is_separate = !cluster.is_embedded();
+        let survives_one_loss = cluster.len() > 2;
+
         match self {
-            // Embedded storage has no crash points and no flag for frequent snapshots, and its log differs.
-            Fault::CrashPoint | Fault::KillSnapshotting | Fault::FlipSnapshot | Fault::ReadErrors
-                if is_embedded =>
-            {
-                false
-            }
-            Fault::Kill | Fault::KillAll | Fault::KillSnapshotting | Fault::Hold => true,
-            Fault::KillLeader => cluster.len() > 2,
-            Fault::CrashPoint => true,
+            Fault::Kill | Fault::KillAll | Fault::Hold | Fault::FlipState | Fault::ShortWrite => true,
+            Fault::CrashPoint | Fault::KillSnapshotting | Fault::FlipSnapshot => is_separate,
+            Fault::KillLeader | Fault::OldDisk => survives_one_loss,
             Fault::ClockJump => cluster.environment.faketime.is_some(),
-            Fault::SlowDisk | Fault::HungDisk | Fault::ReadErrors => cluster.environment.has_strace,
-            Fault::WipeFirst => cluster.founder_url.is_some() && cluster.len() > 2,
-            Fault::OldDisk => cluster.len() > 2,
-            Fault::FlipState | Fault::FlipSnapshot | Fault::ShortWrite => true,
+            Fault::SlowDisk | Fault::HungDisk => cluster.environment.has_strace,
+            Fault::ReadErrors => is_separate && cluster.environment.has_strace,
+            Fault::WipeFirst => cluster.founder_url.is_some() && survives_one_loss,
             Fault::CutLeader | Fault::CutMember | Fault::CutOneWay | Fault::CutPair | Fault::Flap => {
-                network.supports_faults() && cluster.len() > 2
+                network.supports_faults() && survives_one_loss
             }
             Fault::Mute | Fault::Lossy | Fault::Slow => network.supports_faults(),
-            Fault::FullOne => disks.iter().all(Disk::is_device) && cluster.len() > 2,
+            Fault::FullOne => disks.iter().all(Disk::is_device) && survives_one_loss,
             Fault::FullAll | Fault::Brimful | Fault::BrokenDisk => disks.iter().all(Disk::is_device),
             Fault::PowerLoss | Fault::PowerLossAll => disks.iter().all(Disk::can_lose_power),
-            Fault::FlipLog | Fault::LoseDirectory | Fault::Replace | Fault::Move => cluster.len() > 2,
+            Fault::FlipLog | Fault::LoseDirectory | Fault::Replace | Fault::Move => survives_one_loss,
             // A larger cluster would keep its quorum.
             Fault::Reconfigure => cluster.len() == 3,
             Fault::Unmount => cluster.len() == 3 && cluster.founder_url.is_none(),
@@ -201,6 +197,7 @@ mod tests {
     fn names_of_faults_are_unique() {
         let kinds: BTreeSet<Fault> = FAULTS.iter().map(|(fault, ..)| *fault).collect();
         let names: BTreeSet<&str> = FAULTS.iter().map(|(_, name, _)| *name).collect();
+
         assert_eq!((kinds.len(), names.len()), (FAULTS.len(), FAULTS.len()));
         assert!(FAULTS.iter().all(|(fault, name, weight)| fault.name() == *name && *weight > 0));
     }

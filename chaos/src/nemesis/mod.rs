@@ -48,10 +48,10 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(5);
 #[derive(Debug)]
 pub(crate) struct Nemesis {
     pub(crate) random: StdRng,
-    choice: Vec<(Fault, u32)>,
+    selected: Vec<(Fault, u32)>,
     outages: Arc<Outages>,
     /// Name of the current fault.
-    now: &'static str,
+    current: &'static str,
     /// Crash points take turns, so that few faults cover all of them. The seed chooses the first.
     next_crash_point: usize,
     /// Revision up to which a fault may compact, because no client needs an earlier one.
@@ -64,9 +64,9 @@ impl Nemesis {
     pub(crate) fn new(seed: u64, outages: &Arc<Outages>) -> Nemesis {
         Nemesis {
             random: StdRng::seed_from_u64(seed),
-            choice: Vec::new(),
+            selected: Vec::new(),
             outages: Arc::clone(outages),
-            now: NO_FAULT,
+            current: NO_FAULT,
             next_crash_point: usize::from(seed.to_le_bytes()[0]),
             compactable: Revision::ZERO,
             statistics: Statistics::default(),
@@ -76,35 +76,35 @@ impl Nemesis {
     /// Selects the wanted faults, as far as the cluster supports them.
     pub(crate) fn select(&mut self, cluster: &Cluster, is_wanted: impl Fn(Fault) -> bool) {
         let possible = FAULTS.iter().filter(|(fault, ..)| is_wanted(*fault) && fault.is_possible(cluster));
-        self.choice = possible.map(|(fault, _, weight)| (*fault, *weight)).collect();
+        self.selected = possible.map(|(fault, _, weight)| (*fault, *weight)).collect();
     }
 
     /// Sum of the relative frequencies of the selected faults.
     pub(crate) fn weight(&self) -> u32 {
-        self.choice.iter().map(|(fault, usual)| self.statistics.weight(fault.name(), *usual)).sum()
+        self.selected.iter().map(|(fault, usual)| self.statistics.weight(fault.name(), *usual)).sum()
     }
 
     /// Injects a random fault, followed by a pause for a partial recovery.
     pub(crate) async fn inject(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         self.inject_without_pause(cluster).await?;
-        self.rest(200..1200).await;
+        self.sleep(200..1200).await;
         self.check_for_exits(cluster).await
     }
 
     /// Injects a random fault, and returns at its end.
     pub(crate) async fn inject_without_pause(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         let weight = |(fault, usual): &(Fault, u32)| self.statistics.weight(fault.name(), *usual);
-        let Ok(&(fault, _)) = self.choice.choose_weighted(&mut self.random, weight) else {
-            self.rest(500..1000).await;
+        let Ok(&(fault, _)) = self.selected.choose_weighted(&mut self.random, weight) else {
+            self.sleep(500..1000).await;
             return Ok(());
         };
 
         self.begin(fault.name());
-        self.carry_out(cluster, fault).await.map_err(|failure| failure.under(fault.name()))
+        self.apply_fault(cluster, fault).await.map_err(|failure| failure.under(fault.name()))
     }
 
     /// Carries out a fault, which may be a part of another one.
-    pub(crate) async fn carry_out(&mut self, cluster: &mut Cluster, fault: Fault) -> Result<(), Failure> {
+    pub(crate) async fn apply_fault(&mut self, cluster: &mut Cluster, fault: Fault) -> Result<(), Failure> {
         match fault {
             Fault::Kill => self.kill_one(cluster).await,
             Fault::KillLeader => self.kill_leader(cluster).await,
@@ -122,13 +122,13 @@ impl Nemesis {
             Fault::CutOneWay => self.cut_one_way(cluster).await,
             Fault::CutPair => self.cut_pair(cluster).await,
             Fault::Mute => self.mute(cluster).await,
-            Fault::Lossy | Fault::Slow => self.spoil(cluster, fault).await,
+            Fault::Lossy | Fault::Slow => self.degrade(cluster, fault).await,
             Fault::Flap => self.flap(cluster).await,
             Fault::FullOne => self.fill_one(cluster).await,
             Fault::FullAll => self.fill_all(cluster).await,
-            Fault::Brimful => self.fill_to_the_brim(cluster).await,
+            Fault::Brimful => self.fill_completely(cluster).await,
             Fault::BrokenDisk => self.break_disk(cluster).await,
-            Fault::ShortWrite => self.cut_short(cluster).await,
+            Fault::ShortWrite => self.truncate_writes(cluster).await,
             Fault::PowerLoss => self.lose_power(cluster, false).await,
             Fault::PowerLossAll => self.lose_power(cluster, true).await,
             Fault::FlipState => self.flip_state(cluster).await,
@@ -144,14 +144,14 @@ impl Nemesis {
 
     /// Counts a fault, and attributes everything to it until the next one.
     pub(crate) fn begin(&mut self, name: &'static str) {
-        self.now = name;
+        self.current = name;
         self.outages.begin(name);
         self.statistics.faults.entry(name).or_default().times += 1;
     }
 
     /// Attributes everything to no fault.
     pub(crate) fn end(&mut self) {
-        self.now = NO_FAULT;
+        self.current = NO_FAULT;
         self.outages.begin(NO_FAULT);
     }
 
@@ -161,9 +161,10 @@ impl Nemesis {
         while !self.outages.has_write_sent_after(begun) {
             if begun.elapsed() > Bound::FAILOVER.real() {
                 let seconds = Bound::FAILOVER.real().as_secs();
-                return self.broken(format!(
+                self.add_violation(format!(
                     "no write was acknowledged for {seconds} s in spite of a healthy majority"
                 ));
+                return;
             }
             tokio::time::sleep(PROGRESS_INTERVAL).await;
         }
@@ -188,11 +189,8 @@ impl Nemesis {
     /// Records a violation if the process has stopped by itself, and starts it again.
     pub(crate) async fn check_for_exit(&mut self, process: &mut Process) -> Result<(), Failure> {
         if process.has_exited() {
-            self.broken(format!(
-                "{} stopped by itself; end of its log:\n{}",
-                process.name,
-                process.log.tail()
-            ));
+            let log = process.log.tail();
+            self.add_violation(format!("{} stopped by itself; end of its log:\n{log}", process.name));
             process.kill().await?;
             process.start()?;
         }
@@ -201,17 +199,18 @@ impl Nemesis {
 
     /// Records that the cluster has recovered from the current fault, which has ended at this time.
     pub(crate) fn recovered(&mut self, bound: Bound, fault_ended: Instant) {
-        self.statistics.add_recovery(bound, self.now, fault_ended.elapsed());
+        self.statistics.add_recovery(bound, self.current, fault_ended.elapsed());
     }
 
     /// Records a violation.
-    pub(crate) fn broken(&mut self, what: String) {
-        self.statistics.broken.push(format!("{}: {what}", self.now));
+    pub(crate) fn add_violation(&mut self, what: String) {
+        self.statistics.violations.push(format!("{}: {what}", self.current));
     }
 
     /// Records the outcome of the current fault.
     pub(crate) fn note(&mut self, outcome: impl Into<String>) {
-        *self.statistics.faults.entry(self.now).or_default().outcomes.entry(outcome.into()).or_default() += 1;
+        let count = self.statistics.faults.entry(self.current).or_default();
+        *count.outcomes.entry(outcome.into()).or_default() += 1;
     }
 
     /// Kills a member if it is running, and counts it.
@@ -229,10 +228,10 @@ impl Nemesis {
     }
 
     fn count_kill(&mut self) {
-        self.statistics.faults.entry(self.now).or_default().kills += 1;
+        self.statistics.faults.entry(self.current).or_default().kills += 1;
     }
 
-    fn any(&mut self, cluster: &Cluster) -> usize {
+    fn any_member(&mut self, cluster: &Cluster) -> usize {
         self.random.random_range(0..cluster.len())
     }
 
@@ -240,12 +239,12 @@ impl Nemesis {
     async fn leader(&mut self, cluster: &Cluster) -> usize {
         match cluster.admin().leadership().await {
             Some(leadership) => leadership.index,
-            None => self.any(cluster),
+            None => self.any_member(cluster),
         }
     }
 
     /// Waits for a random time.
-    pub(crate) async fn rest(&mut self, millis: Range<u64>) {
+    pub(crate) async fn sleep(&mut self, millis: Range<u64>) {
         let millis = self.random.random_range(millis);
         tokio::time::sleep(Duration::from_millis(millis)).await;
     }

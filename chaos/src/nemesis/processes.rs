@@ -10,22 +10,23 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Timeout for a member to write a snapshot.
-const SNAPSHOT_MAX: Duration = Duration::from_secs(8);
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(8);
 /// Polling interval; writing a snapshot takes milliseconds.
-const LOOK: Duration = Duration::from_micros(300);
+const POLL_INTERVAL: Duration = Duration::from_micros(300);
 /// Offsets of a clock that has jumped, in seconds.
 const JUMPS: [i64; 6] = [-400 * 86_400, -7200, -30, 30, 7200, 400 * 86_400];
 
 impl Nemesis {
     /// Kills one member, sometimes a second one as well, and restarts them after random delays.
     pub(super) async fn kill_one(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
-        let first = self.any(cluster);
+        let first = self.any_member(cluster);
         self.kill(cluster, first).await?;
-        self.rest(10..900).await;
+        self.sleep(10..900).await;
+
         if self.random.random_bool(0.2) {
-            let second = self.any(cluster);
+            let second = self.any_member(cluster);
             self.kill(cluster, second).await?;
-            self.rest(10..400).await;
+            self.sleep(10..400).await;
             cluster.run(second)?;
         }
         cluster.run(first)
@@ -55,41 +56,42 @@ impl Nemesis {
         for index in 0..cluster.len() {
             cluster.run(index)?;
         }
-        self.rest(500..1500).await;
+        self.sleep(500..1500).await;
         Ok(())
     }
 
     /// Kills a member as soon as it has an unfinished snapshot.
     pub(super) async fn kill_snapshotting(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
-        let deadline = Instant::now() + SNAPSHOT_MAX;
+        let deadline = Instant::now() + SNAPSHOT_TIMEOUT;
         while Instant::now() < deadline {
-            let writes = |index: &usize| is_writing(&cluster.members[*index].directory().join("snapshots"));
-            if let Some(index) = (0..cluster.len()).find(writes) {
+            if let Some(index) = (0..cluster.len()).find(|index| has_unfinished_snapshot(cluster, *index)) {
                 self.kill(cluster, index).await?;
-                let left = is_writing(&cluster.members[index].directory().join("snapshots"));
-                self.note(if left { "snapshot incomplete" } else { "snapshot just completed" });
-                self.rest(10..300).await;
+                let is_incomplete = has_unfinished_snapshot(cluster, index);
+                self.note(if is_incomplete { "snapshot incomplete" } else { "snapshot just completed" });
+
+                self.sleep(10..300).await;
                 return cluster.run(index);
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
+
         self.note("no snapshot was written");
         Ok(())
     }
 
     /// Pauses a member until the others have continued without it, and resumes it with its outdated state.
     pub(super) async fn hold(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
-        let index = self.any(cluster);
-        cluster.hold(index, true)?;
-        self.rest(500..5000).await;
+        let index = self.any_member(cluster);
+        cluster.set_paused(index, true)?;
+        self.sleep(500..5000).await;
         self.expect_progress_without_one(cluster).await;
-        cluster.hold(index, false)
+        cluster.set_paused(index, false)
     }
 
     /// Lets the clock of one member jump. Half of the time it is made the leader, whose clock counts for leases.
     pub(super) async fn jump_clock_of_member(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         let Some(library) = cluster.environment.faketime.clone() else { return Ok(()) };
-        let index = self.any(cluster);
+        let index = self.any_member(cluster);
         let clock = self.restart_with_clock(&mut cluster.members[index].process, &library).await?;
         cluster.heal().await?;
 
@@ -118,14 +120,15 @@ impl Nemesis {
     pub(crate) async fn jump(&mut self, clock: &Clock) -> Result<(), Failure> {
         for _ in 0..3 {
             clock.set_offset(JUMPS[self.random.random_range(0..JUMPS.len())])?;
-            self.rest(1500..2500).await;
+            self.sleep(1500..2500).await;
             self.expect_progress().await;
         }
         clock.set_offset(0)
     }
 }
 
-fn is_writing(directory: &Path) -> bool {
+fn has_unfinished_snapshot(cluster: &Cluster, index: usize) -> bool {
+    let directory = cluster.members[index].directory().join("snapshots");
     let Ok(files) = std::fs::read_dir(directory) else { return false };
     files.flatten().any(|file| file.file_name().to_string_lossy().ends_with(".unfinished"))
 }

@@ -2,9 +2,9 @@
 
 use super::Nemesis;
 use super::disks::within;
-use crate::cluster::{Cluster, HEAL_MAX};
+use crate::cluster::{Cluster, HEAL_TIMEOUT};
 use crate::failure::Failure;
-use crate::observations::hashes;
+use crate::observations::check_hashes;
 use pintle_storage::etcd::Etcd;
 use pintle_storage::{Compare, Op, Relation, Storage, Target, Txn};
 use rand::RngCore;
@@ -32,7 +32,7 @@ impl Nemesis {
             if self.try_send_snapshot(cluster, from, to).await? {
                 let revision = cluster.client()?.revision().await.map_err(Failure::Ended)?;
                 cluster.heal().await?;
-                return hashes(cluster, revision, &mut self.statistics.broken).await;
+                return check_hashes(cluster, revision, &mut self.statistics.violations).await;
             }
         }
         Err(cluster.unhealthy(format!("m{from} did not lead for long enough to send a snapshot to m{to}")))
@@ -47,11 +47,12 @@ impl Nemesis {
     ) -> Result<bool, Failure> {
         cluster.heal().await?;
         let admin = cluster.admin();
+
         let leads = async || {
             admin.leadership().await.is_some_and(|leader| leader.index == from)
                 || admin.try_move_leader(from).await
         };
-        if !within(HEAL_MAX, leads).await {
+        if !within(HEAL_TIMEOUT, leads).await {
             return Err(cluster.unhealthy(format!("m{from} could not be made the leader")));
         }
         let Some(leadership) = admin.leadership().await.filter(|leader| leader.index == from) else {
@@ -60,7 +61,7 @@ impl Nemesis {
 
         self.kill(cluster, to).await?;
         let storage = cluster.client_of(from)?;
-        if timeout(HEAL_MAX, purge_log(&storage, &cluster.members[from].directory())).await.is_err() {
+        if timeout(HEAL_TIMEOUT, purge_log(&storage, &cluster.members[from].directory())).await.is_err() {
             return Err(cluster.unhealthy(format!("m{from} did not purge its log while m{to} was down")));
         }
 

@@ -15,7 +15,7 @@ const NEW_FAULT_WEIGHT: u32 = 20;
 pub(crate) struct Statistics {
     pub(crate) faults: BTreeMap<&'static str, Count>,
     /// Violations that were detected during faults.
-    pub(crate) broken: Vec<String>,
+    pub(crate) violations: Vec<String>,
     /// For each `kill-leader`, the time until a write was acknowledged that was sent after the kill.
     pub(crate) failovers: Vec<Duration>,
     /// Number of times that a leader has rightly logged the loss of entries, because a fault removed them.
@@ -46,7 +46,12 @@ impl Statistics {
         self.faults.values().map(|count| count.kills).sum()
     }
 
-    pub(crate) fn times(&self) -> usize {
+    /// Numbers of faults and kills, as reports and progress bars show them.
+    pub(crate) fn totals(&self) -> String {
+        format!("{} faults, {} kills", self.times(), self.kills())
+    }
+
+    fn times(&self) -> usize {
         self.faults.values().map(|count| count.times).sum()
     }
 
@@ -64,7 +69,7 @@ impl Statistics {
 
         if took > bound.real() {
             let violation = format!("{took:.1?} exceed the bound `{}` of {:?}", bound.name, bound.real());
-            self.broken.push(format!("{fault}: {violation}"));
+            self.violations.push(format!("{fault}: {violation}"));
         }
     }
 
@@ -128,10 +133,10 @@ mod tests {
     fn only_a_recovery_above_its_bound_is_a_violation() {
         let mut statistics = Statistics::default();
         statistics.add_recovery(Bound::RECOVERY, "kill", Duration::from_secs(120));
-        assert!(statistics.broken.is_empty());
+        assert!(statistics.violations.is_empty());
 
         statistics.add_recovery(Bound::RECOVERY, "hold", Duration::from_secs(121));
-        assert_eq!(statistics.broken, ["hold: 121.0s exceed the bound `recovery` of 120s"]);
+        assert_eq!(statistics.violations, ["hold: 121.0s exceed the bound `recovery` of 120s"]);
     }
 
     #[test]

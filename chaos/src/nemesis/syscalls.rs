@@ -3,7 +3,7 @@
 use super::Nemesis;
 use super::damage::files;
 use super::disks::within;
-use crate::cluster::{Cluster, HEAL_MAX};
+use crate::cluster::{Cluster, HEAL_TIMEOUT};
 use crate::environment::{Injection, SyscallFault};
 use crate::failure::Failure;
 use rand::Rng;
@@ -30,21 +30,24 @@ impl Nemesis {
     async fn delay_syncs(&mut self, cluster: &mut Cluster, delay: Duration) -> Result<(), Failure> {
         cluster.heal().await?;
         let hits_leader = self.random.random_bool(0.7);
-        let index = if hits_leader { self.leader(cluster).await } else { self.any(cluster) };
+        let index = if hits_leader { self.leader(cluster).await } else { self.any_member(cluster) };
         let Some(injection) = inject(cluster, index, &SyscallFault::DelaySyncs(delay)).await? else {
             self.note(NOT_TRACED);
             return Ok(());
         };
 
-        self.rest(3000..6000).await;
+        self.sleep(3000..6000).await;
         // Such a leader can commit through its followers for a while, so progress alone proves nothing.
         if delay == FOREVER && cluster.len() > 2 {
             let admin = cluster.admin();
             let is_replaced = async || admin.leadership().await.is_some_and(|leader| leader.index != index);
-            if !within(HEAL_MAX, is_replaced).await {
-                self.broken(format!("the disk of m{index} hangs, and no other member has become the leader"));
+            if !within(HEAL_TIMEOUT, is_replaced).await {
+                self.add_violation(format!(
+                    "the disk of m{index} hangs, and no other member has become the leader"
+                ));
             }
         }
+
         self.expect_progress_without_one(cluster).await;
         self.note(if hits_leader { "leader" } else { "any member" });
         injection.end().await
@@ -53,7 +56,7 @@ impl Nemesis {
     /// Reads fail while a member starts, which is when it reads most. It may stop, or rebuild its state. It must
     /// serve no wrong data, and start when the disk works again.
     pub(super) async fn fail_reads(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
-        let index = self.down(cluster).await?;
+        let index = self.kill_any(cluster).await?;
         let part = ["log", "snapshots", "state"][self.random.random_range(0..3)];
         let directory = cluster.members[index].directory();
         let files: Vec<_> = files(&directory.join(part))?.into_iter().map(|(path, _)| path).collect();
@@ -61,6 +64,7 @@ impl Nemesis {
             self.note("no such file yet");
             return cluster.heal().await;
         }
+
         if part == "snapshots" {
             // Without its state, the member needs a snapshot.
             std::fs::remove_dir_all(directory.join("state"))?;
@@ -68,9 +72,9 @@ impl Nemesis {
         let fault = SyscallFault::FailReads { files, from: self.random.random_range(1..4) };
 
         cluster.run(index)?;
-        cluster.hold(index, true)?;
+        cluster.set_paused(index, true)?;
         let injection = inject(cluster, index, &fault).await?;
-        cluster.hold(index, false)?;
+        cluster.set_paused(index, false)?;
         let Some(injection) = injection else {
             self.note(NOT_TRACED);
             return cluster.heal().await;

@@ -57,12 +57,12 @@ impl Progress {
         let counts =
             format!("{} requests, {} errors", history.requests(), self.errors.load(Ordering::Relaxed));
         let last_write = history.last_acknowledged_write().unwrap_or_default();
-        let silence = history.now().elapsed.saturating_sub(last_write);
+        let since_last_write = history.now().elapsed.saturating_sub(last_write);
 
-        if silence < OUTAGE_MIN + 2 * pause {
+        if since_last_write < OUTAGE_MIN + 2 * pause {
             return counts;
         }
-        format!("{counts}, OUTAGE: no write for {} s", silence.as_secs())
+        format!("{counts}, OUTAGE: no write for {} s", since_last_write.as_secs())
     }
 }
 

@@ -139,7 +139,8 @@ impl Report {
 
     /// `None` if no scenario of the guarantee has run.
     fn finding(&self, guarantee: Guarantee) -> Option<Finding> {
-        let evidence: Vec<_> = self.summary.evidence.iter().filter(|of| of.guarantee == guarantee).collect();
+        let evidence: Vec<_> =
+            self.summary.evidence.iter().filter(|item| item.guarantee == guarantee).collect();
 
         let verdict = match self.violations_of(guarantee).next() {
             Some(_) if self.is_promised(guarantee) => Verdict::Violated,
@@ -148,7 +149,9 @@ impl Report {
             None if evidence.iter().all(|evidence| evidence.count == 0) => Verdict::Unchecked,
             None => Verdict::Held,
         };
-        let amounts: Vec<String> = evidence.iter().map(|of| format!("{} {}", of.count, of.unit)).collect();
+
+        let amounts: Vec<String> =
+            evidence.iter().map(|item| format!("{} {}", item.count, item.unit)).collect();
         Some(Finding { guarantee, verdict, evidence: amounts.join(", ") })
     }
 }

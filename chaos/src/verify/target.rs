@@ -61,15 +61,15 @@ pub(super) struct Server {
 impl Target {
     /// Connects to each server. It only reads.
     pub(super) async fn connect(args: &Args) -> Result<Target, Error> {
-        let patience = https::patience(args.request_timeout);
-        let endpoint = ApiEndpoint::load(&args.kubeconfig(), patience)?;
+        let connect_timeout = https::connect_timeout(args.request_timeout);
+        let endpoint = ApiEndpoint::load(&args.kubeconfig(), connect_timeout)?;
 
         let mut servers = Vec::new();
         for url in &args.servers {
-            servers.push(Server::connect(endpoint.with_server(url)?, patience).await?);
+            servers.push(Server::connect(endpoint.with_server(url)?, connect_timeout).await?);
         }
         if servers.is_empty() {
-            servers.push(Server::connect(endpoint.clone(), patience).await?);
+            servers.push(Server::connect(endpoint.clone(), connect_timeout).await?);
         }
 
         let first = &servers[0];
@@ -77,7 +77,7 @@ impl Target {
             return Err(Error::DifferentClusters { first: first.url.clone(), other: other.url.clone() });
         }
 
-        let product = Product::identify(&servers, patience).await?;
+        let product = Product::identify(&servers, connect_timeout).await?;
         let context = endpoint.context().unwrap_or_default().to_owned();
         Ok(Target { context, servers, product, connected: Time::from_unix(Sources.unix_seconds()) })
     }
@@ -93,14 +93,14 @@ impl Product {
         }
     }
 
-    async fn identify(servers: &[Server], patience: Duration) -> Result<Product, Error> {
+    async fn identify(servers: &[Server], connect_timeout: Duration) -> Result<Product, Error> {
         if !servers.iter().all(|server| server.version.ends_with("+pintle")) {
             return Ok(Product::Kubernetes);
         }
 
         // Pintle's controllers stop whenever a controller manager renews its Lease, which may begin during the run.
-        let has_own_controllers = servers[0].has_lease("pintle-controllers", patience).await?;
-        let has_controller_manager = servers[0].has_lease("kube-controller-manager", patience).await?;
+        let has_own_controllers = servers[0].has_lease("pintle-controllers", connect_timeout).await?;
+        let has_controller_manager = servers[0].has_lease("kube-controller-manager", connect_timeout).await?;
         if has_own_controllers && !has_controller_manager {
             return Ok(Product::PintleWithControllers);
         }
@@ -109,11 +109,11 @@ impl Product {
 }
 
 impl Server {
-    async fn connect(endpoint: ApiEndpoint, patience: Duration) -> Result<Server, Error> {
+    async fn connect(endpoint: ApiEndpoint, connect_timeout: Duration) -> Result<Server, Error> {
         let url = endpoint.url().to_owned();
-        let connection = Https::new(endpoint, patience).await?;
+        let connection = Https::new(endpoint, connect_timeout).await?;
         let unusable = |reason| Error::Unusable { url: url.clone(), reason };
-        let limit = patience + RESPONSE_TIMEOUT;
+        let limit = connect_timeout + RESPONSE_TIMEOUT;
 
         let namespace =
             get_with_retries(&connection, "/api/v1/namespaces/default", limit).await.map_err(unusable)?;
@@ -126,9 +126,9 @@ impl Server {
         })
     }
 
-    async fn has_lease(&self, name: &str, patience: Duration) -> Result<bool, Error> {
+    async fn has_lease(&self, name: &str, connect_timeout: Duration) -> Result<bool, Error> {
         let path = format!("{LEASES}?fieldSelector=metadata.name%3D{name}");
-        let list = get_with_retries(&*self.connection, &path, patience + RESPONSE_TIMEOUT).await;
+        let list = get_with_retries(&*self.connection, &path, connect_timeout + RESPONSE_TIMEOUT).await;
         let list = list.map_err(|reason| Error::Unusable { url: self.url.clone(), reason })?;
 
         Ok(!list.items_at(&["items"]).is_empty())
@@ -153,11 +153,11 @@ async fn get_with_retries(connection: &dyn Connection, path: &str, limit: Durati
 async fn get(connection: &dyn Connection, path: &str) -> Result<Value, String> {
     let request = Request::get(path).body(Bytes::new()).map_err(|error| error.to_string())?;
     let response = connection.send(request).await.map_err(|error| error.to_string())?;
-    let (head, mut pieces) = response.into_parts();
+    let (head, mut chunks) = response.into_parts();
 
     let mut body = Vec::new();
-    while let Some(piece) = pieces.try_next().await.map_err(|error| error.to_string())? {
-        body.extend_from_slice(&piece);
+    while let Some(chunk) = chunks.try_next().await.map_err(|error| error.to_string())? {
+        body.extend_from_slice(&chunk);
         if body.len() > RESPONSE_MAX {
             return Err(format!("GET {path}: the response is too large"));
         }

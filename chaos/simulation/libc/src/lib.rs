@@ -39,7 +39,7 @@ pub fn set_clocks(clocks: Clocks) {
     CLOCKS.set(Some(clocks));
 }
 
-/// Bytes that `malloc` has handed out to all threads and not got back; `None` if the C library does not tell.
+/// Bytes that all threads have allocated with `malloc` and not freed; `None` if the C library does not report them.
 pub fn allocated_bytes() -> Option<usize> {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     {

@@ -20,12 +20,13 @@ impl Client {
     pub(crate) async fn probe(self) {
         let mut ticks = interval(Duration::from_micros(PROBED_EVERY));
         let mut probes = FuturesUnordered::new();
-        while !self.records.over.load(Ordering::Relaxed) {
+        while !self.records.is_stopped.load(Ordering::Relaxed) {
             tokio::select! {
                 biased;
                 Some(()) = probes.next() => continue,
                 _ = ticks.tick() => {}
             }
+
             if self.records.last_write.load(Ordering::Relaxed) + PROBED_EVERY < self.net.now() {
                 let hosts = (0..HOSTS).filter(|host| self.net.up(*host).is_some());
                 probes.extend(hosts.map(|host| self.probe_node(host)));

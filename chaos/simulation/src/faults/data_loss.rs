@@ -20,9 +20,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Interval at which disks are copied.
 const COPIED_EVERY: u64 = 3 * SECOND / 2;
 /// Timeout for a commit without the member. After it the member returns with its current disk.
-const COMMIT_MAX: u64 = 3 * SECOND;
+const COMMIT_TIMEOUT: u64 = 3 * SECOND;
 /// Time after which the operator replaces a member that has neither stopped nor caught up.
-const VERDICT_MAX: u64 = 3 * SECOND;
+const REPLACE_TIMEOUT: u64 = 3 * SECOND;
 /// Time after a fault of the network until no message is delayed by it any more.
 const NETWORK_SETTLES: u64 = 9 * SECOND / 2;
 
@@ -86,7 +86,7 @@ impl Simulation {
         } else {
             let restart_at = self.net.now() + self.random.within(50_000, 1_200_000);
             self.hosts[address].restart_at = Some(restart_at);
-            Stage::Wiped { deadline: restart_at + VERDICT_MAX }
+            Stage::Wiped { deadline: restart_at + REPLACE_TIMEOUT }
         };
         self.set_loss(Some(Loss { address, member, stage }));
         true
@@ -101,7 +101,7 @@ impl Simulation {
 
         let last = self.nodes().map(|node| node.progress().last).max().unwrap_or_default();
         self.shut_down(address);
-        let stage = Stage::AwaitingCommit { last, deadline: self.net.now() + COMMIT_MAX };
+        let stage = Stage::AwaitingCommit { last, deadline: self.net.now() + COMMIT_TIMEOUT };
         self.set_loss(Some(Loss { address, member, stage }));
         true
     }
@@ -113,6 +113,7 @@ impl Simulation {
         if !self.stable_voters()?.contains(&member) {
             return None;
         }
+
         self.active.fragile = Some(address);
         Some((address, member))
     }
@@ -134,7 +135,7 @@ impl Simulation {
         };
         let ready: BTreeSet<u64> =
             self.nodes().filter(knows_all).map(|node| node.identity().member).collect();
-        voters.is_subset(&ready).then_some(voters)
+        if voters.is_subset(&ready) { Some(voters) } else { None }
     }
 
     /// Copies disks from time to time, and moves a loss to its next stage.
@@ -147,6 +148,7 @@ impl Simulation {
         let Some(loss) = self.active.data_loss.current else { return };
         let Loss { address, stage, .. } = loss;
         let node = self.hosts[address].node();
+
         match stage {
             Stage::AwaitingCommit { last, .. }
                 if self.nodes().any(|node| node.progress().committed > last) =>
@@ -163,15 +165,14 @@ impl Simulation {
             }
             Stage::FounderDown if self.can_reach_founder() => {
                 self.start(address);
-                self.set_loss(Some(Loss {
-                    stage: Stage::FounderWiped { deadline: now + VERDICT_MAX },
-                    ..loss
-                }));
+                let stage = Stage::FounderWiped { deadline: now + REPLACE_TIMEOUT };
+                self.set_loss(Some(Loss { stage, ..loss }));
             }
             Stage::Wiped { .. } | Stage::FounderWiped { .. }
                 if node.is_some_and(|node| node.leadership().is_leader) =>
             {
-                self.broken.push(format!("the cluster has split: node {address} leads with an empty disk"));
+                let violation = format!("the cluster has split: node {address} leads with an empty disk");
+                self.violations.push(violation);
             }
             Stage::Reverted { deadline, .. }
             | Stage::Wiped { deadline }
@@ -220,7 +221,7 @@ impl Simulation {
         }
         self.start(loss.address);
 
-        let stage = Stage::Reverted { last, deadline: self.net.now() + VERDICT_MAX };
+        let stage = Stage::Reverted { last, deadline: self.net.now() + REPLACE_TIMEOUT };
         self.set_loss(Some(Loss { stage, ..loss }));
     }
 

@@ -19,13 +19,14 @@ impl Simulation {
     pub(super) fn fail_reads(&mut self, victim: Address) {
         // A running node reads little, and a start reads everything.
         if self.random.one_in(2) {
-            self.end(victim, false);
+            self.crash(victim, false);
         }
 
-        let device = *self.random.pick(&DEVICES).unwrap_or(&Device::Log);
+        let device = self.random.choose(&DEVICES);
         let after = self.random.below(8);
-        let count = *self.random.pick(&[1, 3, u64::MAX]).unwrap_or(&1);
+        let count = self.random.choose(&[1, 3, u64::MAX]);
         self.net.note(format_args!("{count} reads of {device:?} of {victim} fail after {after}"));
+
         self.hosts[victim].disk.read_errors.begin(device, after, count);
         self.undo_within(3 * SECOND, Undo::ReadErrors(victim));
     }
@@ -46,8 +47,9 @@ impl Simulation {
 
     /// Sets the speed of one device, or of all.
     fn set_speed(&mut self, victim: Address, speed: Speed) {
-        let one = *self.random.pick(&DEVICES).unwrap_or(&Device::Log);
-        let devices = if self.random.one_in(4) { DEVICES.to_vec() } else { vec![one] };
+        let device = self.random.choose(&DEVICES);
+        let devices = if self.random.one_in(4) { DEVICES.to_vec() } else { vec![device] };
+
         self.net.note(format_args!("{devices:?} of {victim}: {speed:?}"));
         for device in devices {
             self.hosts[victim].speeds.set(device, speed);
@@ -59,11 +61,15 @@ impl Simulation {
     pub(super) fn cut_power_for_damage(&mut self, victim: Address) -> bool {
         let sets = self.hosts[victim].node().map(|node| node.voter_sets()).unwrap_or_default();
         let is_redundant = !sets.is_empty() && sets.iter().all(|voters| voters.len() >= MEMBERS);
-        let is_repaired = self.active.data_loss.is_in_progress() || !self.pending.lock().jobs.is_empty();
-        if !is_redundant || is_repaired || *self.active.fragile.get_or_insert(victim) != victim {
+        let is_being_repaired =
+            self.active.data_loss.is_in_progress() || !self.pending.lock().jobs.is_empty();
+        let other_is_fragile = self.active.fragile.is_some_and(|fragile| fragile != victim);
+        if !is_redundant || is_being_repaired || other_is_fragile {
             return false;
         }
-        self.end(victim, true);
+
+        self.active.fragile = Some(victim);
+        self.crash(victim, true);
         true
     }
 }

@@ -21,13 +21,14 @@ impl Simulation {
         let cuts_incoming = direction != 1;
         self.net
             .note(format_args!("{side:?} is cut off, outgoing: {cuts_outgoing}, incoming: {cuts_incoming}"));
-        for one in &side {
-            for other in &others {
+
+        for inside in &side {
+            for outside in &others {
                 if cuts_outgoing {
-                    self.net.cut(*one, *other);
+                    self.net.cut(*inside, *outside);
                 }
                 if cuts_incoming {
-                    self.net.cut(*other, *one);
+                    self.net.cut(*outside, *inside);
                 }
             }
         }

@@ -45,10 +45,11 @@ impl Simulation {
         let name =
             format!("pintle-simulation-{}-{}", std::process::id(), FILES.fetch_add(1, Ordering::Relaxed));
         let path = std::env::temp_dir().join(name);
+
         let restored = self.restore_members(&backup, &path, bump);
         let _ = std::fs::remove_file(&path);
         restored.unwrap_or_else(|error| {
-            self.broken.push(format!("the restore failed: {error}"));
+            self.violations.push(format!("the restore failed: {error}"));
             None
         })
     }
@@ -81,6 +82,7 @@ impl Simulation {
                 mark_compacted: bump > 0,
                 discard_auth: false,
             };
+
             let host = &mut self.hosts[address];
             // The writer of a simulated log is a task.
             let restored =

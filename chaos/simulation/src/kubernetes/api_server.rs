@@ -65,6 +65,7 @@ impl Port {
             connections.spawn(async move {
                 serve_connection(&options, handler, socket, true, client, Arc::default()).await;
             });
+
             // A finished task keeps its memory until it is joined.
             while connections.try_join_next().is_some() {}
         }

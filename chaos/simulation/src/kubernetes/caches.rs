@@ -50,13 +50,15 @@ impl ControlPlane {
             for resource in RESOURCES {
                 // Controllers may still write.
                 while let Err(difference) = self.compare_cache(server, resource) {
-                    if self.is_broken() {
+                    if self.has_violations() {
                         return;
                     }
                     if self.net.now() > deadline {
                         let address = self.servers[server].address;
-                        let violation = format!("the cache of API server {address} differs from storage");
-                        self.storage.broken.push(format!("{violation} in {}: {difference}", resource.key));
+                        let key = resource.key;
+                        self.storage.violations.push(format!(
+                            "the cache of API server {address} differs from storage in {key}: {difference}"
+                        ));
                         return;
                     }
                     self.step_until(SECOND / 2, |_| false);
@@ -74,12 +76,12 @@ impl ControlPlane {
 
         let cached = listed_versions(&list);
         let stored = self.stored_versions(resource)?;
-        match cached.keys().chain(stored.keys()).find(|name| cached.get(*name) != stored.get(*name)) {
-            Some(name) => {
-                Err(format!("{name} has version {:?}, not {:?}", cached.get(name), stored.get(name)))
-            }
-            None => Ok(()),
+        if let Some(name) =
+            cached.keys().chain(stored.keys()).find(|name| cached.get(*name) != stored.get(*name))
+        {
+            return Err(format!("{name} has version {:?}, not {:?}", cached.get(name), stored.get(name)));
         }
+        Ok(())
     }
 
     /// Reads from a node, without its API.

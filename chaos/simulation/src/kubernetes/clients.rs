@@ -31,7 +31,8 @@ impl Clients {
     }
 
     pub(super) fn start_workload(&self, options: Options) -> Workload {
-        let connections = self.connections.iter().map(|one| Arc::clone(one) as Arc<dyn Connection>).collect();
+        let connections =
+            self.connections.iter().map(|connection| Arc::clone(connection) as Arc<dyn Connection>).collect();
         let _entered = self.machine.handle().enter();
         Workload::start(connections, options)
     }

@@ -48,9 +48,9 @@ impl ServerConnection {
         let exchange = async {
             let response = self.exchange(request).await.map_err(|error| error.to_string())?;
             let status = response.status();
-            let pieces: Vec<Bytes> =
+            let chunks: Vec<Bytes> =
                 response.into_body().try_collect().await.map_err(|error| error.to_string())?;
-            let body = pieces.concat();
+            let body = chunks.concat();
             if !status.is_success() {
                 return Err(format!("{status}: {}", String::from_utf8_lossy(&body).trim_end()));
             }
@@ -63,7 +63,8 @@ impl ServerConnection {
     pub(super) async fn is_ready(&self) -> bool {
         let request = Request::get("/readyz").body(Bytes::new()).expect("the path is valid");
 
-        matches!(timeout(CALL_TIMEOUT, self.exchange(request)).await, Ok(Ok(response)) if response.status().is_success())
+        let Ok(Ok(response)) = timeout(CALL_TIMEOUT, self.exchange(request)).await else { return false };
+        response.status().is_success()
     }
 
     async fn exchange(&self, request: Request<Bytes>) -> Result<Response<Body>, SendError> {
@@ -78,8 +79,8 @@ impl ServerConnection {
         })?;
 
         Ok(response.map(|body| {
-            let pieces = body.into_data_stream().map_err(io::Error::other);
-            if is_watch { self.watches.pass(pieces) } else { pieces.boxed() }
+            let chunks = body.into_data_stream().map_err(io::Error::other);
+            if is_watch { self.watches.pass(chunks) } else { chunks.boxed() }
         }))
     }
 

@@ -77,11 +77,8 @@ impl ControlPlane {
         let probes = Probes::start(&clients, &net);
         let faults = Faults::default();
         let certificate = fs::read(directory.join(CERTIFICATE_FILE))?;
-        clients.spawn(webhook::administer(
-            clients.connections.clone(),
-            certificate,
-            faults.webhook.subscribe(),
-        ));
+        let wanted = faults.webhook.subscribe();
+        clients.spawn(webhook::administer(clients.connections.clone(), certificate, wanted));
 
         Ok(ControlPlane { storage, net, sockets, servers, clients, probes, faults, random })
     }
@@ -95,7 +92,7 @@ impl ControlPlane {
         let now = self.net.now();
         let receivers = self.sockets.deliver();
         for server in &mut self.servers {
-            self.storage.broken.extend(server.step(now, &receivers));
+            self.storage.violations.extend(server.step(now, &receivers));
         }
         self.clients.step(now, &receivers);
         switch_to_storage(now);
@@ -106,14 +103,14 @@ impl ControlPlane {
         }
     }
 
-    pub(super) fn is_broken(&self) -> bool {
-        !self.storage.broken.is_empty()
+    pub(super) fn has_violations(&self) -> bool {
+        !self.storage.violations.is_empty()
     }
 
     /// Steps until the condition holds. Returns false after a violation, or after `limit` microseconds.
     pub(super) fn step_until(&mut self, limit: u64, mut condition: impl FnMut(&Self) -> bool) -> bool {
         let deadline = self.net.now() + limit;
-        while !self.is_broken() && self.net.now() < deadline {
+        while !self.has_violations() && self.net.now() < deadline {
             if condition(self) {
                 return true;
             }
@@ -134,7 +131,7 @@ impl ControlPlane {
         task.now_or_never()?.ok()
     }
 
-    /// The way from the machine of the clients to storage.
+    /// Connector from the machine of the clients to storage.
     pub(super) fn operator(&self) -> MemberConnector {
         MemberConnector { from: CLIENTS, watches: Valve::default(), ..self.servers[0].members.clone() }
     }
@@ -160,7 +157,7 @@ impl ControlPlane {
     fn check_progress(&mut self) {
         for index in 0..self.servers.len() {
             if self.time_without_progress(index) > WRITE_WITHIN {
-                self.storage.broken.push(format!(
+                self.storage.violations.push(format!(
                     "API server {} has acknowledged no write for {} s until {} ms, although it is connected to a \
                      healthy majority; its last failure: {}",
                     self.servers[index].address,

@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 /// Number of objects in one transaction.
 const BATCH: usize = 100;
 /// Timeout of the start on storage in memory.
-const START_MAX: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Starts a server on storage in memory, and returns what it has written when it is ready. No simulated time
 /// passes for the others.
@@ -31,7 +31,7 @@ pub(super) fn initial_objects(config: &Config) -> io::Result<Vec<Op>> {
     config.membership.endpoint_reconciler = EndpointReconciler::None;
 
     let mut machine = Machine::new(FIRST_ADDRESS, 0);
-    let mut installing = async { timeout(START_MAX, install(config)).await? }.boxed_local();
+    let mut installing = async { timeout(START_TIMEOUT, install(config)).await? }.boxed_local();
     loop {
         if let Some(objects) = machine.run(0, 0, &mut installing) {
             return objects;

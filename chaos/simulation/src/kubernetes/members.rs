@@ -50,7 +50,7 @@ impl MemberNames {
     }
 }
 
-/// The way from one API server to the members.
+/// Connects one API server to the members.
 #[derive(Clone, Debug)]
 pub(super) struct MemberConnector {
     pub(super) from: Address,
@@ -103,11 +103,8 @@ async fn serve(node: Node, socket: Socket, watches: Valve) {
 
         async move {
             let Ok(response) = responding.await;
-            Ok::<_, Infallible>(if is_watch {
-                response.map(|body| through(&watches, body))
-            } else {
-                response
-            })
+            let response = if is_watch { response.map(|body| through(&watches, body)) } else { response };
+            Ok::<_, Infallible>(response)
         }
     });
 

@@ -50,7 +50,7 @@ struct OutcomeJson {
     seed: u64,
     trace: u64,
     events: u64,
-    broken: Vec<String>,
+    violations: Vec<String>,
     millis: u64,
     calls: [u64; 3],
     revisions: u64,
@@ -66,16 +66,9 @@ pub const fn is_api_repeatable() -> bool {
 /// Simulates a seed in a new process of `program`, which is `pintle-simulation`. If that process fails, the
 /// outcome has the reason as its violation.
 pub fn simulate_api(program: &Path, seed: &ApiSeed) -> Outcome {
-    run_process(program, seed).unwrap_or_else(|error| Outcome {
-        seed: seed.seed,
-        trace: 0,
-        events: 0,
-        broken: vec![format!("the process of the seed has failed: {error}")],
-        millis: 0,
-        calls: [0; 3],
-        revisions: 0,
-        faults: Vec::new(),
-        observed: Vec::new(),
+    run_process(program, seed).unwrap_or_else(|error| {
+        let violations = vec![format!("the process of the seed has failed: {error}")];
+        Outcome { seed: seed.seed, violations, ..Outcome::default() }
     })
 }
 
@@ -106,7 +99,7 @@ fn run_process(program: &Path, seed: &ApiSeed) -> io::Result<Outcome> {
 /// If `directory` can't be written, or the simulation has panicked.
 pub fn run_in_this_process(seed: ApiSeed, directory: &Path) -> io::Result<()> {
     if seed.prints_logs {
-        tracing_subscriber::fmt().with_max_level(tracing::Level::INFO).with_timer(LogPrefix).init();
+        print_logs();
     }
     write_files(directory)?;
 
@@ -118,6 +111,10 @@ pub fn run_in_this_process(seed: ApiSeed, directory: &Path) -> io::Result<()> {
     let mut json = Vec::new();
     OutcomeJson::serialize(&outcome, &mut serde_json::Serializer::new(&mut json))?;
     fs::write(directory.join(OUTCOME_FILE), json)
+}
+
+pub(super) fn print_logs() {
+    tracing_subscriber::fmt().with_max_level(tracing::Level::INFO).with_timer(LogPrefix).init();
 }
 
 pub(super) fn on_new_thread<T: Send>(simulation: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
@@ -132,7 +129,7 @@ pub(super) fn enter_simulation(seed: u64) -> (Random, SimulationGuard) {
     let mut random = Random::new(seed);
     pintle_simulated_libc::simulate(random.number(), clocks(0, 0));
     let simulated = executor::simulate(random.number());
-    panics::forget();
+    panics::capture();
 
     (random, simulated)
 }

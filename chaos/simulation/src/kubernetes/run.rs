@@ -35,7 +35,7 @@ const AFTER_RESTORE_DURATION: u64 = 3 * SECOND;
 /// Interval at which a server is asked whether it is ready.
 const READY_INTERVAL: Duration = Duration::from_millis(200);
 /// Timeout of the start, and of the end of the workload.
-const PHASE_MAX: u64 = 180 * SECOND;
+const PHASE_TIMEOUT: u64 = 180 * SECOND;
 
 /// What a seed does. Each has few scenarios, so that they get many requests for little CPU time.
 #[derive(Debug)]
@@ -54,8 +54,8 @@ struct Plan {
 impl Plan {
     fn draw(seed: &ApiSeed, random: &mut Random) -> Plan {
         let mut workload = Options::new(random.number(), "simulation".to_owned());
-        let first = if random.one_in(3) { Some(&Scenario::Objects) } else { random.pick(&Scenario::ALL) };
-        workload.scenarios = first.into_iter().copied().chain([seed.scenario()]).collect();
+        let first = if random.one_in(3) { Scenario::Objects } else { random.choose(&Scenario::ALL) };
+        workload.scenarios = vec![first, seed.scenario()];
         workload.scenarios.dedup();
 
         let mut faults_duration = seed.fault_seconds * SECOND;
@@ -114,10 +114,12 @@ pub(super) fn run(seed: &ApiSeed, directory: &Path, mut random: Random) -> io::R
     } else {
         plane.install()?;
     }
+
     plane.net.note(format_args!("the workload starts"));
     let mut workload = plane.clients.start_workload(plan.workload.clone());
     plane.inject_faults(&plan);
     plane.recover();
+
     if plane.storage.restores() > 0 {
         workload = plane.replace_workload(workload, &plan);
     }
@@ -136,7 +138,7 @@ impl ControlPlane {
         let objects = installation::initial_objects(&self.servers[0].config)?;
         let operator = self.operator();
         let copying = async move { installation::copy(objects, operator.client(STORAGE_PREFIX)).await };
-        if self.complete(PHASE_MAX, copying).is_none() {
+        if self.complete(PHASE_TIMEOUT, copying).is_none() {
             self.report_timeout("storage to start");
         }
 
@@ -154,15 +156,15 @@ impl ControlPlane {
     }
 
     fn wait_for(&mut self, what: &str, condition: impl FnMut(&Self) -> bool) {
-        if !self.step_until(PHASE_MAX, condition) {
+        if !self.step_until(PHASE_TIMEOUT, condition) {
             self.report_timeout(what);
         }
     }
 
     /// A wait also ends at a violation, which is then the only one to report.
     fn report_timeout(&mut self, what: &str) {
-        if !self.is_broken() {
-            self.storage.broken.push(format!("timed out waiting for {what}"));
+        if !self.has_violations() {
+            self.storage.violations.push(format!("timed out waiting for {what}"));
         }
     }
 
@@ -172,13 +174,13 @@ impl ControlPlane {
 
         loop {
             let next = end.min(self.net.now() + self.random.below(2 * plan.fault_interval));
-            while (self.net.now() < next || self.is_stalled()) && !self.is_broken() {
+            while (self.net.now() < next || self.is_stalled()) && !self.has_violations() {
                 if !self.is_stalled() {
                     self.storage.undo(false);
                 }
                 self.step_until(SECOND / 50, |_| false);
             }
-            if self.net.now() >= end || self.is_broken() {
+            if self.net.now() >= end || self.has_violations() {
                 return;
             }
 
@@ -230,9 +232,11 @@ impl ControlPlane {
 
     /// A restore loses acknowledged writes, so the guarantees hold only for a workload that starts after it.
     fn replace_workload(&mut self, workload: Workload, plan: &Plan) -> Workload {
-        match self.complete(PHASE_MAX, workload.clean_up()) {
+        match self.complete(PHASE_TIMEOUT, workload.clean_up()) {
             Some(Ok(())) => {}
-            Some(Err(error)) => self.storage.broken.push(format!("objects remain after a restore: {error}")),
+            Some(Err(error)) => {
+                self.storage.violations.push(format!("objects remain after a restore: {error}"))
+            }
             None => self.report_timeout("the deletion of the workload's objects after a restore"),
         }
 
@@ -245,7 +249,8 @@ impl ControlPlane {
 
     /// Ends the workload, and checks the guarantees.
     fn check_workload(&mut self, mut workload: Workload) -> Option<Recording> {
-        let Some((mut recording, errors)) = self.complete(PHASE_MAX, async move { workload.finish().await })
+        let Some((mut recording, errors)) =
+            self.complete(PHASE_TIMEOUT, async move { workload.finish().await })
         else {
             self.report_timeout("the workload to end");
             return None;
@@ -257,18 +262,18 @@ impl ControlPlane {
         }
 
         let violations = check(&recording).into_iter().map(|violation| violation.render(&recording));
-        self.storage.broken.extend(violations);
-        self.storage.broken.extend(errors.iter().map(|error| format!("a scenario has failed: {error}")));
+        self.storage.violations.extend(violations);
+        self.storage.violations.extend(errors.iter().map(|error| format!("a scenario has failed: {error}")));
         Some(recording)
     }
 
     fn check_restore(&mut self) {
-        if self.is_broken() {
+        if self.has_violations() {
             return;
         }
         match self.stored_versions(CONFIG_MAPS) {
-            Ok(stored) => self.storage.broken.extend(self.probes.check_lists(&stored)),
-            Err(error) => self.storage.broken.push(format!("storage can't be read at the end: {error}")),
+            Ok(stored) => self.storage.violations.extend(self.probes.check_lists(&stored)),
+            Err(error) => self.storage.violations.push(format!("storage can't be read at the end: {error}")),
         }
     }
 
@@ -293,7 +298,7 @@ impl ControlPlane {
             revisions: self.newest_node().map_or(0, |node| node.revision()),
             faults: of_servers.chain(of_storage).collect(),
             observed: observed.map(|evidence| evidence.guarantee.statement().to_owned()).collect(),
-            broken: std::mem::take(&mut self.storage.broken),
+            violations: std::mem::take(&mut self.storage.violations),
         };
 
         // The process ends now, which is faster than the destructors.

@@ -50,7 +50,6 @@ pub(super) async fn administer(
 /// A webhook for all writes in the namespaces of the workload. Without a CA bundle of its own, each server
 /// would load that of the host.
 fn object(webhook: Webhook, certificate: &[u8]) -> Value {
-    let other_namespaces = json!({"key": "kubernetes.io/metadata.name", "operator": "NotIn", "values": ["default", "kube-system"]});
     json!({
         "metadata": {"name": NAME},
         "webhooks": [{
@@ -63,7 +62,9 @@ fn object(webhook: Webhook, certificate: &[u8]) -> Value {
                 "resources": ["*"],
                 "scope": "Namespaced",
             }],
-            "namespaceSelector": {"matchExpressions": [other_namespaces]},
+            "namespaceSelector": {"matchExpressions": [
+                {"key": "kubernetes.io/metadata.name", "operator": "NotIn", "values": ["default", "kube-system"]},
+            ]},
             "failurePolicy": if webhook.is_ignored { "Ignore" } else { "Fail" },
             "timeoutSeconds": webhook.timeout_seconds,
             "sideEffects": "None",

@@ -38,10 +38,10 @@ pub(crate) type Address = usize;
 /// Address of all clients.
 pub(crate) const CLIENTS: Address = 1000;
 /// A lost message is dropped after this time, when its sender has certainly timed out, in microseconds.
-const LIMBO: u64 = 3_000_000;
+const LOSS_DELAY: u64 = 3_000_000;
 
 /// Time until others detect the end of a process, in microseconds.
-const NOTICED: u64 = 700;
+const EXIT_DETECTION_DELAY: u64 = 700;
 
 /// Function that runs when a message arrives.
 type Delivery = Box<dyn FnOnce(&Network) + Send>;
@@ -65,7 +65,7 @@ struct State {
     trace: Trace,
     /// Leader of each term, according to messages.
     leaders: BTreeMap<u64, u64>,
-    broken: Vec<String>,
+    violations: Vec<String>,
 }
 
 /// Quality of the network.
@@ -78,13 +78,14 @@ pub(crate) struct NetworkQuality {
     /// One out of this many messages is lost; on a stream, this resets the stream.
     pub(crate) lost: u64,
     /// One out of this many append requests is delivered again at a random time.
-    pub(crate) twice: u64,
+    pub(crate) duplicated: u64,
 }
 
 impl NetworkQuality {
     pub(crate) const GOOD: NetworkQuality =
-        NetworkQuality { delay: 3000, late: 500, lost: 20_000, twice: 500 };
-    pub(crate) const POOR: NetworkQuality = NetworkQuality { delay: 40_000, late: 40, lost: 150, twice: 20 };
+        NetworkQuality { delay: 3000, late: 500, lost: 20_000, duplicated: 500 };
+    pub(crate) const POOR: NetworkQuality =
+        NetworkQuality { delay: 40_000, late: 40, lost: 150, duplicated: 20 };
 }
 
 /// Node that accepts requests.
@@ -113,43 +114,39 @@ impl Network {
             up: BTreeMap::new(),
             trace,
             leaders: BTreeMap::new(),
-            broken: Vec::new(),
+            violations: Vec::new(),
         })))
     }
 
     /// Advances the time, and delivers all messages that are due.
     pub(crate) fn advance(&self, time: u64) {
         self.0.lock().now += time;
-        loop {
-            let due = {
-                let mut state = self.0.lock();
-                let now = state.now;
-                match state.in_flight.first_entry() {
-                    Some(first) if first.key().0 <= now => Some(first.remove()),
-                    _ => None,
-                }
-            };
+        while let Some(delivery) = self.take_due() {
             // Without the lock, because the delivery may send messages.
-            match due {
-                Some(delivery) => delivery(self),
-                None => return,
-            }
+            delivery(self);
         }
+    }
+
+    fn take_due(&self) -> Option<Delivery> {
+        let mut state = self.0.lock();
+        let now = state.now;
+        let first = state.in_flight.first_entry()?;
+        if first.key().0 <= now { Some(first.remove()) } else { None }
     }
 
     /// Drops all undelivered messages at the end of a run.
     pub(crate) fn close(&self) {
         loop {
-            let left = {
+            let undelivered = {
                 let mut state = self.0.lock();
                 state.up.clear();
                 std::mem::take(&mut state.in_flight)
             };
-            if left.is_empty() {
+            if undelivered.is_empty() {
                 return;
             }
             // Without the lock, because dropping a stream resets it.
-            drop(left);
+            drop(undelivered);
         }
     }
 
@@ -170,8 +167,8 @@ impl Network {
     }
 
     /// Violations that were detected in messages.
-    pub(crate) fn broken(&self) -> Vec<String> {
-        std::mem::take(&mut self.0.lock().broken)
+    pub(crate) fn take_violations(&self) -> Vec<String> {
+        std::mem::take(&mut self.0.lock().violations)
     }
 
     pub(crate) fn set_quality(&self, quality: NetworkQuality) {
@@ -208,8 +205,8 @@ impl Network {
         self.0.lock().cut.contains(&(from, to))
     }
 
-    fn one_in(&self, many: u64) -> bool {
-        self.0.lock().random.one_in(many)
+    fn one_in(&self, rarity: u64) -> bool {
+        self.0.lock().random.one_in(rarity)
     }
 
     fn draw(&self, below: u64) -> u64 {
@@ -225,8 +222,8 @@ impl Network {
         let mut state = self.0.lock();
         let NetworkQuality { delay, late, .. } = state.quality;
         let usual = state.random.below(delay) + 1;
-        let takes = if state.random.one_in(late) { usual * 100 } else { usual };
-        state.now + state.distance + takes
+        let latency = if state.random.one_in(late) { usual * 100 } else { usual };
+        state.now + state.distance + latency
     }
 
     /// Schedules a delivery.
@@ -246,7 +243,7 @@ impl Network {
     /// deliveries are ordered by their `number`, and do not use the random number generator.
     fn after_end(&self, number: u64, delivery: Delivery) {
         let mut state = self.0.lock();
-        let due = state.now + NOTICED;
+        let due = state.now + EXIT_DETECTION_DELAY;
         state.in_flight.insert((due, number), delivery);
     }
 
@@ -254,15 +251,18 @@ impl Network {
     fn send(&self, from: Address, to: Address, kind: &'static str, delivery: Delivery) {
         let due = self.arrival();
         self.note(format_args!("{from} -> {to} {kind}, due {due}"));
+
         let arrive = move |net: &Network| {
             if net.is_cut(from, to) || net.one_in(net.quality().lost) {
                 net.note(format_args!("{from} -> {to} {kind} is lost"));
                 // Dropped late, because the sender can't detect the loss immediately.
-                return net.at(net.now() + LIMBO, Box::new(move |_| drop(delivery)));
+                net.at(net.now() + LOSS_DELAY, Box::new(move |_| drop(delivery)));
+                return;
             }
             net.note(format_args!("{from} -> {to} {kind} arrives"));
             delivery(net);
         };
+
         self.at(due, Box::new(arrive));
     }
 
@@ -275,26 +275,29 @@ impl Network {
         let RequestOptions { from, to, member, time, kind } = request;
         let (response, receiver) = oneshot::channel();
         let response = Reply { net: self.clone(), number: self.number(), response: Some(response) };
+
         let delivery = move |net: &Network| {
             let reply = move |net: &Network, outcome: Result<T, PeerError>| {
-                net.send(to, from, kind, Box::new(move |_| response.give(outcome)));
+                net.send(to, from, kind, Box::new(move |_| response.send_response(outcome)));
             };
+
             let Some(up) = net.up(to) else {
-                return reply(net, Err(PeerError::Unreachable("connection refused".to_owned())));
+                reply(net, Err(PeerError::Unreachable("connection refused".to_owned())));
+                return;
             };
-            let own = up.node.identity().member;
-            if member.is_some_and(|member| member != own) {
-                return reply(
-                    net,
-                    Err(PeerError::Rejected(Rejection::PermissionDenied("another member".to_owned()))),
-                );
+            if member.is_some_and(|member| member != up.node.identity().member) {
+                let rejection = Rejection::PermissionDenied("another member".to_owned());
+                reply(net, Err(PeerError::Rejected(rejection)));
+                return;
             }
+
             let net = net.clone();
             up.runtime.spawn(async move {
                 let outcome = work(up.node).await;
                 reply(&net, outcome);
             });
         };
+
         self.send(from, to, kind, Box::new(delivery));
         match timeout(time, receiver).await {
             Ok(Ok(outcome)) => outcome,
@@ -308,7 +311,7 @@ impl Network {
         let mut state = self.0.lock();
         let known = *state.leaders.entry(term).or_insert(leader);
         if known != leader {
-            state.broken.push(format!("two leaders in term {term}: {known:x} and {leader:x}"));
+            state.violations.push(format!("two leaders in term {term}: {known:x} and {leader:x}"));
         }
     }
 
@@ -337,9 +340,11 @@ struct Reply<T: Send + 'static> {
 }
 
 impl<T: Send + 'static> Reply<T> {
-    fn give(mut self, response: T) {
-        // The sender may have timed out.
-        drop(self.response.take().map(|waiting| waiting.send(response)));
+    fn send_response(mut self, response: T) {
+        if let Some(sender) = self.response.take() {
+            // The caller may have timed out.
+            let _ = sender.send(response);
+        }
     }
 }
 

@@ -17,9 +17,9 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 /// Timeout of requests that take longer.
 const LONG_REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout of an introduction.
-const INTRODUCE_MAX: Duration = Duration::from_secs(2);
+const INTRODUCE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum delay of a duplicated request, in microseconds.
-const TWICE_WITHIN: u64 = 3_000_000;
+const DUPLICATE_DELAY_MAX: u64 = 3_000_000;
 
 /// Transport of a node.
 #[derive(Clone, Debug)]
@@ -38,18 +38,17 @@ fn address(urls: &[String]) -> Option<Address> {
     url.strip_prefix("http://node-")?.strip_suffix(":2380")?.parse().ok()
 }
 
+fn unknown_address() -> PeerError {
+    PeerError::Unreachable("unknown address".to_owned())
+}
+
 impl Transport for NodeTransport {
     fn introduce<'a>(&'a self, urls: &'a [String]) -> PeerFuture<'a, wire::IntroduceResponse> {
         Box::pin(async move {
-            let nowhere = || PeerError::Unreachable("unknown address".to_owned());
-            let to = address(urls).ok_or_else(nowhere)?;
-            let options = RequestOptions {
-                from: self.address,
-                to,
-                member: None,
-                time: INTRODUCE_MAX,
-                kind: "introduce",
-            };
+            let to = address(urls).ok_or_else(unknown_address)?;
+            let from = self.address;
+            let options =
+                RequestOptions { from, to, member: None, time: INTRODUCE_TIMEOUT, kind: "introduce" };
             self.net.call(options, |node| async move { Ok(node.introduce_for_peer()) }.boxed()).await
         })
     }
@@ -69,13 +68,12 @@ struct PeerConnections {
 
 impl Peers for PeerConnections {
     fn peer(&self, id: u64, member: &Member) -> Arc<dyn Peer> {
-        let address = address(&member.peer_urls);
         Arc::new(PeerConnection {
             from: self.from.clone(),
             cluster: self.cluster,
             member: self.member,
             id,
-            address,
+            address: address(&member.peer_urls),
         })
     }
 }
@@ -92,32 +90,26 @@ struct PeerConnection {
 }
 
 type Received<T> = BoxStream<'static, Result<T, PeerError>>;
-type ResponseFuture<T> = futures_util::future::BoxFuture<'static, Result<T, PeerError>>;
 
 impl PeerConnection {
-    async fn call<T: Send + 'static>(
+    async fn call<T: Send + 'static, F: Future<Output = Result<T, PeerError>> + Send + 'static>(
         &self,
         kind: &'static str,
         time: Duration,
-        work: impl FnOnce(Node) -> ResponseFuture<T> + Send + 'static,
+        work: impl FnOnce(Node) -> F + Send + 'static,
     ) -> Result<T, PeerError> {
-        let options = RequestOptions {
-            from: self.from.address,
-            to: self.address()?,
-            member: Some(self.id),
-            time,
-            kind,
-        };
-        let member = self.member;
-        let call = call(kind);
-        let cluster = self.cluster;
+        let PeerConnection { member, cluster, id, .. } = *self;
+        let from = self.from.address;
+        let options = RequestOptions { from, to: self.address()?, member: Some(id), time, kind };
+
+        let access = required_access(kind);
         let admitted = move |node: Node| {
             async move {
                 if kind != "introduce" {
                     check_recipient(&node, cluster)?;
                 }
-                if let Some(call) = call {
-                    PeerAccess::new(node.clone()).admit(member, call).await?;
+                if let Some(access) = access {
+                    PeerAccess::new(node.clone()).admit(member, access).await?;
                 }
                 work(node).await
             }
@@ -127,7 +119,7 @@ impl PeerConnection {
     }
 
     fn address(&self) -> Result<Address, PeerError> {
-        self.address.ok_or_else(|| PeerError::Unreachable("unknown address".to_owned()))
+        self.address.ok_or_else(unknown_address)
     }
 
     /// Opens a stream to the member, which forwards `requests` until the returned set is dropped.
@@ -135,45 +127,45 @@ impl PeerConnection {
         &self,
         kind: &'static str,
         mut requests: BoxStream<'static, T>,
-        look: impl Fn(&NodeTransport, &T) + Send + 'static,
+        inspect: impl Fn(&NodeTransport, &T) + Send + 'static,
     ) -> Result<(JoinSet<()>, Received<T>), PeerError> {
         let from = self.from.clone();
         let to = self.address()?;
-        let (outlet, received) = pipe(&from.net, from.address, to, kind, torn);
+        let (sender, received) = pipe(&from.net, from.address, to, kind, reset_error);
+
         let mut sending = JoinSet::new();
         sending.spawn(async move {
             while let Some(request) = requests.next().await {
-                look(&from, &request);
-                if !outlet.send(Ok(request)).await {
+                inspect(&from, &request);
+                if !sender.send(Ok(request)).await {
                     return;
                 }
             }
-            outlet.finish();
+            sender.finish();
         });
         Ok((sending, received))
     }
 
     /// Delivers an append request a second time; this must not change the state of the member.
-    fn again(&self, request: wire::AppendRequest) {
+    fn duplicate(&self, request: wire::AppendRequest) {
         let Ok(to) = self.address() else { return };
         let net = &self.from.net;
-        let due = net.now() + net.draw(TWICE_WITHIN);
-        let id = self.id;
-        let cluster = self.cluster;
-        net.at(
-            due,
-            Box::new(move |net| {
-                let Some(up) = net.up(to).filter(|up| up.node.identity().member == id) else { return };
-                if check_recipient(&up.node, cluster).is_err() {
-                    return;
-                }
-                net.note(format_args!("{to} receives a duplicate"));
-                up.runtime.spawn(async move {
-                    let once = stream::iter([Ok(request)]).boxed();
-                    up.node.append_for_peer(once).for_each(|_| std::future::ready(())).await;
-                });
-            }),
-        );
+        let due = net.now() + net.draw(DUPLICATE_DELAY_MAX);
+        let PeerConnection { cluster, id, .. } = *self;
+
+        let deliver = move |net: &Network| {
+            let Some(up) = net.up(to).filter(|up| up.node.identity().member == id) else { return };
+            if check_recipient(&up.node, cluster).is_err() {
+                return;
+            }
+
+            net.note(format_args!("{to} receives a duplicate"));
+            up.runtime.spawn(async move {
+                let once = stream::iter([Ok(request)]).boxed();
+                up.node.append_for_peer(once).for_each(|_| std::future::ready(())).await;
+            });
+        };
+        net.at(due, Box::new(deliver));
     }
 }
 
@@ -187,7 +179,7 @@ fn check_recipient(node: &Node, cluster: u64) -> Result<(), PeerError> {
 }
 
 /// Access check of a request, same as over gRPC; `None` if it is always allowed.
-fn call(kind: &str) -> Option<PeerCall> {
+fn required_access(kind: &str) -> Option<PeerCall> {
     match kind {
         "introduce" | "members" => None,
         "connect" | "vote" | "transfer" | "install" => Some(PeerCall::Consensus),
@@ -195,29 +187,28 @@ fn call(kind: &str) -> Option<PeerCall> {
     }
 }
 
-fn torn<T>() -> Result<T, PeerError> {
+fn reset_error<T>() -> Result<T, PeerError> {
     Err(PeerError::ConnectionLost("connection reset".to_owned()))
 }
 
-async fn send_all<T: Send + 'static>(outlet: StreamSender<T>, mut messages: BoxStream<'static, T>) {
+async fn send_all<T: Send + 'static>(sender: StreamSender<T>, mut messages: BoxStream<'static, T>) {
     while let Some(message) = messages.next().await {
-        if !outlet.send(message).await {
+        if !sender.send(message).await {
             return;
         }
     }
-    outlet.finish();
+    sender.finish();
 }
 
 impl Peer for PeerConnection {
     fn introduce(&self) -> PeerFuture<'_, wire::IntroduceResponse> {
-        let work = |node: Node| async move { Ok(node.introduce_for_peer()) }.boxed();
+        let work = |node: Node| async move { Ok(node.introduce_for_peer()) };
         Box::pin(self.call("introduce", REQUEST_TIMEOUT, work))
     }
 
     fn members(&self) -> PeerFuture<'_, wire::MembersResponse> {
-        Box::pin(self.call("members", REQUEST_TIMEOUT, |node| {
-            async move { node.members_for_peer(wire::MembersRequest {}).await }.boxed()
-        }))
+        let work = |node: Node| async move { node.members_for_peer(wire::MembersRequest {}).await };
+        Box::pin(self.call("members", REQUEST_TIMEOUT, work))
     }
 
     fn append(
@@ -226,50 +217,49 @@ impl Peer for PeerConnection {
     ) -> PeerFuture<'_, BoxStream<'static, Result<wire::AppendResponse, PeerError>>> {
         Box::pin(async move {
             let to = self.clone();
-            let look = move |from: &NodeTransport, request: &wire::AppendRequest| {
+            let inspect = move |from: &NodeTransport, request: &wire::AppendRequest| {
                 if let Some(vote) = &request.vote {
                     from.net.note_leader(vote.term, vote.node);
                 }
                 let digest = crc32c::crc32c(&request.encode_to_vec());
                 from.net.note(format_args!("{} appends {digest:08x}", from.address));
-                if from.net.one_in(from.net.quality().twice) {
-                    to.again(request.clone());
+                if from.net.one_in(from.net.quality().duplicated) {
+                    to.duplicate(request.clone());
                 }
             };
-            let (sending, received) = self.requests("append", requests, look)?;
+
+            let (sending, received) = self.requests("append", requests, inspect)?;
             let net = &self.from.net;
-            let (outlet, responses) = pipe(net, self.address()?, self.from.address, "appended", torn);
-            self.call("connect", REQUEST_TIMEOUT, move |node| {
-                async move {
-                    // The task belongs to the runtime of the node, and ends with it.
-                    Handle::current().spawn(send_all(outlet, node.append_for_peer(received)));
-                    Ok(())
-                }
-                .boxed()
-            })
-            .await?;
-            Ok(stream::unfold((sending, responses), |(sending, mut responses)| async move {
+            let (sender, responses) = pipe(net, self.address()?, self.from.address, "appended", reset_error);
+            let work = move |node: Node| async move {
+                // The task belongs to the runtime of the node, and ends with it.
+                Handle::current().spawn(send_all(sender, node.append_for_peer(received)));
+                Ok(())
+            };
+            self.call("connect", REQUEST_TIMEOUT, work).await?;
+
+            // The responses own the task that sends the requests, so both end together.
+            let responses = stream::unfold((sending, responses), |(sending, mut responses)| async move {
                 responses.next().await.map(|response| (response, (sending, responses)))
-            })
-            .boxed())
+            });
+            Ok(responses.boxed())
         })
     }
 
     fn vote(&self, request: wire::VoteRequest) -> PeerFuture<'_, wire::VoteResponse> {
         let digest = crc32c::crc32c(&request.encode_to_vec());
         self.from.net.note(format_args!("{} asks for a vote {digest:08x}", self.from.address));
-        Box::pin(self.call("vote", REQUEST_TIMEOUT, move |node| {
-            async move { node.vote_for_peer(request).await }.boxed()
-        }))
+
+        let work = move |node: Node| async move { node.vote_for_peer(request).await };
+        Box::pin(self.call("vote", REQUEST_TIMEOUT, work))
     }
 
     fn transfer_leader(
         &self,
         request: wire::TransferLeaderRequest,
     ) -> PeerFuture<'_, wire::TransferLeaderResponse> {
-        Box::pin(self.call("transfer", REQUEST_TIMEOUT, move |node| {
-            async move { node.transfer_leader_for_peer(request).await }.boxed()
-        }))
+        let work = move |node: Node| async move { node.transfer_leader_for_peer(request).await };
+        Box::pin(self.call("transfer", REQUEST_TIMEOUT, work))
     }
 
     fn install_snapshot(
@@ -278,10 +268,8 @@ impl Peer for PeerConnection {
     ) -> PeerFuture<'_, wire::InstallSnapshotResponse> {
         Box::pin(async move {
             let (_sending, received) = self.requests("snapshot", requests, |_, _| ())?;
-            self.call("install", LONG_REQUEST_TIMEOUT, move |node| {
-                async move { node.install_snapshot_for_peer(received).await }.boxed()
-            })
-            .await
+            let work = move |node: Node| async move { node.install_snapshot_for_peer(received).await };
+            self.call("install", LONG_REQUEST_TIMEOUT, work).await
         })
     }
 
@@ -291,62 +279,53 @@ impl Peer for PeerConnection {
     ) -> PeerFuture<'_, BoxStream<'static, Result<wire::SnapshotPart, PeerError>>> {
         Box::pin(async move {
             let net = &self.from.net;
-            let (outlet, parts) = pipe(net, self.address()?, self.from.address, "fetched", torn);
-            self.call("fetch", REQUEST_TIMEOUT, move |node| {
-                async move {
-                    let parts = node.snapshot_for_peer(&request).await?.map(Ok).boxed();
-                    Handle::current().spawn(send_all(outlet, parts));
-                    Ok(())
-                }
-                .boxed()
-            })
-            .await?;
+            let (sender, parts) = pipe(net, self.address()?, self.from.address, "fetched", reset_error);
+            let work = move |node: Node| async move {
+                let parts = node.snapshot_for_peer(&request).await?.map(Ok).boxed();
+                Handle::current().spawn(send_all(sender, parts));
+                Ok::<(), PeerError>(())
+            };
+
+            self.call("fetch", REQUEST_TIMEOUT, work).await?;
             Ok(parts)
         })
     }
 
     fn read_index(&self, request: wire::ReadIndexRequest) -> PeerFuture<'_, wire::ReadIndexResponse> {
-        Box::pin(self.call("read index", REQUEST_TIMEOUT, move |node| {
-            async move { node.read_index_for_peer(request).await }.boxed()
-        }))
+        let work = move |node: Node| async move { node.read_index_for_peer(request).await };
+        Box::pin(self.call("read index", REQUEST_TIMEOUT, work))
     }
 
     fn propose(&self, request: wire::ProposeRequest) -> PeerFuture<'_, wire::ProposeResponse> {
-        Box::pin(self.call("propose", REQUEST_TIMEOUT, move |node| {
-            async move { node.propose_for_peer(request).await }.boxed()
-        }))
+        let work = move |node: Node| async move { node.propose_for_peer(request).await };
+        Box::pin(self.call("propose", REQUEST_TIMEOUT, work))
     }
 
     fn change_membership(
         &self,
         request: wire::ChangeMembershipRequest,
     ) -> PeerFuture<'_, wire::ChangeMembershipResponse> {
-        Box::pin(self.call("change", LONG_REQUEST_TIMEOUT, move |node| {
-            async move { node.change_for_peer(request).await }.boxed()
-        }))
+        let work = move |node: Node| async move { node.change_for_peer(request).await };
+        Box::pin(self.call("change", LONG_REQUEST_TIMEOUT, work))
     }
 
     fn keep_alive(&self, request: wire::KeepAliveRequest) -> PeerFuture<'_, wire::KeepAliveResponse> {
-        Box::pin(self.call("keep alive", REQUEST_TIMEOUT, move |node| {
-            async move { node.keep_alive_for_peer(request).await }.boxed()
-        }))
+        let work = move |node: Node| async move { node.keep_alive_for_peer(request).await };
+        Box::pin(self.call("keep alive", REQUEST_TIMEOUT, work))
     }
 
     fn time_to_live(&self, request: wire::TimeToLiveRequest) -> PeerFuture<'_, wire::TimeToLiveResponse> {
-        Box::pin(self.call("time to live", REQUEST_TIMEOUT, move |node| {
-            async move { node.time_to_live_for_peer(request).await }.boxed()
-        }))
+        let work = move |node: Node| async move { node.time_to_live_for_peer(request).await };
+        Box::pin(self.call("time to live", REQUEST_TIMEOUT, work))
     }
 
     fn lead(&self, request: wire::LeadRequest) -> PeerFuture<'_, wire::LeadResponse> {
-        Box::pin(self.call("lead", REQUEST_TIMEOUT, move |node| {
-            async move { node.lead_for_peer(request).await }.boxed()
-        }))
+        let work = move |node: Node| async move { node.lead_for_peer(request).await };
+        Box::pin(self.call("lead", REQUEST_TIMEOUT, work))
     }
 
     fn hash(&self, request: wire::HashRequest) -> PeerFuture<'_, wire::HashResponse> {
-        Box::pin(self.call("hash", LONG_REQUEST_TIMEOUT, move |node| {
-            async move { node.hash_for_peer(&request) }.boxed()
-        }))
+        let work = move |node: Node| async move { node.hash_for_peer(&request) };
+        Box::pin(self.call("hash", LONG_REQUEST_TIMEOUT, work))
     }
 }

@@ -14,10 +14,10 @@ const WINDOW: usize = 32;
 /// Duration of a partition after which a stream is reset, in microseconds.
 const RESET_TIMEOUT: u64 = 2_500_000;
 /// Interval of delivery attempts, in microseconds.
-const AGAIN: u64 = 20_000;
+const RETRY_INTERVAL: u64 = 20_000;
 
-/// Sending half of a stream. If it is dropped before [`finish`](StreamSender::finish), the stream is reset, as at the end of
-/// a process.
+/// Sending half of a stream. If it is dropped before [`finish`](StreamSender::finish), the stream is reset, as at the
+/// end of a process.
 pub(crate) struct StreamSender<T: Send + 'static> {
     net: Network,
     pipe: Arc<Pipe<T>>,
@@ -30,7 +30,7 @@ struct Pipe<T> {
     to: Address,
     kind: &'static str,
     /// Creates the item that reports a reset to the receiver.
-    torn: fn() -> T,
+    reset_error: fn() -> T,
     window: Semaphore,
     state: Mutex<State<T>>,
 }
@@ -48,7 +48,7 @@ pub(crate) fn pipe<T: Send + 'static>(
     from: Address,
     to: Address,
     kind: &'static str,
-    torn: fn() -> T,
+    reset_error: fn() -> T,
 ) -> (StreamSender<T>, BoxStream<'static, T>) {
     let (inlet, messages) = mpsc::channel(2 * WINDOW);
     let state = State { in_flight: VecDeque::new(), inlet: Some(inlet), held_since: None };
@@ -57,15 +57,16 @@ pub(crate) fn pipe<T: Send + 'static>(
         from,
         to,
         kind,
-        torn,
+        reset_error,
         window: Semaphore::new(WINDOW),
         state: Mutex::new(state),
     };
-    let outlet = StreamSender { net: net.clone(), pipe: Arc::new(pipe), finished: false };
+
+    let sender = StreamSender { net: net.clone(), pipe: Arc::new(pipe), finished: false };
     let messages = stream::unfold(messages, |mut messages| async move {
         messages.recv().await.map(|message| (message, messages))
     });
-    (outlet, messages.boxed())
+    (sender, messages.boxed())
 }
 
 impl<T: Send + 'static> StreamSender<T> {
@@ -73,9 +74,10 @@ impl<T: Send + 'static> StreamSender<T> {
     pub(crate) async fn send(&self, message: T) -> bool {
         let Ok(window) = self.pipe.window.acquire().await else { return false };
         window.forget();
+
         let quality = self.net.quality();
         if self.net.one_in(quality.lost) {
-            self.tear();
+            self.reset();
             return false;
         }
         self.push(Some(message));
@@ -92,20 +94,22 @@ impl<T: Send + 'static> StreamSender<T> {
         let due = self.net.arrival();
         let due = {
             let mut state = self.pipe.state.lock();
+            // A message must not overtake an earlier one.
             let due = state.in_flight.back().map_or(due, |(last, _)| due.max(*last));
             state.in_flight.push_back((due, message));
             due
         };
+
         let Pipe { from, to, kind, .. } = *self.pipe;
         self.net.note(format_args!("{from} -> {to} {kind} stream, due {due}"));
         let pipe = Arc::clone(&self.pipe);
         self.net.at(due, Box::new(move |net| pipe.deliver(net)));
     }
 
-    fn tear(&self) {
+    fn reset(&self) {
         let pipe = Arc::clone(&self.pipe);
         let due = self.net.arrival();
-        self.net.at(due, Box::new(move |net| pipe.tear(net)));
+        self.net.at(due, Box::new(move |net| pipe.reset(net)));
     }
 }
 
@@ -113,7 +117,7 @@ impl<T: Send + 'static> Drop for StreamSender<T> {
     fn drop(&mut self) {
         if !self.finished {
             let pipe = Arc::clone(&self.pipe);
-            self.net.after_end(self.pipe.number, Box::new(move |net| pipe.tear(net)));
+            self.net.after_end(self.pipe.number, Box::new(move |net| pipe.reset(net)));
         }
     }
 }
@@ -125,10 +129,13 @@ impl<T: Send + 'static> Pipe<T> {
         if net.is_cut(self.from, self.to) {
             let since = *self.state.lock().held_since.get_or_insert(now);
             if now > since + RESET_TIMEOUT {
-                return self.tear(net);
+                self.reset(net);
+            } else {
+                net.at(now + RETRY_INTERVAL, Box::new(move |net| self.deliver(net)));
             }
-            return net.at(now + AGAIN, Box::new(move |net| self.deliver(net)));
+            return;
         }
+
         let mut state = self.state.lock();
         state.held_since = None;
         while state.in_flight.front().is_some_and(|(due, _)| *due <= now) {
@@ -140,36 +147,31 @@ impl<T: Send + 'static> Pipe<T> {
                     return;
                 }
                 drop(state);
-                return net.at(now + AGAIN, Box::new(move |net| self.deliver(net)));
+                net.at(now + RETRY_INTERVAL, Box::new(move |net| self.deliver(net)));
+                return;
             };
+
             let message = state.in_flight.pop_front().and_then(|(_, message)| message);
-            let from = self.from;
-            let to = self.to;
-            let kind = self.kind;
+            let Pipe { from, to, kind, .. } = *self;
             net.note(format_args!("{from} -> {to} {kind} stream arrives, {}", message.is_some()));
-            match message {
-                Some(message) => {
-                    permit.send(message);
-                    self.window.add_permits(1);
-                }
-                None => {
-                    state.inlet = None;
-                    self.window.close();
-                    return;
-                }
-            }
+
+            let Some(message) = message else {
+                state.inlet = None;
+                self.window.close();
+                return;
+            };
+            permit.send(message);
+            self.window.add_permits(1);
         }
     }
 
-    fn tear(&self, net: &Network) {
+    fn reset(&self, net: &Network) {
         let mut state = self.state.lock();
         if let Some(inlet) = state.inlet.take() {
-            let from = self.from;
-            let to = self.to;
-            let kind = self.kind;
+            let Pipe { from, to, kind, .. } = *self;
             net.note(format_args!("{from} -> {to} {kind} stream is reset"));
             // If the channel is full, the receiver only sees the end of the stream.
-            let _ = inlet.try_send((self.torn)());
+            let _ = inlet.try_send((self.reset_error)());
         }
         state.in_flight.clear();
         self.window.close();

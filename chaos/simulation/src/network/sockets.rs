@@ -84,6 +84,7 @@ impl Sockets {
                 if direction.is_idle() {
                     continue;
                 }
+
                 let link = (direction.from, direction.to);
                 let applies = |faults: &LinkFaults| faults.get(&link).is_some_and(|until| now < *until);
 

@@ -1,6 +1,6 @@
 //! Membership changes that no fault has made necessary. The operator gives up if the cluster rejects one.
 
-use super::{Operator, RETRY, machine};
+use super::{Operator, RETRY_INTERVAL, machine};
 use crate::host::MEMBERS;
 use crate::network::{Address, url};
 use crate::simulation::HOSTS;
@@ -40,7 +40,7 @@ impl Operator {
         }
 
         for _ in 0..PROMOTIONS_MAX {
-            tokio::time::sleep(RETRY).await;
+            tokio::time::sleep(RETRY_INTERVAL).await;
             let promoted = self.call(move |node| async move { node.promote_member(id).await }).await;
             if matches!(promoted, Some(Ok(()) | Err(NodeError::MemberNotLearner | NodeError::MemberNotFound)))
             {

@@ -18,25 +18,26 @@ impl Simulation {
     }
 
     /// Kills a node, which is restarted after a random delay.
-    pub(crate) fn end(&mut self, address: Address, power: bool) {
+    pub(crate) fn crash(&mut self, address: Address, power_loss: bool) {
         let host = &mut self.hosts[address];
         if host.running.is_none() {
             return;
         }
 
-        self.net.note(format_args!("{address} is killed, power loss: {power}"));
+        self.net.note(format_args!("{address} is killed, power loss: {power_loss}"));
         if let Some(length) = oversized_record(&host.disk, BATCH_BYTES * self.scale as usize) {
-            self.broken.push(format!("node {address} wrote a log record of {length} bytes"));
+            self.violations.push(format!("node {address} wrote a log record of {length} bytes"));
         }
 
-        host.crash(&self.net, power.then_some(&mut self.random));
+        let random = if power_loss { Some(&mut self.random) } else { None };
+        host.crash(&self.net, random);
         host.restart_at = Some(self.net.now() + self.random.within(50_000, 1_200_000));
         self.agreement.forget(address);
     }
 
     /// Kills a node, which stays down until it is started.
     pub(crate) fn shut_down(&mut self, address: Address) {
-        self.end(address, false);
+        self.crash(address, false);
         self.hosts[address].restart_at = None;
     }
 
@@ -78,21 +79,21 @@ impl Simulation {
     /// Handles started, failed and stopped nodes.
     pub(super) fn handle_process_events(&mut self) {
         for address in 0..HOSTS {
-            match self.hosts[address].news(&self.net) {
+            match self.hosts[address].take_event(&self.net) {
                 ProcessEvent::None => {}
                 ProcessEvent::Started => {
                     self.net.note(format_args!("{address} has started"));
                     if !self.hosts[address].disk.has_all_mounted() {
-                        self.broken.push(format!("node {address} started without its log"));
+                        self.violations.push(format!("node {address} started without its log"));
                     }
                 }
                 ProcessEvent::StartFailed(error) => self.handle_failed_start(address, &error),
-                ProcessEvent::Ended(why) => self.handle_stop(address, &why),
+                ProcessEvent::Ended(reason) => self.handle_stop(address, &reason),
                 ProcessEvent::Crashed(point) => {
                     self.net.note(format_args!("{address} has reached the crash point {point}"));
                     self.count(point.name());
-                    let power = self.random.one_in(2);
-                    self.end(address, power);
+                    let power_loss = self.random.one_in(2);
+                    self.crash(address, power_loss);
                 }
             }
         }
@@ -106,9 +107,9 @@ impl Simulation {
         }
 
         if !self.may_fail_to_start(address, error) {
-            self.broken.push(format!("node {address} failed to start: {error}"));
+            self.violations.push(format!("node {address} failed to start: {error}"));
         }
-        self.end(address, false);
+        self.crash(address, false);
     }
 
     /// Whether the error is a consequence of an injected fault.
@@ -132,26 +133,27 @@ impl Simulation {
         }
     }
 
-    fn handle_stop(&mut self, address: Address, why: &str) {
-        self.net.note(format_args!("{address} ended: {why}"));
+    fn handle_stop(&mut self, address: Address, reason: &str) {
+        self.net.note(format_args!("{address} ended: {reason}"));
         if let Some(member) = self.hosts[address].disk.member() {
             // It may detect its removal before the operator gets a response, or without one. The removal is
             // verified at the end.
-            if why.contains("was removed from the cluster") && self.pending.lock().unwanted.contains(&member)
-            {
+            let is_unwanted = self.pending.lock().unwanted.contains(&member);
+            if is_unwanted && reason.contains("was removed from the cluster") {
                 self.removed_members.insert(member);
-                return self.wipe(address);
+                self.wipe(address);
+                return;
             }
-            if why == (StartError::LostDataDir { member }).to_string() && self.replace_if_lost(address) {
+            if reason == (StartError::LostDataDir { member }).to_string() && self.replace_if_lost(address) {
                 return;
             }
         }
 
         if !self.hosts[address].disk.has_failed() {
-            self.broken.push(format!("node {address} stopped by itself: {why}"));
+            self.violations.push(format!("node {address} stopped by itself: {reason}"));
         }
-        let power = self.random.one_in(2);
-        self.end(address, power);
+        let power_loss = self.random.one_in(2);
+        self.crash(address, power_loss);
     }
 
     /// Checks the invariants of a node, and that it stops after errors of its log.
@@ -160,16 +162,18 @@ impl Simulation {
         let is_delayed = host.is_delayed();
         let Some(running) = &mut host.running else { return };
         if let Some(node) = &running.node {
-            self.broken.extend(self.agreement.look(address, node, hash));
+            self.violations.extend(self.agreement.check(address, node, hash));
         }
 
         if is_delayed || host.disk.log.failures() == 0 {
             running.must_stop_by = None;
             return;
         }
+
         let now = self.net.now();
-        if now > *running.must_stop_by.get_or_insert(now + STOPS_WITHIN) {
-            self.broken.push(format!("node {address} continues although its log has failed"));
+        let deadline = *running.must_stop_by.get_or_insert(now + STOPS_WITHIN);
+        if now > deadline {
+            self.violations.push(format!("node {address} continues although its log has failed"));
         }
     }
 }

@@ -19,7 +19,7 @@ impl Simulation {
         let healthy = self.healthy_members();
         let last_write = records.last_write.load(Ordering::Relaxed);
         if last_write + PROGRESS_WITHIN < now {
-            self.broken.push(format!(
+            self.violations.push(format!(
                 "no write was acknowledged since {last_write} us, although {healthy:?} are a healthy majority: {}",
                 self.describe_nodes()
             ));
@@ -29,7 +29,7 @@ impl Simulation {
         let hung = self.hosts.iter().filter(|host| host.speeds.of(Device::Log) == Speed::Hung);
         for member in hung.filter_map(|host| host.disk.member()) {
             if healthy.iter().any(|address| self.hosts[*address].leader_in_contact() == Some(member)) {
-                self.broken.push(format!("member {member:x} still leads although its log hangs"));
+                self.violations.push(format!("member {member:x} still leads although its log hangs"));
             }
         }
     }

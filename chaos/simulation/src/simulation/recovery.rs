@@ -10,9 +10,9 @@ use pintle_raftstore::node::Node;
 use pintle_wire::etcdserverpb::{DeleteRangeRequest, RangeRequest};
 
 /// Timeout for the cluster to recover after the last fault.
-const RECOVERY_MAX: u64 = 60 * SECOND;
+const RECOVERY_TIMEOUT: u64 = 60 * SECOND;
 /// Interval at which a condition is checked.
-const POLL: u64 = SECOND / 10;
+const POLL_INTERVAL: u64 = SECOND / 10;
 
 /// Start of the range of all keys.
 const KEYS_START: Bytes = Bytes::from_static(b"/");
@@ -41,11 +41,11 @@ impl Simulation {
             let node = self.hosts[address].node()?;
             let found = keys(node, restored.revision);
             if found.as_ref().ok() != expected {
-                self.broken
-                    .push(format!("node {address} was restored with {found:?} instead of {expected:?}"));
+                let violation = format!("node {address} was restored with {found:?} instead of {expected:?}");
+                self.violations.push(violation);
             }
             if keys(node, restored.backed_up).is_ok() {
-                self.broken.push(format!("node {address} serves a revision from before the restore"));
+                self.violations.push(format!("node {address} serves a revision from before the restore"));
             }
         }
 
@@ -53,13 +53,13 @@ impl Simulation {
         let deleting = up.runtime.spawn(async move {
             let all = DeleteRangeRequest { key: KEYS_START, range_end: KEYS_END, ..Default::default() };
             while up.node.delete_range(all.clone()).await.is_err() {
-                tokio::time::sleep(std::time::Duration::from_micros(POLL)).await;
+                tokio::time::sleep(std::time::Duration::from_micros(POLL_INTERVAL)).await;
             }
         });
         self.run_until("the restored cluster accepts no write", |simulation| {
             deleting.is_finished() && simulation.is_settled()
         });
-        if !self.broken.is_empty() {
+        if !self.violations.is_empty() {
             return None;
         }
 
@@ -67,14 +67,14 @@ impl Simulation {
     }
 
     pub(super) fn run_until(&mut self, failure: &str, is_done: impl Fn(&Simulation) -> bool) {
-        let deadline = self.net.now() + RECOVERY_MAX;
-        while self.broken.is_empty() {
+        let deadline = self.net.now() + RECOVERY_TIMEOUT;
+        while self.violations.is_empty() {
             self.step();
-            if self.net.now().is_multiple_of(POLL) && is_done(self) {
+            if self.net.now().is_multiple_of(POLL_INTERVAL) && is_done(self) {
                 return;
             }
             if self.net.now() > deadline {
-                self.broken.push(format!("{failure}: {}", self.describe_nodes()));
+                self.violations.push(format!("{failure}: {}", self.describe_nodes()));
             }
         }
     }
@@ -118,7 +118,7 @@ impl Simulation {
             let Some(node) = self.hosts[address].node() else { continue };
             for member in node.introduce_for_peer().members {
                 if self.removed_members.contains(&member.id) {
-                    self.broken.push(format!("{:x} was removed, but is still a member", member.id));
+                    self.violations.push(format!("{:x} was removed, but is still a member", member.id));
                 }
             }
         }
@@ -128,7 +128,7 @@ impl Simulation {
     pub(super) fn final_state(&mut self) -> FinalState {
         let Some(node) = self.nodes().next().cloned() else { return FinalState::default() };
         let keys = keys(&node, node.revision()).unwrap_or_else(|error| {
-            self.broken.push(format!("the final state can't be read: {error}"));
+            self.violations.push(format!("the final state can't be read: {error}"));
             Keys::new()
         });
         FinalState { revision: node.revision(), compacted: node.compacted(), keys }

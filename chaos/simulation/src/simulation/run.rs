@@ -23,7 +23,7 @@ pub struct Outcome {
     /// Number of events in the trace.
     pub events: u64,
     /// Violations.
-    pub broken: Vec<String>,
+    pub violations: Vec<String>,
     /// Simulated time, in milliseconds.
     pub millis: u64,
     /// Number of successful, rejected and unknown requests.
@@ -40,7 +40,7 @@ pub struct Outcome {
 pub fn simulate(seed: u64, prints_trace: bool) -> Outcome {
     let mut random = Random::new(seed);
     let _simulated = executor::simulate(random.number());
-    panics::forget();
+    panics::capture();
 
     let mut outcome = Outcome { seed, ..Outcome::default() };
     let mut simulation = Simulation::new(random, prints_trace);
@@ -71,26 +71,26 @@ impl Simulation {
         for (sum, calls) in outcome.calls.iter_mut().zip(workload.records.counts.all()) {
             *sum += calls;
         }
-        if !self.broken.is_empty() {
+        if !self.violations.is_empty() {
             return None;
         }
 
         self.check_members();
-        let rest = self.final_state();
-        outcome.revisions += rest.revision - revision;
-        let checked = check(&workload.records, &workload.watched(), revision, &rest);
-        self.broken.extend(checked.broken);
-        self.broken.is_empty().then_some(checked.history)
+        let final_state = self.final_state();
+        outcome.revisions += final_state.revision - revision;
+        let checked = check(&workload.records, &workload.watched(), revision, &final_state);
+        self.violations.extend(checked.violations);
+        if self.violations.is_empty() { Some(checked.history) } else { None }
     }
 
     fn inject_faults(&mut self, workload: &Workload, duration: u64) {
         let begun = self.net.now();
-        let interval = *self.random.pick(&[700_000, 1_500_000, 3_000_000]).unwrap_or(&1_500_000);
+        let interval = self.random.choose(&[700_000, 1_500_000, 3_000_000]);
         // Some runs have faults before the first election.
         let delay = if self.random.one_in(4) { 0 } else { 1_500_000 };
         let mut next = begun + delay + self.random.below(interval);
 
-        while (self.net.now() < begun + duration || self.is_calm()) && self.broken.is_empty() {
+        while (self.net.now() < begun + duration || self.is_calm()) && self.violations.is_empty() {
             if self.net.now() >= next {
                 self.inject_fault();
                 next = self.net.now() + self.random.below(interval) + 1;
@@ -113,6 +113,6 @@ impl Simulation {
         self.net.close();
 
         let faults = self.counts.into_iter().collect();
-        Outcome { trace, events, broken: self.broken, millis, faults, ..outcome }
+        Outcome { trace, events, violations: self.violations, millis, faults, ..outcome }
     }
 }

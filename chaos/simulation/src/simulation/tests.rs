@@ -20,7 +20,7 @@ fn settled(initial: usize) -> (SimulationGuard, Simulation) {
     simulation.run_until("the cluster did not start", |simulation| {
         simulation.is_settled() && simulation.healthy_members().len() == MEMBERS
     });
-    assert_eq!(simulation.broken, Vec::<String>::new());
+    assert_eq!(simulation.violations, Vec::<String>::new());
     (simulated, simulation)
 }
 
@@ -39,7 +39,7 @@ fn dead_leader_is_replaced_soon_after_an_election_timeout() {
     run_for(&mut simulation, ELECTION * 14 / 10);
 
     assert!(simulation.leader().is_some());
-    assert_eq!(simulation.broken, Vec::<String>::new());
+    assert_eq!(simulation.violations, Vec::<String>::new());
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn leader_stays_after_a_pause_shorter_than_the_election_timeout() {
     run_for(&mut simulation, 3 * ELECTION);
 
     assert_eq!(simulation.hosts[leader].node().unwrap().leadership(), before);
-    assert_eq!(simulation.broken, Vec::<String>::new());
+    assert_eq!(simulation.violations, Vec::<String>::new());
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn members_with_slow_logs_elect_a_leader() {
     simulation.shut_down(simulation.leader().unwrap());
     simulation.run_until("no leader was elected", |simulation| simulation.leader().is_some());
 
-    assert_eq!(simulation.broken, Vec::<String>::new());
+    assert_eq!(simulation.violations, Vec::<String>::new());
 }
 
 #[test]
@@ -80,7 +80,7 @@ fn leader_resigns_when_its_state_database_hangs() {
     simulation.hosts[hung].speeds.set(Device::State, Speed::Hung);
     simulation.run_until("the leader stays", |simulation| simulation.leader().is_some_and(|now| now != hung));
 
-    assert_eq!(simulation.broken, Vec::<String>::new());
+    assert_eq!(simulation.violations, Vec::<String>::new());
     assert!(simulation.hosts[hung].node().unwrap().disk_stall().is_some());
 }
 
@@ -97,7 +97,7 @@ fn wiped_founder_stops_and_is_replaced() {
     }
     simulation.run_until("the founder was not replaced", Simulation::is_settled);
 
-    assert_eq!(simulation.broken, Vec::<String>::new());
+    assert_eq!(simulation.violations, Vec::<String>::new());
     assert_eq!(simulation.nodes().count(), MEMBERS);
     assert_ne!(simulation.hosts[0].disk.member(), founder);
 }
@@ -114,20 +114,24 @@ fn outage_is_a_violation_only_if_no_fault_explains_it() {
             simulation.net.cut(from, to);
         }
     }
-    while simulation.broken.is_empty() && simulation.net.now() < deadline {
+    while simulation.violations.is_empty() && simulation.net.now() < deadline {
         simulation.step();
         simulation.check_progress(&workload.records);
     }
-    assert!(simulation.broken.concat().contains("no write was acknowledged"), "{:?}", simulation.broken);
+    assert!(
+        simulation.violations.concat().contains("no write was acknowledged"),
+        "{:?}",
+        simulation.violations
+    );
 
-    simulation.broken.clear();
+    simulation.violations.clear();
     simulation.active.isolated = vec![vec![0]];
     simulation.run_until("node 0 counts", |simulation| simulation.healthy_members() == [1, 2]);
     assert!(simulation.has_healthy_majority());
 
     simulation.hosts[1].pause(false);
     simulation.run_until("node 1 counts", |simulation| simulation.healthy_since().is_none());
-    assert_eq!(simulation.broken, Vec::<String>::new());
+    assert_eq!(simulation.violations, Vec::<String>::new());
 }
 
 #[test]
@@ -146,7 +150,7 @@ fn leader_that_reaches_only_one_follower_is_replaced() {
         let mut nodes = followers.iter().filter_map(|address| simulation.hosts[*address].node());
         nodes.any(|node| node.leadership().is_leader)
     });
-    assert_eq!(simulation.broken, Vec::<String>::new());
+    assert_eq!(simulation.violations, Vec::<String>::new());
 }
 
 #[test]
@@ -166,5 +170,5 @@ fn leader_that_has_removed_itself_makes_no_further_change() {
     });
 
     simulation.run_until("the leader stays", |simulation| simulation.hosts[old].running.is_none());
-    assert_eq!(simulation.broken, Vec::<String>::new());
+    assert_eq!(simulation.violations, Vec::<String>::new());
 }

@@ -1,6 +1,6 @@
 //! Clients and watches of the storage.
 
-use super::{HOSTS, Simulation};
+use super::Simulation;
 use crate::clients::{Client, Records};
 use crate::observations::Watched;
 use crate::watchers::Watcher;
@@ -24,11 +24,11 @@ pub(super) struct Workload {
 impl Workload {
     /// Lets the clients end after their current operations. The watches continue.
     pub(super) fn stop_clients(&self) {
-        self.records.over.store(true, Ordering::Relaxed);
+        self.records.is_stopped.store(true, Ordering::Relaxed);
     }
 
     pub(super) fn has_clients(&self) -> bool {
-        self.records.at_work.load(Ordering::Relaxed) > 0
+        self.records.running_clients.load(Ordering::Relaxed) > 0
     }
 
     /// Revision up to which the complete watch has received all events.
@@ -47,9 +47,9 @@ impl Simulation {
         let mut workload = Workload { records: Arc::default(), watched: Vec::new(), tasks: JoinSet::new() };
         workload.records.last_write.store(self.net.now(), Ordering::Relaxed);
 
-        let pause = *self.random.pick(&[20, 80, 200]).unwrap_or(&80);
+        let pause = self.random.choose(&[20, 80, 200]);
         for number in 0..CLIENTS {
-            workload.records.at_work.fetch_add(1, Ordering::Relaxed);
+            workload.records.running_clients.fetch_add(1, Ordering::Relaxed);
             let client = self.client(number, pause, &workload);
             workload.tasks.spawn_on(client.work(), self.clients.handle());
         }
@@ -70,7 +70,6 @@ impl Simulation {
             net: self.net.clone(),
             random: self.random.fork(),
             records: Arc::clone(&workload.records),
-            hosts: HOSTS as u64,
             pause,
         }
     }
@@ -83,7 +82,6 @@ impl Simulation {
             random: self.random.fork(),
             records: Arc::clone(&workload.records),
             watched,
-            hosts: HOSTS as u64,
             slow,
         };
         workload.tasks.spawn_on(watcher.work(from), self.clients.handle());

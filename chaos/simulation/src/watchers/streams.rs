@@ -21,7 +21,7 @@ const COMPANION: i64 = 2;
 
 /// Options of a watch.
 #[derive(Clone, Debug)]
-pub(super) struct Opening {
+pub(super) struct WatchOptions {
     pub(super) range: KeyRange,
     pub(super) prev: bool,
     pub(super) from: Revision,
@@ -47,25 +47,30 @@ pub(super) enum End {
 }
 
 /// Forwards events until the watch ends or the client is gone.
-pub(super) async fn serve(node: Node, opening: Opening, outlet: StreamSender<Result<Update, End>>) {
-    if opening.over_etcd_api {
-        over_etcd_api(node, opening, outlet).await;
+pub(super) async fn serve(
+    node: Node,
+    watch_options: WatchOptions,
+    sender: StreamSender<Result<Update, End>>,
+) {
+    if watch_options.over_etcd_api {
+        over_etcd_api(node, watch_options, sender).await;
     } else {
-        embedded(node, opening, outlet).await;
+        embedded(node, watch_options, sender).await;
     }
 }
 
-async fn embedded(node: Node, opening: Opening, outlet: StreamSender<Result<Update, End>>) {
+async fn embedded(node: Node, watch_options: WatchOptions, sender: StreamSender<Result<Update, End>>) {
     let storage = Embedded::new(node);
-    let request = WatchRequest::new(opening.range).from(opening.from);
-    let request = if opening.prev { request.with_prev() } else { request };
+    let request = WatchRequest::new(watch_options.range).from(watch_options.from);
+    let request = if watch_options.prev { request.with_prev() } else { request };
     let mut updates = match storage.watch(request).await {
         Ok(updates) => updates,
         Err(error) => {
-            outlet.send(Err(end(&error))).await;
+            sender.send(Err(end(&error))).await;
             return;
         }
     };
+
     let forward = async {
         while let Some(update) = updates.next().await {
             let update = update.map_err(|error| end(&error)).map(|update| Update {
@@ -75,19 +80,21 @@ async fn embedded(node: Node, opening: Opening, outlet: StreamSender<Result<Upda
                     WatchUpdate::Progress(_) => Vec::new(),
                 },
             });
-            if !outlet.send(update).await {
+            if !sender.send(update).await {
                 return;
             }
         }
-        outlet.finish();
+        sender.finish();
     };
+
     let request_progress = async {
         loop {
-            sleep(opening.progress_interval).await;
+            sleep(watch_options.progress_interval).await;
             // Without a quorum there is no progress.
             let _ = storage.request_progress().await;
         }
     };
+
     tokio::select! {
         biased;
         () = forward => {}
@@ -102,14 +109,15 @@ fn end(error: &Error) -> End {
     }
 }
 
-async fn over_etcd_api(node: Node, opening: Opening, outlet: StreamSender<Result<Update, End>>) {
-    let options = etcd_api::Options { progress_interval: opening.progress_interval };
+async fn over_etcd_api(node: Node, watch_options: WatchOptions, sender: StreamSender<Result<Update, End>>) {
+    let options = etcd_api::Options { progress_interval: watch_options.progress_interval };
     let mut client = WatchClient::new(etcd_api::routes(node.clone(), options));
-    let Ok(responses) = client.watch(requests(&opening)).await else {
-        outlet.send(Err(End::Lost)).await;
+    let Ok(responses) = client.watch(requests(&watch_options)).await else {
+        sender.send(Err(End::Lost)).await;
         return;
     };
     let mut responses = responses.into_inner();
+
     // Progress notifications before the creation of the watch do not cover it.
     let mut is_created = false;
     loop {
@@ -135,29 +143,33 @@ async fn over_etcd_api(node: Node, opening: Opening, outlet: StreamSender<Result
                 through: response.header.map_or(0, |header| number(header.revision)),
             }),
         };
+
         let is_over = update.is_err();
-        if !outlet.send(update).await || is_over {
+        if !sender.send(update).await || is_over {
             return;
         }
     }
 }
 
 /// Requests progress before the watch is created, and periodically afterwards.
-fn requests(opening: &Opening) -> impl futures_util::Stream<Item = wire::WatchRequest> + Send + 'static {
+fn requests(
+    watch_options: &WatchOptions,
+) -> impl futures_util::Stream<Item = wire::WatchRequest> + Send + 'static {
     let create = |watch_id, from: u64| {
-        let (key, range_end) = opening.range.to_etcd();
+        let (key, range_end) = watch_options.range.to_etcd();
         RequestUnion::CreateRequest(wire::WatchCreateRequest {
             key,
             range_end,
             watch_id,
             start_revision: i64::try_from(from).unwrap_or(i64::MAX),
-            prev_kv: opening.prev,
+            prev_kv: watch_options.prev,
             ..wire::WatchCreateRequest::default()
         })
     };
     let progress = || RequestUnion::ProgressRequest(wire::WatchProgressRequest {});
-    let first = [create(COMPANION, 0), progress(), create(RECORDED, opening.from.get())];
-    let progress_interval = opening.progress_interval;
+    let first = [create(COMPANION, 0), progress(), create(RECORDED, watch_options.from.get())];
+
+    let progress_interval = watch_options.progress_interval;
     let later = stream::unfold((), move |()| async move {
         sleep(progress_interval).await;
         Some((progress(), ()))

@@ -81,13 +81,11 @@ impl Reflector {
 
         // The list is later than the reflector's end.
         let expected = |name: &String| listed.get(name).filter(|version| **version <= self.position);
-        match listed.keys().chain(self.objects.keys()).find(|name| self.objects.get(*name) != expected(name))
-        {
-            Some(name) => {
-                Err(format!("has {name} at {:?}, not at {:?}", self.objects.get(name), expected(name)))
-            }
-            None => Ok(()),
+        let mut names = listed.keys().chain(self.objects.keys());
+        if let Some(name) = names.find(|name| self.objects.get(*name) != expected(name)) {
+            return Err(format!("has {name} at {:?}, not at {:?}", self.objects.get(name), expected(name)));
         }
+        Ok(())
     }
 }
 
@@ -140,9 +138,9 @@ impl Record {
         }
 
         for (server, reflector) in self.reflectors.iter().enumerate() {
-            reflector
-                .check(restored, listed)
-                .map_err(|fault| format!("the reflector of server {server} {fault}"))?;
+            if let Err(violation) = reflector.check(restored, listed) {
+                return Err(format!("the reflector of server {server} {violation}"));
+            }
         }
         Ok(())
     }

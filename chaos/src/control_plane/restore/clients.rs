@@ -107,8 +107,8 @@ impl Client {
     async fn read_events(&self, mut body: Body) -> Result<(), Gone> {
         let mut buffer = Vec::new();
 
-        while let Some(Ok(piece)) = body.next().await {
-            buffer.extend_from_slice(&piece);
+        while let Some(Ok(chunk)) = body.next().await {
+            buffer.extend_from_slice(&chunk);
 
             while let Some(end) = buffer.iter().position(|byte| *byte == b'\n') {
                 let line: Vec<u8> = buffer.drain(..=end).collect();
@@ -119,12 +119,9 @@ impl Client {
                 let Some(version) = version_of(object) else {
                     return if object["code"] == GONE { Err(Gone) } else { Ok(()) };
                 };
+                let event_type = event["type"].as_str().unwrap_or_default();
                 let reflector = &mut self.record.lock().reflectors[self.server];
-                reflector.apply(
-                    event["type"].as_str().unwrap_or_default(),
-                    name_of(object).to_owned(),
-                    version,
-                );
+                reflector.apply(event_type, name_of(object).to_owned(), version);
             }
         }
         Ok(())

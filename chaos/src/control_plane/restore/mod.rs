@@ -5,7 +5,7 @@ mod clients;
 
 use super::markers::Markers;
 use super::plane::ControlPlane;
-use crate::cluster::HEAL_MAX;
+use crate::cluster::HEAL_TIMEOUT;
 use crate::failure::Failure;
 use crate::nemesis::within;
 use checks::Record;
@@ -122,14 +122,14 @@ impl ControlPlane {
             record.newest_of_first_creates(since).is_some_and(|version| record.has_reached(version))
         };
 
-        if within(HEAL_MAX, async || has_passed(&clients.record.lock())).await {
+        if within(HEAL_TIMEOUT, async || has_passed(&clients.record.lock())).await {
             return Ok(());
         }
+
         let positions: Vec<u64> =
             clients.record.lock().reflectors.iter().map(|reflector| reflector.position).collect();
-        Err(self
-            .cluster
-            .unhealthy(format!("creates fail, or watches miss them; the watches are at {positions:?}")))
+        let what = format!("creates fail, or watches miss them; the watches are at {positions:?}");
+        Err(self.cluster.unhealthy(what))
     }
 
     /// Compares what the clients have seen with a list of each server, and deletes their objects.
@@ -138,15 +138,19 @@ impl ControlPlane {
         let record = clients.stop().await;
 
         for index in 0..self.servers.len() {
-            let list = self.insist(index, "serve a list", async |api| api.get(&collection).await).await?.body;
+            let list =
+                self.until_success(index, "serve a list", async |api| api.get(&collection).await).await?.body;
             let list_version = version_of(&list).unwrap_or_default();
 
             if let Err(violation) = record.check(backup_revision, list_version, &versions(&list)) {
-                self.nemesis
-                    .broken(format!("{violation} (compared with a list of {})", self.servers[index].name));
+                let server = &self.servers[index].name;
+                self.nemesis.add_violation(format!("{violation} (compared with a list of {server})"));
                 return Ok(());
             }
         }
-        self.insist(0, "delete a collection", async |api| api.delete(&collection).await).await.map(drop)
+
+        self.until_success(0, "delete a collection", async |api| api.delete(&collection).await)
+            .await
+            .map(drop)
     }
 }

@@ -121,8 +121,8 @@ fn outages(f: &mut Formatter<'_>, report: &Report) -> fmt::Result {
 
         let length = span(outage.duration());
         let recovery = if outage.has_recovered { length } else { format!("not recovered after {length}") };
-        let place = outage.server.map_or_else(|| "any server".to_owned(), |index| format!("server {index}"));
-        writeln!(f, "<tr><td>{}<td>{place}<td>{recovery}<td>{}", clock(outage.begun), outage.failed_writes)?;
+        let scope = outage.server.map_or_else(|| "any server".to_owned(), |index| format!("server {index}"));
+        writeln!(f, "<tr><td>{}<td>{scope}<td>{recovery}<td>{}", clock(outage.begun), outage.failed_writes)?;
     }
     writeln!(f, "</table>")
 }

@@ -209,11 +209,11 @@ impl Timeline<'_> {
     }
 
     fn tooltips(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let shown = |latency: Option<Duration>| latency.map_or_else(|| "-".to_owned(), span);
+        let format_latency = |latency: Option<Duration>| latency.map_or_else(|| "-".to_owned(), span);
 
         for Column { start, requests, errors, p50, p99 } in &self.columns {
             write!(f, "<g><title>{}: {requests:.0} requests/s, {errors:.0} errors/s, ", clock(*start))?;
-            write!(f, "median {}, 99th percentile {}</title>", shown(*p50), shown(*p99))?;
+            write!(f, "median {}, 99th percentile {}</title>", format_latency(*p50), format_latency(*p99))?;
             rectangle(f, "hover", [self.x(*start), LATENCY_TOP, self.column_width, AXIS_TOP - LATENCY_TOP])?;
             writeln!(f, "</g>")?;
         }

@@ -29,31 +29,25 @@ impl ControlPlane {
         let victim = if fault == Fault::LeaderAway || self.random.one_in(4) {
             self.controllers_leader()
         } else {
-            Some(self.random.below(self.servers.len() as u64) as usize)
+            Some(self.random.index(self.servers.len()))
         };
         let Some(server) = victim.filter(|server| self.servers[*server].is_running()) else { return false };
 
-        if matches!(
-            fault,
-            Fault::ResetAtCommit
-                | Fault::BlackHoleAtCommit
-                | Fault::KillAtCommit
-                | Fault::ClientResetAtCommit
-        ) {
-            let is_repeated = matches!(fault, Fault::ResetAtCommit | Fault::ClientResetAtCommit);
+        let is_repeated = matches!(fault, Fault::ResetAtCommit | Fault::ClientResetAtCommit);
+        if is_repeated || matches!(fault, Fault::BlackHoleAtCommit | Fault::KillAtCommit) {
             let times = if is_repeated { self.random.within(1, 6) } else { 1 };
             let skips = self.random.below(4);
             let revision = self.newest_node().map(|node| node.revision());
             self.faults.at_commit =
                 revision.map(|revision| AtCommit { fault, server, revision, skips, times });
         } else {
-            self.carry_out(fault, server);
+            self.apply_fault(fault, server);
         }
         true
     }
 
     /// Carries out the fault that waits for a commit, if a node has applied one in this step.
-    pub(super) fn strike_at_commit(&mut self) {
+    pub(super) fn inject_at_commit(&mut self) {
         let Some(waiting) = self.faults.at_commit else { return };
         let revision = self.newest_node().map_or(0, |node| node.revision());
         if revision <= waiting.revision {
@@ -67,10 +61,10 @@ impl ControlPlane {
 
         let times = waiting.times - 1;
         self.faults.at_commit = if times > 0 { Some(AtCommit { revision, times, ..waiting }) } else { None };
-        self.carry_out(waiting.fault, waiting.server);
+        self.apply_fault(waiting.fault, waiting.server);
     }
 
-    fn carry_out(&mut self, fault: Fault, index: usize) {
+    fn apply_fault(&mut self, fault: Fault, index: usize) {
         let now = self.net.now();
         let duration = match fault {
             Fault::LeaderAway => LEADER_AWAY,
@@ -101,8 +95,8 @@ impl ControlPlane {
             }
             Fault::ServerPause => server.paused_until = server.paused_until.max(until),
             Fault::ServerClock => {
-                let most = if self.random.one_in(3) { 7200 * SECOND } else { 30 * SECOND };
-                server.clock_offset = self.random.below(2 * most) as i64 - most as i64;
+                let offset_max = if self.random.one_in(3) { 7200 * SECOND } else { 30 * SECOND };
+                server.clock_offset = self.random.below(2 * offset_max) as i64 - offset_max as i64;
             }
             Fault::ServerPartition => self.partition(address, until),
             Fault::ServerLatency => {
@@ -113,9 +107,8 @@ impl ControlPlane {
             }
             Fault::LateRequests => {
                 self.sockets.hold_requests(address, NODES, until);
-                self.faults
-                    .later
-                    .push((now + duration / 4, Later::ResetStorageConnections { server: index }));
+                let reset = Later::ResetStorageConnections { server: index };
+                self.faults.later.push((now + duration / 4, reset));
             }
             // Any server may have sent the write.
             Fault::ResetAtCommit => {
@@ -163,7 +156,7 @@ impl ControlPlane {
         }
     }
 
-    pub(super) fn carry_out_later(&mut self, later: Later) {
+    pub(super) fn apply_later(&mut self, later: Later) {
         match later {
             Later::Resume(valve) => valve.resume(),
             Later::ResetAndResume(valve) => {
@@ -193,7 +186,7 @@ impl ControlPlane {
         let members = if self.random.one_in(2) {
             NODES
         } else {
-            let member = self.random.below(3) as usize;
+            let member = self.random.index(3);
             member..member + 1
         };
         let holds_requests = !self.random.one_in(4);

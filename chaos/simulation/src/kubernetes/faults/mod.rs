@@ -89,14 +89,7 @@ impl Fault {
     }
 
     pub(super) fn draw(random: &mut Random) -> Fault {
-        let mut drawn = random.below(WEIGHTS.iter().map(|(_, weight)| weight).sum());
-        for (fault, weight) in WEIGHTS {
-            if drawn < weight {
-                return fault;
-            }
-            drawn -= weight;
-        }
-        unreachable!("the number is below the sum of the weights")
+        random.choose_weighted(&WEIGHTS)
     }
 }
 
@@ -138,12 +131,12 @@ enum Later {
 impl ControlPlane {
     /// Carries out the parts of faults that are due.
     pub(super) fn continue_faults(&mut self) {
-        self.strike_at_commit();
+        self.inject_at_commit();
 
         let now = self.net.now();
         while let Some(index) = self.faults.later.iter().position(|(due, _)| *due <= now) {
             let (_, later) = self.faults.later.remove(index);
-            self.carry_out_later(later);
+            self.apply_later(later);
         }
     }
 
@@ -151,7 +144,7 @@ impl ControlPlane {
     pub(super) fn remove_faults(&mut self) {
         self.faults.at_commit = None;
         for (_, later) in std::mem::take(&mut self.faults.later) {
-            self.carry_out_later(later);
+            self.apply_later(later);
         }
         self.storage.remove_faults();
         self.sockets.heal();

@@ -7,8 +7,8 @@
 mod cluster;
 
 use super::api_server::FIRST_ADDRESS;
-use super::machine::{LogPrefix, Machine};
-use super::process::{enter_simulation, on_new_thread};
+use super::machine::Machine;
+use super::process::{enter_simulation, on_new_thread, print_logs};
 use super::settings::write_files;
 use crate::panics;
 use cluster::Cluster;
@@ -52,22 +52,26 @@ pub struct SoakOutcome {
     pub report: Report,
 }
 
-/// Runs a soak test. After each round, `goes_on` gets the virtual time, and may end the run. It is called on a
-/// thread with simulated clocks. A process can run only one test, because it has only one recorder of metrics.
+/// Runs a soak test. After each round, `should_continue` gets the virtual time, and may end the run. It is called on
+/// a thread with simulated clocks. A process can run only one test, because it has only one recorder of metrics.
 ///
 /// # Errors
 /// If a request fails, a task panics, or the server or a member stops.
-pub fn soak(soak: &Soak, goes_on: impl FnMut(Duration) -> bool + Send) -> io::Result<SoakOutcome> {
+pub fn soak(soak: &Soak, should_continue: impl FnMut(Duration) -> bool + Send) -> io::Result<SoakOutcome> {
     if soak.prints_logs {
-        tracing_subscriber::fmt().with_max_level(tracing::Level::INFO).with_timer(LogPrefix).init();
+        print_logs();
     }
     let directory = tempfile::tempdir()?;
     write_files(directory.path())?;
 
-    on_new_thread(|| simulate(soak, directory.path(), goes_on))
+    on_new_thread(|| simulate(soak, directory.path(), should_continue))
 }
 
-fn simulate(soak: &Soak, directory: &Path, goes_on: impl FnMut(Duration) -> bool) -> io::Result<SoakOutcome> {
+fn simulate(
+    soak: &Soak,
+    directory: &Path,
+    should_continue: impl FnMut(Duration) -> bool,
+) -> io::Result<SoakOutcome> {
     let (random, _simulated) = enter_simulation(soak.seed);
 
     Machine::run_alone(FIRST_ADDRESS, async {
@@ -75,7 +79,7 @@ fn simulate(soak: &Soak, directory: &Path, goes_on: impl FnMut(Duration) -> bool
         tokio::select! {
             biased;
             failure = cluster.serve(directory) => Err(failure),
-            outcome = work(soak, &cluster, goes_on) => outcome,
+            outcome = work(soak, &cluster, should_continue) => outcome,
         }
     })
 }
@@ -83,7 +87,7 @@ fn simulate(soak: &Soak, directory: &Path, goes_on: impl FnMut(Duration) -> bool
 async fn work(
     soak: &Soak,
     cluster: &Cluster,
-    mut goes_on: impl FnMut(Duration) -> bool,
+    mut should_continue: impl FnMut(Duration) -> bool,
 ) -> io::Result<SoakOutcome> {
     let interval = ROUND_INTERVAL.min(soak.duration / ROUNDS_MIN);
     let rounds = soak.duration.div_duration_f64(interval).round() as u32;
@@ -103,7 +107,7 @@ async fn work(
         if let Some(panic) = panics::take().pop() {
             return Err(io::Error::other(format!("a task has panicked: {panic}")));
         }
-        if !goes_on(start.elapsed()) {
+        if !should_continue(start.elapsed()) {
             break;
         }
     }

@@ -21,7 +21,7 @@ const MILLISECOND: u64 = SECOND / 1000;
 const TASK_TIMEOUT: u64 = 30 * SECOND;
 
 const RELIABLE: NetworkQuality =
-    NetworkQuality { delay: 1000, late: u64::MAX, lost: u64::MAX, twice: u64::MAX };
+    NetworkQuality { delay: 1000, late: u64::MAX, lost: u64::MAX, duplicated: u64::MAX };
 
 /// A cluster of three, whose network and disks have become slow after its start.
 struct Cluster {
@@ -68,7 +68,7 @@ impl Cluster {
             self.simulation.step();
         }
 
-        assert_eq!(self.simulation.broken, Vec::<String>::new());
+        assert_eq!(self.simulation.violations, Vec::<String>::new());
         task.now_or_never().expect("the task has ended in time").unwrap()
     }
 
