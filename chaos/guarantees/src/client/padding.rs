@@ -48,7 +48,8 @@ mod tests {
 
     #[test]
     fn a_summary_is_short_and_shows_one_changed_byte() {
-        let text = format!(r#"{{"a":"{}","b":1}}"#, padding(&mut StdRng::seed_from_u64(0), 1000));
+        let text =
+            r#"{"a":"$padding","b":1}"#.replace("$padding", &padding(&mut StdRng::seed_from_u64(0), 1000));
         let summary = summarize(&text);
         assert!(summary.starts_with(r#"{"a":"1000 bytes with the hash "#), "{summary}");
         assert!(summary.ends_with(r#"","b":1}"#) && summary.len() < 100, "{summary}");
