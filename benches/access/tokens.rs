@@ -42,12 +42,10 @@ fn cached_token(bencher: Bencher<'_, '_>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
     let tokens = Tokens::new(vec![Box::new(Signed::new())], vec!["api".to_owned()], &Default::default());
     let _runtime = runtime.enter();
+
     bencher.bench_local(|| {
-        tokens
-            .authenticate(black_box(TOKEN.trim()))
-            .now_or_never()
-            .expect("nothing blocks")
-            .expect("it is valid")
+        let user = tokens.authenticate(black_box(TOKEN.trim())).now_or_never();
+        user.expect("nothing blocks").expect("it is valid")
     });
 }
 

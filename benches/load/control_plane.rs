@@ -26,6 +26,14 @@ use tokio::time::{Instant, sleep};
 
 const START_TIMEOUT: Duration = Duration::from_secs(300);
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+const KUBECONFIG: &str = "\
+apiVersion: v1
+kind: Config
+current-context: admin
+contexts: [{name: admin, context: {cluster: bench, user: admin}}]
+clusters: [{name: bench, cluster: {server: '$url', certificate-authority: server.crt}}]
+users: [{name: admin, user: {token: '$token'}}]
+";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -179,15 +187,7 @@ impl ControlPlane {
     }
 
     fn write_files(&self) -> io::Result<()> {
-        let ControlPlane { url, admin_token, .. } = self;
-        let kubeconfig = format!(
-            "apiVersion: v1\n\
-             kind: Config\n\
-             current-context: admin\n\
-             contexts: [{{name: admin, context: {{cluster: bench, user: admin}}}}]\n\
-             clusters: [{{name: bench, cluster: {{server: '{url}', certificate-authority: server.crt}}}}]\n\
-             users: [{{name: admin, user: {{token: '{admin_token}'}}}}]\n"
-        );
+        let kubeconfig = KUBECONFIG.replace("$url", &self.url).replace("$token", &self.admin_token);
 
         fs::write(self.kubeconfig(), kubeconfig)?;
         fs::write(self.path("tokens.csv"), format!("{admin_token},admin,1,system:masters\n"))?;

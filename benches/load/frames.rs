@@ -111,7 +111,8 @@ mod tests {
     fn event(encoding: Encoding, stamp: Stamp) -> Vec<u8> {
         match encoding {
             Encoding::Json => {
-                format!("{{\"a\":{{\"{STAMP}\":\"{}\"}},\"b\":1}}\n", stamp.text()).into_bytes()
+                let line = r#"{"a":{"$key":"$stamp"},"b":1}"#.replace("$key", STAMP).replace("$stamp", &stamp.text());
+                (line + "\n").into_bytes()
             }
             Encoding::Protobuf => {
                 let content = [STAMP.as_bytes(), &[0x12, 36], stamp.text().as_bytes(), b"\n\n"].concat();

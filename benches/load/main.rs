@@ -48,10 +48,6 @@ use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
 
-#[cfg(all(unix, feature = "jemalloc"))]
-#[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
-
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     // Shows warnings about the kubeconfig.

@@ -177,7 +177,8 @@ impl Worker {
             }
             Verb::Update => encoding.update(object.path(), &object.document(&stamp)),
             Verb::Patch => {
-                let patch = format!(r#"{{"metadata":{{"annotations":{{"{STAMP}":"{stamp}"}}}}}}"#);
+                let patch = r#"{"metadata":{"annotations":{"$key":"$stamp"}}}"#;
+                let patch = patch.replace("$key", STAMP).replace("$stamp", &stamp);
                 Ok(Call::patch(object.path(), MERGE_PATCH, patch).accept(encoding.media_type()))
             }
             Verb::Get => Ok(encoding.get(object.path())),

@@ -1,6 +1,7 @@
 //! Keys and values like those of Kubernetes.
 
 use bytes::Bytes;
+use pintle_storage::KeyRange;
 use rand::RngCore;
 
 /// Size of a value, in bytes: a small object.
@@ -16,11 +17,8 @@ pub(crate) fn key(number: u64) -> Bytes {
 
 /// End of the range of all keys with [`PREFIX`].
 pub(crate) fn prefix_end() -> Bytes {
-    let mut end = PREFIX.as_bytes().to_vec();
-    if let Some(last) = end.last_mut() {
-        *last += 1;
-    }
-    end.into()
+    let (_, end) = KeyRange::prefix(PREFIX).to_etcd();
+    end
 }
 
 /// Random value, which can't be compressed.

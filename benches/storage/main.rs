@@ -27,11 +27,6 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-// The clients share the machine with the servers, so they should use as little of it as possible.
-#[cfg(all(unix, feature = "jemalloc"))]
-#[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
-
 /// Name of the benchmark of memory, disk usage and restarts.
 const STATE: &str = "state";
 /// Name of the benchmark of constant data over many compactions.
@@ -113,15 +108,15 @@ async fn run(args: &Args) -> Result<(), Failure> {
     let programs = programs(args)?;
     let directory =
         args.directory.clone().unwrap_or_else(|| std::env::temp_dir().join("pintle-storage-bench"));
-    let wanted = |name: &str| args.rows.is_empty() || args.rows.iter().any(|row| row == name);
-    let rows: Vec<Row> = ROWS.into_iter().filter(|row| wanted(row.name)).collect();
+    let is_wanted = |name: &str| args.rows.is_empty() || args.rows.iter().any(|row| row == name);
+    let rows: Vec<Row> = ROWS.into_iter().filter(|row| is_wanted(row.name)).collect();
     let bench = Bench { args, programs, directory: &directory };
 
     println!("{} member(s); {} measurements of {} s each\n", args.nodes, args.repeats, args.seconds);
     if !rows.is_empty() {
         println!("{}", report::load(&bench.load(&rows).await?));
     }
-    if wanted(STATE) {
+    if is_wanted(STATE) {
         println!("{} keys of {} bytes, {} updates", args.keys, content::VALUE_BYTES, args.churn);
         println!("\n{}", report::state(&bench.state().await?));
     }
@@ -213,8 +208,8 @@ impl Bench<'_> {
 
     fn kinds(&self) -> impl Iterator<Item = Kind> {
         let only = self.args.only.clone();
-        let wanted = move |kind: &Kind| only.as_ref().is_none_or(|only| *only == kind.to_string());
-        [Kind::Etcd, Kind::Pintle].into_iter().filter(wanted)
+        let is_wanted = move |kind: &Kind| only.as_ref().is_none_or(|only| *only == kind.to_string());
+        [Kind::Etcd, Kind::Pintle].into_iter().filter(is_wanted)
     }
 }
 
@@ -226,10 +221,8 @@ fn programs(args: &Args) -> Result<Programs, Failure> {
     let etcd = args.etcd.clone();
 
     if !etcd.is_file() && args.only.as_deref() != Some("pintle") {
-        return Err(Failure::NoProgram {
-            program: etcd,
-            help: "install Debian's etcd-server, or set --etcd",
-        });
+        let help = "install Debian's etcd-server, or set --etcd";
+        return Err(Failure::NoProgram { program: etcd, help });
     }
     if !pintle.is_file() && args.only.as_deref() != Some("etcd") {
         let help = "build it with `cargo build --release --package pintle`, or set --pintle";

@@ -16,12 +16,14 @@ pub(crate) struct Pair<T> {
 /// Table of throughput, latency and resources.
 pub(crate) fn load(rows: &[Pair<Measured>]) -> String {
     let mut text = String::from(
-        "| operation | operations/s: etcd | pintle | ratio | p50 / p99 ms: etcd | pintle | CPU s per 1,000: etcd | pintle | ratio | \
-         fsyncs per 1,000: etcd | pintle | resident MB: etcd | pintle |\n\
+        "| operation | operations/s: etcd | pintle | ratio | p50 / p99 ms: etcd | pintle | \
+         CPU s per 1,000: etcd | pintle | ratio | fsyncs per 1,000: etcd | pintle | resident MB: etcd | pintle |\n\
          |---|---|---|---|---|---|---|---|---|---|---|---|---|\n",
     );
+
     for Pair { title, etcd, pintle } in rows {
-        let latencies = |of: &Measured| format!("{:.2} / {:.2}", of.latency(0.5), of.latency(0.99));
+        let latencies =
+            |measured: &Measured| format!("{:.2} / {:.2}", measured.latency(0.5), measured.latency(0.99));
         // Writing to a `String` never fails.
         let _ = writeln!(
             text,
@@ -49,9 +51,10 @@ pub(crate) fn state(pair: &Pair<State>) -> String {
         "| phase | seconds: etcd | pintle | ratio | CPU s: etcd | pintle | ratio | resident MB: etcd | pintle | \
          peak MB: etcd | pintle | disk MB: etcd | pintle |\n|---|---|---|---|---|---|---|---|---|---|---|---|---|\n",
     );
+
     for (etcd, pintle) in pair.etcd.iter().zip(&pair.pintle) {
-        let elapsed = |of: &Phase| of.elapsed.as_secs_f64().max(0.001);
-        let cpu = |of: &Phase| of.cpu.as_secs_f64().max(0.01);
+        let elapsed = |phase: &Phase| phase.elapsed.as_secs_f64().max(0.001);
+        let cpu = |phase: &Phase| phase.cpu.as_secs_f64().max(0.01);
         let _ = writeln!(
             text,
             "| {} | {:.2} | {:.2} | {:.2} | {:.2} | {:.2} | **{:.2}** | {} | {} | {} | {} | {} | {} |",
@@ -74,8 +77,8 @@ pub(crate) fn state(pair: &Pair<State>) -> String {
 }
 
 /// Head of the table of the benchmark `disk`.
-pub(crate) const DISK_HEAD: &str = "| workload | server | peak disk MB | bytes written per byte | anonymous MB at the end | \
-                                    CPU µs per put | idle CPU ms/s |\n|---|---|---|---|---|---|---|";
+pub(crate) const DISK_HEAD: &str = "| workload | server | peak disk MB | bytes written per byte | \
+    anonymous MB at the end | CPU µs per put | idle CPU ms/s |\n|---|---|---|---|---|---|---|";
 
 /// Row of the table of the benchmark `disk`.
 pub(crate) fn disk(workload: &str, server: Kind, usage: &DiskUsage) -> String {

@@ -9,6 +9,7 @@
 )]
 
 use bytes::Bytes;
+use pintle_benches::usage;
 use pintle_raftstore::compression::Compression;
 use pintle_raftstore::disk::SledVolume;
 use pintle_raftstore::files::SystemFiles;
@@ -25,11 +26,6 @@ use rustix::time::{ClockId, clock_gettime};
 use std::path::Path;
 use std::sync::Arc;
 
-/// The server uses the same allocator.
-#[cfg(all(unix, feature = "jemalloc"))]
-#[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
-
 /// Entries applied together.
 const BATCH: u64 = 64;
 /// Size of a value in bytes.
@@ -37,10 +33,12 @@ const VALUE: usize = 1024;
 
 fn main() {
     index();
+
     let directory = std::env::temp_dir().join(format!("pintle-bench-{}", std::process::id()));
     let mut bench = Bench { store: open(&directory.join("memory")), index: 0 };
     bench.memory();
     bench.churn();
+
     let mut bench = Bench { store: open(&directory), index: 0 };
     bench.puts();
     bench.ranges();
@@ -48,6 +46,7 @@ fn main() {
     bench.compaction();
     bench.snapshot();
     bench.restart(&directory);
+
     drop(bench);
     std::fs::remove_dir_all(&directory).unwrap();
 }
@@ -59,32 +58,34 @@ struct Bench {
 
 impl Bench {
     fn puts(&mut self) {
-        for (what, keys, count) in
+        for (title, keys, count) in
             [("put 1 KB, new keys", 50_000, 50_000), ("put 1 KB, over 5,000 keys", 5000, 200_000)]
         {
             let commands: Vec<Vec<Bytes>> = (0..count / BATCH)
                 .map(|batch| (0..BATCH).map(|n| put((batch * BATCH + n) % keys, VALUE)).collect())
                 .collect();
+
             let start = cpu();
             for batch in commands {
                 self.apply(batch);
             }
             let applied = cpu();
             self.store.flush().unwrap();
+
             let count = count as f64;
             println!(
-                "{what}: {:.2} us, of which {:.2} after the last was applied",
+                "{title}: {:.2} us, of which {:.2} after the last was applied",
                 (cpu() - start) / count,
                 (cpu() - applied) / count
             );
         }
-        let size = self.store.size().unwrap() >> 20;
-        let in_use = self.store.size_in_use() >> 20;
+
+        let (size, in_use) = self.megabytes();
         println!("on disk: {size} MB for {in_use} MB of records");
     }
 
     fn ranges(&self) {
-        for what in ["first", "then"] {
+        for title in ["first", "then"] {
             let start = cpu();
             let count = 20;
             for _ in 0..count {
@@ -93,7 +94,7 @@ impl Bench {
                     RangeRequest { key: Bytes::from(name(0)), range_end: end, ..RangeRequest::default() };
                 assert_eq!(self.store.range(&request).unwrap().kvs.len(), 5000);
             }
-            println!("range of 5,000 keys of 1 KB, {what}: {:.0} us", (cpu() - start) / f64::from(count));
+            println!("range of 5,000 keys of 1 KB, {title}: {:.0} us", (cpu() - start) / f64::from(count));
         }
     }
 
@@ -102,6 +103,7 @@ impl Bench {
         for prev in [false, true] {
             let request = WatchOptions { prev, ..WatchOptions::of(Span::Key(Bytes::from(name(7)))) };
             let mut watchers: Vec<Watcher> = (0..1000).map(|_| self.store.watch(request.clone())).collect();
+
             let start = cpu();
             let count = 200;
             for _ in 0..count {
@@ -110,6 +112,7 @@ impl Bench {
                     runtime.block_on(watcher.next(1 << 20)).unwrap();
                 }
             }
+
             let each = (cpu() - start) / f64::from(count) / 1000.0;
             println!("an event to one of 1,000 watchers of a key, prev {prev}: {each:.2} us");
         }
@@ -117,14 +120,11 @@ impl Bench {
 
     fn compaction(&mut self) {
         let start = cpu();
-        let revision = i64::try_from(self.store.revision()).unwrap();
-        self.apply(vec![encode(Body::Compact(CompactionRequest { revision, physical: false }))]);
-        self.store.wait_for_compaction_gc();
-        self.store.flush().unwrap();
-        let cleared = self.store.counters().removed_records.load(std::sync::atomic::Ordering::Relaxed);
-        println!("removing a record of {cleared}: {:.2} us", (cpu() - start) / cleared as f64);
-        let size = self.store.size().unwrap() >> 20;
-        let in_use = self.store.size_in_use() >> 20;
+        self.compact();
+
+        let removed = self.store.counters().removed_records.load(std::sync::atomic::Ordering::Relaxed);
+        println!("removing a record of {removed}: {:.2} us", (cpu() - start) / removed as f64);
+        let (size, in_use) = self.megabytes();
         println!("on disk: {size} MB for {in_use} MB of records");
     }
 
@@ -132,23 +132,20 @@ impl Bench {
     fn churn(&mut self) {
         let start = cpu();
         let rounds = 12;
-        let each = 50_000;
+        let puts = 50_000;
+
         for round in 0..rounds {
-            for batch in 0..each / BATCH {
+            for batch in 0..puts / BATCH {
                 self.apply((0..BATCH).map(|n| put((batch * BATCH + n) % 5000, VALUE)).collect());
             }
-            let revision = i64::try_from(self.store.revision()).unwrap();
-            self.apply(vec![encode(Body::Compact(CompactionRequest { revision, physical: false }))]);
-            self.store.wait_for_compaction_gc();
-            self.store.flush().unwrap();
-            let size = self.store.size().unwrap() >> 20;
-            let in_use = self.store.size_in_use() >> 20;
-            println!(
-                "round {round}: {size} MB on disk for {in_use} MB of records, {} MB resident",
-                resident() >> 20
-            );
+            self.compact();
+
+            let (size, in_use) = self.megabytes();
+            let memory = resident() >> 20;
+            println!("round {round}: {size} MB on disk for {in_use} MB of records, {memory} MB resident");
         }
-        println!("put 1 KB, removed later: {:.2} us", (cpu() - start) / f64::from(rounds) / each as f64);
+
+        println!("put 1 KB, removed later: {:.2} us", (cpu() - start) / f64::from(rounds) / puts as f64);
     }
 
     fn snapshot(&self) {
@@ -174,8 +171,22 @@ impl Bench {
             self.apply((0..BATCH).map(command).collect());
         }
         self.store.flush().unwrap();
+
         let grown = (resident() - before) as f64 / count as f64;
         println!("resident for each more key of {} bytes: {grown:.0} bytes", name(0).len());
+    }
+
+    /// Compacts all history, and waits until its records are removed from the disk.
+    fn compact(&mut self) {
+        let revision = i64::try_from(self.store.revision()).unwrap();
+        self.apply(vec![encode(Body::Compact(CompactionRequest { revision, physical: false }))]);
+        self.store.wait_for_compaction_gc();
+        self.store.flush().unwrap();
+    }
+
+    /// Size on disk, and the part of it that records use.
+    fn megabytes(&self) -> (u64, u64) {
+        (self.store.size().unwrap() >> 20, self.store.size_in_use() >> 20)
     }
 
     fn apply(&mut self, commands: Vec<Bytes>) {
@@ -193,11 +204,13 @@ fn index() {
     let before = resident();
     let count = 400_000;
     let mut index = KeyIndex::default();
+
     for n in 0..count {
         let at = ChangeId { revision: n, sub: 0 };
         let version = Version { at, created: n, version: 1, lease: 0 };
         index.push(&Record { key: Bytes::from(name(n)), value: Bytes::new(), version });
     }
+
     let each = (resident() - before) as f64 / count as f64;
     println!("index: {:.0} bytes for each key beyond its {}", each - name(0).len() as f64, name(0).len());
 }
@@ -235,7 +248,5 @@ fn cpu() -> f64 {
 
 /// Resident memory of this process in bytes.
 fn resident() -> u64 {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
-    line.trim().trim_end_matches(" kB").parse::<u64>().unwrap() * 1024
+    usage::memory(std::process::id()).unwrap().resident
 }

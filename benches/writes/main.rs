@@ -9,10 +9,6 @@ use pintle_meta::value::to_json;
 use pintle_schema::{decode, form, managed_fields, patch, yaml};
 use pod::Pod;
 
-#[cfg(all(unix, feature = "jemalloc"))]
-#[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
-
 fn main() {
     divan::main();
 }
@@ -45,7 +41,7 @@ fn apply(bencher: Bencher<'_, '_>) {
 }
 
 #[divan::bench]
-fn normal_form_again(bencher: Bencher<'_, '_>) {
+fn canonical_form_again(bencher: Bencher<'_, '_>) {
     let pod = Pod::new();
     let live = pod.live();
     bencher.bench(|| decode::value(black_box(&live).clone(), pod.schema()));
@@ -71,7 +67,7 @@ fn strategic_patch(bencher: Bencher<'_, '_>) {
 }
 
 #[divan::bench]
-fn owners_of_an_update(bencher: Bencher<'_, '_>) {
+fn managed_fields_of_an_update(bencher: Bencher<'_, '_>) {
     let pod = Pod::new();
     let live = pod.live();
     let patched = pod.patched();
@@ -122,12 +118,14 @@ fn whole_apply_with_default_in_atomic(bencher: Bencher<'_, '_>) {
     let config =
         String::from_utf8_lossy(&pod.config).replace(r#""apiVersion":"v1","fieldPath""#, r#""fieldPath""#);
     assert!(config.len() < pod.config.len());
+
     bencher.bench(|| {
         let config = yaml::parse(black_box(config.as_bytes())).expect("it parses").value;
         let live = pod.live();
         let applied = pod.as_writer(|write| managed_fields::apply(write, &live, &config, false));
         let applied = applied.expect("there are no conflicts").expect("a default is removed");
         let merged = applied.document.expect("a default is removed");
+
         let mut object = decode::unstructured(merged, pod.schema()).expect("it is a Pod").value;
         form::default(pod.resource, pod.version(), &mut object);
         applied.managers.write_to(pod.schema(), &mut object);
@@ -145,6 +143,7 @@ fn whole_strategic_patch(bencher: Bencher<'_, '_>) {
         let patched = patch::strategic::apply(&live, &patch, pod.schema()).expect("it applies");
         let decoded = decode::unstructured(patched, pod.schema()).expect("it is a Pod");
         let mut object = decoded.value;
+
         form::default(pod.resource, pod.version(), &mut object);
         pod.as_writer(|write| managed_fields::update(write, &live, &mut object));
         pod.stored(object)

@@ -29,6 +29,7 @@ impl Pod {
             .iter()
             .find(|resource| resource.group.is_empty() && resource.names.plural == "pods")
             .expect("pods are built in");
+
         let patch =
             br#"{"spec":{"containers":[{"name":"log-shipper","image":"registry.example/log-shipper:5"}]}}"#;
         let mut pod = Pod {
@@ -43,9 +44,10 @@ impl Pod {
 
     fn create(&self) -> Bytes {
         let config = yaml::parse(&self.config).expect("it parses").value;
-        let nothing = decode::zero(self.schema());
-        let applied = self.as_writer(|write| managed_fields::apply(write, &nothing, &config, false));
+        let empty = decode::zero(self.schema());
+        let applied = self.as_writer(|write| managed_fields::apply(write, &empty, &config, false));
         let applied = applied.expect("there are no conflicts").expect("the object is new");
+
         let mut object = decode::unstructured(applied.document.expect("the object is new"), self.schema())
             .expect("it is a Pod")
             .value;
@@ -53,6 +55,7 @@ impl Pod {
         applied.managers.write_to(self.schema(), &mut object);
         set_meta(self.schema(), &mut object, "uid", "8f2a7c9e-6a0b-4b43-9a51-0d4f1f5a8b6c");
         set_meta(self.schema(), &mut object, "creationTimestamp", "2026-01-02T03:04:05Z");
+
         let stored = form::to_stored(self.resource, self.storage(), self.version(), object);
         form::stored_bytes(self.storage(), &stored, form::StoredAs::Protobuf)
             .expect("the nesting is not too deep")
@@ -104,11 +107,12 @@ impl Pod {
         form::default(self.resource, self.version(), &mut object);
         let errors = object_meta::validate(&object, true, |_, _| Vec::new());
         assert!(errors.is_empty(), "{errors:?}");
+
         let stored = form::to_stored(self.resource, self.storage(), self.version(), object);
         let bytes = form::stored_bytes(self.storage(), &stored, form::StoredAs::Protobuf)
             .expect("the nesting is not too deep");
-        let shown = form::serve(self.resource, self.storage(), self.version(), stored, REVISION + 1);
-        (bytes, to_json(&shown))
+        let response = form::serve(self.resource, self.storage(), self.version(), stored, REVISION + 1);
+        (bytes, to_json(&response))
     }
 
     pub(crate) fn as_writer<T>(&self, write: impl FnOnce(&managed_fields::Write<'_>) -> T) -> T {

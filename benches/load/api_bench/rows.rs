@@ -49,24 +49,27 @@ pub(super) fn patch(content_type: &'static str, body: String) -> Call {
     Call::patch(format!("{POD}?fieldManager=bench{force}"), content_type, body)
 }
 
+/// A patch with `number` in place of `$number`.
+fn numbered_patch(content_type: &'static str, template: &str, number: u64) -> Call {
+    patch(content_type, template.replace("$number", &number.to_string()))
+}
+
 fn set_image(number: u64) -> Call {
-    let image = format!("registry.example/log-shipper:{number}");
-    patch(
-        STRATEGIC_PATCH,
-        format!(r#"{{"spec":{{"containers":[{{"name":"log-shipper","image":"{image}"}}]}}}}"#),
-    )
+    let template =
+        r#"{"spec":{"containers":[{"name":"log-shipper","image":"registry.example/log-shipper:$number"}]}}"#;
+    numbered_patch(STRATEGIC_PATCH, template, number)
 }
 
 fn merge_label(number: u64) -> Call {
-    patch(MERGE_PATCH, format!(r#"{{"metadata":{{"labels":{{"number":"{number}"}}}}}}"#))
+    numbered_patch(MERGE_PATCH, r#"{"metadata":{"labels":{"number":"$number"}}}"#, number)
 }
 
 fn add_label(number: u64) -> Call {
-    patch(JSON_PATCH, format!(r#"[{{"op":"add","path":"/metadata/labels/number","value":"{number}"}}]"#))
+    numbered_patch(JSON_PATCH, r#"[{"op":"add","path":"/metadata/labels/number","value":"$number"}]"#, number)
 }
 
 fn apply_annotation(number: u64) -> Call {
-    let annotations = format!(r#""annotations":{{"number":"{number}","#);
+    let annotations = r#""annotations":{"number":"$number","#.replace("$number", &number.to_string());
     patch(APPLY, POD_CONFIG.replace(r#""annotations":{"#, &annotations))
 }
 

@@ -1,5 +1,6 @@
 //! Objects that exist before the first flood: a namespace, a service account and Pods for each of the two
 //! users, and the configuration of the slow webhook.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "manifests are written with `json!`")]
 
 use crate::client::Client;
 use crate::control_plane::ControlPlane;
@@ -12,6 +13,7 @@ use pintle_benches::POD_CONFIG;
 use pintle_soak::media_type::APPLY;
 use pintle_soak::{Call, WebhookServer};
 use pintle_transport::ApiEndpoint;
+use serde_json::json;
 
 /// Namespace of the user that floods.
 pub(super) const FLOOD: &str = "flood";
@@ -73,7 +75,7 @@ impl PodConfig {
 
         PodConfig {
             path: format!("{}?fieldManager=flood-bench", pod_path(namespace, number)),
-            before_value: format!(r#"{before}"annotations":{{"example.com/change":""#),
+            before_value: before.to_owned() + r#""annotations":{"example.com/change":""#,
             after_value: format!(r#"",{after}"#),
         }
     }
@@ -96,8 +98,7 @@ pub(super) fn create_config_map() -> Call {
 
 /// Creates a namespace, and a service account that may do everything in it. Returns its token.
 async fn create_user(admin: &mut Client, namespace: &str) -> Result<String, Failure> {
-    let object = format!(r#"{{"metadata":{{"name":"{namespace}"}}}}"#);
-    admin.must(&Call::create("/api/v1/namespaces", &object)).await?;
+    admin.must(&Call::create("/api/v1/namespaces", &json!({"metadata": {"name": namespace}}))).await?;
 
     let accounts = format!("/api/v1/namespaces/{namespace}/serviceaccounts");
     admin.must(&Call::create(accounts, r#"{"metadata":{"name":"web"}}"#)).await?;
@@ -120,19 +121,15 @@ async fn create_pods(admin: &Client, namespace: &str, count: usize) -> Result<()
 }
 
 async fn create_webhook(admin: &mut Client, server: &WebhookServer) -> Result<(), Failure> {
-    let WebhookServer { url, ca_bundle } = server;
-    let configuration = format!(
-        r#"{{"metadata": {{"name": "slow"}}, "webhooks": [{{
-            "name": "slow.example.com",
-            "clientConfig": {{"url": "{url}/", "caBundle": "{ca_bundle}"}},
-            "rules": [{{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"],
-                "resources": ["configmaps"]}}],
-            "namespaceSelector": {{"matchLabels": {{"kubernetes.io/metadata.name": "{FLOOD}"}}}},
-            "admissionReviewVersions": ["v1"],
-            "sideEffects": "None",
-            "timeoutSeconds": 30
-        }}]}}"#
-    );
+    let configuration = json!({"metadata": {"name": "slow"}, "webhooks": [{
+        "name": "slow.example.com",
+        "clientConfig": {"url": format!("{}/", server.url), "caBundle": server.ca_bundle},
+        "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["configmaps"]}],
+        "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": FLOOD}},
+        "admissionReviewVersions": ["v1"],
+        "sideEffects": "None",
+        "timeoutSeconds": 30,
+    }]});
 
     let path = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
     admin.must(&Call::create(path, &configuration)).await.map(drop)

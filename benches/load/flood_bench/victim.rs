@@ -20,6 +20,9 @@ use tokio::time::{Interval, MissedTickBehavior, interval, sleep};
 /// Interval of renewals, and that of gets.
 const REQUEST_INTERVAL: Duration = Duration::from_millis(10);
 const PROBE_INTERVAL: Duration = Duration::from_millis(200);
+/// Update of the Lease. It has a new holder, because servers don't store an update that changes nothing.
+const RENEWAL: &str = r#"{"metadata":{"name":"leader","resourceVersion":"$version"},
+            "spec":{"holderIdentity":"after-$version"}}"#;
 
 /// Renews the Lease with updates, as leader election does.
 pub(super) async fn renew_lease(
@@ -98,11 +101,7 @@ async fn renew(client: &mut Client, known_version: &mut Option<String>) -> Resul
         }
     };
 
-    // Servers don't store an update that changes nothing.
-    let lease = format!(
-        r#"{{"metadata":{{"name":"leader","resourceVersion":"{resource_version}"}},
-            "spec":{{"holderIdentity":"after-{resource_version}"}}}}"#
-    );
+    let lease = RENEWAL.replace("$version", &resource_version);
     let response = client.request(&Call::update(LEASE, &lease).accept(JSON)).await?;
 
     if response.status.is_success() {

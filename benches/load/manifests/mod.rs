@@ -1,4 +1,6 @@
 //! Objects and patches like those of a real cluster, for `compare` and `cluster`.
+//!
+//! Fields are sent in the order of the manifests. `json!` would sort them, and so change the measured requests.
 
 pub(crate) mod status;
 
@@ -18,6 +20,8 @@ const EPOCH: i64 = 1_767_225_600;
 
 static POD: LazyLock<Value> = LazyLock::new(|| manifest(include_str!("pod.json")));
 static NODE: LazyLock<Value> = LazyLock::new(|| manifest(include_str!("node.json")));
+static EVENT: LazyLock<Value> = LazyLock::new(|| manifest(include_str!("event.json")));
+static WIDGET: LazyLock<Value> = LazyLock::new(|| manifest(include_str!("widget.json")));
 
 /// The object that an Event is about.
 #[derive(Debug)]
@@ -40,7 +44,8 @@ pub(crate) fn set(object: &mut Value, path: &[&str], value: impl Into<Value>) {
 
 /// An object of the core group with only a name.
 pub(crate) fn named(kind: &str, name: &str) -> Value {
-    manifest(&format!(r#"{{"apiVersion":"v1","kind":"{kind}","metadata":{{"name":"{name}"}}}}"#))
+    let metadata = Value::from([("name", name.into())]);
+    Value::from([("apiVersion", "v1".into()), ("kind", kind.into()), ("metadata", metadata)])
 }
 
 /// A Pod of about 4 KB in a response. No real scheduler takes it.
@@ -54,9 +59,9 @@ pub(crate) fn pod(name: &str) -> Value {
 pub(crate) fn node(name: &str) -> Value {
     let image = |number: usize| {
         let repository = format!("registry.example.com/team/image-{number}");
-        manifest(&format!(
-            r#"{{"names":["{repository}@sha256:{number:064x}","{repository}:1.0"],"sizeBytes":100000000}}"#
-        ))
+        let names = [format!("{repository}@sha256:{number:064x}"), format!("{repository}:1.0")];
+        let names: Value = names.into_iter().map(Value::from).collect();
+        Value::from([("names", names), ("sizeBytes", Value::from(100_000_000_i64))])
     };
 
     let mut node = NODE.clone();
@@ -75,10 +80,10 @@ pub(crate) fn config_map(name: &str) -> Value {
 }
 
 pub(crate) fn deployment(name: &str, replicas: usize) -> Value {
-    let mut deployment = manifest(&format!(
-        r#"{{"apiVersion":"apps/v1","kind":"Deployment","metadata":{{"name":"{name}"}},
-            "spec":{{"replicas":{replicas},"selector":{{"matchLabels":{{"app":"web"}}}}}}}}"#
-    ));
+    let mut deployment = named("Deployment", name);
+    set(&mut deployment, &["apiVersion"], "apps/v1");
+    set(&mut deployment, &["spec", "replicas"], replicas as i64);
+    set(&mut deployment, &["spec", "selector", "matchLabels", "app"], "web");
     set(&mut deployment, &["spec", "template", "metadata"], POD["metadata"].clone());
     set(&mut deployment, &["spec", "template", "spec"], POD["spec"].clone());
     deployment
@@ -103,23 +108,21 @@ pub(crate) fn widget_crd() -> Value {
 }
 
 pub(crate) fn widget(name: &str, replicas: usize) -> Value {
-    manifest(&format!(
-        r#"{{"apiVersion":"load.example.com/v1","kind":"Widget","metadata":{{"name":"{name}","labels":{{"app":"web"}}}},
-            "spec":{{"replicas":{replicas},"image":"web:1.2","settings":{{"mode":"serve","region":"west"}},
-            "ports":[{{"name":"http","port":80}},{{"name":"https","port":443}}]}}}}"#
-    ))
+    let mut widget = WIDGET.clone();
+    set(&mut widget, &["metadata", "name"], name);
+    set(&mut widget, &["spec", "replicas"], replicas as i64);
+    widget
 }
 
 pub(crate) fn event(namespace: &str, object: &Reference<'_>, reason: &str) -> Value {
-    let Reference { api_version, kind, name, uid } = object;
+    let Reference { api_version, kind, name, uid } = *object;
+    let involved_object =
+        [("apiVersion", api_version), ("kind", kind), ("namespace", namespace), ("name", name), ("uid", uid)];
 
-    manifest(&format!(
-        r#"{{"apiVersion":"v1","kind":"Event","metadata":{{"name":"{name}.{:016x}"}},
-            "involvedObject":{{"apiVersion":"{api_version}","kind":"{kind}","namespace":"{namespace}",
-            "name":"{name}","uid":"{uid}"}},
-            "type":"Normal","reason":"{reason}","message":"{reason}: container web of {kind} {namespace}/{name}",
-            "source":{{"component":"pintle-load"}},"count":1,
-            "firstTimestamp":"2026-01-01T00:00:00Z","lastTimestamp":"2026-01-01T00:00:00Z"}}"#,
-        rand::random::<u64>()
-    ))
+    let mut event = EVENT.clone();
+    set(&mut event, &["metadata", "name"], format!("{name}.{:016x}", rand::random::<u64>()));
+    set(&mut event, &["involvedObject"], involved_object.map(|(field, text)| (field, Value::from(text))));
+    set(&mut event, &["reason"], reason);
+    set(&mut event, &["message"], format!("{reason}: container web of {kind} {namespace}/{name}"));
+    event
 }

@@ -1,6 +1,9 @@
 //! The strategic merge patches with which kubelets report the status of Pods and Nodes, and that of a ReplicaSet.
+//!
+//! The patches are format strings, because one is built for each measured request, and `benches/instructions.txt` has
+//! the cost of exactly these bytes.
 
-use super::{EPOCH, manifest};
+use super::EPOCH;
 use crate::objects::STAMP;
 use pintle_meta::Value;
 use pintle_meta::time::Time;
@@ -76,10 +79,14 @@ pub(crate) fn node(second: usize) -> String {
 }
 
 pub(crate) fn replica_set(replicas: usize, ready: usize) -> Value {
-    manifest(&format!(
-        r#"{{"replicas":{replicas},"fullyLabeledReplicas":{replicas},"readyReplicas":{ready},
-            "availableReplicas":{ready},"observedGeneration":1}}"#
-    ))
+    let counts = [
+        ("replicas", replicas),
+        ("fullyLabeledReplicas", replicas),
+        ("readyReplicas", ready),
+        ("availableReplicas", ready),
+        ("observedGeneration", 1),
+    ];
+    Value::from(counts.map(|(field, count)| (field, Value::from(count as i64))))
 }
 
 fn element_order(conditions: &[&str]) -> String {

@@ -16,7 +16,7 @@ impl Metrics {
     pub fn series(&self) -> Option<f64> {
         let is_part = |name: &str| name.ends_with("_bucket") || name.ends_with("_sum");
         let count = self.lines().map(name).filter(|name| !is_part(name)).count();
-        (count > 0).then_some(count as f64)
+        if count == 0 { None } else { Some(count as f64) }
     }
 
     fn lines(&self) -> impl Iterator<Item = &str> {

@@ -51,7 +51,7 @@ impl Quantity {
 
     /// The growth from `level` that is no trend.
     pub(crate) fn tolerance(self, level: f64) -> f64 {
-        let (least, share) = match self {
+        let (minimum, share) = match self {
             Quantity::Memory => (4e6, 0.05),
             // They include the simulated disks, whose buffers vary by several MB.
             Quantity::Allocated => (8e6, 0.0),
@@ -63,7 +63,7 @@ impl Quantity {
             Quantity::Series => (30.0, 0.0),
             Quantity::Latency => (1e-3, 0.5),
         };
-        f64::max(least, share * level)
+        f64::max(minimum, share * level)
     }
 
     /// Whether bursts are part of what is judged, as the writes of a compaction are.

@@ -77,7 +77,7 @@ impl Row {
     }
 
     fn number(&self, value: f64) -> String {
-        let decimals = usize::from(self.series.quantity.unit().is_some());
+        let decimals = if self.series.quantity.unit().is_some() { 1 } else { 0 };
         format!("{:.decimals$}", self.in_unit(value))
     }
 

@@ -1,7 +1,9 @@
-//! Manifests in JSON, with random names, IDs, addresses and times.
+//! Manifests in JSON, with random names, IDs, addresses and times. Reordering two random draws changes all later
+//! objects, and with them the published figures.
 
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
+use serde_json::{Value, json};
 use std::ops::Range;
 
 /// Number of words that names and texts consist of.
@@ -20,7 +22,7 @@ pub(super) struct Application {
     /// Name and UID of its ReplicaSet.
     replica_set: String,
     replica_set_uid: String,
-    labels: String,
+    labels: Value,
     containers: Vec<Container>,
 }
 
@@ -28,7 +30,7 @@ struct Container {
     name: String,
     image: String,
     digest: String,
-    spec: String,
+    spec: Value,
 }
 
 /// Source of manifests.
@@ -51,17 +53,19 @@ impl Generator {
     pub(super) fn application(&mut self) -> Application {
         let name = self.name();
         let hash = self.text(HEX, 10);
-        let more_labels = self
-            .list(1..5, |generator| format!(r#""example.com/{}":"{}""#, generator.name(), generator.word()));
+
+        let mut labels = json!({"app.kubernetes.io/name": name, "pod-template-hash": hash});
+        for _ in 0..self.number(1..5) {
+            let key = format!("example.com/{}", self.name());
+            labels[key] = json!(self.word());
+        }
         let count = self.number(1..4);
 
         Application {
             namespace: self.word(),
             replica_set: format!("{name}-{hash}"),
             replica_set_uid: self.uid(),
-            labels: format!(
-                r#"{{"app.kubernetes.io/name":"{name}","pod-template-hash":"{hash}",{more_labels}}}"#
-            ),
+            labels,
             containers: (0..count).map(|_| self.container()).collect(),
             name,
         }
@@ -70,174 +74,153 @@ impl Generator {
     fn container(&mut self) -> Container {
         let name = self.name();
         let image = self.image();
-        let args = self.list(1..6, |generator| format!(r#""--{}={}""#, generator.name(), generator.word()));
+        let args = self.list(1..6, |generator| format!("--{}={}", generator.name(), generator.word()));
         let env = self.list(1..10, |generator| {
             let name = generator.name().replace('-', "_").to_uppercase();
-            format!(r#"{{"name":"{name}","value":"{}:{}"}}"#, generator.name(), generator.number(1..10_000))
+            json!({"name": name, "value": format!("{}:{}", generator.name(), generator.number(1..10_000))})
         });
         let port = self.number(1024..10_000);
-        let cpu = self.number(10..2000);
-        let memory = self.number(32..4096);
-        let path = self.word();
+        let cpu = format!("{}m", self.number(10..2000));
+        let memory = format!("{}Mi", self.number(32..4096));
 
-        let spec = format!(
-            r#"{{"name":"{name}","image":"{image}","args":[{args}],"env":[{env}],
-            "ports":[{{"name":"http","containerPort":{port},"protocol":"TCP"}}],
-            "resources":{{"requests":{{"cpu":"{cpu}m","memory":"{memory}Mi"}},"limits":{{"memory":"{memory}Mi"}}}},
-            "readinessProbe":{{"httpGet":{{"path":"/{path}","port":{port}}}}},
-            "volumeMounts":[{{"name":"config","mountPath":"/etc/{name}"}}]}}"#
-        );
+        let spec = json!({
+            "name": name, "image": image, "args": args, "env": env,
+            "ports": [{"name": "http", "containerPort": port, "protocol": "TCP"}],
+            "resources": {"requests": {"cpu": cpu, "memory": memory}, "limits": {"memory": memory}},
+            "readinessProbe": {"httpGet": {"path": format!("/{}", self.word()), "port": port}},
+            "volumeMounts": [{"name": "config", "mountPath": format!("/etc/{name}")}],
+        });
         Container { name, image, digest: self.text(HEX, 64), spec }
     }
 
-    pub(super) fn deployment(&mut self, application: &Application) -> String {
+    pub(super) fn deployment(&mut self, application: &Application) -> Value {
         let Application { name, namespace, labels, .. } = application;
-        let spec = pod_spec(application);
-        let replicas = self.number(1..17);
+        let template = json!({"metadata": {"labels": labels}, "spec": pod_spec(application)});
 
-        format!(
-            r#"{{"apiVersion":"apps/v1","kind":"Deployment",
-            "metadata":{{"name":"{name}","namespace":"{namespace}","labels":{labels}}},
-            "spec":{{"replicas":{replicas},"selector":{{"matchLabels":{labels}}},
-            "template":{{"metadata":{{"labels":{labels}}},"spec":{{{spec}}}}}}}}}"#
-        )
+        json!({
+            "apiVersion": "apps/v1", "kind": "Deployment",
+            "metadata": {"name": name, "namespace": namespace, "labels": labels},
+            "spec": {"replicas": self.number(1..17), "selector": {"matchLabels": labels}, "template": template},
+        })
     }
 
-    pub(super) fn pod(&mut self, application: &Application) -> String {
-        let Application { namespace, labels, replica_set, replica_set_uid, .. } = application;
-        let suffix = self.text(LETTERS, 5);
-        let spec = pod_spec(application);
-        let node = self.node_name();
+    pub(super) fn pod(&mut self, application: &Application) -> Value {
+        let Application { namespace, labels, replica_set, replica_set_uid: uid, containers, .. } =
+            application;
+        let name = format!("{replica_set}-{}", self.text(LETTERS, 5));
+        let owner = json!({
+            "apiVersion": "apps/v1", "kind": "ReplicaSet", "name": replica_set, "uid": uid, "controller": true,
+        });
+        let metadata =
+            json!({"name": name, "namespace": namespace, "labels": labels, "ownerReferences": [owner]});
+
+        let mut spec = pod_spec(application);
+        spec["nodeName"] = json!(self.node_name());
+
         let host_ip = self.address();
         let pod_ip = self.address();
-        let started = self.time();
-        let conditions = self.conditions(&POD_CONDITIONS);
-        let statuses: Vec<String> =
-            application.containers.iter().map(|container| self.container_status(container)).collect();
-        let statuses = statuses.join(",");
+        let mut status = json!({
+            "phase": "Running", "hostIP": host_ip, "podIP": pod_ip, "podIPs": [{"ip": pod_ip}],
+            "startTime": self.time(), "conditions": self.conditions(&POD_CONDITIONS),
+        });
+        status["containerStatuses"] =
+            containers.iter().map(|container| self.container_status(container)).collect();
 
-        format!(
-            r#"{{"apiVersion":"v1","kind":"Pod",
-            "metadata":{{"name":"{replica_set}-{suffix}","namespace":"{namespace}","labels":{labels},
-            "ownerReferences":[{{"apiVersion":"apps/v1","kind":"ReplicaSet","name":"{replica_set}",
-            "uid":"{replica_set_uid}","controller":true}}]}},
-            "spec":{{"nodeName":"{node}",{spec}}},
-            "status":{{"phase":"Running","hostIP":"{host_ip}","podIP":"{pod_ip}","podIPs":[{{"ip":"{pod_ip}"}}],
-            "startTime":"{started}","conditions":[{conditions}],"containerStatuses":[{statuses}]}}}}"#
-        )
+        json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec, "status": status})
     }
 
-    fn container_status(&mut self, container: &Container) -> String {
+    fn container_status(&mut self, container: &Container) -> Value {
         let Container { name, image, digest, .. } = container;
-        let id = self.text(HEX, 64);
-        let started = self.time();
 
-        format!(
-            r#"{{"name":"{name}","ready":true,"restartCount":0,"image":"{image}","imageID":"{image}@sha256:{digest}",
-            "containerID":"containerd://{id}","state":{{"running":{{"startedAt":"{started}"}}}}}}"#
-        )
+        json!({
+            "name": name, "ready": true, "restartCount": 0,
+            "image": image, "imageID": format!("{image}@sha256:{digest}"),
+            "containerID": format!("containerd://{}", self.text(HEX, 64)),
+            "state": {"running": {"startedAt": self.time()}},
+        })
     }
 
-    pub(super) fn event(&mut self, application: &Application) -> String {
-        let Application { namespace, replica_set, .. } = application;
+    pub(super) fn event(&mut self, application: &Application) -> Value {
+        let Application { namespace, replica_set, containers, .. } = application;
         let pod = format!("{replica_set}-{}", self.text(LETTERS, 5));
-        let suffix = self.text(HEX, 16);
+        let name = format!("{pod}.{}", self.text(HEX, 16));
         let uid = self.uid();
-        let image = &application.containers[0].image;
         let millis = self.number(100..90_000);
         let node = self.node_name();
         let time = self.time();
 
-        format!(
-            r#"{{"apiVersion":"v1","kind":"Event","metadata":{{"name":"{pod}.{suffix}","namespace":"{namespace}"}},
-            "involvedObject":{{"apiVersion":"v1","kind":"Pod","namespace":"{namespace}","name":"{pod}","uid":"{uid}"}},
-            "reason":"Pulled","message":"Successfully pulled image {image} in {millis}ms","type":"Normal","count":1,
-            "source":{{"component":"kubelet","host":"{node}"}},"firstTimestamp":"{time}","lastTimestamp":"{time}"}}"#
-        )
+        json!({
+            "apiVersion": "v1", "kind": "Event", "metadata": {"name": name, "namespace": namespace},
+            "involvedObject": {"apiVersion": "v1", "kind": "Pod", "namespace": namespace, "name": pod, "uid": uid},
+            "type": "Normal", "reason": "Pulled", "count": 1,
+            "message": format!("Successfully pulled image {} in {millis}ms", containers[0].image),
+            "source": {"component": "kubelet", "host": node}, "firstTimestamp": time, "lastTimestamp": time,
+        })
     }
 
-    pub(super) fn config_map(&mut self, application: &Application) -> String {
-        let Application { name, namespace, .. } = application;
-        let settings =
-            self.list(5..200, |generator| format!("{}: {}\\n", generator.name(), generator.word()));
-
-        format!(
-            r#"{{"apiVersion":"v1","kind":"ConfigMap","metadata":{{"name":"{name}","namespace":"{namespace}"}},
-            "data":{{"config.yaml":"{settings}"}}}}"#
-        )
+    pub(super) fn config_map(&mut self, application: &Application) -> Value {
+        let settings = self.list(5..200, |generator| format!("{}: {}\n", generator.name(), generator.word()));
+        with_data("ConfigMap", application, json!({"config.yaml": settings.join(",")}))
     }
 
     /// Its data is random.
-    pub(super) fn secret(&mut self, application: &Application) -> String {
-        let Application { name, namespace, .. } = application;
+    pub(super) fn secret(&mut self, application: &Application) -> Value {
         let length = 4 * self.number(10..1200);
-        let data = self.text(BASE64, length);
-
-        format!(
-            r#"{{"apiVersion":"v1","kind":"Secret","metadata":{{"name":"{name}","namespace":"{namespace}"}},
-            "data":{{"key":"{data}"}}}}"#
-        )
+        with_data("Secret", application, json!({"key": self.text(BASE64, length)}))
     }
 
     /// A custom object.
-    pub(super) fn route(&mut self, application: &Application) -> String {
+    pub(super) fn route(&mut self, application: &Application) -> Value {
         let Application { name, namespace, labels, .. } = application;
-        let uid = self.uid();
-        let time = self.time();
-        let rules = self.list(1..20, |generator| {
-            let path = generator.name();
-            format!(
-                r#"{{"path":"/{path}","backend":"{}","port":{}}}"#,
-                generator.name(),
-                generator.number(80..10_000)
-            )
+        let metadata = json!({
+            "name": name, "namespace": namespace, "uid": self.uid(), "creationTimestamp": self.time(), "labels": labels,
         });
-        let conditions = self.conditions(&["Accepted", "ResolvedRefs"]);
+        let rules = self.list(1..20, |generator| {
+            let path = format!("/{}", generator.name());
+            json!({"path": path, "backend": generator.name(), "port": generator.number(80..10_000)})
+        });
 
-        let metadata = format!(
-            r#"{{"name":"{name}","namespace":"{namespace}","uid":"{uid}","creationTimestamp":"{time}","labels":{labels}}}"#
-        );
-        let content = format!(r#""spec":{{"rules":[{rules}]}},"status":{{"conditions":[{conditions}]}}"#);
-        format!(r#"{{"apiVersion":"example.com/v1","kind":"Route","metadata":{metadata},{content}}}"#)
+        json!({
+            "apiVersion": "example.com/v1", "kind": "Route", "metadata": metadata, "spec": {"rules": rules},
+            "status": {"conditions": self.conditions(&["Accepted", "ResolvedRefs"])},
+        })
     }
 
-    pub(super) fn node(&mut self) -> String {
+    pub(super) fn node(&mut self) -> Value {
         let name = self.node_name();
-        let address = self.address();
+        let addresses = json!([{"type": "InternalIP", "address": self.address()}]);
         let conditions = self.conditions(&NODE_CONDITIONS);
         let images = self.list(10..50, |generator| {
             let image = generator.image();
-            let digest = generator.text(HEX, 64);
-            let size = generator.number(1_000_000..900_000_000);
-            format!(r#"{{"names":["{image}@sha256:{digest}","{image}"],"sizeBytes":{size}}}"#)
+            let by_digest = format!("{image}@sha256:{}", generator.text(HEX, 64));
+            json!({"names": [by_digest, image], "sizeBytes": generator.number(1_000_000..900_000_000)})
         });
+        let capacity = json!({"cpu": "16", "memory": "64Gi", "pods": "110"});
 
-        format!(
-            r#"{{"apiVersion":"v1","kind":"Node",
-            "metadata":{{"name":"{name}","labels":{{"kubernetes.io/hostname":"{name}","kubernetes.io/os":"linux"}}}},
-            "status":{{"addresses":[{{"type":"InternalIP","address":"{address}"}}],"conditions":[{conditions}],
-            "capacity":{{"cpu":"16","memory":"64Gi","pods":"110"}},"images":[{images}]}}}}"#
-        )
+        json!({
+            "apiVersion": "v1", "kind": "Node",
+            "metadata": {"name": name, "labels": {"kubernetes.io/hostname": name, "kubernetes.io/os": "linux"}},
+            "status": {"addresses": addresses, "conditions": conditions, "capacity": capacity, "images": images},
+        })
     }
 
-    pub(super) fn lease(&mut self) -> String {
+    pub(super) fn lease(&mut self) -> Value {
         let name = self.node_name();
-        let uid = self.uid();
-        let renewed = self.time().replace('Z', ".000000Z");
+        let owner = json!({"apiVersion": "v1", "kind": "Node", "name": name, "uid": self.uid()});
+        let renew_time = self.time().replace('Z', ".000000Z");
 
-        format!(
-            r#"{{"apiVersion":"coordination.k8s.io/v1","kind":"Lease",
-            "metadata":{{"name":"{name}","namespace":"kube-node-lease",
-            "ownerReferences":[{{"apiVersion":"v1","kind":"Node","name":"{name}","uid":"{uid}"}}]}},
-            "spec":{{"holderIdentity":"{name}","leaseDurationSeconds":40,"renewTime":"{renewed}"}}}}"#
-        )
+        json!({
+            "apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
+            "metadata": {"name": name, "namespace": "kube-node-lease", "ownerReferences": [owner]},
+            "spec": {"holderIdentity": name, "leaseDurationSeconds": 40, "renewTime": renew_time},
+        })
     }
 
-    fn conditions(&mut self, types: &[&str]) -> String {
-        let condition = |name: &&str| {
-            format!(r#"{{"type":"{name}","status":"True","lastTransitionTime":"{}"}}"#, self.time())
-        };
-        types.iter().map(condition).collect::<Vec<_>>().join(",")
+    fn conditions(&mut self, types: &[&str]) -> Value {
+        types
+            .iter()
+            .map(|name| json!({"type": name, "status": "True", "lastTransitionTime": self.time()}))
+            .collect()
     }
 
     pub(super) fn uid(&mut self) -> String {
@@ -271,10 +254,10 @@ impl Generator {
         self.words[index].clone()
     }
 
-    /// A random number of items, separated by commas.
-    fn list(&mut self, count: Range<usize>, item: impl Fn(&mut Generator) -> String) -> String {
+    /// A random number of items.
+    fn list<T>(&mut self, count: Range<usize>, item: impl Fn(&mut Generator) -> T) -> Vec<T> {
         let count = self.number(count);
-        (0..count).map(|_| item(self)).collect::<Vec<_>>().join(",")
+        (0..count).map(|_| item(self)).collect()
     }
 
     fn text(&mut self, alphabet: &[u8], length: usize) -> String {
@@ -288,14 +271,15 @@ impl Generator {
     }
 }
 
-/// The fields of a Pod's spec, without braces.
-fn pod_spec(application: &Application) -> String {
-    let name = &application.name;
-    let containers: Vec<&str> =
-        application.containers.iter().map(|container| container.spec.as_str()).collect();
+fn with_data(kind: &str, application: &Application, data: Value) -> Value {
+    let Application { name, namespace, .. } = application;
+    json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "namespace": namespace}, "data": data})
+}
 
-    format!(
-        r#""serviceAccountName":"{name}","containers":[{}],"volumes":[{{"name":"config","configMap":{{"name":"{name}"}}}}]"#,
-        containers.join(",")
-    )
+fn pod_spec(application: &Application) -> Value {
+    let name = &application.name;
+    let containers: Vec<&Value> = application.containers.iter().map(|container| &container.spec).collect();
+    let volume = json!({"name": "config", "configMap": {"name": name}});
+
+    json!({"serviceAccountName": name, "containers": containers, "volumes": [volume]})
 }

@@ -1,6 +1,7 @@
 //! A varied mix of objects, encoded as an API server stores them. Replicas of a single Pod would flatter compression,
 //! so each application has its own names, images and variables, and each object its own IDs. The mix is the same in
 //! each run.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "manifests are written with `json!`")]
 
 mod manifests;
 
@@ -42,8 +43,8 @@ impl Object {
     }
 }
 
-/// Objects of about `bytes` in total, in random order: Pods, Events, Deployments, ConfigMaps, Secrets, custom objects and
-/// Nodes.
+/// Objects of about `bytes` in total, in random order: Pods, Events, Deployments, ConfigMaps, Secrets, custom objects
+/// and Nodes.
 ///
 /// # Errors
 /// If a manifest does not fit its kind.
@@ -59,15 +60,12 @@ pub(crate) fn mix(bytes: u64) -> Result<Vec<Object>, Failure> {
         objects.extend(of_application(&mut generator, &application)?);
 
         for _ in 0..1 << generator.random.random_range(0..=REPLICA_DOUBLINGS_MAX) {
-            let pod = generator.pod(&application);
-            objects.push(stored(&mut generator, "Pod", &pod)?);
-            let event = generator.event(&application);
-            objects.push(stored(&mut generator, "Event", &event)?);
+            objects.push(stored(generator.pod(&application), &mut generator)?);
+            objects.push(stored(generator.event(&application), &mut generator)?);
 
             pods += 1;
             if pods % PODS_PER_NODE == 0 {
-                let node = generator.node();
-                objects.push(stored(&mut generator, "Node", &node)?);
+                objects.push(stored(generator.node(), &mut generator)?);
             }
         }
         total += objects[first..].iter().map(Object::bytes).sum::<u64>();
@@ -83,32 +81,26 @@ pub(crate) fn mix(bytes: u64) -> Result<Vec<Object>, Failure> {
 /// If a manifest does not fit its kind.
 pub(crate) fn leases(count: u64) -> Result<Vec<Object>, Failure> {
     let mut generator = Generator::new();
-    let lease = |_| {
-        let manifest = generator.lease();
-        stored(&mut generator, "Lease", &manifest)
-    };
-    (0..count).map(lease).collect()
+    (0..count).map(|_| stored(generator.lease(), &mut generator)).collect()
 }
 
 fn of_application(generator: &mut Generator, application: &Application) -> Result<Vec<Object>, Failure> {
-    let manifests = [
-        ("Deployment", generator.deployment(application)),
-        ("ConfigMap", generator.config_map(application)),
-        ("Secret", generator.secret(application)),
-    ];
+    let manifests =
+        [generator.deployment(application), generator.config_map(application), generator.secret(application)];
     let mut objects = Vec::new();
-    for (kind, manifest) in manifests {
-        objects.push(stored(generator, kind, &manifest)?);
+    for manifest in manifests {
+        objects.push(stored(manifest, generator)?);
     }
 
     // Custom objects are stored as JSON.
     let key = format!("/registry/example.com/routes/{}/{}", application.namespace, application.name);
-    objects.push(Object { key: key.into(), value: generator.route(application).into() });
+    objects.push(Object { key: key.into(), value: generator.route(application).to_string().into() });
     Ok(objects)
 }
 
 /// Encodes a built-in object with its defaults and managed fields.
-fn stored(generator: &mut Generator, kind: &str, manifest: &str) -> Result<Object, Failure> {
+fn stored(manifest: serde_json::Value, generator: &mut Generator) -> Result<Object, Failure> {
+    let kind = manifest["kind"].as_str().unwrap_or_default();
     let invalid = |error: &dyn Debug| Failure::Server(format!("can't encode a {kind}: {error:?}"));
     let is_kind =
         |resource: &&std::sync::Arc<Resource>| resource.names.kind == kind && resource.storage.is_some();
@@ -117,7 +109,7 @@ fn stored(generator: &mut Generator, kind: &str, manifest: &str) -> Result<Objec
     let version = &resource.versions[0];
     let schema = &version.schema;
 
-    let config: Value = yaml::parse(manifest.as_bytes()).map_err(|error| invalid(&error))?.value;
+    let config: Value = yaml::parse(manifest.to_string().as_bytes()).map_err(|error| invalid(&error))?.value;
     let now = generator.time();
     let write = managed_fields::Write {
         versions: &**resource,
@@ -128,6 +120,7 @@ fn stored(generator: &mut Generator, kind: &str, manifest: &str) -> Result<Objec
         ignored: &FieldSet::default(),
         now: &now,
     };
+
     let applied = managed_fields::apply(&write, &decode::zero(schema), &config, false);
     let applied = applied.map_err(|error| invalid(&error))?.ok_or_else(|| invalid(&"it is empty"))?;
     let document = applied.document.ok_or_else(|| invalid(&"it is empty"))?;
@@ -141,6 +134,7 @@ fn stored(generator: &mut Generator, kind: &str, manifest: &str) -> Result<Objec
     let namespace = config.text_at(&["metadata", "namespace"]);
     let key =
         format!("/registry/{}/{namespace}/{}", resource.names.plural, config.text_at(&["metadata", "name"]));
+
     let object = form::to_stored(resource, storage, version, object);
     let value =
         form::stored_bytes(storage, &object, form::StoredAs::Protobuf).map_err(|error| invalid(&error))?;

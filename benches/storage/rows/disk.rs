@@ -25,7 +25,7 @@ const RENEWALS: usize = 30;
 /// Interval between measurements of the disk usage.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
 /// Time after the last compaction for background work, and for allocators to return memory.
-const CALM: Duration = Duration::from_secs(15);
+const SETTLE_TIME: Duration = Duration::from_secs(15);
 /// Time over which an idle server is measured. The kernel reports CPU time in steps of 10 ms.
 const IDLE: Duration = Duration::from_secs(40);
 
@@ -116,15 +116,15 @@ impl Workload {
     async fn run(&self, cluster: &Cluster, interval: Duration) -> Result<DiskUsage, Failure> {
         let mut kv = KvClient::new(cluster.connect(1).await?.remove(0));
         let mut revision = put_all(&kv, &self.objects, BUSY_PUTS, Duration::ZERO).await?;
-        sleep(interval.min(CALM)).await;
+        sleep(interval.min(SETTLE_TIME)).await;
 
         let written_before = cluster.written()?;
         let cpu_before = cluster.cpu()?;
         let mut random = StdRng::seed_from_u64(1);
         let mut put_bytes = 0;
         for _ in 0..INTERVALS {
-            let any = |_| self.updated[random.random_range(0..self.updated.len())].clone();
-            let updates: Vec<Object> = (0..self.puts).map(any).collect();
+            let random_object = |_| self.updated[random.random_range(0..self.updated.len())].clone();
+            let updates: Vec<Object> = (0..self.puts).map(random_object).collect();
             put_bytes += updates.iter().map(Object::bytes).sum::<u64>();
 
             // As Kubernetes does: up to the revision at the previous compaction.
@@ -132,14 +132,14 @@ impl Workload {
             revision = put_all(&kv, &updates, self.concurrent_puts, interval).await?;
             kv.compact(compaction).await?;
         }
-        sleep(CALM).await;
+        sleep(SETTLE_TIME).await;
 
         let written = cluster.written()? - written_before;
         if written == 0 {
-            return Err(Failure::Server(
-                "the kernel counts no writes to this file system; set --folder".to_owned(),
-            ));
+            let reason = "the kernel counts no writes to this file system; set --folder";
+            return Err(Failure::Server(reason.to_owned()));
         }
+
         let anonymous_bytes = cluster.memory()?.anonymous;
         let cpu_after = cluster.cpu()?;
 

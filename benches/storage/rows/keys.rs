@@ -152,9 +152,9 @@ fn random_key() -> Bytes {
     key(rand::rng().random_range(0..OBJECTS))
 }
 
-fn expect(found: usize, wanted: usize) -> Result<(), Failure> {
-    if found == wanted {
+fn expect(count: usize, expected: usize) -> Result<(), Failure> {
+    if count == expected {
         return Ok(());
     }
-    Err(Failure::Server(format!("the response has {found} objects instead of {wanted}")))
+    Err(Failure::Server(format!("the response has {count} objects instead of {expected}")))
 }

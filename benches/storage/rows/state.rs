@@ -18,11 +18,11 @@ use tokio::time::Instant;
 use tonic::transport::Channel;
 
 /// Number of clients that create objects.
-const FILLING: u64 = 4;
+const CREATING_CLIENTS: u64 = 4;
 /// Number of clients that update objects.
-const WRITING: usize = 64;
+const UPDATING_CLIENTS: usize = 64;
 /// Time for background work to finish before a measurement.
-const CALM: Duration = Duration::from_secs(5);
+const SETTLE_TIME: Duration = Duration::from_secs(5);
 
 /// Parameters of the benchmark.
 #[derive(Clone, Copy, Debug)]
@@ -79,6 +79,7 @@ pub(crate) async fn measure(
     for (title, signal) in restarts {
         cluster.stop(signal).await?;
         let elapsed = cluster.run().await?;
+        // The CPU time of the start alone: `phase` would add the time that it waits.
         let cpu = cluster.cpu()?;
         let mut phase = phase(&cluster, title, elapsed, Duration::ZERO).await?;
         phase.cpu = cpu;
@@ -95,14 +96,14 @@ async fn phase(
     elapsed: Duration,
     cpu_before: Duration,
 ) -> Result<Phase, Failure> {
-    tokio::time::sleep(CALM).await;
+    tokio::time::sleep(SETTLE_TIME).await;
     let cpu = cluster.cpu()?.saturating_sub(cpu_before);
     Ok(Phase { title, elapsed, cpu, memory: cluster.memory()?, disk: cluster.disk() })
 }
 
 async fn fill_all(cluster: &Cluster, objects: u64) -> Result<(), Failure> {
-    let channels = cluster.connect(FILLING as usize).await?;
-    let part = objects.div_ceil(FILLING).next_multiple_of(FILL_OPS);
+    let channels = cluster.connect(CREATING_CLIENTS as usize).await?;
+    let part = objects.div_ceil(CREATING_CLIENTS).next_multiple_of(FILL_OPS);
     let mut filling = JoinSet::new();
     for (channel, number) in channels.into_iter().zip(0..) {
         let numbers = (number * part).min(objects)..((number + 1) * part).min(objects);
@@ -119,7 +120,7 @@ async fn write_again(cluster: &Cluster, volume: Volume) -> Result<(), Failure> {
     for part in 1..=volume.compactions {
         let stop_at = volume.churn - volume.churn * part / volume.compactions;
         let mut writing = JoinSet::new();
-        for channel in channels.iter().cycle().take(WRITING) {
+        for channel in channels.iter().cycle().take(UPDATING_CLIENTS) {
             writing.spawn(write(channel.clone(), Arc::clone(&progress), stop_at, volume.objects));
         }
         join(writing).await?;
@@ -140,7 +141,8 @@ struct Progress {
 
 async fn write(channel: Channel, progress: Arc<Progress>, stop_at: u64, objects: u64) -> Result<(), Failure> {
     let mut kv = KvClient::new(channel);
-    let next = |left: u64| (left > stop_at).then(|| left - 1);
+    let next = |left: u64| if left > stop_at { Some(left - 1) } else { None };
+
     while progress.left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok() {
         let key = key(rand::rng().random_range(0..objects));
         let response = kv.put(PutRequest { key, value: value(), ..PutRequest::default() }).await?;

@@ -30,12 +30,14 @@ pub(super) async fn fan_out(
     let channels = cluster.connect(connections).await?;
     let watchers = connections * streams * watches;
     let (delivered, deliveries) = mpsc::channel(watchers);
+
     let mut reading = JoinSet::new();
     for channel in &channels {
         for _ in 0..streams {
             reading.spawn(read(watch(channel.clone(), watches).await?, delivered.clone()));
         }
     }
+
     let writer = Writer { kv: KvClient::new(channels[0].clone()), number: 0, deliveries, watchers };
     let mut measured = measure(cluster, vec![writer], time).await?;
     measured.operations *= watchers as u64;
@@ -54,11 +56,14 @@ async fn watch(channel: Channel, watches: usize) -> Result<Watching, Failure> {
         let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
         requests.send(request).await.map_err(|_| Failure::Server("a watch stream ended".to_owned()))?;
     }
+
     let mut client = WatchClient::new(channel);
     let mut responses = client.watch(Request::new(ReceiverStream::new(sent))).await?.into_inner();
     let mut created = 0;
     while created < watches {
-        created += usize::from(next(&mut responses).await?.created);
+        if next(&mut responses).await?.created {
+            created += 1;
+        }
     }
     Ok(Watching { responses, _requests: requests })
 }
@@ -95,6 +100,7 @@ impl Client for Writer {
         self.number += 1;
         let request = PutRequest { key: key(self.number % 1000), value: value(), ..PutRequest::default() };
         self.kv.put(request).await?;
+
         let mut count = 0;
         while count < self.watchers {
             let events = self.deliveries.recv().await;

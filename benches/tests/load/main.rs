@@ -14,73 +14,77 @@ use tokio::process::Command;
 /// Timeout of a run; all runs are short.
 const RUN_MAX: Duration = Duration::from_secs(60);
 
-struct Loads<'a>(&'a Server);
-
-impl Loads<'_> {
-    async fn run(&self, words: &str) -> Ended {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_pintle-load"));
-        command.env("KUBECONFIG", self.0.kubeconfig()).args(words.split_whitespace());
-        program::run(command, "", RUN_MAX).await
-    }
-
-    /// JSON output of a successful run.
-    async fn counted(&self, words: &str) -> Value {
-        let file = self.0.kubeconfig().with_file_name("load.json");
-        let ended = self.run(&format!("{words} --json-file {}", file.display())).await;
-        assert_eq!(ended.code, Some(0), "{words}: {ended:#?}");
-        let account = parse(&std::fs::read(&file).unwrap()).unwrap();
-        assert!(account["failures"].is_empty(), "{words}: {}", ended.stdout);
-        assert!(ended.stdout.contains(account.text_at(&["title"])), "{words}: {}", ended.stdout);
-        account
-    }
+/// `pintle-load` with these arguments, for this server.
+fn load(server: &Server, arguments: &str) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_pintle-load"));
+    command.env("KUBECONFIG", server.kubeconfig()).args(arguments.split_whitespace());
+    command
 }
 
-fn count(account: &Value) -> i64 {
-    account["count"].as_int().unwrap()
+/// JSON output of a successful run.
+async fn run(server: &Server, arguments: &str) -> Value {
+    let file = server.kubeconfig().with_file_name("load.json");
+    let command = load(server, &format!("{arguments} --json-file {}", file.display()));
+    let ended = program::run(command, "", RUN_MAX).await;
+    assert_eq!(ended.code, Some(0), "{arguments}: {ended:#?}");
+
+    let results = parse(&std::fs::read(&file).unwrap()).unwrap();
+    assert!(results["failures"].is_empty(), "{arguments}: {}", ended.stdout);
+    assert!(ended.stdout.contains(results.text_at(&["title"])), "{arguments}: {}", ended.stdout);
+    results
+}
+
+/// Runs `pintle-load clean`, which must succeed.
+async fn clean(server: &Server) -> Ended {
+    let cleaned = program::run(load(server, "clean"), "", RUN_MAX).await;
+    assert_eq!(cleaned.code, Some(0), "{cleaned:#?}");
+    cleaned
+}
+
+fn count(results: &Value) -> i64 {
+    results["count"].as_int().unwrap()
 }
 
 #[tokio::test]
 async fn all_types_of_load_count_their_requests() {
     let server = Server::start();
-    let loads = Loads(&server);
+
     let few = "--clients 4 --connections 2 --namespaces 2";
     for kind in ["configmap", "pod"] {
         for encoding in ["json", "protobuf"] {
-            for work in ["create", "get", "update", "patch"] {
-                let account = loads
-                    .counted(&format!("{work} {few} --count 20 --kind {kind} --encoding {encoding}"))
-                    .await;
-                assert_eq!(count(&account), 20, "{work} {kind} {encoding}");
+            for verb in ["create", "get", "update", "patch"] {
+                let arguments = format!("{verb} {few} --count 20 --kind {kind} --encoding {encoding}");
+                let results = run(&server, &arguments).await;
+                assert_eq!(count(&results), 20, "{verb} {kind} {encoding}");
             }
         }
     }
-    assert_eq!(count(&loads.counted(&format!("lease {few} --count 20")).await), 20);
-    assert_eq!(count(&loads.counted("definitions --count 3 --size 5000").await), 3);
+    assert_eq!(count(&run(&server, &format!("lease {few} --count 20")).await), 20);
+    assert_eq!(count(&run(&server, "definitions --count 3 --size 5000").await), 3);
+
     // CPU time, memory and plots.
     let plot = server.kubeconfig().with_file_name("plot.html");
-    let words = format!(
-        "list --kind pod --count 50 --rounds 4 --pid {} --plot {}",
-        std::process::id(),
-        plot.display()
-    );
-    let account = loads.counted(&words).await;
-    assert!(count(&account) == 4 && account["cpuSeconds"] != Value::Null, "{account:?}");
+    let pid = std::process::id();
+    let arguments = format!("list --kind pod --count 50 --rounds 4 --pid {pid} --plot {}", plot.display());
+    let results = run(&server, &arguments).await;
+    assert!(count(&results) == 4 && results["cpuSeconds"] != Value::Null, "{results:?}");
     assert!(is_page(&plot));
-    let pages = loads.counted("list --kind pod --count 50 --rounds 2 --limit 20").await;
+    let pages = run(&server, "list --kind pod --count 50 --rounds 2 --limit 20").await;
     assert!(count(&pages) >= 2, "{pages:?}");
 
-    let words =
+    let arguments =
         "watch --all-watchers 6 --narrow-watchers 4 --connections 3 --objects 10 --rate 20 --seconds 2 --by";
     for by in ["namespace", "name", "node"] {
-        let account = loads.counted(&format!("{words} {by} --stuck 1 --slow 1")).await;
+        let results = run(&server, &format!("{arguments} {by} --stuck 1 --slow 1")).await;
         // There are 40 changes. Each one is delivered to six watchers, and every tenth to some of the other four.
-        assert!(count(&account) >= 6 * 20, "{by}: {account:?}");
+        assert!(count(&results) >= 6 * 20, "{by}: {results:?}");
     }
-    let account = loads.counted("livez --seconds 1 --keys 100 --latency-max 60000").await;
-    assert!(count(&account) > 0 && !account["facts"]["apply"].is_empty(), "{account:?}");
-    loads.counted("idle --watchers 20 --connections 2 --seconds 1").await;
-    let cleaned = loads.run("clean").await;
-    assert_eq!(cleaned.code, Some(0), "{cleaned:#?}");
+
+    let results = run(&server, "livez --seconds 1 --keys 100 --latency-max 60000").await;
+    assert!(count(&results) > 0 && !results["facts"]["apply"].is_empty(), "{results:?}");
+    run(&server, "idle --watchers 20 --connections 2 --seconds 1").await;
+
+    clean(&server).await;
     server.stop().await;
 }
 
@@ -88,7 +92,6 @@ async fn all_types_of_load_count_their_requests() {
 async fn namespaces_and_crds_of_others_are_neither_used_nor_deleted() {
     const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
     let server = Server::start();
-    let loads = Loads(&server);
     let mut connection = server.connect(Who::Admin, Protocol::H2).await;
 
     let crd = r#"{"metadata":{"name":"balancers.load.example.com"},"spec":{"group":"load.example.com","scope":"Cluster",
@@ -103,9 +106,9 @@ async fn namespaces_and_crds_of_others_are_neither_used_nor_deleted() {
         assert_eq!(created.status, 201, "{}", created.text());
     }
 
-    loads.counted("create --clients 1 --namespaces 1 --count 3").await;
-    loads.counted("definitions --count 1 --size 2000").await;
-    let cleaned = loads.run("clean").await;
+    run(&server, "create --clients 1 --namespaces 1 --count 3").await;
+    run(&server, "definitions --count 1 --size 2000").await;
+    let cleaned = clean(&server).await;
     assert!(cleaned.stdout.contains("of 1 namespaces"), "{cleaned:#?}");
 
     let mut get = async |path: &str| parse(&connection.get(path, &[]).await.body).unwrap();
@@ -122,14 +125,13 @@ async fn namespaces_and_crds_of_others_are_neither_used_nor_deleted() {
 #[tokio::test]
 async fn cluster_replaces_pods_as_its_real_users_and_clean_deletes_its_nodes() {
     let server = Server::start();
-    let loads = Loads(&server);
     let mut connection = server.connect(Who::Admin, Protocol::H2).await;
     assert_eq!(connection.post("/api/v1/nodes", r#"{"metadata":{"name":"other"}}"#).await.status, 201);
     let mut list = async |path: &str| parse(&connection.get(path, &[]).await.body).unwrap()["items"].clone();
 
-    let account = loads.counted("cluster --nodes 2 --pods-per-node 1 --pod-rate 3 --seconds 1").await;
-    assert!(count(&account) >= 3 * 23, "{account:?}");
-    assert!(account.text_at(&["facts", "start of a Pod"]).trim_start().starts_with("3 "), "{account:?}");
+    let results = run(&server, "cluster --nodes 2 --pods-per-node 1 --pod-rate 3 --seconds 1").await;
+    assert!(count(&results) >= 3 * 23, "{results:?}");
+    assert!(results.text_at(&["facts", "start of a Pod"]).trim_start().starts_with("3 "), "{results:?}");
 
     let pods = list("/api/v1/pods").await;
     assert_eq!(pods.items_at(&[]).len(), 2);
@@ -144,12 +146,9 @@ async fn cluster_replaces_pods_as_its_real_users_and_clean_deletes_its_nodes() {
         assert_eq!(replica_set["status"]["readyReplicas"].as_int(), Some(1), "{replica_set:?}");
     }
 
-    let cleaned = loads.run("clean").await;
-    assert_eq!(cleaned.code, Some(0), "{cleaned:#?}");
-    assert_eq!(
-        list("/api/v1/nodes").await.items_at(&[]).iter().map(Object::name).collect::<Vec<_>>(),
-        ["other"]
-    );
+    clean(&server).await;
+    let nodes = list("/api/v1/nodes").await;
+    assert_eq!(nodes.items_at(&[]).iter().map(Object::name).collect::<Vec<_>>(), ["other"]);
     assert!(list("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases").await.is_empty());
     server.stop().await;
 }
@@ -159,11 +158,10 @@ async fn unreachable_server_is_reported() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_pintle-load"));
     command.args(["get", "--server", "https://127.0.0.1:1", "--insecure-skip-tls-verify", "--count", "1"]);
     let ended = program::run(command, "", RUN_MAX).await;
+
     assert_eq!(ended.code, Some(1), "{ended:#?}");
-    assert!(
-        ended.stderr.contains("cannot connect to 127.0.0.1:1") && ended.stderr.contains("help:"),
-        "{ended:#?}"
-    );
+    assert!(ended.stderr.contains("cannot connect to 127.0.0.1:1"), "{ended:#?}");
+    assert!(ended.stderr.contains("help:"), "{ended:#?}");
 }
 
 fn is_page(path: &Path) -> bool {

@@ -1,5 +1,6 @@
 //! Tests of `pintle-load soak` with a server. They are too short for a trend: `cargo verify` has a stage for that.
 
+use crate::load;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
 use pintle_tests::program;
@@ -7,7 +8,7 @@ use pintle_tests::{Directory, Protocol, Server, Who};
 use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 use tokio::time::{sleep, timeout};
 
 const RUN_MAX: Duration = Duration::from_secs(240);
@@ -29,12 +30,6 @@ const OTHER_COLLECTIONS: [&str; 12] = [
     "/api/v1/serviceaccounts",
 ];
 
-fn load(server: &Server, words: &str) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_pintle-load"));
-    command.env("KUBECONFIG", server.kubeconfig()).args(words.split_whitespace());
-    command
-}
-
 fn with_controllers() -> Server {
     Server::start_with(Arc::new(Directory::new()), &["--in-memory"])
 }
@@ -49,10 +44,9 @@ async fn list(server: &Server, collection: &str) -> Vec<Value> {
 async fn soak_objects(server: &Server) -> Vec<String> {
     let mut names = Vec::new();
     for collection in [NODES, NAMESPACES, WEBHOOKS].into_iter().chain(OTHER_COLLECTIONS) {
-        let objects = list(server, collection).await;
-        names.extend(
-            objects.iter().map(|object| format!("{collection}/{}/{}", object.namespace(), object.name())),
-        );
+        for object in list(server, collection).await {
+            names.push(format!("{collection}/{}/{}", object.namespace(), object.name()));
+        }
     }
     names.retain(|name| name.contains("soak"));
     names

@@ -73,9 +73,9 @@ impl Reply {
 
     async fn read(response: Response<Body>) -> Result<Reply, String> {
         let status = response.status();
-        let pieces: Vec<Bytes> =
+        let chunks: Vec<Bytes> =
             response.into_body().try_collect().await.map_err(|error| error.to_string())?;
-        Ok(Reply { status, body: pieces.concat().into() })
+        Ok(Reply { status, body: chunks.concat().into() })
     }
 }
 
@@ -148,17 +148,17 @@ async fn repeat<T, F>(call: &Call, attempt: impl Fn() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<T, String>>,
 {
-    let mut last = "no response".to_owned();
+    let mut last_failure = "no response".to_owned();
     let attempts = async {
         loop {
             match attempt().await {
                 Ok(result) => return result,
-                Err(reason) => last = reason,
+                Err(reason) => last_failure = reason,
             }
             sleep(RETRY_INTERVAL).await;
         }
     };
 
     let result = timeout(TIMEOUT, attempts).await;
-    result.map_err(|_| call.error(format!("after {} s: {last}", TIMEOUT.as_secs())))
+    result.map_err(|_| call.error(format!("after {} s: {last_failure}", TIMEOUT.as_secs())))
 }

@@ -56,11 +56,11 @@ impl Generation {
         let Generation { objects, client, watches } = self;
         let account = client.impersonate(format!("system:serviceaccount:{}:{NAME}", objects.name));
         let on_node = format!("fieldSelector=spec.nodeName%3D{}", objects.name);
+        let widgets = objects.path(&objects.custom_api(), "widgets");
 
         watches.push(account.watch(&objects.path(CORE, "configmaps"), &objects.selector()).await?);
         watches.push(client.watch(&format!("{CORE}/pods"), &on_node).await?);
-        watches
-            .push(client.watch(&objects.path(&objects.custom_api(), "widgets"), "resourceVersion=0").await?);
+        watches.push(client.watch(&widgets, "resourceVersion=0").await?);
         // Unless the generation is deleted sooner, the server ends this one.
         watches.push(client.watch(&objects.path(CORE, "events"), "timeoutSeconds=1").await?);
         Ok(())
