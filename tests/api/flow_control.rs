@@ -195,7 +195,7 @@ async fn check_waits_hold_no_seat(cluster: &mut Cluster) {
 #[tokio::test]
 async fn restart_restores_the_default_objects_that_are_not_taken_over() {
     let directory = Directory::new();
-    let (plan, _member) = member::one(&directory).await;
+    let (plan, _member) = member::start_single(&directory).await;
     let storage = plan.etcd_servers();
     let mut cluster = Cluster::start_with(&[&storage]).await;
 

@@ -1,12 +1,12 @@
 //! Response headers that clients, caches and audit logs depend on, over HTTP/1.1 and HTTP/2.
 
 use crate::fixtures::{AGGREGATED, CONFIG_MAPS};
-use pintle_tests::{Connection, Protocol, Reply, Server, Who, request};
+use pintle_tests::{Connection, Identity, Protocol, Reply, Server, request};
 
 const V2_PROTOBUF: &str = "application/com.github.proto-openapi.spec.v2@v1.0+protobuf";
 
 /// Starts a server, and opens a connection with each protocol.
-async fn each(who: Who) -> (Server, [Connection; 2]) {
+async fn each(who: Identity) -> (Server, [Connection; 2]) {
     let server = Server::in_memory();
     let connections = [server.connect(who, Protocol::H1).await, server.connect(who, Protocol::H2).await];
     (server, connections)
@@ -14,7 +14,7 @@ async fn each(who: Who) -> (Server, [Connection; 2]) {
 
 #[tokio::test]
 async fn audit_id_is_returned_or_generated() {
-    let (server, connections) = each(Who::Admin).await;
+    let (server, connections) = each(Identity::Admin).await;
     for mut connection in connections {
         let echoed = connection.get("/api/v1/namespaces", &[("audit-id", "my-own-id")]).await;
         assert_eq!(echoed.header("audit-id"), "my-own-id");
@@ -28,7 +28,7 @@ async fn audit_id_is_returned_or_generated() {
 
 #[tokio::test]
 async fn responses_have_a_date_and_are_not_cached() {
-    let (server, connections) = each(Who::Admin).await;
+    let (server, connections) = each(Identity::Admin).await;
     for mut connection in connections {
         for path in ["/api/v1/namespaces/default", "/api/v1/namespaces/absent", "/version", "/readyz"] {
             let reply = connection.get(path, &[]).await;
@@ -51,7 +51,7 @@ async fn options_of_the_server_needs_no_user() {
         let mut options = request("OPTIONS", "/", &[], "");
         *options.uri_mut() = uri;
 
-        let mut connection = server.connect(Who::Nobody, protocol).await;
+        let mut connection = server.connect(Identity::Anonymous, protocol).await;
         let reply = connection.send(options).await.unwrap();
         assert_eq!(reply.status, 200, "{protocol:?}");
         assert_eq!(reply.header("content-length"), "0");
@@ -73,7 +73,7 @@ async fn revalidated(connection: &mut Connection, path: &str, accept: &str) -> (
 
 #[tokio::test]
 async fn discovery_supports_if_none_match() {
-    let (server, connections) = each(Who::Admin).await;
+    let (server, connections) = each(Identity::Admin).await;
     for mut connection in connections {
         for path in ["/api", "/apis"] {
             let (first, _) = revalidated(&mut connection, path, AGGREGATED).await;
@@ -89,7 +89,7 @@ async fn discovery_supports_if_none_match() {
 
 #[tokio::test]
 async fn openapi_supports_if_none_match_and_immutable_urls() {
-    let (server, connections) = each(Who::Admin).await;
+    let (server, connections) = each(Identity::Admin).await;
     for mut connection in connections {
         for accept in ["application/json", V2_PROTOBUF] {
             let (first, _) = revalidated(&mut connection, "/openapi/v2", accept).await;
@@ -111,7 +111,7 @@ async fn openapi_supports_if_none_match_and_immutable_urls() {
 
 #[tokio::test]
 async fn unknown_and_duplicate_fields_return_warning_headers() {
-    let (server, connections) = each(Who::Admin).await;
+    let (server, connections) = each(Identity::Admin).await;
     for (number, mut connection) in connections.into_iter().enumerate() {
         // Text, because it has a key twice.
         let body = r#"{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"NAME"},
@@ -127,7 +127,7 @@ async fn unknown_and_duplicate_fields_return_warning_headers() {
 
 #[tokio::test]
 async fn too_large_resource_version_returns_retry_after() {
-    let (server, connections) = each(Who::Admin).await;
+    let (server, connections) = each(Identity::Admin).await;
     for mut connection in connections {
         let ahead = connection.get("/api/v1/namespaces?resourceVersion=99999999", &[]).await;
         assert_eq!((ahead.status, ahead.header("retry-after")), (504, "1"), "{}", ahead.text());
@@ -140,11 +140,11 @@ async fn too_large_resource_version_returns_retry_after() {
 async fn unauthenticated_requests_return_no_challenge() {
     let server = Server::in_memory();
     for protocol in Protocol::ALL {
-        let mut connection = server.connect(Who::Nobody, protocol).await;
+        let mut connection = server.connect(Identity::Anonymous, protocol).await;
         let forged = connection.get("/api/v1/pods", &[("authorization", "Bearer forged")]).await;
         assert_eq!((forged.status, forged.header("www-authenticate")), (401, ""));
         assert_eq!(forged.header("content-type"), "application/json");
-        let mut connection = server.connect(Who::Nobody, protocol).await;
+        let mut connection = server.connect(Identity::Anonymous, protocol).await;
         let anonymous = connection.get("/api/v1/pods", &[]).await;
         assert_eq!(anonymous.status, 403);
     }
@@ -153,7 +153,7 @@ async fn unauthenticated_requests_return_no_challenge() {
 
 #[tokio::test]
 async fn content_type_depends_on_the_accept_header() {
-    let (server, connections) = each(Who::Admin).await;
+    let (server, connections) = each(Identity::Admin).await;
     let table = "application/json;as=Table;v=v1;g=meta.k8s.io";
     for mut connection in connections {
         for (path, accept, content_type) in [

@@ -2,7 +2,7 @@
 
 use crate::Fallible;
 use crate::files::{self, Files};
-use pintle_tests::program::{self, Ended, Following};
+use pintle_tests::program::{self, ProgramOutput, RunningProgram};
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::fs::MetadataExt;
@@ -72,7 +72,7 @@ impl Host {
         nsenter.args(["/usr/bin/ip", "link", "add", &other.name, "type", "veth"]);
         nsenter.args(["peer", "name", "eth0", "netns", &other.pid.to_string()]);
 
-        pintle_tests::member::good(program::run(nsenter, "", SCRIPT_TIMEOUT).await);
+        program::run(nsenter, "", SCRIPT_TIMEOUT).await.assert_success();
     }
 
     /// Runs a script whose commands must all succeed. Returns its output without the last line break.
@@ -93,7 +93,7 @@ impl Host {
     }
 
     /// Runs a script that may fail.
-    pub(crate) async fn try_run(&self, script: &str) -> Ended {
+    pub(crate) async fn try_run(&self, script: &str) -> ProgramOutput {
         writeln!(&self.transcript, "{:.0} $ {script}", jiff::Timestamp::now()).unwrap();
         let ended = program::run(self.bash(script), "", SCRIPT_TIMEOUT).await;
         writeln!(&self.transcript, "{}{}", ended.stdout, ended.stderr).unwrap();
@@ -101,10 +101,10 @@ impl Host {
     }
 
     /// Starts a script that may run as long as the host.
-    pub(crate) fn follow(&self, script: &str) -> Following {
+    pub(crate) fn follow(&self, script: &str) -> RunningProgram {
         let mut bash = self.bash(script);
         bash.stderr(self.transcript.try_clone().unwrap());
-        Following::start(bash)
+        RunningProgram::start(bash)
     }
 
     pub(crate) async fn write(&self, path: &str, text: &str) {
@@ -119,8 +119,8 @@ impl Host {
         command.into()
     }
 
-    fn output(&self, script: &str, ended: &Ended) -> String {
-        let Ended { code, stdout, stderr } = ended;
+    fn output(&self, script: &str, ended: &ProgramOutput) -> String {
+        let ProgramOutput { code, stdout, stderr } = ended;
         assert!(*code == Some(0), "failed on {}:\n$ {script}\n{stdout}{stderr}", self.name);
         stdout.trim_end().to_owned()
     }

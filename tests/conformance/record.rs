@@ -15,7 +15,7 @@ const PACE: Pace = Pace { timeout: Duration::from_secs(60), after_write: Duratio
 
 /// Records the selected cases, and returns how many of them could not be recorded.
 pub(crate) fn all(areas: Vec<Area>, kube_apiserver: &Path, progress: &ProgressBar) -> Fallible<usize> {
-    if !Etcd::is_here() {
+    if !Etcd::is_installed() {
         return Err("kube-apiserver needs etcd".into());
     }
 

@@ -1,7 +1,7 @@
 //! Short form of `cargo differences`, and proof that it finds a difference.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
-use pintle_tests::program::{self, Ended};
+use pintle_tests::program::{self, ProgramOutput};
 use pintle_tests::{ControlPlane, Directory, pintle};
 use std::time::Duration;
 use tokio::process::Command;
@@ -13,7 +13,7 @@ const TIMEOUT: Duration = Duration::from_secs(1200);
 static TURN: Mutex<()> = Mutex::const_new(());
 
 /// Runs the command with this line, which is split at white space, and writes its cases into `output`.
-async fn differences(line: &str, output: &Directory) -> Ended {
+async fn differences(line: &str, output: &Directory) -> ProgramOutput {
     let mut command = Command::new(env!("CARGO_BIN_EXE_pintle-differences"));
     command.args(line.split_whitespace()).arg("--pintle").arg(pintle()).arg("--output").arg(output.path());
 
@@ -23,7 +23,7 @@ async fn differences(line: &str, output: &Directory) -> Ended {
 
 #[tokio::test]
 async fn fixed_and_generated_cases_get_the_responses_of_kube_apiserver() {
-    if !ControlPlane::is_here() {
+    if !ControlPlane::is_installed() {
         return;
     }
 
@@ -40,7 +40,7 @@ async fn fixed_and_generated_cases_get_the_responses_of_kube_apiserver() {
 
 #[tokio::test]
 async fn planted_difference_is_found_and_shrunk() {
-    if !ControlPlane::is_here() {
+    if !ControlPlane::is_installed() {
         return;
     }
 

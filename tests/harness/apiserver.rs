@@ -93,7 +93,7 @@ impl Apiserver {
     }
 
     /// Runs a server that is expected to exit by itself.
-    pub async fn run(flags: &[&str]) -> program::Ended {
+    pub async fn run(flags: &[&str]) -> program::ProgramOutput {
         let directory = Directory::new();
         program::run(command(binary::pintle(), &directory, flags).into(), "", TIMEOUT).await
     }

@@ -6,7 +6,6 @@ use crate::binary::pintle;
 use crate::cluster::Cluster;
 use crate::directory::Directory;
 use crate::http::{Connection, Protocol, request};
-use crate::member::good;
 use crate::tls::dial;
 use crate::turn::wait_for_turn;
 use crate::{program, skip};
@@ -109,7 +108,7 @@ pub struct ControlPlaneServer {
 
 impl ControlPlane {
     /// Whether Kubernetes' programs are installed; skips the test when they are not.
-    pub fn is_here() -> bool {
+    pub fn is_installed() -> bool {
         let names = ["kubeadm", "kube-apiserver", "kube-controller-manager", "kube-scheduler"];
         let missing = names.into_iter().find(|name| find_program(name).is_none());
         if let Some(name) = missing {
@@ -213,7 +212,7 @@ impl ControlPlane {
     pub async fn kube_apiserver_version(&self) -> String {
         let mut command = self.kube_apiserver_command();
         command.arg("--version");
-        let output = good(program::run(command.into(), "", TIMEOUT).await);
+        let output = program::run(command.into(), "", TIMEOUT).await.assert_success();
         let numbers: Vec<&str> = output.trim_start_matches("Kubernetes v").split('.').take(2).collect();
         numbers.join(".")
     }
@@ -284,7 +283,7 @@ impl ControlPlane {
         let mut command = stock_command("kubeadm");
         command.args(["init", "phase"]).args(arguments).arg("--config=kubeadm.yaml");
         command.current_dir(self.directory.path());
-        good(program::run(command.into(), "", TIMEOUT).await);
+        program::run(command.into(), "", TIMEOUT).await.assert_success();
     }
 
     fn kube_apiserver_command(&self) -> Command {

@@ -34,7 +34,7 @@ impl Directory {
     }
 
     /// Permanent directory for downloads, shared by all tests that use this name.
-    pub fn kept(name: &str) -> PathBuf {
+    pub fn persistent(name: &str) -> PathBuf {
         binary::kept(name)
     }
 

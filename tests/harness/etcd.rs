@@ -30,7 +30,7 @@ enum Listener {
 
 impl Etcd {
     /// Whether etcd is installed; prints `SKIPPED` when it is not.
-    pub fn is_here() -> bool {
+    pub fn is_installed() -> bool {
         let is_installed = program::exists(&binary().to_string_lossy());
         if !is_installed {
             crate::skip("install etcd (Debian: etcd-server), or set PINTLE_TEST_ETCD");

@@ -1,7 +1,7 @@
 //! Minimal HTTP/1.1 and HTTP/2 client: sends requests unchanged and returns all response headers.
 
 use crate::server::Server;
-use crate::tls::{Who, dial};
+use crate::tls::{Identity, dial};
 use bytes::Bytes;
 use http::{HeaderMap, Request, Response};
 use http_body_util::{BodyExt, Full};
@@ -85,13 +85,13 @@ pub struct Reply {
 
 impl Server {
     /// Opens a connection.
-    pub async fn connect(&self, who: Who, protocol: Protocol) -> Connection {
+    pub async fn connect(&self, who: Identity, protocol: Protocol) -> Connection {
         Connection::over(self.tls(who, &[protocol.name()]).await, protocol).await.unwrap()
     }
 
     /// The server, and an HTTP/2 connection of its administrator.
     pub async fn with_admin(self) -> (Server, Connection) {
-        let connection = self.connect(Who::Admin, Protocol::H2).await;
+        let connection = self.connect(Identity::Admin, Protocol::H2).await;
         (self, connection)
     }
 }

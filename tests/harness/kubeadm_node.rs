@@ -5,7 +5,6 @@ use crate::apiserver::TOKEN;
 use crate::binary::pintle;
 use crate::control_plane::stock_command;
 use crate::directory::Directory;
-use crate::member::good;
 use crate::program;
 use pintle_schema::yaml;
 use pintle_storage::suite::free_ports;
@@ -295,7 +294,7 @@ etcd:
         let mut command = stock_command("kubeadm");
         command.args(["init", "phase"]).args(phase.split(' ')).arg("--config=kubeadm.yaml");
         command.current_dir(self.directory.path()).env("KUBEADM_INIT_DRYRUN_DIR", self.path("dry-run"));
-        good(program::run(command.into(), "", TIMEOUT).await);
+        program::run(command.into(), "", TIMEOUT).await.assert_success();
     }
 
     /// Copies a file of kubeadm with the loopback addresses and the ports of this node. The advertised address

@@ -1,6 +1,6 @@
 //! Runs the real kubectl: `$KUBECTL`, or the one in `$PATH`, when its version is recent enough.
 
-use crate::program::{self, Ended, Following};
+use crate::program::{self, ProgramOutput, RunningProgram};
 use crate::server::Server;
 use std::ffi::OsString;
 use std::marker::PhantomData;
@@ -29,14 +29,14 @@ pub struct KubectlOutput {
     /// Command line, for assertion messages.
     pub line: String,
     /// Exit status and output.
-    pub ended: Ended,
+    pub ended: ProgramOutput,
 }
 
 /// Starts a server and defines `$kubectl` for it; returns from the test when kubectl is not installed.
 #[macro_export]
 macro_rules! kubectl_here {
     ($kubectl:ident, $server:ident) => {
-        if !$crate::Kubectl::is_here().await {
+        if !$crate::Kubectl::is_installed().await {
             return;
         }
         let $server = $crate::Server::in_memory();
@@ -46,7 +46,7 @@ macro_rules! kubectl_here {
 
 impl<'a> Kubectl<'a> {
     /// Whether a recent kubectl is installed; prints `SKIPPED` when it is not.
-    pub async fn is_here() -> bool {
+    pub async fn is_installed() -> bool {
         let mut command = Command::new(program());
         command.args(["version", "--client", "--output=json"]);
         let version = match command.output().await {
@@ -96,9 +96,9 @@ impl<'a> Kubectl<'a> {
     }
 
     /// Starts a command that runs until it is dropped.
-    pub fn follow(&self, line: &str) -> Following {
+    pub fn follow(&self, line: &str) -> RunningProgram {
         let words: Vec<_> = line.split_whitespace().collect();
-        Following::start(self.command(&words))
+        RunningProgram::start(self.command(&words))
     }
 
     /// Sets `$HOME`, so that kubectl's caches stay in the server's directory.
@@ -114,20 +114,20 @@ impl<'a> Kubectl<'a> {
 impl KubectlOutput {
     /// Asserts success without warnings, and returns standard output.
     #[track_caller]
-    pub fn good(&self) -> &str {
-        assert!(self.is_good(), "{self:#?}");
+    pub fn assert_success(&self) -> &str {
+        assert!(self.is_success(), "{self:#?}");
         &self.ended.stdout
     }
 
     /// Whether the command succeeded without warnings.
-    pub fn is_good(&self) -> bool {
+    pub fn is_success(&self) -> bool {
         self.ended.code == Some(0) && self.ended.stderr.is_empty()
     }
 
     /// Asserts success, and that standard output contains each of these parts.
     #[track_caller]
     pub fn prints(&self, parts: &[&str]) {
-        self.good();
+        self.assert_success();
         for part in parts {
             assert!(self.ended.stdout.contains(part), "no {part:?} in {self:#?}");
         }
@@ -136,12 +136,12 @@ impl KubectlOutput {
     /// Asserts success with exactly this output.
     #[track_caller]
     pub fn is(&self, text: &str) {
-        assert_eq!(self.good(), text, "{}", self.line);
+        assert_eq!(self.assert_success(), text, "{}", self.line);
     }
 
     /// Asserts failure, and that standard error contains this part.
     #[track_caller]
-    pub fn fails(&self, part: &str) {
+    pub fn assert_failure(&self, part: &str) {
         assert!(self.ended.code.is_some_and(|code| code != 0), "{self:#?}");
         assert!(self.ended.stderr.contains(part), "no {part:?} in {self:#?}");
     }

@@ -61,6 +61,6 @@ pub use pintle_skip::{external_data, is_long_run, skip};
 pub use released::released;
 pub use routes::Route;
 pub use server::Server;
-pub use tls::{Tls, Who};
+pub use tls::{Identity, Tls};
 pub use turn::wait_for_turn;
 pub use webhook::{Planned, WebhookServer};

@@ -2,7 +2,7 @@
 
 use crate::binary::pintle;
 use crate::directory::Directory;
-use crate::program::{self, Ended};
+use crate::program::{self, ProgramOutput};
 use crate::turn::wait_for_turn;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::suite::free_ports;
@@ -92,13 +92,13 @@ impl Plan {
     }
 
     /// Runs `pintle ctl` with all endpoints and a command line, which is split at white space.
-    pub async fn ctl(&self, line: &str) -> Ended {
+    pub async fn ctl(&self, line: &str) -> ProgramOutput {
         let words: Vec<&str> = line.split_whitespace().collect();
         ctl(&[&["--endpoints", &self.clients.join(",")], &words[..]].concat()).await
     }
 
     /// Changes the members. As etcd does, the leader rejects that until it has heard from enough of them lately.
-    pub async fn reconfigure(&self, line: &str) -> Ended {
+    pub async fn reconfigure(&self, line: &str) -> ProgramOutput {
         let begun = Instant::now();
         loop {
             let ended = self.ctl(line).await;
@@ -134,7 +134,7 @@ impl Plan {
 }
 
 /// Starts a cluster of one member in `directory`, and waits until it is healthy.
-pub async fn one(directory: &Directory) -> (Plan, Process) {
+pub async fn start_single(directory: &Directory) -> (Plan, Process) {
     let plan = Plan::new(1, "first");
     let member = plan.start(0, &directory.path().join("first"));
     plan.healthy().await;
@@ -142,7 +142,7 @@ pub async fn one(directory: &Directory) -> (Plan, Process) {
 }
 
 /// Runs `pintle ctl` with these arguments.
-pub async fn ctl(words: &[&str]) -> Ended {
+pub async fn ctl(words: &[&str]) -> ProgramOutput {
     let mut command = tokio::process::Command::new(pintle());
     command.arg("ctl").args(timeout_flags(words)).args(words);
     program::run(command, "", COMMAND_MAX).await
@@ -153,18 +153,4 @@ pub fn timeout_flags(words: &[impl AsRef<OsStr>]) -> Vec<String> {
     let is_set = |flag: &str| words.iter().any(|word| word.as_ref().to_string_lossy().starts_with(flag));
     let missing = ["--dial-timeout", "--command-timeout"].into_iter().filter(|flag| !is_set(flag));
     missing.map(|flag| format!("{flag}={}s", CLIENT_TIMEOUT.as_secs())).collect()
-}
-
-/// Asserts success, and returns standard output.
-#[track_caller]
-pub fn good(ended: Ended) -> String {
-    assert_eq!(ended.code, Some(0), "{ended:#?}");
-    ended.stdout
-}
-
-/// Asserts exit status 1, and that standard error contains this part.
-#[track_caller]
-pub fn fails(ended: &Ended, part: &str) {
-    assert_eq!(ended.code, Some(1), "{ended:#?}");
-    assert!(ended.stderr.contains(part), "no {part:?} in {ended:#?}");
 }

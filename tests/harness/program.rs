@@ -8,7 +8,7 @@ use tokio::time::timeout;
 
 /// Exit status and output of a program.
 #[derive(Clone, Debug)]
-pub struct Ended {
+pub struct ProgramOutput {
     /// Exit status; `None` when a signal ended the program.
     pub code: Option<i32>,
     /// Standard output.
@@ -17,8 +17,24 @@ pub struct Ended {
     pub stderr: String,
 }
 
+impl ProgramOutput {
+    /// Asserts success, and returns standard output.
+    #[track_caller]
+    pub fn assert_success(self) -> String {
+        assert_eq!(self.code, Some(0), "{self:#?}");
+        self.stdout
+    }
+
+    /// Asserts exit status 1, and that standard error contains this part.
+    #[track_caller]
+    pub fn assert_failure(&self, part: &str) {
+        assert_eq!(self.code, Some(1), "{self:#?}");
+        assert!(self.stderr.contains(part), "no {part:?} in {self:#?}");
+    }
+}
+
 /// Runs a program with this standard input; kills it and panics when it takes longer than `limit`.
-pub async fn run(mut command: Command, input: &str, limit: Duration) -> Ended {
+pub async fn run(mut command: Command, input: &str, limit: Duration) -> ProgramOutput {
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
     let mut child = command.spawn().unwrap_or_else(|error| panic!("{command:?}: {error}"));
 
@@ -33,7 +49,7 @@ pub async fn run(mut command: Command, input: &str, limit: Duration) -> Ended {
     let output = timeout(limit, ended).await.unwrap_or_else(|_| panic!("{command:?} timed out"));
 
     let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
-    Ended { code: output.status.code(), stdout: text(output.stdout), stderr: text(output.stderr) }
+    ProgramOutput { code: output.status.code(), stdout: text(output.stdout), stderr: text(output.stderr) }
 }
 
 /// Time limit for the next line of output.
@@ -41,18 +57,18 @@ const LINE_MAX: Duration = Duration::from_secs(60);
 
 /// Long-running program; killed on drop.
 #[derive(Debug)]
-pub struct Following {
+pub struct RunningProgram {
     _child: Child,
     lines: Lines<BufReader<ChildStdout>>,
 }
 
-impl Following {
+impl RunningProgram {
     /// Starts a program without standard input.
-    pub fn start(mut command: Command) -> Following {
+    pub fn start(mut command: Command) -> RunningProgram {
         command.stdin(Stdio::null()).stdout(Stdio::piped()).kill_on_drop(true);
         let mut child = command.spawn().unwrap_or_else(|error| panic!("{command:?}: {error}"));
         let lines = BufReader::new(child.stdout.take().unwrap()).lines();
-        Following { _child: child, lines }
+        RunningProgram { _child: child, lines }
     }
 
     /// Next line of standard output.

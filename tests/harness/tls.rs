@@ -17,21 +17,21 @@ pub type Tls = TlsStream<TcpStream>;
 
 /// Client identity.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Who {
+pub enum Identity {
     /// Administrator's client certificate.
     Admin,
     /// No client certificate.
-    Nobody,
+    Anonymous,
 }
 
 impl Server {
     /// Opens a TLS connection that offers these ALPN protocols; the caller speaks the protocol.
-    pub async fn tls(&self, who: Who, protocols: &[&str]) -> TlsStream<TcpStream> {
-        let identity = match who {
-            Who::Admin => Some((self.pki("admin.crt"), self.pki("admin.key"))),
-            Who::Nobody => None,
+    pub async fn tls(&self, identity: Identity, protocols: &[&str]) -> TlsStream<TcpStream> {
+        let files = match identity {
+            Identity::Admin => Some((self.pki("admin.crt"), self.pki("admin.key"))),
+            Identity::Anonymous => None,
         };
-        dial(self.address, &self.pki("ca.crt"), identity, protocols).await.unwrap()
+        dial(self.address, &self.pki("ca.crt"), files, protocols).await.unwrap()
     }
 }
 

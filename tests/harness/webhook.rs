@@ -26,7 +26,7 @@ pub enum Planned {
     /// Status code and body.
     Body(u16, String),
     /// Body that a function computes from that of the request.
-    Made(fn(&str) -> String),
+    Computed(fn(&str) -> String),
     /// No response at all.
     Never,
 }
@@ -141,7 +141,7 @@ async fn respond(
             *response.status_mut() = StatusCode::from_u16(code).unwrap();
             Ok(response)
         }
-        Some(Planned::Made(make)) => Ok(Response::new(Full::new(make(&text).into()))),
+        Some(Planned::Computed(make)) => Ok(Response::new(Full::new(make(&text).into()))),
         Some(Planned::Never) | None => pending().await,
     }
 }

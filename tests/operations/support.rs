@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use pintle_storage::{KeyRange, KeyValue, Op, RangeRequest, Storage, Txn};
 use pintle_testkit::process::Process;
-use pintle_tests::member::{Plan, ctl, good};
-use pintle_tests::program::{self, Ended};
+use pintle_tests::member::{Plan, ctl};
+use pintle_tests::program::{self, ProgramOutput};
 use pintle_tests::{Apiserver, Connection, Directory, Protocol, Reply, request};
 use std::ffi::{OsStr, OsString};
 use std::io;
@@ -34,7 +34,7 @@ pub(crate) async fn restore_members(backup: &Path, plan: &Plan, directory: &Dire
         let member = ["--name", &Plan::name(index), "--initial-advertise-peer-urls", peer];
         let cluster = ["--initial-cluster", &plan.initial_cluster(), "--initial-cluster-token", plan.token()];
 
-        let output = good(ctl(&[&restore[..], &member, &cluster].concat()).await);
+        let output = ctl(&[&restore[..], &member, &cluster].concat()).await.assert_success();
         assert!(output.contains("pintle storage --name"), "the output names the start command");
         members.push(plan.start(index, &data));
     }
@@ -85,7 +85,7 @@ pub(crate) async fn probe_http(address: impl ToSocketAddrs, path: &str) -> io::R
 }
 
 /// Runs a program with these arguments to its end.
-pub(crate) async fn run(program: impl AsRef<OsStr>, words: &[&str]) -> Ended {
+pub(crate) async fn run(program: impl AsRef<OsStr>, words: &[&str]) -> ProgramOutput {
     let mut command = Command::new(program);
     // Packages would take the time of the last commit, which sources without their history lack.
     command.args(words).env("SOURCE_DATE_EPOCH", "1800000000");
@@ -95,8 +95,8 @@ pub(crate) async fn run(program: impl AsRef<OsStr>, words: &[&str]) -> Ended {
 
 /// Asserts success, and parses standard output.
 #[track_caller]
-pub(crate) fn json_output(ended: Ended) -> serde_json::Value {
-    serde_json::from_str(&good(ended)).unwrap()
+pub(crate) fn json_output(ended: ProgramOutput) -> serde_json::Value {
+    serde_json::from_str(&ended.assert_success()).unwrap()
 }
 
 /// Path of a file in `deploy/`.

@@ -5,8 +5,8 @@ mod soak;
 
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
-use pintle_tests::program::{self, Ended};
-use pintle_tests::{Protocol, Server, Who};
+use pintle_tests::program::{self, ProgramOutput};
+use pintle_tests::{Identity, Protocol, Server};
 use std::path::Path;
 use std::time::Duration;
 use tokio::process::Command;
@@ -35,7 +35,7 @@ async fn run(server: &Server, arguments: &str) -> Value {
 }
 
 /// Runs `pintle-load clean`, which must succeed.
-async fn clean(server: &Server) -> Ended {
+async fn clean(server: &Server) -> ProgramOutput {
     let cleaned = program::run(load(server, "clean"), "", RUN_MAX).await;
     assert_eq!(cleaned.code, Some(0), "{cleaned:#?}");
     cleaned
@@ -92,7 +92,7 @@ async fn all_types_of_load_count_their_requests() {
 async fn namespaces_and_crds_of_others_are_neither_used_nor_deleted() {
     const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
     let server = Server::start();
-    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+    let mut connection = server.connect(Identity::Admin, Protocol::H2).await;
 
     let crd = r#"{"metadata":{"name":"balancers.load.example.com"},"spec":{"group":"load.example.com","scope":"Cluster",
         "names":{"plural":"balancers","kind":"Balancer"},
@@ -125,7 +125,7 @@ async fn namespaces_and_crds_of_others_are_neither_used_nor_deleted() {
 #[tokio::test]
 async fn cluster_replaces_pods_as_its_real_users_and_clean_deletes_its_nodes() {
     let server = Server::start();
-    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+    let mut connection = server.connect(Identity::Admin, Protocol::H2).await;
     assert_eq!(connection.post("/api/v1/nodes", r#"{"metadata":{"name":"other"}}"#).await.status, 201);
     let mut list = async |path: &str| parse(&connection.get(path, &[]).await.body).unwrap()["items"].clone();
 

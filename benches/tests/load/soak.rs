@@ -4,7 +4,7 @@ use crate::load;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
 use pintle_tests::program;
-use pintle_tests::{Directory, Protocol, Server, Who};
+use pintle_tests::{Directory, Identity, Protocol, Server};
 use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,7 +35,7 @@ fn with_controllers() -> Server {
 }
 
 async fn list(server: &Server, collection: &str) -> Vec<Value> {
-    let response = server.connect(Who::Admin, Protocol::H2).await.get(collection, &[]).await;
+    let response = server.connect(Identity::Admin, Protocol::H2).await.get(collection, &[]).await;
     assert_eq!(response.status, 200, "{collection}");
     parse(&response.body).unwrap().items_at(&["items"]).to_vec()
 }
@@ -69,7 +69,7 @@ async fn start_soak(server: &Server) -> Child {
 #[tokio::test]
 async fn short_run_is_unknown_and_deletes_only_its_objects_without_controllers() {
     let server = Server::in_memory();
-    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+    let mut connection = server.connect(Identity::Admin, Protocol::H2).await;
     let of_another_run = r#"{"metadata":{"name":"load-soak-other",
         "labels":{"app.kubernetes.io/managed-by":"pintle-load","pintle-load/run":"other"}}}"#;
     for collection in [NODES, NAMESPACES, WEBHOOKS] {
@@ -123,7 +123,7 @@ async fn webhooks_and_policies_of_a_killed_run_match_nothing_else_and_clean_dele
     start_soak(&server).await.kill().await.unwrap();
     assert!(!list(&server, WEBHOOKS).await.is_empty());
 
-    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+    let mut connection = server.connect(Identity::Admin, Protocol::H2).await;
     let config_map = r#"{"metadata":{"name":"other"},"data":{"denied":""}}"#;
     let created = connection.post("/api/v1/namespaces/default/configmaps", config_map).await;
     assert_eq!(parse(&created.body).unwrap()["data"], parse(br#"{"denied":""}"#).unwrap());

@@ -64,6 +64,6 @@ async fn server_exits_on_an_invalid_configuration() {
     ] {
         let file = directory.write("config.yaml", &format!("{HEAD}{text}"));
         let ended = Apiserver::run(&[MEMORY, &format!("--authorization-config={}", file.display())]).await;
-        member::fails(&ended, error);
+        ended.assert_failure(error);
     }
 }

@@ -68,5 +68,5 @@ async fn server_exits_if_every_client_could_be_the_proxy() {
     let client_ca = directory.flag("--client-ca-file", "ca.crt");
 
     let ended = Apiserver::run(&[&[MEMORY, ca.as_str(), &names, &client_ca], &HEADERS[..]].concat()).await;
-    member::fails(&ended, "--requestheader-allowed-names must be specified");
+    ended.assert_failure("--requestheader-allowed-names must be specified");
 }

@@ -175,6 +175,6 @@ async fn server_exits_on_an_invalid_authentication_configuration() {
     ] {
         let flag = flag(&write(&directory, &provider, more));
         let ended = Apiserver::run(&[&[MEMORY, flag.as_str()], flags].concat()).await;
-        member::fails(&ended, error);
+        ended.assert_failure(error);
     }
 }

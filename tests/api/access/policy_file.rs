@@ -38,5 +38,5 @@ async fn server_exits_on_an_invalid_policy_file() {
     let files = Directory::new();
     let flag = files.write_flag("--authorization-policy-file", "policies.jsonl", "{}\n{\"user\":1}\n");
     let ended = Apiserver::run(&[MEMORY, "--authorization-mode=ABAC", &flag]).await;
-    member::fails(&ended, "line 2: user must be a string");
+    ended.assert_failure("line 2: user must be a string");
 }

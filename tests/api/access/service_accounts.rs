@@ -395,5 +395,5 @@ async fn server_exits_on_a_key_file_without_keys() {
     let directory = Directory::new();
     let flag = directory.write_flag("--service-account-key-file", "sa.pub", "no key");
     let ended = Apiserver::run(&[MEMORY, &flag]).await;
-    member::fails(&ended, "does not contain any valid RSA or ECDSA public keys");
+    ended.assert_failure("does not contain any valid RSA or ECDSA public keys");
 }

@@ -31,7 +31,7 @@ async fn server_exits_on_a_malformed_token_file() {
     let directory = Directory::new();
     let tokens = directory.write_flag("--token-auth-file", "tokens.csv", "t1,bob,2, \"dev,ops\"\n");
     let ended = Apiserver::run(&[MEMORY, &tokens]).await;
-    member::fails(&ended, "parse error on line 1, column 11: bare \" in non-quoted-field");
+    ended.assert_failure("parse error on line 1, column 11: bare \" in non-quoted-field");
 }
 
 #[tokio::test]

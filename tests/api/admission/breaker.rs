@@ -57,7 +57,7 @@ async fn webhook_that_accepts_connections_is_called_however_many_calls_time_out(
         assert_eq!(cluster.send("POST", DRY_RUN, &named("slow")).await.header("warning"), "");
     }
 
-    backend.server.plan(&[Planned::Made(deny)]);
+    backend.server.plan(&[Planned::Computed(deny)]);
     cluster.error(403, "POST", DRY_RUN, &named("forbidden")).await;
 }
 

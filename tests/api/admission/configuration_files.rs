@@ -123,6 +123,6 @@ async fn restrictions_that_would_not_apply_stop_the_start() {
     ] {
         let directory = Directory::new();
         let flag = file_flag(&directory, "admission-control-config-file", &text);
-        member::fails(&Apiserver::run(&[MEMORY, &flag]).await, problem);
+        Apiserver::run(&[MEMORY, &flag]).await.assert_failure(problem);
     }
 }

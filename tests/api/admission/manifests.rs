@@ -104,7 +104,7 @@ async fn manifests_apply_first_and_also_to_admission_configurations() {
             patch(&json!([{"op": "add", "path": "/metadata/annotations", "value": {"by": "webhook"}}]))
         })
     };
-    let backend = Backend::start(Planned::Made(annotate)).await;
+    let backend = Backend::start(Planned::Computed(annotate)).await;
     let mutating = backend.webhook("validatingwebhookconfigurations", &json!({"timeoutSeconds": 30}));
     let validating = dead_webhook("*", &json!({"objectSelector": {"matchLabels": {"call": "static"}}}));
 
@@ -215,5 +215,5 @@ async fn invalid_manifest_stops_the_start() {
     manifests.write("ValidatingAdmissionWebhook", &deny("configmaps", "a"));
 
     let ended = Apiserver::run(&[MEMORY, &manifests.flag(), GATE]).await;
-    member::fails(&ended, r#"objects.JSON": unsupported resource type "ValidatingAdmissionPolicy""#);
+    ended.assert_failure(r#"objects.JSON": unsupported resource type "ValidatingAdmissionPolicy""#);
 }

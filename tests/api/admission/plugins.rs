@@ -84,7 +84,7 @@ async fn image_policy_sees_every_list_of_containers() {
     };
 
     let directory = Directory::new();
-    let backend = WebhookServer::start(Planned::Made(deny_bad)).await;
+    let backend = WebhookServer::start(Planned::Computed(deny_bad)).await;
     let policy =
         json!({"imagePolicy": {"kubeConfigFile": backend.kubeconfig(directory.path(), "kubeconfig")}});
     let flag = settings(&directory, "ImagePolicyWebhook", &policy);
@@ -120,6 +120,6 @@ async fn invalid_settings_stop_the_start() {
             r#"unknown field "default""#,
         ),
     ] {
-        member::fails(&Apiserver::run(&[MEMORY, &flag]).await, problem);
+        Apiserver::run(&[MEMORY, &flag]).await.assert_failure(problem);
     }
 }

@@ -46,7 +46,7 @@ async fn webhook_that_rejects_the_new_usage_rejects_the_create() {
     let below_two = |review: &str| {
         respond(review, |quota| json!({"allowed": quota["status"]["used"]["configmaps"] == "1"}))
     };
-    let backend = Backend::start(Planned::Made(below_two)).await;
+    let backend = Backend::start(Planned::Computed(below_two)).await;
     configure(&mut cluster, "validating", "usage", backend.webhook("resourcequotas/status", &json!({})))
         .await;
 
@@ -60,7 +60,7 @@ async fn webhook_that_rejects_the_new_usage_rejects_the_create() {
 #[tokio::test]
 async fn more_quotas_than_a_transaction_has_operations_are_charged_together() {
     let directory = Directory::new();
-    let (storage, _member) = member::one(&directory).await;
+    let (storage, _member) = member::start_single(&directory).await;
     let mut cluster = Cluster::start_with(&[&storage.etcd_servers()]).await;
     for number in 0..130 {
         limit_config_maps(&mut cluster, &format!("q{number}"), if number == 129 { 2 } else { 5 }).await;
@@ -148,7 +148,7 @@ async fn clients_of_three_servers_create_exactly_as_many_objects_as_the_limit_al
     wait_for_turn();
 
     let directory = Directory::new();
-    let (storage, _member) = member::one(&directory).await;
+    let (storage, _member) = member::start_single(&directory).await;
     let flag = storage.etcd_servers();
     let mut clusters = Vec::new();
     for _ in 0..3 {

@@ -12,7 +12,7 @@ use serde_json::{Value as Json, json};
 /// Starts a server with a validating webhook for all operations on these resources.
 async fn observe(resources: &[&str]) -> (Cluster, Backend) {
     let mut cluster = start(&[]).await;
-    let backend = Backend::start(Planned::Made(allow)).await;
+    let backend = Backend::start(Planned::Computed(allow)).await;
     let rules =
         json!([{"apiGroups": ["*"], "apiVersions": ["*"], "operations": ["*"], "resources": resources}]);
     configure(&mut cluster, "validating", "observer", backend.webhook("", &json!({"rules": rules}))).await;
@@ -161,7 +161,7 @@ async fn objects_have_no_members_that_go_omits() {
 async fn request_keeps_the_name_that_the_client_has_sent() {
     let (mut cluster, observer) = observe(&["configmaps"]).await;
     let rename = |review: &str| respond(review, |_| add("/metadata/name", &json!("renamed")));
-    let mutator = Backend::start(Planned::Made(rename)).await;
+    let mutator = Backend::start(Planned::Computed(rename)).await;
     configure(&mut cluster, "mutating", "mutator", mutator.webhook("configmaps", &json!({}))).await;
 
     assert_eq!(cluster.ok("POST", CONFIG_MAPS, &named("sent")).await.name(), "renamed");
@@ -173,7 +173,7 @@ async fn request_keeps_the_name_that_the_client_has_sent() {
 async fn custom_object_keeps_unknown_fields_until_it_is_stored() {
     let (mut cluster, observer) = observe(&["widgets"]).await;
     let extend = |review: &str| respond(review, |_| add("/unknown", &json!(1)));
-    let mutator = Backend::start(Planned::Made(extend)).await;
+    let mutator = Backend::start(Planned::Computed(extend)).await;
     configure(&mut cluster, "mutating", "mutator", mutator.webhook("widgets", &json!({}))).await;
 
     cluster
@@ -191,10 +191,10 @@ async fn custom_object_keeps_unknown_fields_until_it_is_stored() {
 #[tokio::test]
 async fn patch_that_changes_nothing_causes_a_reinvocation_only_after_a_new_time() {
     let mut cluster = start(&[]).await;
-    let first = Backend::start(Planned::Made(allow)).await;
+    let first = Backend::start(Planned::Computed(allow)).await;
     let same_name =
         |review: &str| respond(review, |object| add("/metadata/name", &object["metadata"]["name"]));
-    let second = Backend::start(Planned::Made(same_name)).await;
+    let second = Backend::start(Planned::Computed(same_name)).await;
     let if_needed = json!({"reinvocationPolicy": "IfNeeded"});
     configure(&mut cluster, "mutating", "a", first.webhook("configmaps", &if_needed)).await;
     configure(&mut cluster, "mutating", "b", second.webhook("configmaps", &json!({}))).await;
@@ -218,7 +218,7 @@ async fn token_request_gets_its_defaults_after_a_patch() {
     let remove = |review: &str| {
         respond(review, |_| patch(&json!([{"op": "remove", "path": "/spec/expirationSeconds"}])))
     };
-    let mutator = Backend::start(Planned::Made(remove)).await;
+    let mutator = Backend::start(Planned::Computed(remove)).await;
     configure(&mut cluster, "mutating", "mutator", mutator.webhook("serviceaccounts/token", &json!({})))
         .await;
 

@@ -32,7 +32,7 @@ fn count_containers(review: &str) -> String {
 #[tokio::test]
 async fn sidecar_is_injected_in_labelled_namespaces_and_gets_defaults() {
     let mut cluster = start(&[]).await;
-    let backend = Backend::start(Planned::Made(inject_sidecar)).await;
+    let backend = Backend::start(Planned::Computed(inject_sidecar)).await;
     let selector = json!({"namespaceSelector": {"matchLabels": {"injection": "enabled"}}});
     configure(&mut cluster, "mutating", "injector", backend.webhook("pods", &selector)).await;
     assert_eq!(containers(&cluster.ok("POST", PODS, &plain_pod("before")).await), ["app"]);
@@ -47,8 +47,8 @@ async fn sidecar_is_injected_in_labelled_namespaces_and_gets_defaults() {
 
 #[tokio::test]
 async fn only_a_webhook_that_asks_for_reinvocation_sees_a_later_sidecar() {
-    let injector = Backend::start(Planned::Made(inject_sidecar)).await;
-    let counter = Backend::start(Planned::Made(count_containers)).await;
+    let injector = Backend::start(Planned::Computed(inject_sidecar)).await;
+    let counter = Backend::start(Planned::Computed(count_containers)).await;
     for (name, policy, count, calls) in
         [("a", "Never", "1", 1), ("a", "IfNeeded", "2", 2), ("z", "Never", "2", 1), ("z", "IfNeeded", "2", 1)]
     {
@@ -72,7 +72,7 @@ async fn validating_webhook_requires_a_label_and_sees_the_stored_object_as_the_o
         })
     };
     let mut cluster = start(&[]).await;
-    let backend = Backend::start(Planned::Made(require_team)).await;
+    let backend = Backend::start(Planned::Computed(require_team)).await;
     let selector = json!({"objectSelector": {"matchLabels": {"test": "a"}}});
     configure(&mut cluster, "validating", "labels", backend.webhook("*", &selector)).await;
 
@@ -96,7 +96,7 @@ async fn object_is_decoded_and_validated_after_a_patch() {
         })
     };
     let mut cluster = start(&[]).await;
-    let backend = Backend::start(Planned::Made(replicas)).await;
+    let backend = Backend::start(Planned::Computed(replicas)).await;
     let webhook = backend.webhook("deployments", &json!({"failurePolicy": "Ignore"}));
     configure(&mut cluster, "mutating", "replicas", webhook).await;
 
@@ -112,7 +112,7 @@ async fn object_is_decoded_and_validated_after_a_patch() {
 #[tokio::test]
 async fn each_webhook_gets_the_version_of_its_rule() {
     let mut cluster = start(&[]).await;
-    let backend = Backend::start(Planned::Made(allow)).await;
+    let backend = Backend::start(Planned::Computed(allow)).await;
     for version in ["v1", "v2"] {
         let rule = json!({
             "apiGroups": ["autoscaling"], "apiVersions": [version], "operations": ["*"], "resources": ["*"],
@@ -171,7 +171,7 @@ async fn dead_webhook_rejects_what_it_matches_and_nothing_else() {
 #[tokio::test]
 async fn server_starts_with_a_dead_webhook_on_everything_and_sees_changes_of_other_servers() {
     let directory = Directory::new();
-    let (storage, _member) = member::one(&directory).await;
+    let (storage, _member) = member::start_single(&directory).await;
     let flag = storage.etcd_servers();
     let mut first = Cluster::start_with(&[&flag]).await;
     first.ok("DELETE", "/apis/rbac.authorization.k8s.io/v1/clusterroles/view", "").await;
@@ -193,8 +193,8 @@ async fn list_that_a_patch_empties_gets_no_default() {
     }
 
     let mut cluster = start(&[]).await;
-    let emptying = Backend::start(Planned::Made(empty_policies)).await;
-    let next = Backend::start(Planned::Made(allow)).await;
+    let emptying = Backend::start(Planned::Computed(empty_policies)).await;
+    let next = Backend::start(Planned::Computed(allow)).await;
     for (name, backend) in [("a", &emptying), ("b", &next)] {
         configure(&mut cluster, "mutating", name, backend.webhook("horizontalpodautoscalers", &json!({})))
             .await;

@@ -53,7 +53,7 @@ async fn start() -> (Cluster, Extension) {
 
 #[tokio::test]
 async fn kubectl_top_shows_the_numbers_of_a_metrics_server() {
-    if !Kubectl::is_here().await {
+    if !Kubectl::is_installed().await {
         return;
     }
 
@@ -61,10 +61,10 @@ async fn kubectl_top_shows_the_numbers_of_a_metrics_server() {
     let extension = Extension::start().await;
     let kubectl = Kubectl::of(&server);
     for object in objects(extension.port, "metrics.k8s.io", "v1beta1") {
-        kubectl.run_with("create --filename=-", &object).await.good();
+        kubectl.run_with("create --filename=-", &object).await.assert_success();
     }
 
-    kubectl.run("wait --for=condition=Available apiservice/v1beta1.metrics.k8s.io").await.good();
+    kubectl.run("wait --for=condition=Available apiservice/v1beta1.metrics.k8s.io").await.assert_success();
     kubectl.run("top pods").await.prints(&["web", "250m", "64Mi"]);
     kubectl.run("api-resources --api-group=metrics.k8s.io").await.prints(&["PodMetrics"]);
 }

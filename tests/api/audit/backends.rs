@@ -114,5 +114,5 @@ async fn server_exits_on_an_invalid_policy() {
     let policy = policy(&directory, "- {level: Everything}");
     let log = directory.flag("--audit-log-path", "audit.log");
     let ended = Apiserver::run(&[MEMORY, &policy, &log]).await;
-    member::fails(&ended, "loading audit policy file: rules[0].level: Unsupported value: \"Everything\"");
+    ended.assert_failure("loading audit policy file: rules[0].level: Unsupported value: \"Everything\"");
 }

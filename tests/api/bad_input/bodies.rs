@@ -2,7 +2,7 @@
 
 use super::Victim;
 use crate::fixtures::{CONFIG_MAPS, RAW, with_raw};
-use pintle_tests::{Connection, Protocol, Reply, Who, request};
+use pintle_tests::{Connection, Identity, Protocol, Reply, request};
 use serde_json::{Value as Json, json};
 
 async fn post_as(connection: &mut Connection, content_type: &str, body: impl Into<bytes::Bytes>) -> Reply {
@@ -12,7 +12,7 @@ async fn post_as(connection: &mut Connection, content_type: &str, body: impl Int
 #[tokio::test]
 async fn malformed_bodies_are_rejected() {
     let victim = Victim::new().await;
-    let mut connection = victim.server.connect(Who::Admin, Protocol::H2).await;
+    let mut connection = victim.server.connect(Identity::Admin, Protocol::H2).await;
     for (content_type, body) in [
         ("application/json", "{"),
         ("application/json", ""),
@@ -45,7 +45,7 @@ async fn malformed_bodies_are_rejected() {
 #[tokio::test]
 async fn create_with_body_of_another_kind_returns_400() {
     let victim = Victim::new().await;
-    let mut connection = victim.server.connect(Who::Admin, Protocol::H2).await;
+    let mut connection = victim.server.connect(Identity::Admin, Protocol::H2).await;
     for body in [
         r#"{"apiVersion":"v1","kind":"Secret","metadata":{"name":"a"}}"#,
         r#"{"apiVersion":"apps/v1","kind":"ConfigMap","metadata":{"name":"a"}}"#,
@@ -66,7 +66,7 @@ async fn create_with_body_over_3_mib_returns_413() {
     large.resize(8 * 1024 * 1024, b'x');
 
     for protocol in Protocol::ALL {
-        let mut connection = victim.server.connect(Who::Admin, protocol).await;
+        let mut connection = victim.server.connect(Identity::Admin, protocol).await;
         for (length, status) in [(3 << 20, 201), ((3 << 20) + 1, 413)] {
             let mut body = serde_json::json!({"metadata": {"generateName": "a"}}).to_string().into_bytes();
             body.resize(length, b' ');
@@ -86,7 +86,7 @@ async fn create_with_body_over_3_mib_returns_413() {
 #[tokio::test]
 async fn deeply_nested_bodies_are_rejected() {
     let victim = Victim::new().await;
-    let mut connection = victim.server.connect(Who::Admin, Protocol::H2).await;
+    let mut connection = victim.server.connect(Identity::Admin, Protocol::H2).await;
     let depth = 100_000;
     for (content_type, body) in [
         ("application/json", "[".repeat(depth)),
@@ -117,7 +117,7 @@ fn billion_laughs() -> String {
 #[tokio::test]
 async fn oversized_json_patches_are_rejected() {
     let victim = Victim::new().await;
-    let mut connection = victim.server.connect(Who::Admin, Protocol::H2).await;
+    let mut connection = victim.server.connect(Identity::Admin, Protocol::H2).await;
     let object =
         r#"{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"a"},"data":{"a":"0123456789"}}"#;
     assert_eq!(connection.post(CONFIG_MAPS, object).await.status, 201);
@@ -147,7 +147,7 @@ fn revision(name: &str, data: &str) -> String {
 #[tokio::test]
 async fn json_patch_that_doubles_the_nesting_depth_returns_422() {
     let victim = Victim::new().await;
-    let mut connection = victim.server.connect(Who::Admin, Protocol::H2).await;
+    let mut connection = victim.server.connect(Identity::Admin, Protocol::H2).await;
     assert_eq!(connection.post(REVISIONS, revision("a", r#"{"a":[]}"#)).await.status, 201);
 
     // Each operation doubles the depth.
@@ -167,7 +167,7 @@ async fn json_patch_that_doubles_the_nesting_depth_returns_422() {
 #[tokio::test]
 async fn object_with_maximum_nesting_depth_can_be_read_and_patched() {
     let victim = Victim::new().await;
-    let mut connection = victim.server.connect(Who::Admin, Protocol::H2).await;
+    let mut connection = victim.server.connect(Identity::Admin, Protocol::H2).await;
 
     let mut created = 0;
     for levels in 9_990..10_002 {

@@ -3,7 +3,7 @@
 use super::Victim;
 use super::frames::{self, GOAWAY, PREFACE, SETTINGS, WINDOW_UPDATE};
 use crate::fixtures::CONFIG_MAPS;
-use pintle_tests::{Apiserver, MEMORY, Protocol, Server, TOKEN, Who};
+use pintle_tests::{Apiserver, Identity, MEMORY, Protocol, Server, TOKEN};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -80,7 +80,7 @@ async fn http2_limits_are_announced() {
 async fn unauthenticated_http2_connection_is_closed_after_one_request() {
     let victim = Victim::new().await;
     for authorization in [&[][..], &[("authorization", "Bearer forged")]] {
-        let mut stream = victim.server.tls(Who::Nobody, &["h2"]).await;
+        let mut stream = victim.server.tls(Identity::Anonymous, &["h2"]).await;
         let line = [(":method", "GET"), (":scheme", "https"), (":authority", "a"), (":path", "/api")];
         let head = frames::head(frames::END_STREAM, 1, &[&line, authorization].concat());
         stream.write_all(&[PREFACE, &frames::frame(SETTINGS, 0, 0, &[]), &head].concat()).await.unwrap();
@@ -102,7 +102,7 @@ async fn unauthenticated_http2_connection_is_closed_after_one_request() {
         assert_eq!(last_streams, [1], "the first GOAWAY is final, so the client can't delay it");
     }
 
-    let mut connection = victim.server.connect(Who::Nobody, Protocol::H1).await;
+    let mut connection = victim.server.connect(Identity::Anonymous, Protocol::H1).await;
     for _ in 0..3 {
         assert_eq!(connection.get("/api", &[("authorization", "Bearer forged")]).await.status, 401);
     }
@@ -119,7 +119,7 @@ async fn connection_with_malformed_http_is_closed() {
         ("h2", b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\nnonsense that is no frame"),
         ("h2", b"GET / HTTP/1.1\r\n\r\n"),
     ] {
-        let mut stream = victim.server.tls(Who::Admin, &[protocol]).await;
+        let mut stream = victim.server.tls(Identity::Admin, &[protocol]).await;
         stream.write_all(garbage).await.unwrap();
         stream.shutdown().await.unwrap();
         read_until_closed(stream).await;
@@ -130,7 +130,7 @@ async fn connection_with_malformed_http_is_closed() {
 #[tokio::test]
 async fn create_with_incomplete_body_creates_nothing() {
     let victim = Victim::new().await;
-    let mut stream = victim.server.tls(Who::Admin, &["http/1.1"]).await;
+    let mut stream = victim.server.tls(Identity::Admin, &["http/1.1"]).await;
     let head = "POST /api/v1/namespaces/default/configmaps HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n\
                 Content-Length: 1000\r\n\r\n";
     let body = r#"{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"half"}}"#;
@@ -138,7 +138,7 @@ async fn create_with_incomplete_body_creates_nothing() {
     stream.shutdown().await.unwrap();
     read_until_closed(stream).await;
 
-    let mut connection = victim.server.connect(Who::Admin, Protocol::H1).await;
+    let mut connection = victim.server.connect(Identity::Admin, Protocol::H1).await;
     assert_eq!(connection.get("/api/v1/namespaces/default/configmaps/half", &[]).await.status, 404);
     victim.assert_healthy().await;
 }
@@ -149,7 +149,7 @@ async fn create_with_incomplete_body_creates_nothing() {
 async fn unread_request_body_does_not_truncate_the_response() {
     let victim = Victim::new().await;
     for _ in 0..5 {
-        let mut stream = victim.server.tls(Who::Admin, &["http/1.1"]).await;
+        let mut stream = victim.server.tls(Identity::Admin, &["http/1.1"]).await;
         let head = "GET /openapi/v2 HTTP/1.1\r\nHost: a\r\nAccept: application/json\r\nConnection: close\r\n\
                     Content-Length: 2\r\n\r\n";
         stream.write_all(head.as_bytes()).await.unwrap();
@@ -209,10 +209,10 @@ async fn server_raises_the_soft_limit_of_open_files() {
     let server = Server::start_with_open_files(128);
     let mut idle = Vec::new();
     for protocol in ["h2", "http/1.1"].repeat(100) {
-        idle.push(server.tls(Who::Nobody, &[protocol]).await);
+        idle.push(server.tls(Identity::Anonymous, &[protocol]).await);
     }
 
-    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+    let mut connection = server.connect(Identity::Admin, Protocol::H2).await;
     assert_eq!(connection.get("/readyz", &[]).await.text(), "ok");
     drop(idle);
     server.stop().await;
@@ -223,7 +223,7 @@ async fn idle_connections_use_little_memory() {
     let victim = Victim::new().await;
     let mut idle = Vec::new();
     for _ in 0..200 {
-        idle.push(victim.server.tls(Who::Nobody, &["h2"]).await);
+        idle.push(victim.server.tls(Identity::Anonymous, &["h2"]).await);
     }
     drop(idle);
     victim.assert_healthy().await;

@@ -4,7 +4,7 @@ use super::Victim;
 use super::frames::{
     CONTINUATION, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, PREFACE, RST_STREAM, SETTINGS, frame, next,
 };
-use pintle_tests::{Server, Who};
+use pintle_tests::{Identity, Server};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// `GET /` over https with an authority, in HPACK with the static table.
@@ -13,7 +13,7 @@ const GET: &[u8] = &[0x82, 0x84, 0x87, 0x41, 0x01, b'a'];
 /// Sends frames until the server closes the connection, and reads at the same time so that neither side
 /// blocks the other.
 async fn flood(server: &Server, frames: impl Iterator<Item = Vec<u8>>) {
-    let stream = server.tls(Who::Nobody, &["h2"]).await;
+    let stream = server.tls(Identity::Anonymous, &["h2"]).await;
     let (mut reading, mut writing) = tokio::io::split(stream);
 
     let send = async {
@@ -61,7 +61,7 @@ async fn some_cancelled_requests_leave_the_connection_open() {
     }
     requests.extend(frame(HEADERS, END_STREAM | END_HEADERS, LAST_STREAM, GET));
 
-    let mut connection = victim.server.tls(Who::Admin, &["h2"]).await;
+    let mut connection = victim.server.tls(Identity::Admin, &["h2"]).await;
     connection.write_all(&requests).await.unwrap();
     loop {
         let received = next(&mut connection).await.expect("the connection stays open");

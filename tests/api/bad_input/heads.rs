@@ -2,7 +2,7 @@
 
 use super::Victim;
 use super::frames::{self, DATA, END_STREAM, PREFACE, SETTINGS};
-use pintle_tests::{Protocol, Server, Who};
+use pintle_tests::{Identity, Protocol, Server};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
@@ -23,7 +23,7 @@ async fn get(server: &Server, protocol: Protocol, target: &str, headers: &[(&str
 }
 
 async fn get_over_http1(server: &Server, target: &str, headers: &[(&str, &str)]) -> Vec<u8> {
-    let mut stream = server.tls(Who::Admin, &["http/1.1"]).await;
+    let mut stream = server.tls(Identity::Admin, &["http/1.1"]).await;
     let headers: String = headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect();
     let request = format!("GET {target} HTTP/1.1\r\nhost: a\r\nconnection: close\r\n{headers}\r\n");
 
@@ -35,7 +35,7 @@ async fn get_over_http1(server: &Server, target: &str, headers: &[(&str, &str)])
 }
 
 async fn get_over_http2(server: &Server, target: &str, headers: &[(&str, &str)]) -> Vec<u8> {
-    let mut stream = server.tls(Who::Admin, &["h2"]).await;
+    let mut stream = server.tls(Identity::Admin, &["h2"]).await;
     let line = [(":method", "GET"), (":scheme", "https"), (":authority", "a"), (":path", target)];
     let head = frames::head(END_STREAM, 1, &[&line, headers].concat());
     let request = [PREFACE, &frames::frame(SETTINGS, 0, 0, &[]), &head].concat();
@@ -65,7 +65,7 @@ async fn label_selector_with_5000_values_is_accepted() {
 #[tokio::test]
 async fn long_url_after_a_request_with_body_is_accepted() {
     let victim = Victim::new().await;
-    let mut stream = victim.server.tls(Who::Admin, &["http/1.1"]).await;
+    let mut stream = victim.server.tls(Identity::Admin, &["http/1.1"]).await;
     let body = r#"{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"a"}}"#;
     let post =
         "POST /api/v1/namespaces/default/configmaps HTTP/1.1\r\nhost: a\r\ncontent-type: application/json";

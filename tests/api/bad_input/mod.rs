@@ -9,7 +9,7 @@ mod frames;
 mod heads;
 mod requests;
 
-use pintle_tests::{Protocol, Server, Who};
+use pintle_tests::{Identity, Protocol, Server};
 
 /// Maximum growth of resident memory during a test, in KiB.
 const GROWTH_MAX: u64 = 128 * 1024;
@@ -24,7 +24,7 @@ impl Victim {
     async fn new() -> Victim {
         let server = Server::in_memory();
         // The first requests load data that the server loads once.
-        let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+        let mut connection = server.connect(Identity::Admin, Protocol::H2).await;
         assert_eq!(connection.get("/api/v1/namespaces", &[]).await.status, 200);
         let before = server.resident();
         Victim { server, before }
@@ -35,7 +35,7 @@ impl Victim {
     async fn assert_healthy(mut self) {
         assert!(self.server.is_running());
         for protocol in Protocol::ALL {
-            let mut connection = self.server.connect(Who::Admin, protocol).await;
+            let mut connection = self.server.connect(Identity::Admin, protocol).await;
             assert_eq!(connection.get("/readyz", &[]).await.text(), "ok");
         }
 

@@ -3,7 +3,7 @@
 use super::Victim;
 use super::frames::{self, ACK, DATA, END_STREAM, HEADERS, PING, PREFACE, RST_STREAM, SETTINGS};
 use crate::fixtures::CONFIG_MAPS;
-use pintle_tests::{Protocol, Who, request};
+use pintle_tests::{Identity, Protocol, request};
 use serde_json::json;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt;
@@ -11,7 +11,7 @@ use tokio::io::AsyncWriteExt;
 #[tokio::test]
 async fn create_with_invalid_name_returns_422() {
     let victim = Victim::new().await;
-    let mut connection = victim.server.connect(Who::Admin, Protocol::H2).await;
+    let mut connection = victim.server.connect(Identity::Admin, Protocol::H2).await;
     for name in ["UPPER", "-a", "a_b", "a..b", "", " ", "a/b", &"a".repeat(254)] {
         let body = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}});
         let reply = connection.post(CONFIG_MAPS, body.to_string()).await;
@@ -24,7 +24,7 @@ async fn create_with_invalid_name_returns_422() {
 async fn unusual_paths_and_parameters_get_a_response() {
     let victim = Victim::new().await;
     for protocol in Protocol::ALL {
-        let mut connection = victim.server.connect(Who::Admin, protocol).await;
+        let mut connection = victim.server.connect(Identity::Admin, protocol).await;
         for (path, status) in [
             ("/api/v1/namespaces?no-such-parameter=1", 200),
             ("/api/v1/namespaces?limit=none", 400),
@@ -53,10 +53,10 @@ async fn unusual_paths_and_parameters_get_a_response() {
 async fn small_body_is_read_before_an_error_response() {
     let victim = Victim::new().await;
     for (who, method, path, content_type) in [
-        (Who::Nobody, "POST", "/api/v1/namespaces", "application/json"),
-        (Who::Admin, "POST", "/no/such/path", "application/json"),
-        (Who::Admin, "POST", "/api/v1/namespaces/default", "application/json"),
-        (Who::Admin, "POST", "/api/v1/namespaces", "image/png"),
+        (Identity::Anonymous, "POST", "/api/v1/namespaces", "application/json"),
+        (Identity::Admin, "POST", "/no/such/path", "application/json"),
+        (Identity::Admin, "POST", "/api/v1/namespaces/default", "application/json"),
+        (Identity::Admin, "POST", "/api/v1/namespaces", "image/png"),
     ] {
         let mut stream = victim.server.tls(who, &["h2"]).await;
         let head = [
@@ -64,7 +64,7 @@ async fn small_body_is_read_before_an_error_response() {
             (":scheme", "https"),
             (":authority", "a"),
             (":path", path),
-            ("authorization", if who == Who::Nobody { "Bearer forged" } else { "" }),
+            ("authorization", if who == Identity::Anonymous { "Bearer forged" } else { "" }),
             ("content-type", content_type),
         ];
         let request = [PREFACE, &frames::frame(SETTINGS, 0, 0, &[]), &frames::head(0, 1, &head)].concat();
@@ -92,12 +92,12 @@ async fn unsupported_methods_return_405_and_large_headers_431() {
     let victim = Victim::new().await;
     for protocol in Protocol::ALL {
         for (method, status) in [("TRACE", 405), ("NONSENSE", 405), ("OPTIONS", 405)] {
-            let mut connection = victim.server.connect(Who::Admin, protocol).await;
+            let mut connection = victim.server.connect(Identity::Admin, protocol).await;
             let reply = connection.send(request(method, "/api/v1/namespaces", &[], "")).await.unwrap();
             assert_eq!(reply.status, status, "{protocol:?} {method}: {}", reply.text());
         }
 
-        let mut connection = victim.server.connect(Who::Admin, protocol).await;
+        let mut connection = victim.server.connect(Identity::Admin, protocol).await;
         let large = "x".repeat(4 * 1024 * 1024);
         if let Ok(reply) = connection.send(request("GET", "/api", &[("x-large", &large)], "")).await {
             assert_eq!(reply.status, 431, "{protocol:?}: {}", reply.text());

@@ -12,7 +12,7 @@ async fn another_server_does_the_work_of_one_that_is_killed_or_stopped() {
     wait_for_turn();
 
     let directory = Directory::new();
-    let (storage, _member) = member::one(&directory).await;
+    let (storage, _member) = member::start_single(&directory).await;
     let flags = [&storage.etcd_servers(), "--controllers"];
     let mut leader = Cluster::start_with(&flags).await;
     leader.server.until_logged("the built-in controllers are running", 1).await;

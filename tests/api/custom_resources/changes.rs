@@ -18,7 +18,7 @@ fn foo(size: u32) -> Json {
 #[tokio::test]
 async fn changed_checks_apply_to_the_next_write() {
     let directory = Directory::new();
-    let (storage, _member) = member::one(&directory).await;
+    let (storage, _member) = member::start_single(&directory).await;
     let flag = storage.etcd_servers();
     let mut first = Cluster::start_with(&[&flag]).await;
     let mut second = Cluster::start_with(&[&flag]).await;
@@ -45,7 +45,7 @@ async fn valid_writes_succeed_while_checks_change() {
         crd("foos", "Cluster", &object_schema(json!({"size": {"type": "integer", "maximum": maximum}})))
     };
     let directory = Directory::new();
-    let (storage, _member) = member::one(&directory).await;
+    let (storage, _member) = member::start_single(&directory).await;
     let flag = storage.etcd_servers();
     let mut first = Cluster::start_with(&[&flag]).await;
     let mut second = Cluster::start_with(&[&flag]).await;

@@ -31,7 +31,7 @@ async fn watchers_of_all_servers_get_the_deletion_of_each_object() {
     wait_for_turn();
 
     let directory = Directory::new();
-    let (storage, _member) = member::one(&directory).await;
+    let (storage, _member) = member::start_single(&directory).await;
     let flag = storage.etcd_servers();
     let mut servers = [Cluster::start_with(&[&flag]).await, Cluster::start_with(&[&flag]).await];
     create_foos(&mut servers[0], COUNT).await;

@@ -10,7 +10,7 @@ const ROUNDS: usize = 5;
 #[tokio::test]
 async fn crd_has_its_effect_on_all_servers_at_once() {
     let directory = Directory::new();
-    let (storage, _member) = member::one(&directory).await;
+    let (storage, _member) = member::start_single(&directory).await;
     let flag = storage.etcd_servers();
     let mut first = Cluster::start_with(&[&flag]).await;
     let mut second = Cluster::start_with(&[&flag]).await;

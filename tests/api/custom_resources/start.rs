@@ -59,9 +59,9 @@ async fn unreadable_crd_or_api_service_makes_only_its_group_stale() {
 
     for value in ["damaged", "k8s:enc:aesgcm:v1:lost:0123456789"] {
         let directory = Directory::new();
-        let (storage, _member) = member::one(&directory).await;
+        let (storage, _member) = member::start_single(&directory).await;
         let flag = storage.etcd_servers();
-        let ctl = async |command: &str| member::good(storage.ctl(command).await);
+        let ctl = async |command: &str| storage.ctl(command).await.assert_success();
 
         let mut first = Cluster::start_with(&[&flag]).await;
         for group in ["a.test", "b.test"] {

@@ -160,7 +160,7 @@ async fn webhooks_of_kubeconfig_files_are_in_the_control_plane() {
         let status = json!({"authenticated": true, "user": {"username": "me"}, "allowed": true});
         json!({"apiVersion": review["apiVersion"], "kind": review["kind"], "status": status}).to_string()
     };
-    let webhook = WebhookServer::start(Planned::Made(respond)).await;
+    let webhook = WebhookServer::start(Planned::Computed(respond)).await;
     let proxy = Proxy::start(Kind::Grpc, webhook.address()).await;
 
     let kubeconfig = std::fs::read_to_string(webhook.kubeconfig(directory.path(), "direct")).unwrap();

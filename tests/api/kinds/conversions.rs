@@ -2,13 +2,13 @@
 
 use crate::fixtures::{CRDS, crd_with_schema, pod_spec, with};
 use pintle_meta::value::parse;
-use pintle_tests::{Connection, Protocol, Server, Who, request};
+use pintle_tests::{Connection, Identity, Protocol, Server, request};
 use serde_json::{Value as Json, json};
 
 const MERGE_PATCH: &[(&str, &str)] = &[("content-type", "application/merge-patch+json")];
 
 async fn connect_with_namespace(server: &Server) -> Connection {
-    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+    let mut connection = server.connect(Identity::Admin, Protocol::H2).await;
     assert_eq!(connection.post("/api/v1/namespaces", r#"{"metadata":{"name":"a"}}"#).await.status, 201);
     connection
 }

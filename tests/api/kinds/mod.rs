@@ -17,7 +17,7 @@ use pintle_tests::{Apiserver, Directory, Protocol, member};
 #[tokio::test]
 async fn every_resource_supports_all_verbs_under_its_storage_key() {
     let directory = Directory::new();
-    let (plan, _member) = member::one(&directory).await;
+    let (plan, _member) = member::start_single(&directory).await;
     let storage = plan.etcd_servers();
     // With priority and fairness, the server itself changes FlowSchemas.
     let server = Apiserver::ready(&[&storage, "--enable-priority-and-fairness=false"]).await;

@@ -49,7 +49,7 @@ impl Cluster {
                 None
             }
             Storage::Outside => {
-                let (plan, member) = member::one(&directory).await;
+                let (plan, member) = member::start_single(&directory).await;
                 flags.push(plan.etcd_servers());
                 Some(member)
             }

@@ -5,7 +5,7 @@ use pintle_tests::Kubectl;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn kubectl_exec_and_attach_run_commands() {
-    if Kubectl::is_here().await {
+    if Kubectl::is_installed().await {
         everywhere(exec_and_attach).await;
     }
 }
@@ -22,8 +22,11 @@ async fn exec_and_attach(cluster: Cluster) {
         let stderr = &result.ended.stderr;
         assert!(stderr.contains("err\n") && stderr.contains("exit code 3"), "{result:?}");
 
-        kubectl.run("exec two -c gone -- true").await.fails("container not found (\"gone\")");
-        kubectl.run("exec two -c none -- true").await.fails("container none is not valid for pod two");
+        kubectl.run("exec two -c gone -- true").await.assert_failure("container not found (\"gone\")");
+        kubectl
+            .run("exec two -c none -- true")
+            .await
+            .assert_failure("container none is not valid for pod two");
         let attached = kubectl.run_with("attach -i p", "come back\n").await;
         assert_eq!(attached.ended.stdout, "come back\n", "{attached:?}");
     }
@@ -31,7 +34,7 @@ async fn exec_and_attach(cluster: Cluster) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn kubectl_cp_copies_files_in_both_directions() {
-    if Kubectl::is_here().await {
+    if Kubectl::is_installed().await {
         everywhere(copy_in_both_directions).await;
     }
 }
@@ -45,10 +48,10 @@ async fn copy_in_both_directions(cluster: Cluster) {
         std::fs::write(&here, &bytes).unwrap();
 
         let there = format!("there-{round}");
-        kubectl.run(&format!("cp {} p:{there}", here.display())).await.good();
+        kubectl.run(&format!("cp {} p:{there}", here.display())).await.assert_success();
         assert!(std::fs::read(container.join(&there)).unwrap() == bytes, "the copy in the container differs");
 
-        kubectl.run(&format!("cp p:{there} {}", back.display())).await.good();
+        kubectl.run(&format!("cp p:{there} {}", back.display())).await.assert_success();
         assert!(std::fs::read(&back).unwrap() == bytes, "the file copied back differs");
     }
 }

@@ -6,7 +6,7 @@ use pintle_tests::{Kubectl, Protocol, TOKEN, request};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn kubectl_logs_supports_tail_and_follow() {
-    if Kubectl::is_here().await {
+    if Kubectl::is_installed().await {
         everywhere(logs).await;
     }
 }
@@ -21,7 +21,10 @@ async fn logs(cluster: Cluster) {
     for line in ["main 3", "main 4", "main 5", "main 6"] {
         assert_eq!(following.line().await, line);
     }
-    kubectl.run("logs two -c gone").await.fails("Internal error occurred: container not found (\"gone\")");
+    kubectl
+        .run("logs two -c gone")
+        .await
+        .assert_failure("Internal error occurred: container not found (\"gone\")");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn kubectl_port_forward_transfers_data() {
-    if Kubectl::is_here().await {
+    if Kubectl::is_installed().await {
         everywhere(forwarding).await;
     }
 }
@@ -65,7 +65,7 @@ fn address(line: &str, before: &str, behind: &str) -> SocketAddr {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn kubectl_proxy_reaches_the_kubelet() {
-    if !Kubectl::is_here().await {
+    if !Kubectl::is_installed().await {
         return;
     }
 

@@ -2,7 +2,7 @@
 
 use crate::fixtures::CONFIG_MAPS;
 use pintle_testkit::eventually;
-use pintle_tests::program::Following;
+use pintle_tests::program::RunningProgram;
 use pintle_tests::{
     Apiserver, Connection, Directory, MEMORY, Planned, Protocol, WebhookServer, issue, pintle,
 };
@@ -74,7 +74,7 @@ async fn requests_are_served_while_nobody_reads_a_split_log() {
     command.args(["apiserver", MEMORY, "--bind-address=127.0.0.1", "--secure-port=0", "--v=4"]);
     command.args(["--advertise-address=127.0.0.1", "--log-text-split-stream", "--authorization-mode=RBAC"]);
     command.arg(format!("--cert-dir={}", directory.path().display()));
-    let mut log = Following::start(command);
+    let mut log = RunningProgram::start(command);
     let address = loop {
         if let Some((_, address)) = log.line().await.split_once("serving address=") {
             break address.trim().parse().unwrap();

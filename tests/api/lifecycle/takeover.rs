@@ -32,7 +32,7 @@ async fn another_server_takes_over_without_a_failed_request() {
     let signed = Subject::hosts(&["127.0.0.1"]).self_signed();
     let certificate = directory.write("server.crt", &signed.certificate);
     let key = directory.write("server.key", &signed.key);
-    let (storage, _member) = member::one(&directory).await;
+    let (storage, _member) = member::start_single(&directory).await;
     let flags = [
         storage.etcd_servers(),
         format!("--tls-cert-file={}", certificate.display()),

@@ -1,7 +1,7 @@
 //! Memory for clients that read slowly: a chunk of their list, in every encoding.
 
 use crate::fixtures::CONFIG_MAPS;
-use pintle_tests::{Protocol, Server, Who, request};
+use pintle_tests::{Identity, Protocol, Server, request};
 use serde_json::json;
 
 const MAP_COUNT: usize = 120;
@@ -47,7 +47,7 @@ async fn slow_clients_hold_only_a_chunk_of_their_list() {
     let before = server.resident().unwrap() / 1024;
     let mut slow = Vec::new();
     for (accept, query) in forms.iter().flat_map(|form| std::iter::repeat_n(form, CLIENTS)) {
-        let mut client = server.connect(Who::Admin, Protocol::H2).await;
+        let mut client = server.connect(Identity::Admin, Protocol::H2).await;
         let headers = [("accept", accept.as_str())];
         // The response starts, but its body is not read.
         let response =

@@ -2,7 +2,7 @@
 
 use crate::fixtures::{CONFIG_MAPS, json_text, with};
 use pintle_meta::Value;
-use pintle_tests::{Connection, Protocol, Reply, Server, Who, request};
+use pintle_tests::{Connection, Identity, Protocol, Reply, Server, request};
 use serde_json::{Value as Json, json};
 use std::fmt::Display;
 
@@ -12,7 +12,7 @@ struct Client(Connection);
 
 impl Client {
     async fn of(server: &Server) -> Client {
-        Client(server.connect(Who::Admin, Protocol::H2).await)
+        Client(server.connect(Identity::Admin, Protocol::H2).await)
     }
 
     async fn patch(

@@ -186,7 +186,7 @@ async fn duplicate_key_does_not_change_immutable_raw_json() {
 #[tokio::test]
 async fn stored_raw_data_of_any_content_is_listed_and_deleted() {
     let directory = Directory::new();
-    let (plan, _member) = member::one(&directory).await;
+    let (plan, _member) = member::start_single(&directory).await;
     let mut cluster = start(&plan).await;
 
     for data in [&br#"{"a":"\ud83d"}"#[..], br#"{"a":1e999}"#, b"no JSON \xff"] {
@@ -282,7 +282,7 @@ async fn quantities_keep_all_digits() {
 #[tokio::test]
 async fn name_that_is_not_utf8_is_deleted_with_its_collection() {
     let directory = Directory::new();
-    let (plan, _member) = member::one(&directory).await;
+    let (plan, _member) = member::start_single(&directory).await;
     let role = replaced(&message("rbac.authorization.k8s.io/v1", "Role", json!({})), b"\x01a", b"\x01\xe9");
     let key = b"/registry/roles/default/\xe9".to_vec();
     plan.storage().txn(Txn::new().then(Op::put(key, role))).await.unwrap();

@@ -5,7 +5,7 @@ use pintle_catalog::catalog;
 use pintle_meta::{GroupVersion, Value};
 use pintle_schema::protobuf::{self, Envelope};
 use pintle_schema::{Struct, decode};
-use pintle_tests::{Connection, Protocol, Reply, Server, Who, request};
+use pintle_tests::{Connection, Identity, Protocol, Reply, Server, request};
 use serde_json::json;
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ pub(crate) struct Client(Connection);
 
 impl Client {
     pub(crate) async fn connect(server: &Server) -> Client {
-        Client(server.connect(Who::Admin, Protocol::H2).await)
+        Client(server.connect(Identity::Admin, Protocol::H2).await)
     }
 
     pub(crate) async fn create_namespace(&mut self, name: &str) {

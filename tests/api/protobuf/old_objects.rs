@@ -13,7 +13,7 @@ use serde_json::json;
 #[tokio::test]
 async fn objects_of_removed_versions_are_selected_served_and_updated() {
     let directory = Directory::new();
-    let (plan, _member) = member::one(&directory).await;
+    let (plan, _member) = member::start_single(&directory).await;
     let deployment = "{apiVersion: extensions/v1beta1, kind: Deployment,
         metadata: {name: old, namespace: default, uid: u, managedFields: [
           {manager: a, operation: Apply, apiVersion: apps/v1beta2, fieldsType: FieldsV1, fieldsV1: {'f:spec': {'f:paused': {}}}},
@@ -47,7 +47,7 @@ async fn objects_of_removed_versions_are_selected_served_and_updated() {
 #[tokio::test]
 async fn object_of_an_unknown_version_is_an_error_that_names_it() {
     let directory = Directory::new();
-    let (plan, _member) = member::one(&directory).await;
+    let (plan, _member) = member::start_single(&directory).await;
     let job =
         br#"{"apiVersion":"batch/v2alpha1","kind":"Job","metadata":{"name":"old","namespace":"default"}}"#;
     put(&plan, "jobs/default/old", job.into()).await;
@@ -68,7 +68,7 @@ async fn object_of_an_unknown_version_is_an_error_that_names_it() {
 #[tokio::test]
 async fn crd_of_v1beta1_is_marked_as_non_structural_until_it_is_repaired() {
     let directory = Directory::new();
-    let (plan, _member) = member::one(&directory).await;
+    let (plan, _member) = member::start_single(&directory).await;
     let crd = br#"{"apiVersion":"apiextensions.k8s.io/v1beta1","kind":"CustomResourceDefinition",
         "metadata":{"name":"tabs.example.com","uid":"u"},"spec":{"group":"example.com","version":"v1",
         "names":{"plural":"tabs","kind":"Tab"},"validation":{"openAPIV3Schema":{"required":["a"]}}}}"#;
@@ -96,7 +96,7 @@ async fn crd_of_v1beta1_is_marked_as_non_structural_until_it_is_repaired() {
 #[tokio::test]
 async fn unsupported_keyword_in_a_stored_crd_does_not_turn_validation_off() {
     let directory = Directory::new();
-    let (plan, _member) = member::one(&directory).await;
+    let (plan, _member) = member::start_single(&directory).await;
     let cases = [
         (
             "dialect.test",

@@ -3,7 +3,7 @@
 use super::{ALICE, CLIENTS, count, start};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
-use pintle_tests::program::{self, Ended};
+use pintle_tests::program::{self, ProgramOutput};
 use pintle_tests::{Cluster, Directory, Protocol, pintle};
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -14,14 +14,14 @@ const TIMEOUT: Duration = Duration::from_secs(180);
 const ATTEMPTS: usize = 10;
 const ADMIN_TOKEN: &str = "a-token-for-tests";
 
-async fn top(kubeconfig: &Path, arguments: &str) -> Ended {
+async fn top(kubeconfig: &Path, arguments: &str) -> ProgramOutput {
     let mut command = Command::new(pintle());
     command.args(["top", "--window=5m", "--kubeconfig"]).arg(kubeconfig).args(arguments.split_whitespace());
     program::run(command, "", TIMEOUT).await
 }
 
 /// Runs the command again while a connection or a request times out, as it can on a busy machine.
-async fn settled(kubeconfig: &Path, arguments: &str) -> Ended {
+async fn settled(kubeconfig: &Path, arguments: &str) -> ProgramOutput {
     for _ in 1..ATTEMPTS {
         let ended = top(kubeconfig, arguments).await;
         let output = format!("{}{}", ended.stdout, ended.stderr);

@@ -4,7 +4,7 @@ use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_testkit::eventually;
 use pintle_tests::member::Plan;
-use pintle_tests::program::Following;
+use pintle_tests::program::RunningProgram;
 use pintle_tests::{Apiserver, Directory, MEMORY, Protocol, Reply, TOKEN, pintle, request};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -87,7 +87,7 @@ async fn split_log_writes_information_to_standard_output() {
     command.args(["apiserver", MEMORY, "--bind-address=127.0.0.1", "--secure-port=0"]);
     command.args(["--advertise-address=127.0.0.1", "--log-text-split-stream", "--log-flush-frequency=100ms"]);
     command.arg("--log-text-info-buffer-size=64Ki").arg(format!("--cert-dir={}", directory.path().display()));
-    let mut log = Following::start(command);
+    let mut log = RunningProgram::start(command);
     while !log.line().await.contains("serving address=") {}
 }
 

@@ -4,7 +4,7 @@ use crate::fixtures::{CONFIG_MAPS, PROTOBUF, named};
 use futures_util::{SinkExt, StreamExt};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
-use pintle_tests::{Protocol, Server, Who};
+use pintle_tests::{Identity, Protocol, Server};
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{WebSocketStream, client_async};
@@ -19,13 +19,13 @@ async fn open(server: &Server, path: &str, headers: &[(&str, &str)]) -> Result<(
         request.headers_mut().insert(name, value.parse().unwrap());
     }
 
-    let (socket, response) = client_async(request, server.tls(Who::Admin, &["http/1.1"]).await).await?;
+    let (socket, response) = client_async(request, server.tls(Identity::Admin, &["http/1.1"]).await).await?;
     let chosen = response.headers().get("sec-websocket-protocol");
     Ok((socket, chosen.map(|chosen| chosen.to_str().unwrap().to_owned()).unwrap_or_default()))
 }
 
 async fn create(server: &Server, name: &str) {
-    server.connect(Who::Admin, Protocol::H2).await.create(CONFIG_MAPS, &named(name)).await;
+    server.connect(Identity::Admin, Protocol::H2).await.create(CONFIG_MAPS, &named(name)).await;
 }
 
 /// Reads the next message, which must be text.
@@ -82,7 +82,7 @@ async fn watch_from_too_large_resource_version_returns_an_error_event() {
         "{CONFIG_MAPS}?watch=1&resourceVersion=1000000&resourceVersionMatch=NotOlderThan&sendInitialEvents=true\
          &allowWatchBookmarks=true"
     );
-    let response = server.connect(Who::Admin, Protocol::H2).await.get(&watch, &[]).await;
+    let response = server.connect(Identity::Admin, Protocol::H2).await.get(&watch, &[]).await;
     assert_eq!((response.status, response.header("content-type")), (200, "application/json"));
 
     let error = response.json();

@@ -9,7 +9,7 @@ mod responses;
 
 use pintle_meta::base64;
 use pintle_testkit::eventually;
-use pintle_tests::program::{self, Following};
+use pintle_tests::program::{self, RunningProgram};
 use pintle_tests::{Cluster, Directory, issue};
 use serde_json::{Value, json};
 use std::ffi::OsStr;
@@ -22,13 +22,13 @@ const CREATE: &str = "/api/v1/namespaces/default/configmaps?dryRun=All";
 /// Running program; killed on drop.
 struct Program {
     port: u16,
-    _process: Following,
+    _process: RunningProgram,
 }
 
 impl Program {
     async fn start(mut command: Command, directory: &Directory) -> Program {
         command.current_dir(directory.path());
-        let mut process = Following::start(command);
+        let mut process = RunningProgram::start(command);
         Program { port: process.line().await.parse().unwrap(), _process: process }
     }
 

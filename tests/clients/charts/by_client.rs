@@ -25,7 +25,8 @@ async fn client_side_apply_is_idempotent_and_keeps_fields_of_others() {
 }
 
 async fn apply_both_versions(kubectl: &Kubectl<'_>, team: &str) {
-    let apply = async |manifests: &str| kubectl.run_with("apply -f -", manifests).await.good().to_owned();
+    let apply =
+        async |manifests: &str| kubectl.run_with("apply -f -", manifests).await.assert_success().to_owned();
 
     let text = first(team);
     assert_eq!(apply(&text).await.matches(" created\n").count(), OBJECTS);
@@ -42,7 +43,7 @@ async fn apply_both_versions(kubectl: &Kubectl<'_>, team: &str) {
 
     // Another manager adds a label. A newer version keeps it, and removes the fields that it no longer
     // contains.
-    kubectl.run_with("label -f - theirs=kept --field-manager=others", &text).await.good();
+    kubectl.run_with("label -f - theirs=kept --field-manager=others", &text).await.assert_success();
     let text = newer(team);
     let differs = kubectl.run_with("diff -f -", &text).await;
     assert_eq!(differs.ended.code, Some(1), "{differs:?}");
@@ -84,7 +85,7 @@ async fn migrate_to_server_side_apply(kubectl: &Kubectl<'_>, team: &str) {
 
     let apply = async |manifests: &str| {
         let result = kubectl.run_with("apply --server-side --force-conflicts -f -", manifests).await;
-        assert_eq!(result.good().matches(" serverside-applied\n").count(), OBJECTS);
+        assert_eq!(result.assert_success().matches(" serverside-applied\n").count(), OBJECTS);
         Cluster::of(kubectl, manifests).await
     };
 

@@ -9,18 +9,18 @@ use serde_json::json;
 async fn replace_and_edit_update_managed_fields() {
     kubectl_here!(kubectl, server);
     let text = first("shop");
-    kubectl.run_with("apply --server-side -f -", &text).await.good();
+    kubectl.run_with("apply --server-side -f -", &text).await.assert_success();
 
     // Unchanged objects: nothing is written.
     let before = Cluster::of(&kubectl, &text).await;
-    let objects = kubectl.run_with("get -f - -o yaml", &text).await.good().to_owned();
-    let replaced = kubectl.run_with("replace -f -", &objects).await.good().to_owned();
+    let objects = kubectl.run_with("get -f - -o yaml", &text).await.assert_success().to_owned();
+    let replaced = kubectl.run_with("replace -f -", &objects).await.assert_success().to_owned();
     assert_eq!(replaced.matches(" replaced\n").count(), OBJECTS);
     Cluster::of(&kubectl, &text).await.assert_unchanged_since(&before);
 
     // Changed objects: kubectl replace manages the fields that it changed.
     let objects = objects.replace("1.0.0", "1.1.0");
-    kubectl.run_with("replace -f -", &objects).await.good();
+    kubectl.run_with("replace -f -", &objects).await.assert_success();
     let after = Cluster::of(&kubectl, &text).await;
     after.assert_managers(&["kubectl*", "kubectl-replace"]);
     after.assert_managed_fields_exist();
@@ -42,24 +42,25 @@ async fn replace_and_edit_update_managed_fields() {
 async fn apply_conflicts_with_scale_and_rollouts_work() {
     kubectl_here!(kubectl, server);
     let text = first("shop");
-    kubectl.run_with("apply --server-side -f -", &text).await.good();
+    kubectl.run_with("apply --server-side -f -", &text).await.assert_success();
 
     let scaled = kubectl.run("scale statefulset/database -n shop --replicas=5").await;
     scaled.is("statefulset.apps/database scaled\n");
-    kubectl.run("scale rc/legacy -n shop --current-replicas=1 --replicas=2").await.good();
+    kubectl.run("scale rc/legacy -n shop --current-replicas=1 --replicas=2").await.assert_success();
 
     // kubectl scale manages the replicas: an apply of the chart, which contains 3, must be forced.
     let rejected = kubectl.run_with("apply --server-side -f -", &text).await;
-    rejected.fails(r#"conflict with "kubectl" with subresource "scale" using apps/v1: .spec.replicas"#);
-    kubectl.run_with("apply --server-side --force-conflicts -f -", &text).await.good();
+    rejected
+        .assert_failure(r#"conflict with "kubectl" with subresource "scale" using apps/v1: .spec.replicas"#);
+    kubectl.run_with("apply --server-side --force-conflicts -f -", &text).await.assert_success();
     kubectl.run("get statefulset database -n shop -o jsonpath={.spec.replicas}").await.is("3");
 
     for kind in ["deployment/web", "daemonset/agent", "statefulset/database"] {
-        kubectl.run(&format!("rollout restart {kind} -n shop")).await.good();
+        kubectl.run(&format!("rollout restart {kind} -n shop")).await.assert_success();
     }
     kubectl.run("rollout pause deployment/web -n shop").await.is("deployment.apps/web paused\n");
     kubectl.run("rollout resume deployment/web -n shop").await.is("deployment.apps/web resumed\n");
-    kubectl.run("set env deployment/web -n shop -c web GOMAXPROCS=4").await.good();
+    kubectl.run("set env deployment/web -n shop -c web GOMAXPROCS=4").await.assert_success();
     Cluster::of(&kubectl, &text).await.assert_managed_fields_exist();
 
     rollout_history_lists_revisions(&kubectl).await;
@@ -68,7 +69,11 @@ async fn apply_conflicts_with_scale_and_rollouts_work() {
 
 /// Creates the ReplicaSets that a controller would create, and checks the rollout history.
 async fn rollout_history_lists_revisions(kubectl: &Kubectl<'_>) {
-    let uid = kubectl.run("get deployment web -n shop -o jsonpath={.metadata.uid}").await.good().to_owned();
+    let uid = kubectl
+        .run("get deployment web -n shop -o jsonpath={.metadata.uid}")
+        .await
+        .assert_success()
+        .to_owned();
     for revision in [1, 2] {
         let labels = json!({
             "app.kubernetes.io/name": "web", "app.kubernetes.io/instance": "shop",
@@ -92,7 +97,7 @@ async fn rollout_history_lists_revisions(kubectl: &Kubectl<'_>) {
             },
             "spec": {"replicas": 0, "selector": {"matchLabels": labels}, "template": template},
         });
-        kubectl.run_with("apply --server-side -f -", &replica_set.to_string()).await.good();
+        kubectl.run_with("apply --server-side -f -", &replica_set.to_string()).await.assert_success();
     }
 
     let history = kubectl.run("rollout history deployment/web -n shop").await;
@@ -109,7 +114,7 @@ async fn rollout_history_lists_revisions(kubectl: &Kubectl<'_>) {
 async fn prune_deletes_dropped_objects_and_delete_the_others() {
     kubectl_here!(kubectl, server);
     let text = newer("shop");
-    kubectl.run_with("apply -f -", &text).await.good();
+    kubectl.run_with("apply -f -", &text).await.assert_success();
 
     // kubectl prunes only in the namespaces of the applied objects.
     let stays = |object: &&str| {
@@ -122,10 +127,13 @@ async fn prune_deletes_dropped_objects_and_delete_the_others() {
     for line in ["configmap/agent pruned\n", "service/agent pruned\n", "daemonset.apps/agent pruned\n"] {
         assert!(result.ended.stdout.contains(line), "{result:?}");
     }
-    kubectl.run("get daemonset agent -n shop").await.fails("\"agent\" not found");
+    kubectl.run("get daemonset agent -n shop").await.assert_failure("\"agent\" not found");
 
-    let deleted =
-        kubectl.run_with("delete --wait=false --ignore-not-found -f -", &text).await.good().to_owned();
+    let deleted = kubectl
+        .run_with("delete --wait=false --ignore-not-found -f -", &text)
+        .await
+        .assert_success()
+        .to_owned();
     // By default, --prune ignores some kinds, so that a few dropped objects still exist.
     assert!(deleted.matches(" deleted").count() >= OBJECTS - gone.len(), "{deleted}");
     kubectl.run("get deployments,statefulsets,configmaps,secrets -n shop -o name").await.is("");

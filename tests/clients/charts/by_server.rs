@@ -15,7 +15,7 @@ async fn server_side_apply_is_idempotent_and_reports_conflicts() {
 async fn apply_both_versions(kubectl: &Kubectl<'_>, team: &str) {
     let apply = async |flags: &str, manifests: &str| {
         let result = kubectl.run_with(&format!("apply --server-side {flags} -f -"), manifests).await;
-        assert_eq!(result.good().matches(" serverside-applied").count(), OBJECTS);
+        assert_eq!(result.assert_success().matches(" serverside-applied").count(), OBJECTS);
         Cluster::of(kubectl, manifests).await
     };
 
@@ -30,9 +30,9 @@ async fn apply_both_versions(kubectl: &Kubectl<'_>, team: &str) {
 
     // Another manager changes a label of the chart: applying the chart conflicts until it is forced.
     let label = "label --overwrite -f - theirs=kept helm.sh/chart=other --field-manager=others";
-    kubectl.run_with(label, &text).await.good();
+    kubectl.run_with(label, &text).await.assert_success();
     let rejected = kubectl.run_with("apply --server-side -f -", &newer(team)).await;
-    rejected.fails(
+    rejected.assert_failure(
         r#"Apply failed with 1 conflict: conflict with "others" using v1: .metadata.labels.helm.sh/chart"#,
     );
     assert_eq!(rejected.ended.stderr.matches("Apply failed with 1 conflict: ").count(), OBJECTS);

@@ -35,7 +35,7 @@ impl Cluster {
 
     async fn read(kubectl: &Kubectl<'_>, manifests: &str) -> Cluster {
         let result = kubectl.run_with("get -f - -o json --show-managed-fields", manifests).await;
-        let list = parse(result.good().as_bytes()).unwrap();
+        let list = parse(result.assert_success().as_bytes()).unwrap();
         let objects = list.items_at(&["items"]).to_vec();
         assert_eq!(objects.len(), team::OBJECTS);
         Cluster { objects }

@@ -3,7 +3,7 @@
 
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
-use pintle_tests::member::{Plan, good};
+use pintle_tests::member::Plan;
 use pintle_tests::{Connection, Directory, Protocol, issue, pintle, program};
 use std::process::Command;
 use std::time::Duration;
@@ -26,7 +26,7 @@ async fn both_programs_get_healthy_with_the_flags_of_envtest() {
         std::os::unix::fs::symlink(pintle(), assets.path().join(name)).unwrap();
         let mut help = tokio::process::Command::new(assets.path().join(name));
         help.arg("--help");
-        let help = good(program::run(help, "", Duration::from_secs(60)).await);
+        let help = program::run(help, "", Duration::from_secs(60)).await.assert_success();
         assert_eq!(help.contains(flag), is_listed, "{flag}");
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn cluster_survives_the_loss_of_any_single_process() {
-    if !Kubectl::is_here().await {
+    if !Kubectl::is_installed().await {
         return;
     }
 
@@ -14,8 +14,8 @@ async fn cluster_survives_the_loss_of_any_single_process() {
     let kubectl = cluster.kubectl();
 
     // A write through one API server can be read through the other at once.
-    kubectl.run("create configmap before --from-literal=a=1").await.good();
-    kubectl.run("--context=apiserver-2 get configmap before").await.good();
+    kubectl.run("create configmap before --from-literal=a=1").await.assert_success();
+    kubectl.run("--context=apiserver-2 get configmap before").await.assert_success();
     let watch = "--context=apiserver-2 get configmaps --watch --output=name";
     let mut watch = kubectl.follow(watch);
     while watch.line().await != "configmap/before" {}
@@ -30,7 +30,7 @@ async fn cluster_survives_the_loss_of_any_single_process() {
 
     // The first API server is killed: the other one continues to serve.
     cluster.kill("apiserver-1");
-    kubectl.run("--context=apiserver-2 create configmap without-apiserver-1").await.good();
+    kubectl.run("--context=apiserver-2 create configmap without-apiserver-1").await.assert_success();
     while watch.line().await != "configmap/without-apiserver-1" {}
     cluster.until_back("apiserver-1");
 
@@ -38,7 +38,7 @@ async fn cluster_survives_the_loss_of_any_single_process() {
     for name in
         ["before", "without-storage-1", "without-storage-2", "without-storage-3", "without-apiserver-1"]
     {
-        assert!(names.good().contains(&format!("configmap/{name}\n")), "{names:#?}");
+        assert!(names.assert_success().contains(&format!("configmap/{name}\n")), "{names:#?}");
     }
     assert!(cluster.stop().success());
 }

@@ -1,9 +1,8 @@
 //! `--load`, `--reset`, `--kubeconfig`, `--audit`, `--front-proxy`, and the flags after `--`.
 
 use pintle_testkit::eventually;
-use pintle_tests::member::{fails, good};
-use pintle_tests::program::{self, Ended};
-use pintle_tests::{Directory, Protocol, Server, Who, pintle};
+use pintle_tests::program::{self, ProgramOutput};
+use pintle_tests::{Directory, Identity, Protocol, Server, pintle};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,10 +10,10 @@ const MANIFESTS: &str = include_str!("../../../crates/testing/tests/manifests.ya
 const FOO: &str = "/apis/example.com/v1/namespaces/shop/foos/foo";
 
 async fn status(server: &Server, path: &str) -> u16 {
-    server.connect(Who::Admin, Protocol::H2).await.get(path, &[]).await.status
+    server.connect(Identity::Admin, Protocol::H2).await.get(path, &[]).await.status
 }
 
-async fn run(directory: &Directory, flags: &[&str]) -> Ended {
+async fn run(directory: &Directory, flags: &[&str]) -> ProgramOutput {
     let mut command = tokio::process::Command::new(pintle());
     command.args(["dev", "--port=0", "--data-dir"]).arg(directory.path()).args(flags);
     program::run(command, "", Duration::from_secs(60)).await
@@ -35,15 +34,17 @@ async fn loaded_objects_stay_until_a_reset_with_valid_flags() {
         server.stop().await;
     }
 
-    fails(&run(&directory, &["--reset", "--load=missing"]).await, "missing: No such file");
-    fails(&run(&directory, &["--reset", "--", "--authorization-mode=Any"]).await, "is not a valid mode");
+    run(&directory, &["--reset", "--load=missing"]).await.assert_failure("missing: No such file");
+    run(&directory, &["--reset", "--", "--authorization-mode=Any"])
+        .await
+        .assert_failure("is not a valid mode");
 
     for (flags, expected) in [(&[][..], 200), (&["--reset"], 404)] {
         let server = Server::start_with(Arc::clone(&directory), flags);
         assert_eq!(status(&server, FOO).await, expected);
         server.stop().await;
     }
-    assert!(good(run(&directory, &["--help"]).await).contains("--reset"));
+    assert!(run(&directory, &["--help"]).await.assert_success().contains("--reset"));
 }
 
 #[tokio::test]
@@ -54,8 +55,8 @@ async fn manifest_that_the_server_rejects_ends_the_start_with_its_place() {
     let file = directory.write("a.yaml", manifests);
 
     let ended = run(&directory, &["--in-memory", &format!("--load={}", file.display())]).await;
-    fails(&ended, r#"a.yaml:1: ConfigMap "A": ConfigMap "A" is invalid"#);
-    fails(&ended, r#"a.yaml:3: A "a": a.io/v1 has no such kind"#);
+    ended.assert_failure(r#"a.yaml:1: ConfigMap "A": ConfigMap "A" is invalid"#);
+    ended.assert_failure(r#"a.yaml:3: A "a": a.io/v1 has no such kind"#);
 }
 
 #[tokio::test]
@@ -64,7 +65,7 @@ async fn kubeconfig_flag_replaces_only_its_own_file() {
     let home = Directory::new();
     let foreign = home.write("config", "kind: Config\n");
     let ended = run(&directory, &[&format!("--kubeconfig={}", foreign.display())]).await;
-    fails(&ended, "was not written by `pintle dev`");
+    ended.assert_failure("was not written by `pintle dev`");
     assert_eq!(std::fs::read_to_string(foreign).unwrap(), "kind: Config\n");
 
     let own = home.path().join("new/config");
@@ -83,7 +84,7 @@ async fn flags_after_the_dashes_replace_those_of_the_development_server() {
     let server = Server::start_with(Arc::new(Directory::new()), &flags);
 
     // Anonymous requests are only off if AlwaysAllow is the single mode.
-    let anonymous = server.connect(Who::Nobody, Protocol::H2).await.get("/version", &[]).await;
+    let anonymous = server.connect(Identity::Anonymous, Protocol::H2).await.get("/version", &[]).await;
     assert_eq!(anonymous.status, 401);
     eventually!(server.log().contains("--watch-cache has no effect")).await;
 }
@@ -92,7 +93,7 @@ async fn flags_after_the_dashes_replace_those_of_the_development_server() {
 async fn audit_records_the_bodies_of_writes_except_secrets() {
     let directory = Arc::new(Directory::new());
     let server = Server::start_with(Arc::clone(&directory), &["--in-memory", "--no-controllers", "--audit"]);
-    let mut admin = server.connect(Who::Admin, Protocol::H2).await;
+    let mut admin = server.connect(Identity::Admin, Protocol::H2).await;
     let log = || std::fs::read_to_string(directory.path().join("audit.log")).unwrap_or_default();
 
     let secret = r#"{"metadata":{"name":"recipe"},"stringData":{"spice":"saffron"}}"#;
@@ -110,7 +111,7 @@ async fn front_proxy_can_be_turned_off() {
     let server = Server::start_with(Arc::new(Directory::new()), &flags);
 
     let path = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication";
-    let trust = server.connect(Who::Admin, Protocol::H2).await.get(path, &[]).await;
+    let trust = server.connect(Identity::Admin, Protocol::H2).await.get(path, &[]).await;
 
     assert!(trust.text().contains("client-ca-file"), "{}", trust.text());
     assert!(!trust.text().contains("requestheader"), "{}", trust.text());

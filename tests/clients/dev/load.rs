@@ -1,7 +1,6 @@
 //! `--load` in a process: standard input, URLs and kustomizations, its requests and its messages.
 
 use pintle_testkit::eventually;
-use pintle_tests::member::fails;
 use pintle_tests::{Directory, Kubectl, Planned, WebhookServer, pintle, program};
 use std::fs::{self, File};
 use std::os::unix::fs::symlink;
@@ -64,7 +63,7 @@ fn log(project: &Directory) -> String {
 
 async fn loaded(project: &Directory) -> String {
     let kubectl = Kubectl::with_config(&project.path().join(".pintle/kubeconfig"));
-    kubectl.run(LOADED).await.good().to_owned()
+    kubectl.run(LOADED).await.assert_success().to_owned()
 }
 
 /// Puts the kubectl of the tests into `bin`.
@@ -79,7 +78,7 @@ pub(super) async fn install_kubectl(project: &Directory) {
 
 #[tokio::test]
 async fn kustomization_standard_input_and_url_are_loaded() {
-    if !Kubectl::is_here().await {
+    if !Kubectl::is_installed().await {
         return;
     }
     let project = project();
@@ -97,7 +96,7 @@ async fn kustomization_standard_input_and_url_are_loaded() {
 
 #[tokio::test]
 async fn without_kubectl_the_listed_resources_are_loaded_with_a_warning() {
-    if !Kubectl::is_here().await {
+    if !Kubectl::is_installed().await {
         return;
     }
     let project = project();
@@ -119,8 +118,8 @@ async fn kustomize_is_used_if_kubectl_is_missing_and_its_error_is_shown() {
 
     let ended = program::run(dev(&project, &["--load", "overlay"]), "", START_TIMEOUT).await;
 
-    fails(&ended, "cannot build ./overlay");
-    fails(&ended, "`kustomize` can't build the kustomization (exit status: 3)");
+    ended.assert_failure("cannot build ./overlay");
+    ended.assert_failure("`kustomize` can't build the kustomization (exit status: 3)");
 }
 
 #[tokio::test]
@@ -139,14 +138,14 @@ async fn unusable_sources_end_the_start_before_anything_is_written() {
     ] {
         let ended = program::run(dev(&project, &["--load", source]), "", START_TIMEOUT).await;
 
-        fails(&ended, error);
+        ended.assert_failure(error);
     }
     assert!(!project.path().join(".pintle").exists());
 }
 
 #[tokio::test]
 async fn objects_arrive_unchanged_from_the_agent_pintle_and_warnings_are_shown() {
-    if !Kubectl::is_here().await {
+    if !Kubectl::is_installed().await {
         return;
     }
     let project = project();
@@ -185,9 +184,9 @@ async fn rejections_have_no_secret_value_and_no_control_character() {
 
     let ended = program::run(dev(&project, &["--load", "all.yaml"]), "", START_TIMEOUT).await;
 
-    fails(&ended, ".stringData.pin: expected string\n");
-    fails(&ended, r#"\u{1b}[2J "a": v1 has no such kind"#);
-    fails(&ended, r#""default/services/web/proxy" may not contain '/'"#);
+    ended.assert_failure(".stringData.pin: expected string\n");
+    ended.assert_failure(r#"\u{1b}[2J "a": v1 has no such kind"#);
+    ended.assert_failure(r#""default/services/web/proxy" may not contain '/'"#);
     assert!(!ended.stderr.contains("987654321"), "{ended:#?}");
 }
 

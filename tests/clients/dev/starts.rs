@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn processes_exit_with_the_parent_and_a_restart_has_all_data() {
-    if !Kubectl::is_here().await {
+    if !Kubectl::is_installed().await {
         return;
     }
 
@@ -15,7 +15,7 @@ async fn processes_exit_with_the_parent_and_a_restart_has_all_data() {
     let cluster = Cluster::start(&directory);
     let children = cluster.children();
     let addresses = cluster.addresses.clone();
-    cluster.kubectl().run("create configmap first --from-literal=a=1").await.good();
+    cluster.kubectl().run("create configmap first --from-literal=a=1").await.assert_success();
 
     // A killed parent can't stop its children; they exit by themselves.
     cluster.kill_parent();
@@ -24,8 +24,8 @@ async fn processes_exit_with_the_parent_and_a_restart_has_all_data() {
     until_gone(&children).await;
     assert_eq!(cluster.addresses, addresses, "ports stay the same");
     let kubectl = cluster.kubectl();
-    assert_eq!(kubectl.run("get configmap first --output=jsonpath={.data.a}").await.good(), "1");
-    kubectl.run("--context=apiserver-2 create configmap second").await.good();
+    assert_eq!(kubectl.run("get configmap first --output=jsonpath={.data.a}").await.assert_success(), "1");
+    kubectl.run("--context=apiserver-2 create configmap second").await.assert_success();
 
     // With a graceful stop, all processes end before the parent.
     let children = cluster.children();
@@ -40,12 +40,12 @@ async fn processes_exit_with_the_parent_and_a_restart_has_all_data() {
     assert!(stderr.contains(error), "{stderr}");
 
     let cluster = Cluster::start(&directory);
-    cluster.kubectl().run("get configmap second").await.good();
+    cluster.kubectl().run("get configmap second").await.assert_success();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn second_storage_takes_over_the_leases_of_an_earlier_start() {
-    if !Kubectl::is_here().await {
+    if !Kubectl::is_installed().await {
         return;
     }
 
@@ -65,6 +65,6 @@ async fn second_storage_takes_over_the_leases_of_an_earlier_start() {
     let cluster = start(&["--second-storage"], 3);
     assert!(cluster.addresses.contains_key("second-storage-1"));
     let kubectl = cluster.kubectl();
-    kubectl.run("get lease l").await.good();
-    assert_eq!(kubectl.run("get --raw /livez/etcd-override-0").await.good(), "ok");
+    kubectl.run("get lease l").await.assert_success();
+    assert_eq!(kubectl.run("get --raw /livez/etcd-override-0").await.assert_success(), "ok");
 }

@@ -15,7 +15,7 @@ const TRUST: &str = "--namespace=kube-system get configmap extension-apiserver-a
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn developer_edits_and_viewer_reads() {
-    if !Kubectl::is_here().await {
+    if !Kubectl::is_installed().await {
         return;
     }
 
@@ -28,16 +28,19 @@ async fn developer_edits_and_viewer_reads() {
     until_good(&viewer, "get configmap menu").await;
 
     let forbidden = |user: &str, action: &str| format!("User \"{user}\" cannot {action}");
-    viewer.run("delete configmap menu").await.fails(&forbidden("viewer", "delete resource \"configmaps\""));
-    viewer.run("get secrets").await.fails(&forbidden("viewer", "list resource \"secrets\""));
+    viewer
+        .run("delete configmap menu")
+        .await
+        .assert_failure(&forbidden("viewer", "delete resource \"configmaps\""));
+    viewer.run("get secrets").await.assert_failure(&forbidden("viewer", "list resource \"secrets\""));
     let created = developer.run("create clusterrole all --verb=* --resource=*").await;
-    created.fails(&forbidden("developer", "create resource \"clusterroles\""));
+    created.assert_failure(&forbidden("developer", "create resource \"clusterroles\""));
     server.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn old_data_directories_get_what_is_missing() {
-    if !Kubectl::is_here().await {
+    if !Kubectl::is_installed().await {
         return;
     }
 
@@ -48,8 +51,8 @@ async fn old_data_directories_get_what_is_missing() {
     // As earlier versions left them.
     let patch = r#"{"data":{"requestheader-client-ca-file":null,"requestheader-username-headers":null}}"#;
     let object = ["--namespace=kube-system", "patch", "configmap", "extension-apiserver-authentication"];
-    admin.words(&[&object[..], &["--patch", patch]].concat(), "").await.good();
-    admin.run("delete clusterrolebinding pintle-dev:viewer").await.good();
+    admin.words(&[&object[..], &["--patch", patch]].concat(), "").await.assert_success();
+    admin.run("delete clusterrolebinding pintle-dev:viewer").await.assert_success();
 
     let front_proxy = server.pki("front-proxy");
     let viewer = server.pki("viewer.crt");
@@ -60,7 +63,7 @@ async fn old_data_directories_get_what_is_missing() {
     let server = Server::start_in(directory);
     let admin = Kubectl::of(&server);
     admin.run(TRUST).await.prints(&["requestheader-client-ca-file", r#"[\"X-Remote-User\"]"#]);
-    admin.run("get clusterrolebinding pintle-dev:viewer").await.good();
+    admin.run("get clusterrolebinding pintle-dev:viewer").await.assert_success();
     until_good(&user(&server, "viewer"), "get configmaps").await;
     server.stop().await;
 }

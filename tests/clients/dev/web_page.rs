@@ -1,7 +1,7 @@
 //! The page `/ui`: who may see what, and its use in a browser, on a laptop and on a phone.
 
 use super::browser::Browser;
-use pintle_tests::{Cluster, Directory, Protocol, Reply, Server, Who, request};
+use pintle_tests::{Cluster, Directory, Identity, Protocol, Reply, Server, request};
 use serde_json::json;
 use std::sync::Arc;
 
@@ -40,7 +40,7 @@ async fn send(server: &Server, method: &str, path: &str, body: &str) -> Reply {
     let content_type = if method == "PATCH" { "application/apply-patch+yaml" } else { "application/json" };
     let headers = [("content-type", content_type)];
 
-    let mut admin = server.connect(Who::Admin, Protocol::H2).await;
+    let mut admin = server.connect(Identity::Admin, Protocol::H2).await;
     admin.send(request(method, path, &headers, body.to_owned())).await.unwrap()
 }
 
@@ -61,7 +61,7 @@ async fn only_the_files_of_a_development_server_are_public_and_its_token_only_li
         (&as_page, CONFIG_MAPS, 200),
         (&as_page, "/api/v1/nodes/a/proxy/", 403),
     ] {
-        let mut connection = server.connect(Who::Nobody, Protocol::H1).await;
+        let mut connection = server.connect(Identity::Anonymous, Protocol::H1).await;
         assert_eq!(connection.get(path, headers).await.status, status, "{path}");
     }
 
@@ -243,7 +243,7 @@ async fn rejected_request_has_its_details(browser: &mut Browser, server: &Server
 }
 
 async fn top_has_clients_and_storage(browser: &mut Browser, server: &Server) {
-    let mut viewer = server.connect(Who::Nobody, Protocol::H1).await;
+    let mut viewer = server.connect(Identity::Anonymous, Protocol::H1).await;
     assert_eq!(viewer.get(CONFIG_MAPS, &[("user-agent", MARKUP)]).await.status, 403);
 
     browser.evaluate("location.hash = 'top'").await;

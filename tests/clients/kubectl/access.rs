@@ -15,7 +15,7 @@ async fn auth_commands_show_user_and_rights() {
     let rejected = run!(kubectl, "auth can-i create pods -n shop --as=jane");
     assert_eq!((rejected.ended.code, rejected.ended.stdout.as_str()), (Some(1), "no\n"));
 
-    run!(kubectl, "create rolebinding jane -n shop --clusterrole=edit --user=jane").good();
+    run!(kubectl, "create rolebinding jane -n shop --clusterrole=edit --user=jane").assert_success();
     run!(kubectl, "auth can-i create pods -n shop --as=jane").is("yes\n");
     let rules = run!(kubectl, "auth can-i --list -n shop --as=jane");
     rules.prints(&["selfsubjectreviews.authentication.k8s.io", "deployments.apps", "[/livez]"]);
@@ -27,28 +27,30 @@ async fn impersonated_users_have_their_own_rights_only() {
     shop!(kubectl, server);
     let jane =
         "User \"jane\" cannot list resource \"configmaps\" in API group \"\" in the namespace \"shop\"";
-    run!(kubectl, "get configmaps -n shop --as=jane").fails(jane);
-    run!(kubectl, "get configmaps -n shop --as=jane --as-group=system:masters -o name").good();
+    run!(kubectl, "get configmaps -n shop --as=jane").assert_failure(jane);
+    run!(kubectl, "get configmaps -n shop --as=jane --as-group=system:masters -o name").assert_success();
 
-    run!(kubectl, "create role reader -n shop --verb=get,list --resource=configmaps").good();
-    run!(kubectl, "create rolebinding reader -n shop --role=reader --group=readers").good();
-    run!(kubectl, "get configmaps -n shop --as=jane --as-group=readers -o name").good();
-    run!(kubectl, "delete configmaps --all -n shop --as=jane --as-group=readers").fails("cannot delete");
+    run!(kubectl, "create role reader -n shop --verb=get,list --resource=configmaps").assert_success();
+    run!(kubectl, "create rolebinding reader -n shop --role=reader --group=readers").assert_success();
+    run!(kubectl, "get configmaps -n shop --as=jane --as-group=readers -o name").assert_success();
+    run!(kubectl, "delete configmaps --all -n shop --as=jane --as-group=readers")
+        .assert_failure("cannot delete");
 
     // Nobody can grant more than they have.
-    run!(kubectl, "create rolebinding admins -n shop --clusterrole=admin --group=rbac").good();
+    run!(kubectl, "create rolebinding admins -n shop --clusterrole=admin --group=rbac").assert_success();
     let grant = "all --clusterrole=cluster-admin --user=x --as=x --as-group=rbac";
     run!(kubectl, "create clusterrolebinding {grant}")
-        .fails("cannot create resource \"clusterrolebindings\"");
+        .assert_failure("cannot create resource \"clusterrolebindings\"");
     run!(kubectl, "create rolebinding {grant} -n shop")
-        .fails("is attempting to grant RBAC permissions not currently held");
+        .assert_failure("is attempting to grant RBAC permissions not currently held");
     server.stop().await;
 }
 
 #[tokio::test]
 async fn tokens_are_created_for_service_accounts() {
     shop!(kubectl, server);
-    let token = run!(kubectl, "create token default -n shop --duration=20m").good().trim().to_owned();
+    let token =
+        run!(kubectl, "create token default -n shop --duration=20m").assert_success().trim().to_owned();
     assert_eq!(token.split('.').count(), 3, "a JSON Web Token has three parts");
     run!(kubectl, "get --raw /.well-known/openid-configuration").prints(&["\"jwks_uri\""]);
     run!(kubectl, "get --raw /openid/v1/jwks").prints(&["\"use\":\"sig\""]);
@@ -68,7 +70,7 @@ async fn certificate_signing_requests_are_approved_and_denied() {
             "apiVersion": "certificates.k8s.io/v1", "kind": "CertificateSigningRequest", "metadata": {"name": name},
             "spec": {"request": request, "signerName": signer, "usages": ["client auth"]},
         });
-        kubectl.run_with("create -f -", &csr.to_string()).await.good();
+        kubectl.run_with("create -f -", &csr.to_string()).await.assert_success();
 
         run!(kubectl, "get certificatesigningrequest {name}").prints(&["kubernetes-admin", "Pending"]);
         run!(kubectl, "certificate {action} {name}")

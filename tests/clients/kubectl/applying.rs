@@ -17,7 +17,7 @@ async fn apply_changes_only_modified_keys() {
 
     // A key of another client stays; a key that is no longer applied is removed.
     let patch = r#"{"data":{"theirs":"kept"}}"#;
-    run!(kubectl, "patch configmap settings --type=merge -p {patch}").good();
+    run!(kubectl, "patch configmap settings --type=merge -p {patch}").assert_success();
     apply(&config_map("{b: three}")).await.is("configmap/settings configured\n");
     kubectl.run("get configmap settings -o jsonpath={.data}").await.is(r#"{"b":"three","theirs":"kept"}"#);
     server.stop().await;
@@ -47,7 +47,7 @@ async fn second_apply_of_several_objects_changes_nothing() {
 #[tokio::test]
 async fn diff_prints_changes_and_applies_nothing() {
     kubectl_here!(kubectl, server);
-    kubectl.run_with("apply -f -", &config_map("{a: one}")).await.good();
+    kubectl.run_with("apply -f -", &config_map("{a: one}")).await.assert_success();
     kubectl.run_with("diff -f -", &config_map("{a: one}")).await.is("");
 
     let differs = kubectl.run_with("diff -f -", &config_map("{a: two}")).await;

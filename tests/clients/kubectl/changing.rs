@@ -24,13 +24,13 @@ async fn label_and_annotate_update_metadata() {
     run!(kubectl, "label deployment web -n shop tier=front").is("deployment.apps/web labeled\n");
     run!(kubectl, "{labels}").is(r#"{"app":"web","tier":"front"}"#);
 
-    run!(kubectl, "label deployment web -n shop tier=back").fails("already has a value (front)");
-    run!(kubectl, "label deployment web -n shop tier=back --overwrite").good();
+    run!(kubectl, "label deployment web -n shop tier=back").assert_failure("already has a value (front)");
+    run!(kubectl, "label deployment web -n shop tier=back --overwrite").assert_success();
     run!(kubectl, "label deployment web -n shop tier-").is("deployment.apps/web unlabeled\n");
     run!(kubectl, "{labels}").is(r#"{"app":"web"}"#);
 
     run!(kubectl, "annotate configmap settings -n shop example.com/a=b").is("configmap/settings annotated\n");
-    run!(kubectl, "label deployment web -n shop a=b!").fails("a valid label must be");
+    run!(kubectl, "label deployment web -n shop a=b!").assert_failure("a valid label must be");
     server.stop().await;
 }
 
@@ -68,7 +68,7 @@ async fn replace_updates_only_existing_objects() {
     run!(kubectl, "get configmap settings -n shop -o jsonpath={{.data}}").is(r#"{"only":"this"}"#);
 
     let missing = config_map.replace("settings", "missing");
-    kubectl.run_with("replace -f -", &missing).await.fails("configmaps \"missing\" not found");
+    kubectl.run_with("replace -f -", &missing).await.assert_failure("configmaps \"missing\" not found");
     server.stop().await;
 }
 
@@ -78,7 +78,7 @@ async fn scale_updates_replicas() {
     run!(kubectl, "scale deployment web -n shop --replicas=5").is("deployment.apps/web scaled\n");
     run!(kubectl, "get deployment web -n shop -o jsonpath={{.spec.replicas}}").is("5");
     run!(kubectl, "scale deployment web -n shop --current-replicas=4 --replicas=1")
-        .fails("Expected replicas to be 4, was 5");
+        .assert_failure("Expected replicas to be 4, was 5");
     run!(kubectl, "get deployment web -n shop --subresource=scale -o jsonpath={{.spec.replicas}}").is("5");
     server.stop().await;
 }
@@ -86,10 +86,11 @@ async fn scale_updates_replicas() {
 #[tokio::test]
 async fn replace_with_stale_resource_version_conflicts() {
     shop!(kubectl, server);
-    let stale = run!(kubectl, "get configmap settings -n shop -o yaml").good().to_owned();
-    run!(kubectl, "annotate configmap settings -n shop a=b").good();
+    let stale = run!(kubectl, "get configmap settings -n shop -o yaml").assert_success().to_owned();
+    run!(kubectl, "annotate configmap settings -n shop a=b").assert_success();
     let result = kubectl.run_with("replace -f -", &stale).await;
-    result
-        .fails("the object has been modified; please apply your changes to the latest version and try again");
+    result.assert_failure(
+        "the object has been modified; please apply your changes to the latest version and try again",
+    );
     server.stop().await;
 }

@@ -21,7 +21,7 @@ async fn version_and_cluster_info_describe_the_server() {
     assert_eq!(version.ended.stderr.contains("version difference"), !is_near, "{version:?}");
 
     // Only a server that was built together with kubectl passes.
-    run!(kubectl, "get namespaces --match-server-version").fails("differs from client version");
+    run!(kubectl, "get namespaces --match-server-version").assert_failure("differs from client version");
 
     let info = run!(kubectl, "cluster-info");
     info.prints(&["Kubernetes control plane", &format!("https://{}", server.address)]);
@@ -60,7 +60,7 @@ async fn get_accepts_a_selector_with_5000_values() {
 async fn api_resources_and_api_versions_list_the_api() {
     kubectl_here!(kubectl, server);
     let resources = run!(kubectl, "api-resources");
-    let table = resources.good();
+    let table = resources.assert_success();
     assert_eq!(row(table, "configmaps"), ["configmaps", "cm", "v1", "true", "ConfigMap"]);
     assert_eq!(row(table, "deployments"), ["deployments", "deploy", "apps/v1", "true", "Deployment"]);
     assert_eq!(row(table, "namespaces"), ["namespaces", "ns", "v1", "false", "Namespace"]);
@@ -83,13 +83,17 @@ async fn api_resources_and_api_versions_list_the_api() {
 async fn flowschema_table_is_sorted_by_precedence() {
     kubectl_here!(kubectl, server);
     let table = run!(kubectl, "get flowschemas --no-headers");
-    let names: Vec<&str> = table.good().lines().filter_map(|line| line.split_whitespace().next()).collect();
+    let names: Vec<&str> =
+        table.assert_success().lines().filter_map(|line| line.split_whitespace().next()).collect();
     assert_eq!(names[..3], ["exempt", "probes", "system-leader-election"]);
     assert_eq!(names.last(), Some(&"catch-all"));
-    assert!(table.good().lines().all(|line| line.ends_with("False")), "no priority level is missing");
+    assert!(
+        table.assert_success().lines().all(|line| line.ends_with("False")),
+        "no priority level is missing"
+    );
 
     let names = run!(kubectl, "get flowschemas -o name");
-    assert!(names.good().starts_with("flowschema.flowcontrol.apiserver.k8s.io/catch-all\n"));
+    assert!(names.assert_success().starts_with("flowschema.flowcontrol.apiserver.k8s.io/catch-all\n"));
     server.stop().await;
 }
 
@@ -106,6 +110,6 @@ async fn explain_prints_the_fields_of_a_kind() {
 
     let field = run!(kubectl, "explain deployment.spec.replicas");
     field.prints(&["GROUP:      apps", "FIELD: replicas <integer>", "Number of desired pods."]);
-    run!(kubectl, "explain pod.spec.nonsense").fails("field \"nonsense\" does not exist");
+    run!(kubectl, "explain pod.spec.nonsense").assert_failure("field \"nonsense\" does not exist");
     server.stop().await;
 }

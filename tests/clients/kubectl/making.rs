@@ -9,7 +9,7 @@ async fn create_accepts_several_documents() {
         "namespace/shop created\ndeployment.apps/web created\nservice/web created\nconfigmap/settings created\n\
          secret/key created\n",
     );
-    kubectl.run_with("create -f -", SHOP).await.fails("configmaps \"settings\" already exists");
+    kubectl.run_with("create -f -", SHOP).await.assert_failure("configmaps \"settings\" already exists");
 
     run!(kubectl, "create namespace other").is("namespace/other created\n");
     run!(kubectl, "create configmap c -n other --from-literal=a=b").is("configmap/c created\n");
@@ -17,7 +17,7 @@ async fn create_accepts_several_documents() {
     run!(kubectl, "create deployment d -n other --image=i:1").is("deployment.apps/d created\n");
     run!(kubectl, "expose deployment d -n other --port=80").is("service/d exposed\n");
     run!(kubectl, "run p -n other --image=i:1").is("pod/p created\n");
-    run!(kubectl, "create configmap lost -n nowhere").fails("namespaces \"nowhere\" not found");
+    run!(kubectl, "create configmap lost -n nowhere").assert_failure("namespaces \"nowhere\" not found");
     server.stop().await;
 }
 
@@ -26,7 +26,7 @@ async fn get_prints_the_columns_of_each_kind() {
     shop!(kubectl, server);
     let table = async |line: &str| {
         let output = kubectl.run(line).await;
-        output.good().split_whitespace().collect::<Vec<_>>().join(" ")
+        output.assert_success().split_whitespace().collect::<Vec<_>>().join(" ")
     };
 
     let wide = table("get deployment web -n shop -o wide").await;
@@ -55,9 +55,9 @@ async fn create_of_invalid_object_prints_the_reason() {
                       selector: {matchLabels: {a: b}}\n  template:\n    metadata: {labels: {a: c}}\n    \
                       spec: {containers: [{name: c, image: i}]}\n";
     let result = kubectl.run_with("create -f -", deployment).await;
-    result.fails("The Deployment \"bad\" is invalid: spec.template.metadata.labels");
-    result.fails("`selector` does not match template `labels`");
-    run!(kubectl, "get deployment bad -n shop").fails("not found");
+    result.assert_failure("The Deployment \"bad\" is invalid: spec.template.metadata.labels");
+    result.assert_failure("`selector` does not match template `labels`");
+    run!(kubectl, "get deployment bad -n shop").assert_failure("not found");
     server.stop().await;
 }
 
@@ -100,9 +100,9 @@ async fn server_dry_run_changes_nothing() {
     shop!(kubectl, server);
     run!(kubectl, "create configmap dry -n shop --from-literal=a=b --dry-run=server")
         .is("configmap/dry created (server dry run)\n");
-    run!(kubectl, "get configmap dry -n shop").fails("configmaps \"dry\" not found");
-    run!(kubectl, "delete configmap settings -n shop --dry-run=server").good();
-    run!(kubectl, "label configmap settings -n shop a=b --dry-run=server").good();
+    run!(kubectl, "get configmap dry -n shop").assert_failure("configmaps \"dry\" not found");
+    run!(kubectl, "delete configmap settings -n shop --dry-run=server").assert_success();
+    run!(kubectl, "label configmap settings -n shop a=b --dry-run=server").assert_success();
     run!(kubectl, "get configmap settings -n shop -o jsonpath={{.metadata.labels}}").is("");
     server.stop().await;
 }

@@ -28,7 +28,7 @@ use run;
 macro_rules! shop {
     ($kubectl:ident, $server:ident) => {
         $crate::kubectl::kubectl_here!($kubectl, $server);
-        $kubectl.run_with("create -f -", $crate::kubectl::SHOP).await.good();
+        $kubectl.run_with("create -f -", $crate::kubectl::SHOP).await.assert_success();
     };
 }
 use shop;

@@ -12,13 +12,13 @@ async fn watch_prints_existing_objects_and_changes() {
     assert_eq!(words(watch.line().await), ["settings", "red"]);
 
     let blue = r#"{"data":{"colour":"blue"}}"#;
-    run!(kubectl, "patch configmap settings -n shop --type=merge -p {blue}").good();
+    run!(kubectl, "patch configmap settings -n shop --type=merge -p {blue}").assert_success();
     assert_eq!(words(watch.line().await), ["settings", "blue"]);
 
-    run!(kubectl, "create configmap other -n shop --from-literal=colour=green").good();
+    run!(kubectl, "create configmap other -n shop --from-literal=colour=green").assert_success();
     assert_eq!(words(watch.line().await), ["other", "green"]);
 
-    run!(kubectl, "delete configmap other -n shop").good();
+    run!(kubectl, "delete configmap other -n shop").assert_success();
     assert_eq!(words(watch.line().await), ["other", "green"]);
     server.stop().await;
 }
@@ -31,7 +31,7 @@ async fn watch_with_output_watch_events_prints_event_types() {
     assert_eq!(first_two(watch.line().await), ["EVENT", "NAME"]);
     assert_eq!(first_two(watch.line().await), ["ADDED", "settings"]);
 
-    run!(kubectl, "delete configmap settings -n shop").good();
+    run!(kubectl, "delete configmap settings -n shop").assert_success();
     assert_eq!(first_two(watch.line().await), ["DELETED", "settings"]);
     server.stop().await;
 }

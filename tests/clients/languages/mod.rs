@@ -3,7 +3,7 @@
 //! Their packages are downloaded once, into cargo's target directory. Without the language or its registry,
 //! the test is skipped.
 
-use pintle_tests::program::{self, Ended};
+use pintle_tests::program::{self, ProgramOutput};
 use pintle_tests::{Directory, Server};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -28,7 +28,7 @@ fn sources(language: &str) -> PathBuf {
 }
 
 /// Whether a download succeeded; prints `SKIPPED` when it did not.
-fn fetched(what: &str, ended: &Ended) -> bool {
+fn fetched(what: &str, ended: &ProgramOutput) -> bool {
     if ended.code != Some(0) {
         pintle_tests::skip(format_args!("allow the download of {what}, which failed:\n{}", ended.stderr));
     }
@@ -49,7 +49,7 @@ pub(crate) async fn python_with(name: &str, requirements: &Path) -> Option<PathB
         return None;
     }
 
-    let directory = Directory::kept(name);
+    let directory = Directory::persistent(name);
     let mut venv = Command::new("python3");
     venv.args(["-m", "venv"]).arg(&directory);
     if !fetched("a Python environment", &program::run(venv, "", FETCH_MAX).await) {
@@ -81,7 +81,7 @@ async fn node_client_lists_creates_watches_and_deletes() {
         return;
     }
 
-    let directory = Directory::kept("node");
+    let directory = Directory::persistent("node");
     for file in ["package.json", "walk.mjs"] {
         fs::copy(sources("node").join(file), directory.join(file)).unwrap();
     }

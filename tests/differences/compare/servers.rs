@@ -34,7 +34,7 @@ pub(crate) struct Servers {
 impl Servers {
     /// Starts the servers, and creates the objects of data/setup.yaml in both.
     pub(crate) async fn start(args: &Args) -> Fallible<Servers> {
-        if !ControlPlane::is_here() {
+        if !ControlPlane::is_installed() {
             let message = "Kubernetes' programs are missing; see docs/internals/testing.md#with-real-peers";
             return Err(message.into());
         }

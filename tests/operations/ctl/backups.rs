@@ -5,7 +5,7 @@ use futures_util::StreamExt;
 use pintle_storage::{Error, KeyRange, RangeRequest, Revision, Storage, WatchRequest, WatchUpdate};
 use pintle_testkit::eventually;
 use pintle_tests::Directory;
-use pintle_tests::member::{Plan, ctl, fails, good, one};
+use pintle_tests::member::{Plan, ctl, start_single};
 use std::fs;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -30,7 +30,7 @@ async fn load(storage: &dyn Storage, stop: &AtomicBool) -> Vec<(String, Vec<u8>,
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn backup_during_writes_is_complete_and_restores_to_three_members() {
     let directory = Directory::new();
-    let (plan, _member) = one(&directory).await;
+    let (plan, _member) = start_single(&directory).await;
     let file = directory.path().join("backup.db");
     let stop = AtomicBool::new(false);
     let storage = plan.storage();
@@ -39,7 +39,7 @@ async fn backup_during_writes_is_complete_and_restores_to_three_members() {
         eventually!(storage.revision().await.unwrap().get() > 200).await;
         let before = storage.revision().await.unwrap().get();
 
-        let output = good(plan.ctl(&format!("snapshot save {}", file.display())).await);
+        let output = plan.ctl(&format!("snapshot save {}", file.display())).await.assert_success();
         assert!(output.contains(&format!("Snapshot saved at {}", file.display())), "{output}");
         stop.store(true, Ordering::Relaxed);
         before
@@ -114,9 +114,9 @@ async fn new_cluster_is_restored_from_the_last_of_three_members() {
     assert_eq!(before.len(), 20);
 
     members.truncate(1);
-    assert!(good(last.ctl("endpoint status -w table").await).contains("RAFT APPLIED INDEX"));
+    assert!(last.ctl("endpoint status -w table").await.assert_success().contains("RAFT APPLIED INDEX"));
     let file = directory.path().join("last.db");
-    good(last.ctl(&format!("snapshot save {}", file.display())).await);
+    last.ctl(&format!("snapshot save {}", file.display())).await.assert_success();
     drop(members);
 
     let plan = Plan::new(3, "restored-again");
@@ -127,14 +127,14 @@ async fn new_cluster_is_restored_from_the_last_of_three_members() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn restore_of_damaged_backup_fails() {
     let directory = Directory::new();
-    let (plan, _member) = one(&directory).await;
+    let (plan, _member) = start_single(&directory).await;
     let storage = plan.storage();
     for number in 0..20_u8 {
         storage.txn(put(format!("key-{number}"), vec![number; 5000])).await.unwrap();
     }
 
     let file = directory.path().join("backup.db");
-    good(plan.ctl(&format!("snapshot save {}", file.display())).await);
+    plan.ctl(&format!("snapshot save {}", file.display())).await.assert_success();
     let bytes = fs::read(&file).unwrap();
 
     let target = directory.path().join("target");
@@ -148,19 +148,19 @@ async fn restore_of_damaged_backup_fails() {
     let mut flipped = bytes.clone();
     flipped[bytes.len() / 2] ^= 1;
     fs::write(&damaged, flipped).unwrap();
-    fails(&restore(damaged.clone()).await, "damaged");
+    restore(damaged.clone()).await.assert_failure("damaged");
 
     fs::write(&damaged, &bytes[..bytes.len() - 700]).unwrap();
-    fails(&restore(damaged.clone()).await, "damaged");
+    restore(damaged.clone()).await.assert_failure("damaged");
 
     fs::write(&damaged, "something else").unwrap();
-    fails(&restore(damaged.clone()).await, "not a backup of Pintle");
+    restore(damaged.clone()).await.assert_failure("not a backup of Pintle");
 
-    fails(&restore(directory.path().join("none.db")).await, "No such file");
+    restore(directory.path().join("none.db")).await.assert_failure("No such file");
     assert!(!target.exists());
 
-    good(restore(file.clone()).await);
-    fails(&restore(file).await, "not empty");
+    restore(file.clone()).await.assert_success();
+    restore(file).await.assert_failure("not empty");
 }
 
 #[tokio::test]
@@ -169,12 +169,11 @@ async fn restore_with_conflicting_flags_fails() {
         ctl(&[&["snapshot", "restore", "backup.db", "--data-dir", "none"], flags].concat()).await
     };
 
-    fails(&restore(&["--mark-compacted=false"]).await, "must be used together");
-    fails(&restore(&["--bump-revision=0"]).await, "must be used together");
-    fails(&restore(&["--initial-cluster", "a"]).await, "name=url");
-    fails(
-        &restore(&["--initial-cluster", "default=http://10.0.0.1:2380"]).await,
-        "but --initial-advertise-peer-urls",
-    );
+    restore(&["--mark-compacted=false"]).await.assert_failure("must be used together");
+    restore(&["--bump-revision=0"]).await.assert_failure("must be used together");
+    restore(&["--initial-cluster", "a"]).await.assert_failure("name=url");
+    restore(&["--initial-cluster", "default=http://10.0.0.1:2380"])
+        .await
+        .assert_failure("but --initial-advertise-peer-urls");
     assert_eq!(restore(&["--bump-revision=-1"]).await.code, Some(1));
 }

@@ -1,15 +1,15 @@
 //! `pintle ctl certs`: certificates of a development server and of other files.
 
 use crate::support::json_output;
-use pintle_tests::member::{ctl, fails, good};
-use pintle_tests::{Directory, Protocol, Server, Who, issue};
+use pintle_tests::member::ctl;
+use pintle_tests::{Directory, Identity, Protocol, Server, issue};
 use std::sync::Arc;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn certificates_of_a_development_server_are_listed_and_renewed() {
     let directory = Arc::new(Directory::new());
     let path = directory.path().to_str().unwrap();
-    fails(&ctl(&["certs", "--data-dir", path]).await, "name a data directory of `pintle dev`");
+    ctl(&["certs", "--data-dir", path]).await.assert_failure("name a data directory of `pintle dev`");
 
     let server = Server::start_in(Arc::clone(&directory));
     let listed = json_output(ctl(&["certs", "--data-dir", path, "-o", "json"]).await);
@@ -23,22 +23,25 @@ async fn certificates_of_a_development_server_are_listed_and_renewed() {
     assert!(admin["secondsLeft"].as_i64().unwrap() > 360 * 86_400, "{admin}");
     assert_eq!(entry("pki/front-proxy/ca.crt")["isCa"], true);
 
-    let table = good(ctl(&["certs", "--data-dir", path]).await);
+    let table = ctl(&["certs", "--data-dir", path]).await.assert_success();
     assert!(table.starts_with("FILE  ") && table.contains("CN=kube-apiserver"), "{table}");
 
-    fails(&ctl(&["certs", "--data-dir", path, "--renew"]).await, "is in use by another `pintle dev`");
+    ctl(&["certs", "--data-dir", path, "--renew"]).await.assert_failure("is in use by another `pintle dev`");
     let certificate = server.pki("admin.crt");
     let authority = server.pki("ca.crt");
     let read = || (std::fs::read(&certificate).unwrap(), std::fs::read(&authority).unwrap());
     let before = read();
 
     server.stop().await;
-    good(ctl(&["certs", "--data-dir", path, "--renew"]).await);
+    ctl(&["certs", "--data-dir", path, "--renew"]).await.assert_success();
     let after = read();
     assert!(before.0 != after.0 && before.1 == after.1, "certificates are new, their CA is not");
 
     let server = Server::start_in(Arc::clone(&directory));
-    assert_eq!(server.connect(Who::Admin, Protocol::H1).await.get("/api/v1/nodes", &[]).await.status, 200);
+    assert_eq!(
+        server.connect(Identity::Admin, Protocol::H1).await.get("/api/v1/nodes", &[]).await.status,
+        200
+    );
     server.stop().await;
 }
 
@@ -51,6 +54,6 @@ async fn certificates_of_any_file_are_listed() {
     let listed = json_output(ctl(&["certs", &path("ca.crt"), &path("web.crt"), "--write-out=json"]).await);
     assert_eq!((listed[0]["isCa"].as_bool(), listed[1]["isCa"].as_bool()), (Some(true), Some(false)));
 
-    fails(&ctl(&["certs", &path("web.key")]).await, "web.key: the file contains no certificate");
-    fails(&ctl(&["certs", &path("missing.crt")]).await, "missing.crt: No such file or directory");
+    ctl(&["certs", &path("web.key")]).await.assert_failure("web.key: the file contains no certificate");
+    ctl(&["certs", &path("missing.crt")]).await.assert_failure("missing.crt: No such file or directory");
 }

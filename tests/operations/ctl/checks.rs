@@ -2,7 +2,7 @@
 
 use crate::support::{put, restore_members};
 use pintle_storage::Storage;
-use pintle_tests::member::{Plan, ctl, fails, good, one};
+use pintle_tests::member::{Plan, ctl, start_single};
 use pintle_tests::{Directory, pintle};
 use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt;
@@ -13,18 +13,18 @@ use std::time::Duration;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn check_reports_damaged_files_and_the_effect_of_a_start() {
     let directory = Directory::new();
-    let (plan, member) = one(&directory).await;
+    let (plan, member) = start_single(&directory).await;
     plan.storage().txn(put("key", vec![7_u8; 5000])).await.unwrap();
     let path = directory.path().join("first");
     let check = async || {
         ctl(&["check", path.to_str().unwrap(), "--scratch", directory.path().to_str().unwrap()]).await
     };
-    fails(&check().await, "in use");
+    check().await.assert_failure("in use");
 
     let backup = directory.path().join("backup.db");
-    good(plan.ctl(&format!("snapshot save {}", backup.display())).await);
+    plan.ctl(&format!("snapshot save {}", backup.display())).await.assert_success();
     member.stop().await;
-    let output = good(check().await);
+    let output = check().await.assert_success();
     assert!(output.contains("starts: the state database is used"), "{output}");
 
     // A restored member has a snapshot.
@@ -39,7 +39,7 @@ async fn check_reports_damaged_files_and_the_effect_of_a_start() {
     fs::write(&snapshot, bytes).unwrap();
 
     let ended = ctl(&["check", path.to_str().unwrap(), "-w", "json"]).await;
-    fails(&ended, "some files are damaged");
+    ended.assert_failure("some files are damaged");
     let report: serde_json::Value = serde_json::from_str(&ended.stdout).unwrap();
     let files = report["files"].as_array().unwrap();
     let damaged = files.iter().filter(|file| file["condition"] == "DAMAGED");
@@ -47,7 +47,7 @@ async fn check_reports_damaged_files_and_the_effect_of_a_start() {
     let name = snapshot.file_name().unwrap().to_str().unwrap();
     assert_eq!(damaged, [format!("snapshots/{name}")]);
 
-    fails(&ctl(&["check", directory.path().to_str().unwrap()]).await, "not a data directory");
+    ctl(&["check", directory.path().to_str().unwrap()]).await.assert_failure("not a data directory");
 }
 
 /// Size of a state file that takes a while to copy, in bytes.
@@ -64,7 +64,7 @@ fn paths_below(directory: &Path) -> Vec<PathBuf> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn check_removes_its_private_copy_of_the_state_on_a_signal() {
     let directory = Directory::on_disk();
-    let (_, member) = one(&directory).await;
+    let (_, member) = start_single(&directory).await;
     member.stop().await;
 
     let path = directory.path().join("first");

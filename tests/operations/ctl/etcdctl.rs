@@ -4,8 +4,8 @@
 use crate::support::{all_keys, etcdctl_command, has_etcdctl, put, restore_members};
 use pintle_storage::Storage;
 use pintle_tests::Directory;
-use pintle_tests::member::{Plan, fails, good, one, timeout_flags};
-use pintle_tests::program::{self, Ended};
+use pintle_tests::member::{Plan, start_single, timeout_flags};
+use pintle_tests::program::{self, ProgramOutput};
 use std::time::Duration;
 use tokio::process::Command;
 
@@ -18,7 +18,7 @@ pub(crate) fn command(plan: &Plan, words: &[&str]) -> Command {
 }
 
 /// Runs such a command.
-pub(crate) async fn run(plan: &Plan, words: &[&str]) -> Ended {
+pub(crate) async fn run(plan: &Plan, words: &[&str]) -> ProgramOutput {
     program::run(command(plan, words), "", Duration::from_secs(120)).await
 }
 
@@ -29,7 +29,7 @@ async fn backup_saved_by_etcdctl_can_be_restored() {
     }
 
     let directory = Directory::new();
-    let (plan, _member) = one(&directory).await;
+    let (plan, _member) = start_single(&directory).await;
     let storage = plan.storage();
     for number in 0..50_u8 {
         storage.txn(put(format!("key-{number:02}"), vec![number; 2000])).await.unwrap();
@@ -37,12 +37,12 @@ async fn backup_saved_by_etcdctl_can_be_restored() {
     let before = all_keys(&storage).await;
 
     let file = directory.path().join("etcdctl.db");
-    good(run(&plan, &["snapshot", "save", file.to_str().unwrap()]).await);
+    run(&plan, &["snapshot", "save", file.to_str().unwrap()]).await.assert_success();
     let plan = Plan::new(1, "restored");
     let _members = restore_members(&file, &plan, &directory).await;
 
     assert_eq!(all_keys(&plan.storage()).await, before);
-    let value = good(run(&plan, &["get", "--print-value-only", "--hex", "key-07"]).await);
+    let value = run(&plan, &["get", "--print-value-only", "--hex", "key-07"]).await.assert_success();
     assert!(value.trim_end().ends_with(r"\x07\x07"), "{value}");
 }
 
@@ -53,7 +53,7 @@ async fn member_commands_print_the_same_as_etcdctl() {
     }
 
     let directory = Directory::new();
-    let (plan, _member) = one(&directory).await;
+    let (plan, _member) = start_single(&directory).await;
     let lines = [
         "member list",
         "member list -w table",
@@ -70,11 +70,15 @@ async fn member_commands_print_the_same_as_etcdctl() {
         let ours = plan.ctl(line).await;
         if line.starts_with("compact") {
             // The second compaction of a revision fails.
-            good(theirs);
-            fails(&ours, "required revision has been compacted");
+            theirs.assert_success();
+            ours.assert_failure("required revision has been compacted");
         } else {
             // Only later versions omit a revision of 0.
-            assert_eq!(good(ours), good(theirs).replace("\"Revision\" : 0\n", ""), "{line}");
+            assert_eq!(
+                ours.assert_success(),
+                theirs.assert_success().replace("\"Revision\" : 0\n", ""),
+                "{line}"
+            );
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::support::{get, json_output};
 use pintle_testkit::grpc::{self, Call, Message};
-use pintle_tests::member::{Plan, ctl, fails, good, one};
+use pintle_tests::member::{Plan, ctl, start_single};
 use pintle_tests::{Directory, pintle};
 use std::process::{Command, Stdio};
 
@@ -12,19 +12,19 @@ const SHA256_BYTES: usize = 32;
 #[tokio::test]
 async fn voter_that_has_never_started_fails_commands_for_the_cluster() {
     let directory = Directory::new();
-    let (plan, _member) = one(&directory).await;
-    good(plan.ctl(&format!("member add b --peer-urls {}", Plan::new(1, "voter").peers[0])).await);
+    let (plan, _member) = start_single(&directory).await;
+    plan.ctl(&format!("member add b --peer-urls {}", Plan::new(1, "voter").peers[0])).await.assert_success();
 
     for command in ["endpoint health", "endpoint status", "hashkv", "defrag"] {
         let ended = plan.ctl(&format!("{command} --cluster")).await;
-        fails(&ended, "voting members have published no client URLs");
+        ended.assert_failure("voting members have published no client URLs");
     }
 }
 
 #[tokio::test]
 async fn new_learner_is_a_warning_and_has_a_series_until_it_is_removed() {
     let directory = Directory::new();
-    let (plan, _member) = one(&directory).await;
+    let (plan, _member) = start_single(&directory).await;
     let count_series = async || {
         let metrics = get(&plan.clients[0], "/metrics").await;
         metrics.text().matches("pintle_storage_corrupt{").count()
@@ -35,34 +35,34 @@ async fn new_learner_is_a_warning_and_has_a_series_until_it_is_removed() {
     let health = plan.ctl("endpoint health --cluster").await;
     assert_eq!(count_series().await, 2);
 
-    good(plan.ctl(&format!("member remove {:x}", added["member"]["ID"].as_u64().unwrap())).await);
+    plan.ctl(&format!("member remove {:x}", added["member"]["ID"].as_u64().unwrap())).await.assert_success();
     assert_eq!(count_series().await, 1);
     assert!(health.stderr.contains("warning: the learner"), "{health:#?}");
-    good(health);
+    health.assert_success();
 }
 
 #[tokio::test]
 async fn hashes_of_different_parts_of_the_history_are_not_equal() {
     let directories = [Directory::new(), Directory::new()];
-    let (first, _first) = one(&directories[0]).await;
-    let (second, _second) = one(&directories[1]).await;
+    let (first, _first) = start_single(&directories[0]).await;
+    let (second, _second) = start_single(&directories[1]).await;
     for _ in 0..2 {
-        good(first.ctl("put key first").await);
-        good(second.ctl("put key second").await);
+        first.ctl("put key first").await.assert_success();
+        second.ctl("put key second").await.assert_success();
     }
-    good(second.ctl("compact 2").await);
+    second.ctl("compact 2").await.assert_success();
 
     let endpoints = format!("--endpoints={},{}", first.clients[0], second.clients[0]);
-    fails(&ctl(&[&endpoints, "hashkv"]).await, "the hashes can't be compared");
+    ctl(&[&endpoints, "hashkv"]).await.assert_failure("the hashes can't be compared");
 }
 
 #[tokio::test]
 async fn snapshots_without_a_hash_or_a_quorum_are_reported() {
     let directory = Directory::new();
     let path = |name: &str| directory.path().join(name).display().to_string();
-    let (plan, _member) = one(&directory).await;
+    let (plan, _member) = start_single(&directory).await;
     assert_eq!(plan.ctl(&format!("snapshot save {}", path("own.db"))).await.stderr, "");
-    good(ctl(&["snapshot", "export", &path("own.db"), &path("etcd.db")]).await);
+    ctl(&["snapshot", "export", &path("own.db"), &path("etcd.db")]).await.assert_success();
     assert_eq!(ctl(&["snapshot", "status", &path("etcd.db")]).await.stderr, "");
 
     let whole = std::fs::read(path("etcd.db")).unwrap();
@@ -72,42 +72,42 @@ async fn snapshots_without_a_hash_or_a_quorum_are_reported() {
     let restore = ctl(&["snapshot", "restore", &path("cut.db"), "--data-dir", &path("restored")]).await;
     for ended in [status, restore] {
         assert!(ended.stderr.contains("cut.db has no hash"), "{ended:#?}");
-        good(ended);
+        ended.assert_success();
     }
 
-    fails(&save_without_leader(cut).await, "ends before its hash; nothing was saved");
+    save_without_leader(cut).await.assert_failure("ends before its hash; nothing was saved");
     let saved = save_without_leader(whole).await;
     assert!(saved.stderr.contains("may lack acknowledged writes"), "{saved:#?}");
-    good(saved);
+    saved.assert_success();
 }
 
 /// A first member that has lost its disk founds an empty cluster.
 #[tokio::test]
 async fn empty_first_endpoint_is_neither_saved_nor_equal() {
     let directories = [Directory::new(), Directory::new(), Directory::new()];
-    let (empty, _empty) = one(&directories[0]).await;
-    let (real, _real) = one(&directories[1]).await;
-    good(real.ctl("put key value").await);
+    let (empty, _empty) = start_single(&directories[0]).await;
+    let (real, _real) = start_single(&directories[1]).await;
+    real.ctl("put key value").await.assert_success();
 
     let endpoints = format!("--endpoints={},{}", empty.clients[0], real.clients[0]);
-    fails(&ctl(&[&endpoints, "hashkv"]).await, "is at revision 1, and lacks the writes");
+    ctl(&[&endpoints, "hashkv"]).await.assert_failure("is at revision 1, and lacks the writes");
 
-    let health = good(ctl(&[&endpoints, "endpoint", "health", "--cluster"]).await);
+    let health = ctl(&[&endpoints, "endpoint", "health", "--cluster"]).await.assert_success();
     assert!(health.starts_with(&format!("{} is healthy", real.clients[0])), "{health}");
 
     let backups = directories[2].path().to_str().unwrap();
-    let rotated = good(ctl(&[&endpoints, "snapshot", "rotate", backups, "--keep=1"]).await);
+    let rotated = ctl(&[&endpoints, "snapshot", "rotate", backups, "--keep=1"]).await.assert_success();
     assert!(rotated.ends_with("Z-2.db\n"), "{rotated}");
 
     let file = format!("{backups}/saved.db");
-    good(ctl(&[&endpoints, "snapshot", "save", &file]).await);
+    ctl(&[&endpoints, "snapshot", "save", &file]).await.assert_success();
     assert_eq!(json_output(ctl(&["snapshot", "status", &file, "-w", "json"]).await)["totalKey"], 1);
 }
 
 #[tokio::test]
 async fn output_needs_no_reader_but_must_not_be_lost() {
     let directory = Directory::new();
-    let (plan, _member) = one(&directory).await;
+    let (plan, _member) = start_single(&directory).await;
     let exit_code = |line: &str, stdout: Stdio| {
         let words: Vec<&str> = line.split_whitespace().collect();
         let mut command = Command::new(pintle());
@@ -130,7 +130,7 @@ async fn output_needs_no_reader_but_must_not_be_lost() {
 }
 
 /// Runs `snapshot save` on a stand-in that sends these bytes, and rejects all else.
-async fn save_without_leader(snapshot: Vec<u8>) -> pintle_tests::program::Ended {
+async fn save_without_leader(snapshot: Vec<u8>) -> pintle_tests::program::ProgramOutput {
     let directory = Directory::new();
     let socket = directory.path().join("member.sock");
     let _server = grpc::serve(&socket, move |mut call: Call| {

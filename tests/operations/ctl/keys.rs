@@ -3,8 +3,8 @@
 use super::etcdctl;
 use crate::support::{has_etcdctl, put};
 use pintle_storage::Storage;
-use pintle_tests::member::{ctl, fails, good, one};
-use pintle_tests::program::{Ended, Following};
+use pintle_tests::member::{ctl, start_single};
+use pintle_tests::program::{ProgramOutput, RunningProgram};
 use pintle_tests::{Directory, pintle};
 
 /// Commands that print the same when they run again.
@@ -60,36 +60,43 @@ async fn key_and_lease_commands_print_the_same_as_etcdctl() {
     }
 
     let directory = Directory::new();
-    let (plan, _member) = one(&directory).await;
+    let (plan, _member) = start_single(&directory).await;
     plan.storage().txn(put("bytes", b"k8s\0\n\xff\"\xc3\xa9".to_vec())).await.unwrap();
     for line in ["put a 1", "put a/b 3", "put a/c 2"] {
-        assert_eq!(good(plan.ctl(line).await), "OK\n");
+        assert_eq!(plan.ctl(line).await.assert_success(), "OK\n");
     }
-    let granted = good(plan.ctl("lease grant 600").await);
+    let granted = plan.ctl("lease grant 600").await.assert_success();
     let lease = granted.split(' ').nth(1).unwrap();
-    good(plan.ctl(&format!("put leased 1 --lease={lease}")).await);
+    plan.ctl(&format!("put leased 1 --lease={lease}")).await.assert_success();
 
     for line in REPEATABLE {
         let theirs = etcdctl::run(&plan, &words(line)).await;
         let ours = plan.ctl(line).await;
-        assert_eq!(good(ours), good(theirs), "{line}");
+        assert_eq!(ours.assert_success(), theirs.assert_success(), "{line}");
     }
 
     let line = format!("lease timetolive {lease} --keys");
-    let until_remaining = |ended: Ended| good(ended).split("remaining").next().unwrap().to_owned();
+    let until_remaining =
+        |ended: ProgramOutput| ended.assert_success().split("remaining").next().unwrap().to_owned();
     let theirs = until_remaining(etcdctl::run(&plan, &words(&line)).await);
     assert_eq!(until_remaining(plan.ctl(&line).await), theirs);
 
     for flags in ["", " -w json"] {
         let line = format!("lease keep-alive --once {lease}{flags}");
-        assert_eq!(good(plan.ctl(&line).await), good(etcdctl::run(&plan, &words(&line)).await));
+        assert_eq!(
+            plan.ctl(&line).await.assert_success(),
+            etcdctl::run(&plan, &words(&line)).await.assert_success()
+        );
     }
 
-    assert_eq!(good(plan.ctl(&format!("lease revoke {lease}")).await), format!("lease {lease} revoked\n"));
-    assert_eq!(good(plan.ctl("get leased").await), "");
-    fails(&plan.ctl(&format!("lease revoke {lease}")).await, "requested lease not found");
-    fails(&plan.ctl(&format!("lease keep-alive {lease}")).await, "expired or revoked");
-    assert_eq!(good(plan.ctl("del a --prefix --prev-kv").await), "3\na\n1\na/b\n3\na/c\n2\n");
+    assert_eq!(
+        plan.ctl(&format!("lease revoke {lease}")).await.assert_success(),
+        format!("lease {lease} revoked\n")
+    );
+    assert_eq!(plan.ctl("get leased").await.assert_success(), "");
+    plan.ctl(&format!("lease revoke {lease}")).await.assert_failure("requested lease not found");
+    plan.ctl(&format!("lease keep-alive {lease}")).await.assert_failure("expired or revoked");
+    assert_eq!(plan.ctl("del a --prefix --prev-kv").await.assert_success(), "3\na\n1\na/b\n3\na/c\n2\n");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -99,17 +106,17 @@ async fn watch_prints_the_same_as_etcdctl() {
     }
 
     let directory = Directory::new();
-    let (plan, _member) = one(&directory).await;
+    let (plan, _member) = start_single(&directory).await;
     for line in ["put a 1", "put b 1", "put a 2", "del a", "put a/last 1"] {
-        good(plan.ctl(line).await);
+        plan.ctl(line).await.assert_success();
     }
 
     for flags in ["", " --prev-kv", " --hex", " -w json", " --prev-kv -w json", " -w fields"] {
         let line = format!("watch a --prefix --rev=2{flags}");
         let mut ours = tokio::process::Command::new(pintle());
         ours.args(["ctl", "--endpoints", &plan.clients[0]]).args(words(&line));
-        let mut ours = Following::start(ours);
-        let mut theirs = Following::start(etcdctl::command(&plan, &words(&line)));
+        let mut ours = RunningProgram::start(ours);
+        let mut theirs = RunningProgram::start(etcdctl::command(&plan, &words(&line)));
 
         // The last key as text, in hexadecimal, and in base64.
         let is_last =
@@ -123,11 +130,10 @@ async fn watch_prints_the_same_as_etcdctl() {
         }
     }
 
-    good(plan.ctl("compaction 4").await);
-    fails(
-        &plan.ctl("watch a --rev=2").await,
-        "watch was canceled (etcdserver: mvcc: required revision has been compacted)",
-    );
+    plan.ctl("compaction 4").await.assert_success();
+    plan.ctl("watch a --rev=2")
+        .await
+        .assert_failure("watch was canceled (etcdserver: mvcc: required revision has been compacted)");
 }
 
 #[tokio::test]
@@ -139,8 +145,8 @@ async fn conflicting_flags_are_rejected() {
         ("get a -w table", "--write-out=table is not supported"),
         ("put a 1 --lease=x", "a lease ID is a hexadecimal number"),
     ] {
-        fails(&ctl(&words(line)).await, reason);
+        ctl(&words(line)).await.assert_failure(reason);
     }
 
-    assert!(good(ctl(&["version"]).await).starts_with("etcdctl version: 3.6."));
+    assert!(ctl(&["version"]).await.assert_success().starts_with("etcdctl version: 3.6."));
 }

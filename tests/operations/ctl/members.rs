@@ -2,7 +2,7 @@
 
 use crate::support::{json_output, start_members};
 use pintle_tests::Directory;
-use pintle_tests::member::{Plan, ctl, fails, good};
+use pintle_tests::member::{Plan, ctl};
 
 /// ID of the member at this index, in hexadecimal.
 async fn id(plan: &Plan, index: usize) -> String {
@@ -26,31 +26,33 @@ async fn members_can_be_listed_added_promoted_and_removed() {
     plan.clients.truncate(3);
     let _members = start_members(&plan, &directory).await;
 
-    let output = good(plan.ctl("endpoint status -w table").await);
+    let output = plan.ctl("endpoint status -w table").await.assert_success();
     assert!(output.contains("| IS LEADER |") && output.matches(" true ").count() == 1, "{output}");
-    let simple = good(plan.ctl("endpoint status").await);
+    let simple = plan.ctl("endpoint status").await.assert_success();
     assert_eq!(simple.lines().count(), 3, "{simple}");
     let first = plan.clients[0].as_str();
-    let health = good(ctl(&["--endpoints", first, "endpoint", "health", "--cluster"]).await);
+    let health = ctl(&["--endpoints", first, "endpoint", "health", "--cluster"]).await.assert_success();
     assert_eq!(health.matches("is healthy").count(), 3);
 
     let is_first_leader = format!("{:x}", leader(&plan).await) == id(&plan, 0).await;
     let next = id(&plan, if is_first_leader { 1 } else { 0 }).await;
-    let output = good(plan.ctl(&format!("move-leader {next}")).await);
+    let output = plan.ctl(&format!("move-leader {next}")).await.assert_success();
     assert!(output.ends_with(&format!("to {next}\n")), "{output}");
     assert_eq!(format!("{:x}", leader(&plan).await), next);
 
     for line in ["compact 1000000", "compaction 1000000"] {
-        fails(&plan.ctl(line).await, "required revision is a future revision");
+        plan.ctl(line).await.assert_failure("required revision is a future revision");
     }
-    fails(&plan.ctl("member remove 77").await, "member not found");
+    plan.ctl("member remove 77").await.assert_failure("member not found");
 
-    let output = good(ctl(&["--endpoints", first, "defrag", "--cluster"]).await);
+    let output = ctl(&["--endpoints", first, "defrag", "--cluster"]).await.assert_success();
     assert_eq!(output.matches("Finished defragmenting").count(), 3, "{output}");
 
     // A member is added as a learner, starts with the printed configuration, and is promoted.
-    let output =
-        good(plan.reconfigure(&format!("member add member-3 --peer-urls {} --learner", all.peers[3])).await);
+    let output = plan
+        .reconfigure(&format!("member add member-3 --peer-urls {} --learner", all.peers[3]))
+        .await
+        .assert_success();
     let initial = output.lines().find_map(|line| line.strip_prefix("ETCD_INITIAL_CLUSTER=\"")).unwrap();
     let initial = initial.trim_end_matches('"');
     assert!(
@@ -74,15 +76,15 @@ async fn members_can_be_listed_added_promoted_and_removed() {
         if ended.code == Some(0) {
             break;
         }
-        fails(&ended, "in sync with leader");
+        ended.assert_failure("in sync with leader");
     }
     all.healthy().await;
-    good(all.ctl("hashkv").await);
+    all.ctl("hashkv").await.assert_success();
 
-    let output = good(plan.reconfigure(&format!("member remove {added}")).await);
+    let output = plan.reconfigure(&format!("member remove {added}")).await.assert_success();
     assert!(output.contains("removed from cluster"), "{output}");
     drop(joined);
-    assert_eq!(good(plan.ctl("member list").await).lines().count(), 3);
+    assert_eq!(plan.ctl("member list").await.assert_success().lines().count(), 3);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -95,15 +97,15 @@ async fn status_of_the_cluster_needs_no_quorum() {
     let survivor = plan.clients[0].as_str();
     let status =
         ctl(&["--endpoints", survivor, "--command-timeout=5s", "endpoint", "status", "--cluster"]).await;
-    fails(&status, "no quorum has confirmed its member list");
-    fails(&status, "2 members returned no status");
+    status.assert_failure("no quorum has confirmed its member list");
+    status.assert_failure("2 members returned no status");
     assert!(status.stdout.starts_with(survivor), "{status:#?}");
 
     let defrag = ctl(&["--endpoints", survivor, "--command-timeout=5s", "defrag", "--cluster"]).await;
-    fails(&defrag, "help: `pintle ctl endpoint status --cluster`");
+    defrag.assert_failure("help: `pintle ctl endpoint status --cluster`");
     assert_eq!(defrag.stdout, "");
 
-    let status = good(ctl(&["--endpoints", survivor, "endpoint", "status"]).await);
+    let status = ctl(&["--endpoints", survivor, "endpoint", "status"]).await.assert_success();
     assert!(status.contains("etcdserver: no leader"), "{status}");
 }
 
@@ -111,10 +113,10 @@ async fn status_of_the_cluster_needs_no_quorum() {
 async fn unreachable_endpoint_returns_an_error_with_help() {
     let plan = Plan::new(1, "none");
     let ended = plan.ctl("member list").await;
-    fails(&ended, "can't reach");
-    fails(&ended, "help: check --endpoints");
-    fails(&plan.ctl("endpoint health").await, "unhealthy cluster");
-    fails(&plan.ctl("member remove xyz").await, "hexadecimal");
+    ended.assert_failure("can't reach");
+    ended.assert_failure("help: check --endpoints");
+    plan.ctl("endpoint health").await.assert_failure("unhealthy cluster");
+    plan.ctl("member remove xyz").await.assert_failure("hexadecimal");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -128,7 +130,7 @@ async fn member_with_data_starts_with_an_outdated_initial_cluster() {
 
     plan.peers = Plan::new(1, "moving").peers;
     let own_id = id(&plan, 0).await;
-    good(plan.ctl(&format!("member update {own_id} --peer-urls {}", plan.peers[0])).await);
+    plan.ctl(&format!("member update {own_id} --peer-urls {}", plan.peers[0])).await.assert_success();
     member.stop().await;
 
     for initial_cluster in [&first_address, "other=http://127.0.0.1:1"] {

@@ -3,7 +3,7 @@
 use crate::support::start_members;
 use pintle_storage::Storage;
 use pintle_testkit::eventually;
-use pintle_tests::member::{Plan, good};
+use pintle_tests::member::Plan;
 use pintle_tests::{Directory, files_contain};
 
 #[tokio::test]
@@ -20,18 +20,18 @@ async fn compacted_value_is_removed_from_leader_and_followers() {
     eventually!((0..3).all(has_new_format)).await;
     let earlier = "earlier-value".repeat(100);
 
-    good(plan.ctl(&format!("put key {earlier}")).await);
-    good(plan.ctl("put key current-value").await);
+    plan.ctl(&format!("put key {earlier}")).await.assert_success();
+    plan.ctl("put key current-value").await.assert_success();
     let revision = plan.storage().revision().await.unwrap();
-    good(plan.ctl(&format!("compaction --physical {}", revision.get())).await);
-    good(plan.ctl("defrag").await);
+    plan.ctl(&format!("compaction --physical {}", revision.get())).await.assert_success();
+    plan.ctl("defrag").await.assert_success();
     assert!(files_contain(directory.path(), &earlier));
 
-    good(plan.ctl("defrag --purge-log").await);
+    plan.ctl("defrag --purge-log").await.assert_success();
     assert!(!files_contain(directory.path(), "earlier-value"));
 
     drop(members);
     let _members = start_members(&plan, &directory).await;
-    assert_eq!(good(plan.ctl("get key").await), "key\ncurrent-value\n");
+    assert_eq!(plan.ctl("get key").await.assert_success(), "key\ncurrent-value\n");
     assert_eq!(plan.storage().revision().await.unwrap(), revision);
 }

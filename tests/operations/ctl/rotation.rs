@@ -2,8 +2,8 @@
 
 use pintle_testkit::eventually;
 use pintle_tests::Directory;
-use pintle_tests::member::{Plan, ctl, fails, good};
-use pintle_tests::program::Ended;
+use pintle_tests::member::{Plan, ctl};
+use pintle_tests::program::ProgramOutput;
 use std::fs::{self, File};
 
 const OLD: &str = "backup-20000101T000000Z-1.db";
@@ -22,7 +22,7 @@ fn names(directory: &Directory) -> Vec<String> {
 }
 
 /// Runs `pintle ctl` until it succeeds: on a busy machine, an election can fail a linearizable read.
-async fn until_good(plan: &Plan, line: &str) -> Ended {
+async fn until_good(plan: &Plan, line: &str) -> ProgramOutput {
     eventually!({
         let ended = plan.ctl(line).await;
         if ended.code == Some(0) {
@@ -52,7 +52,7 @@ async fn only_a_current_backup_replaces_the_oldest_ones() {
 
     let other_run = File::create(backups.path().join(".lock")).unwrap();
     other_run.lock().unwrap();
-    fails(&plan.ctl(&rotate).await, "another backup is being saved");
+    plan.ctl(&rotate).await.assert_failure("another backup is being saved");
     assert_eq!(names(&backups).len(), 6);
     other_run.unlock().unwrap();
 
@@ -63,12 +63,14 @@ async fn only_a_current_backup_replaces_the_oldest_ones() {
     let ahead = format!("ahead-{AHEAD}");
     assert_eq!(remaining, [ahead.as_str(), new, FUTURE[1], "before-upgrade.db"]);
     assert!(rotated.stdout.ends_with(&format!("  {ahead}\n  {}\n  {new}\n", FUTURE[1])), "{rotated:?}");
-    good(ctl(&["snapshot", "status", backups.path().join(new).to_str().unwrap()]).await);
+    ctl(&["snapshot", "status", backups.path().join(new).to_str().unwrap()]).await.assert_success();
 
     // The first member still sends snapshots, but can't know whether they are current.
     drop(second);
     backups.write(OLD, "");
     let before = names(&backups);
-    fails(&plan.ctl(&format!("{rotate} --command-timeout 200ms")).await, "no backup was saved or deleted");
+    plan.ctl(&format!("{rotate} --command-timeout 200ms"))
+        .await
+        .assert_failure("no backup was saved or deleted");
     assert_eq!(names(&backups), before);
 }

@@ -3,7 +3,6 @@
 use super::{build_packages, can_package, is_root};
 use crate::support::run;
 use pintle_tests::Directory;
-use pintle_tests::member::good;
 use pintle_tests::program::exists;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -26,7 +25,7 @@ async fn package_has_no_lint() {
     let directory = Directory::new();
     let Some(package) = package(&directory).await else { return };
 
-    let contents = good(run("dpkg-deb", &["--contents", package.to_str().unwrap()]).await);
+    let contents = run("dpkg-deb", &["--contents", package.to_str().unwrap()]).await.assert_success();
     for file in [
         "./usr/bin/pintle",
         "./usr/bin/pintle-chaos",
@@ -60,7 +59,7 @@ async fn package_has_the_completions_that_its_server_prints() {
     let directory = Directory::new();
     let Some(package) = package(&directory).await else { return };
     let root = directory.path().join("root");
-    good(run("dpkg-deb", &["--extract", package.to_str().unwrap(), root.to_str().unwrap()]).await);
+    run("dpkg-deb", &["--extract", package.to_str().unwrap(), root.to_str().unwrap()]).await.assert_success();
 
     for (file, printed) in [
         ("usr/share/bash-completion/completions/pintle", "completion bash\n"),

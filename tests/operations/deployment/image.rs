@@ -6,7 +6,6 @@ use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
-use pintle_tests::member::good;
 use pintle_tests::{Directory, pintle};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -16,7 +15,7 @@ async fn blob(layout: &Path, descriptor: &Value) -> PathBuf {
     let digest = descriptor.text_at(&["digest"]).strip_prefix("sha256:").unwrap();
     let path = layout.join("blobs/sha256").join(digest);
 
-    let sum = good(run("sha256sum", &[path.to_str().unwrap()]).await);
+    let sum = run("sha256sum", &[path.to_str().unwrap()]).await.assert_success();
     assert!(sum.starts_with(digest), "{sum}");
     let size = i64::try_from(path.metadata().unwrap().len()).unwrap();
     assert_eq!(descriptor.get("size").and_then(Value::as_int), Some(size));
@@ -60,11 +59,12 @@ async fn program_runs_with_the_files_of_the_image_only() {
     let root = root.to_str().unwrap();
     let layer = layer.to_str().unwrap();
     let extract = ["--extract", "--same-owner", "--same-permissions", "--directory", root, "--file", layer];
-    good(run("tar", &extract).await);
+    run("tar", &extract).await.assert_success();
     assert!(!Path::new(root).join("bin/sh").exists());
 
     let user = ["--userspec=65532:65532", root];
-    let version = async |program: &str| good(run("chroot", &[user[0], root, program, "--version"]).await);
+    let version =
+        async |program: &str| run("chroot", &[user[0], root, program, "--version"]).await.assert_success();
     assert_eq!(version("/usr/bin/kube-apiserver").await, "Kubernetes v1.36.2\n");
     assert!(version("/usr/bin/etcd").await.starts_with("etcd Version: 3.6."));
     assert!(version("/usr/bin/pintle").await.starts_with("pintle "));
@@ -97,9 +97,9 @@ async fn packages_are_reproducible() {
     assert_eq!(sums(&first).lines().count(), 4);
     assert_eq!(sums(&first), sums(&second));
     let check = "cd \"$0\" && sha256sum --check --quiet SHA256SUMS";
-    good(run("sh", &["-c", check, first.path().to_str().unwrap()]).await);
+    run("sh", &["-c", check, first.path().to_str().unwrap()]).await.assert_success();
 
     let list = "tar --list --file \"$0\"/pintle-*-linux-*.tar.gz";
-    let files = good(run("sh", &["-c", list, first.path().to_str().unwrap()]).await);
+    let files = run("sh", &["-c", list, first.path().to_str().unwrap()]).await.assert_success();
     assert!(TOOLS.iter().all(|name| files.contains(&format!("/bin/{name}\n"))), "{files}");
 }

@@ -6,7 +6,6 @@ use crate::support::{deploy, run};
 use pintle_meta::Value;
 use pintle_meta::value::{parse, to_json};
 use pintle_schema::yaml;
-use pintle_tests::member::good;
 use pintle_tests::{Directory, Kubectl};
 
 /// Address of the node, in place of that in the manifests. All of 127.0.0.0/8 is on this machine.
@@ -99,7 +98,7 @@ async fn storage_member_of_another_node_joins_as_learner() {
 /// except for flags.
 #[tokio::test]
 async fn patches_turn_the_manifests_of_kubeadm_into_ours() {
-    if !Kubectl::is_here().await {
+    if !Kubectl::is_installed().await {
         return;
     }
 
@@ -125,7 +124,7 @@ async fn patches_turn_the_manifests_of_kubeadm_into_ours() {
         let filename = format!("--filename={}", file.display());
         let patch_file = format!("--patch-file={}", patch.display());
         let words = ["patch", "--local", "--type=strategic", "--output=json", &filename, &patch_file];
-        let patched = parse(kubectl.words(&words, "").await.good().as_bytes()).unwrap();
+        let patched = parse(kubectl.words(&words, "").await.assert_success().as_bytes()).unwrap();
         assert_eq!(sorted(&patched), sorted(&expected), "{name}");
     }
 }
@@ -168,11 +167,11 @@ async fn renewal_loses_no_key_that_is_in_use() {
     let path = |name: &str| directory.path().join("pki").join(name).display().to_string();
     let create =
         async || run(deploy("certificates.sh"), &[directory.path().to_str().unwrap(), "10.0.0.1"]).await;
-    good(create().await);
+    create().await.assert_success();
 
     std::fs::remove_file(path("ca.crt")).unwrap();
-    good(create().await);
-    good(run("openssl", &["verify", "-CAfile", &path("ca.crt"), &path("admin.crt")]).await);
+    create().await.assert_success();
+    run("openssl", &["verify", "-CAfile", &path("ca.crt"), &path("admin.crt")]).await.assert_success();
 
     // Without the key of the CA, each attempt fails.
     let key = std::fs::read(path("apiserver.key")).unwrap();
@@ -193,12 +192,12 @@ async fn certificates_are_kept_when_the_script_runs_again() {
     let directory = Directory::new();
     let target = directory.path().to_str().unwrap();
     let read = |name: &str| std::fs::read(directory.path().join("pki").join(name)).unwrap();
-    good(run(deploy("certificates.sh"), &[target, "10.0.0.1"]).await);
+    run(deploy("certificates.sh"), &[target, "10.0.0.1"]).await.assert_success();
     let authority = read("ca.crt");
     let server = read("apiserver.crt");
 
     std::fs::remove_file(directory.path().join("pki/apiserver.crt")).unwrap();
-    good(run(deploy("certificates.sh"), &[target, "10.0.0.1"]).await);
+    run(deploy("certificates.sh"), &[target, "10.0.0.1"]).await.assert_success();
     assert_eq!(read("ca.crt"), authority);
     assert_ne!(read("apiserver.crt"), server);
 

@@ -3,7 +3,6 @@
 use super::{build_packages, can_package, small_tools};
 use crate::support::run;
 use pintle_meta::value::parse;
-use pintle_tests::member::good;
 use pintle_tests::{Directory, xtask};
 use std::collections::BTreeSet;
 use std::fs;
@@ -24,7 +23,7 @@ async fn packages_have_the_licences_of_all_that_their_bill_lists() {
 
     let directory = Directory::new();
     build_packages("package", "/bin/true", &directory).await;
-    good(run("sh", &["-ec", UNPACK, directory.path().to_str().unwrap()]).await);
+    run("sh", &["-ec", UNPACK, directory.path().to_str().unwrap()]).await.assert_success();
 
     let top = directory.path();
     for name in ["LICENSE", "NOTICE", "THIRD-PARTY-CRATES.txt", "THIRD-PARTY-RUST.html"] {
@@ -80,7 +79,8 @@ async fn without_dpkg_packages_are_built_with_a_warning() {
     let script = r#"ln -s /bin/false "$1/dpkg-query"
         PATH="$1:$PATH" "$0" package --binary /bin/true "$2" --output "$1" 2>&1
         cat "$1"/pintle-*.cdx.json"#;
-    let printed = good(run("sh", &["-ec", script, xtask().to_str().unwrap(), output, &tools]).await);
+    let printed =
+        run("sh", &["-ec", script, xtask().to_str().unwrap(), output, &tools]).await.assert_success();
 
     assert!(printed.contains("warning: the packages will lack licences"), "{printed}");
     assert!(printed.contains(r#""aggregate": "incomplete""#), "{printed}");

@@ -5,7 +5,6 @@ use crate::support::{deploy, probe_http, probe_https, run};
 use pintle_storage::suite::free_ports;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
-use pintle_tests::member::good;
 use pintle_tests::{Directory, pintle, wait_for_turn};
 use regex::{Captures, Regex};
 use std::path::PathBuf;
@@ -45,7 +44,7 @@ impl Machine {
 
         let directory = Directory::new();
         let target = directory.path().to_str().unwrap();
-        good(run(deploy("certificates.sh"), &[&[target], hosts].concat()).await);
+        run(deploy("certificates.sh"), &[&[target], hosts].concat()).await.assert_success();
 
         let [client, peer, metrics, api] = free_ports(4).unwrap()[..] else { panic!("four ports") };
         Machine { running: Vec::new(), directory, ports: Ports { client, peer, metrics, api } }

@@ -10,7 +10,6 @@ mod notifications;
 mod systemd;
 
 use crate::support::{deploy, run};
-use pintle_tests::member::good;
 use pintle_tests::{Directory, xtask};
 use std::path::Path;
 
@@ -30,7 +29,7 @@ fn small_tools(directory: &Directory) -> String {
 async fn build_packages(command: &str, binary: &str, output: &Directory) {
     let tools = small_tools(output);
     let output = output.path().to_str().unwrap();
-    good(run(xtask(), &[command, "--binary", binary, &tools, "--output", output]).await);
+    run(xtask(), &[command, "--binary", binary, &tools, "--output", output]).await.assert_success();
 }
 
 /// Text of a file in `deploy/`.
@@ -49,7 +48,7 @@ fn has_openssl() -> bool {
 
 /// Whether this machine has the licences that go into packages; prints `SKIPPED` if not.
 pub(crate) async fn can_package() -> bool {
-    let sysroot = good(run("rustc", &["--print", "sysroot"]).await);
+    let sysroot = run("rustc", &["--print", "sysroot"]).await.assert_success();
     let notices = Path::new(sysroot.trim_end()).join("share/doc/rust/COPYRIGHT-library.html");
 
     let can_package = notices.exists() && Path::new("/usr/share/doc/ca-certificates/copyright").exists();
@@ -79,7 +78,7 @@ async fn is_root() -> bool {
 /// the underscore for build metadata; after a hyphen, the version would be a pre-release.
 async fn kubeadm_tags() -> [String; 2] {
     let version = async |command| {
-        let output = good(run(pintle_tests::pintle(), &[command, "--version"]).await);
+        let output = run(pintle_tests::pintle(), &[command, "--version"]).await.assert_success();
         output.lines().next().unwrap().rsplit(' ').next().unwrap().to_owned()
     };
     let suffix = concat!("_pintle.", env!("CARGO_PKG_VERSION"));

@@ -3,8 +3,8 @@
 use super::read;
 use pintle_storage::suite::free_ports;
 use pintle_testkit::process::Process;
-use pintle_tests::member::{Plan, good};
-use pintle_tests::program::{self, Ended};
+use pintle_tests::member::Plan;
+use pintle_tests::program::{self, ProgramOutput};
 use pintle_tests::{Directory, pintle};
 use std::os::unix::net::UnixDatagram;
 use std::process::Command;
@@ -42,7 +42,7 @@ impl Manager {
         String::from_utf8(message[..length].to_vec()).unwrap()
     }
 
-    async fn run(&self, words: &[&str]) -> Ended {
+    async fn run(&self, words: &[&str]) -> ProgramOutput {
         program::run(self.command(words).into(), "", MESSAGE_MAX).await
     }
 }
@@ -139,9 +139,9 @@ async fn removed_member_ends_with_that_exit_status() {
     let second = plan.start(1, &data[1]);
     plan.healthy().await;
 
-    let members = good(plan.ctl("member list").await);
+    let members = plan.ctl("member list").await.assert_success();
     let line = members.lines().find(|line| line.contains(&plan.peers[1])).unwrap();
-    good(plan.reconfigure(&format!("member remove {}", line.split(',').next().unwrap())).await);
+    plan.reconfigure(&format!("member remove {}", line.split(',').next().unwrap())).await.assert_success();
     drop(second);
 
     let peer = &plan.peers[1];

@@ -2,7 +2,6 @@
 
 use super::{config_map, resource_version};
 use crate::support::{CONFIG_MAPS, run, start_apiserver};
-use pintle_tests::member::{fails, good};
 use pintle_tests::{Apiserver, Directory, pintle};
 
 #[tokio::test]
@@ -92,7 +91,7 @@ async fn embedded_storage_is_the_whole_cluster_for_ctl() {
     let owner = start_apiserver(&[&format!("--embedded-storage={}", data.display())]).await;
 
     let socket = format!("unix://{}", data.join("etcd.sock").display());
-    good(run(pintle(), &["ctl", "--endpoints", &socket, "defrag", "--cluster"]).await);
+    run(pintle(), &["ctl", "--endpoints", &socket, "defrag", "--cluster"]).await.assert_success();
 
     owner.stop().await;
 }
@@ -110,7 +109,7 @@ async fn embedded_storage_rejects_member_add() {
     let add = ["ctl", "--endpoints", &socket, "member", "add", "b", "--peer-urls", "http://127.0.0.1:1"];
     for flags in [&[][..], &["--learner"]] {
         let ended = run(pintle(), &[&add[..], flags].concat()).await;
-        fails(&ended, "start `pintle storage` on its data directory");
+        ended.assert_failure("start `pintle storage` on its data directory");
     }
 
     assert_eq!(owner.post(CONFIG_MAPS, config_map("one")).await.status, 201);

@@ -7,7 +7,7 @@ use pintle_tests::{Directory, Etcd, issue};
 
 #[tokio::test]
 async fn api_server_serves_from_etcd_with_mutual_tls() {
-    if !Etcd::is_here() {
+    if !Etcd::is_installed() {
         return;
     }
 

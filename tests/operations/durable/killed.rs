@@ -6,7 +6,7 @@
 
 use super::{config_map, resource_version};
 use crate::support::CONFIG_MAPS;
-use pintle_tests::{Connection, Directory, Protocol, Server, Who, request};
+use pintle_tests::{Connection, Directory, Identity, Protocol, Server, request};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
@@ -41,7 +41,7 @@ async fn acknowledged_writes_survive_every_kill() {
         let seen = Arc::new(AtomicU64::new(newest));
         let mut writers = JoinSet::new();
         for writer in 0..WRITERS {
-            let connection = server.connect(Who::Admin, Protocol::H2).await;
+            let connection = server.connect(Identity::Admin, Protocol::H2).await;
             writers.spawn(write(connection, format!("r{round}w{writer}"), Arc::clone(&seen)));
         }
 
@@ -84,7 +84,7 @@ async fn write(mut connection: Connection, name: String, newest: Arc<AtomicU64>)
 /// Checks that all acknowledged objects are unchanged, and that the revision is at least `newest`; returns
 /// the revision.
 async fn check(server: &Server, expected: &Acknowledged, newest: u64) -> u64 {
-    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+    let mut connection = server.connect(Identity::Admin, Protocol::H2).await;
     let list = connection.get(CONFIG_MAPS, &[]).await;
     assert_eq!(list.status, 200, "{}", list.text());
     let revision = resource_version(list.text());

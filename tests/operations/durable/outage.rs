@@ -7,7 +7,7 @@ use pintle_tests::{Apiserver, Directory, Etcd};
 
 #[tokio::test]
 async fn api_server_recovers_from_an_etcd_outage() {
-    if !Etcd::is_here() {
+    if !Etcd::is_installed() {
         return;
     }
 

@@ -5,7 +5,7 @@ use crate::support::{CONFIG_MAPS, put, start_apiserver};
 use futures_util::future::try_join_all;
 use pintle_storage::Storage;
 use pintle_testkit::process::Process;
-use pintle_tests::member::{Plan, one};
+use pintle_tests::member::{Plan, start_single};
 use pintle_tests::{Apiserver, Directory, TOKEN, pintle};
 use std::process::Command;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -15,7 +15,7 @@ const RESTARTING: &str = "restarting the API server";
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn server_restarts_when_the_storage_revision_decreases() {
     let directory = Directory::new();
-    let (plan, member) = one(&directory).await;
+    let (plan, member) = start_single(&directory).await;
     let server = start_server(&plan.clients).await;
     grow_to(&plan, 1000).await;
     let lost = create(&server, "lost").await;
@@ -45,7 +45,7 @@ async fn server_restarts_when_replaced_storage_has_another_cluster_id() {
 /// Replaces storage by a cluster with this token and a higher revision. The log must contain `divergence`.
 async fn replace_with_higher_revision(token: &str, divergence: &str) {
     let directory = Directory::new();
-    let (plan, member) = one(&directory).await;
+    let (plan, member) = start_single(&directory).await;
     let server = start_server(&plan.clients).await;
     let lost = create(&server, "lost").await;
     server.until(&format!("{CONFIG_MAPS}/lost?resourceVersion=0"), 200).await;
@@ -67,7 +67,7 @@ async fn replace_with_higher_revision(token: &str, divergence: &str) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn one_endpoint_of_another_cluster_is_not_used() {
     let directory = Directory::new();
-    let (plan, _member) = one(&directory).await;
+    let (plan, _member) = start_single(&directory).await;
     let other = Plan::new(1, "second");
     let server = start_server(&[plan.clients.clone(), other.clients.clone()].concat()).await;
 
@@ -83,7 +83,7 @@ async fn one_endpoint_of_another_cluster_is_not_used() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn restart_does_not_wait_for_a_slow_client() {
     let directory = Directory::new();
-    let (plan, member) = one(&directory).await;
+    let (plan, member) = start_single(&directory).await;
     let server =
         start_apiserver(&[&format!("--etcd-servers={}", plan.clients[0]), "--request-timeout=1h"]).await;
 
@@ -107,7 +107,7 @@ async fn restart_does_not_wait_for_a_slow_client() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn empty_member_that_responded_first_is_given_up() {
     let directory = Directory::new();
-    let (plan, member) = one(&directory).await;
+    let (plan, member) = start_single(&directory).await;
     let server = start_server(&plan.clients).await;
     create(&server, "kept").await;
     server.kill();

@@ -7,7 +7,7 @@ use pintle_meta::{Object, Value};
 use pintle_storage::{KeyRange, Op, RangeRequest, Storage, Txn};
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
-use pintle_tests::member::{Plan, ctl, fails, good};
+use pintle_tests::member::{Plan, ctl};
 use pintle_tests::{Apiserver, Cluster, Directory, wait_for_turn};
 use serde_json::json;
 use std::path::Path;
@@ -182,7 +182,7 @@ async fn objects_that_were_left_behind_are_reported_and_can_be_moved() {
 
     // The Leases are moved in time, and the Events are forgotten.
     second.healthy().await;
-    good(main.ctl(&format!("{move_to_second} coordination.k8s.io/leases")).await);
+    main.ctl(&format!("{move_to_second} coordination.k8s.io/leases")).await.assert_success();
     let mut cluster = Cluster::start_with(&[&servers, &overrides(&second, &[])]).await;
     assert_eq!(cluster.ok("GET", &format!("{LEASES}/l"), "").await.uid(), lease.uid());
 
@@ -196,7 +196,7 @@ async fn objects_that_were_left_behind_are_reported_and_can_be_moved() {
     cluster.server.until_logged("objects were left behind", 1).await;
     assert!(cluster.server.log().contains("resource=/events objects=1 found_in=etcd-0 served_from=etcd-1"));
     assert!(cluster.names(EVENTS).await.is_empty());
-    good(main.ctl(&format!("{move_to_second} --merge /events")).await);
+    main.ctl(&format!("{move_to_second} --merge /events")).await.assert_success();
     assert_eq!(cluster.names(EVENTS).await, ["e"]);
     assert_eq!(count(&main, "/registry/events/").await, 0);
 }
@@ -212,12 +212,12 @@ async fn objects_move_out_of_a_cluster_with_billions_of_revisions() {
     main.healthy().await;
     second.healthy().await;
 
-    good(main.ctl("put /registry/events/default/e event").await);
-    good(main.ctl("put /registry/leases/default/l lease").await);
+    main.ctl("put /registry/events/default/e event").await.assert_success();
+    main.ctl("put /registry/leases/default/l lease").await.assert_success();
     let _main = restore(&main, main_member, &directory.path().join("old"), "3000000000").await;
     let move_to_second = format!("move-resources --to={}", second.clients[0]);
 
-    good(main.ctl(&format!("{move_to_second} --keep-revision /events")).await);
+    main.ctl(&format!("{move_to_second} --keep-revision /events")).await.assert_success();
     assert_eq!(count(&second, "/registry/events/").await, 1);
 
     // The key of a running API server does not stop a dry run.
@@ -225,19 +225,24 @@ async fn objects_move_out_of_a_cluster_with_billions_of_revisions() {
     let lease = storage.lease_grant(Duration::from_secs(3600), None).await.unwrap().id;
     storage.txn(Txn::new().then(Op::put_leased(format!("{}a", SERVER_KEYS[0]), "", lease))).await.unwrap();
     let move_leases = format!("{move_to_second} coordination.k8s.io/leases");
-    fails(&main.ctl(&move_leases).await, "an API server is running");
+    main.ctl(&move_leases).await.assert_failure("an API server is running");
     let rejected = main.ctl(&format!("{move_leases} --dry-run")).await;
-    fails(&rejected, "revisions behind");
+    rejected.assert_failure("revisions behind");
 
     let (_, help) = rejected.stderr.split_once("--bump-revision=").unwrap();
     let (bump, _) = help.split_once(' ').unwrap();
     let _second = restore(&second, second_member, &directory.path().join("raised"), bump).await;
-    assert!(good(main.ctl(&format!("{move_leases} --dry-run")).await).starts_with("would move 1 objects"));
+    assert!(
+        main.ctl(&format!("{move_leases} --dry-run"))
+            .await
+            .assert_success()
+            .starts_with("would move 1 objects")
+    );
     assert_eq!(count(&second, "/registry/leases/").await, 0);
 
     storage.lease_revoke(lease).await.unwrap();
     let seen = storage.revision().await.unwrap();
-    good(main.ctl(&move_leases).await);
+    main.ctl(&move_leases).await.assert_success();
     let moved =
         second.storage().range(RangeRequest::new(KeyRange::prefix("/registry/leases/"))).await.unwrap();
     assert!(moved.kvs[0].mod_revision > seen);
@@ -247,7 +252,7 @@ async fn objects_move_out_of_a_cluster_with_billions_of_revisions() {
 /// Replaces a member by one in `directory` that has its data, and a revision that is higher by `bump`.
 async fn restore(plan: &Plan, member: Process, directory: &Path, bump: &str) -> Process {
     let backup = directory.with_extension("db").display().to_string();
-    good(plan.ctl(&format!("snapshot save {backup}")).await);
+    plan.ctl(&format!("snapshot save {backup}")).await.assert_success();
     drop(member);
 
     let mut restored = Plan::new(1, "restored");
@@ -262,7 +267,7 @@ async fn restore(plan: &Plan, member: Process, directory: &Path, bump: &str) -> 
     ];
     let mut words = vec!["snapshot", "restore", &backup, "--mark-compacted"];
     words.extend(flags.iter().map(String::as_str));
-    good(ctl(&words).await);
+    ctl(&words).await.assert_success();
 
     let member = restored.start(0, directory);
     restored.healthy().await;

@@ -10,7 +10,7 @@ use pintle_tests::{Apiserver, Directory, Etcd, Protocol, TOKEN, request, wait_fo
 
 #[tokio::test]
 async fn two_api_servers_share_etcd() {
-    if !Etcd::is_here() {
+    if !Etcd::is_installed() {
         return;
     }
     wait_for_turn();

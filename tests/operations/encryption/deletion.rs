@@ -9,7 +9,7 @@ use pintle_tests::{Cluster, Directory};
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn unsafe_delete_keeps_an_intact_object_while_decrypt_fails() {
     let directory = Directory::new();
-    let (plan, _storage) = member::one(&directory).await;
+    let (plan, _storage) = member::start_single(&directory).await;
     let servers = format!("--etcd-servers={}", plan.clients[0]);
     let socket = directory.path().join("kms.sock");
     let config = ConfigFile::new(directory.path().join("keys.yaml"), &[&kms_provider(&socket, "1m")]);

@@ -3,7 +3,7 @@
 use super::{ConfigFile, IDENTITY, SECRETS, encryption, key, marker, object, rows};
 use pintle_meta::value::to_json;
 use pintle_meta::{Object, Value};
-use pintle_tests::member::{ctl, good};
+use pintle_tests::member::ctl;
 use pintle_tests::{Cluster, Directory, files_contain};
 
 #[tokio::test]
@@ -24,24 +24,24 @@ async fn no_plain_text_is_left_after_the_procedure() {
     let endpoints = format!("--endpoints=unix://{}", data.join("etcd.sock").display());
     let backup = directory.path().join("backup.db");
     let save = [endpoints.as_str(), "snapshot", "save", backup.to_str().unwrap()];
-    good(ctl(&save).await);
+    ctl(&save).await.assert_success();
     for path in [&data, &backup] {
         assert!(files_contain(path, &marker("old")), "the search finds plain text");
         assert!(!files_contain(path, &marker("new")), "{path:?}");
     }
 
-    let status = good(encryption(&api.server, "status").await);
+    let status = encryption(&api.server, "status").await.assert_success();
     assert_eq!(rows(&status), ["secrets aescbc key1 current 2", "secrets identity <none> stale 1"]);
-    let rewrite = good(encryption(&api.server, "rewrite").await);
+    let rewrite = encryption(&api.server, "rewrite").await.assert_success();
     assert!(rewrite.starts_with("Rewritten values: 1\n"), "{rewrite}");
     assert_eq!(rows(&rewrite), ["secrets aescbc key1 current 3"]);
 
     let list = api.ok("GET", SECRETS, "").await;
     assert_eq!(list.items_at(&["items"]).len(), 3);
-    good(ctl(&[&endpoints, "compaction", "--physical", list.resource_version()]).await);
-    good(ctl(&[&endpoints, "defrag", "--purge-log"]).await);
+    ctl(&[&endpoints, "compaction", "--physical", list.resource_version()]).await.assert_success();
+    ctl(&[&endpoints, "defrag", "--purge-log"]).await.assert_success();
     std::fs::remove_file(&backup).unwrap();
-    good(ctl(&save).await);
+    ctl(&save).await.assert_success();
     for path in [&data, &backup] {
         assert!(files_contain(path, "k8s:enc:aescbc:v1:key1:"), "{path:?}");
         assert!(!files_contain(path, &marker("")), "{path:?}");

@@ -3,7 +3,6 @@
 use super::{ConfigFile, SECRETS, UNSAFE, encryption, kms_provider, object, rows, start_unready};
 use crate::support::CONFIG_MAPS;
 use pintle_testkit::kms_plugin::KmsPlugin;
-use pintle_tests::member::{fails, good};
 use pintle_tests::{Apiserver, Cluster, Directory};
 
 // The plugin must respond while the test's thread waits for the start of a server.
@@ -74,13 +73,13 @@ async fn rewrite_succeeds_only_with_the_key_id_that_the_plugin_reports() {
     plugin.state().denies_encrypt = true;
     plugin.state().key_id = "2".to_owned();
     let rewrite = encryption(&api.server, "rewrite").await;
-    fails(&rewrite, "still stale: 1");
+    rewrite.assert_failure("still stale: 1");
     assert!(rewrite.stdout.starts_with("Rewritten values: 0\n"), "{rewrite:?}");
 
     plugin.state().is_denied = true;
     for command in ["status", "rewrite"] {
         let ended = encryption(&api.server, command).await;
-        fails(&ended, "reports no key ID: 1");
+        ended.assert_failure("reports no key ID: 1");
         assert_eq!(rows(&ended.stdout), ["secrets kms plugin/sha256:6b86b273ff34 unknown 1"]);
     }
 
@@ -88,5 +87,5 @@ async fn rewrite_succeeds_only_with_the_key_id_that_the_plugin_reports() {
     plugin.state().denies_encrypt = false;
     let rewrite = encryption(&api.server, "rewrite").await;
     assert!(rewrite.stderr.contains("other API servers may write with the old one"), "{rewrite:?}");
-    assert_eq!(rows(&good(rewrite)), ["secrets kms plugin/sha256:d4735e3a265e current 1"]);
+    assert_eq!(rows(&rewrite.assert_success()), ["secrets kms plugin/sha256:d4735e3a265e current 1"]);
 }

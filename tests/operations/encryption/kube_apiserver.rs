@@ -19,7 +19,7 @@ const COLLECTIONS: [&str; 4] =
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn each_reads_what_the_other_wrote() {
-    if !ControlPlane::is_here() || !Etcd::is_here() {
+    if !ControlPlane::is_installed() || !Etcd::is_installed() {
         return;
     }
 

@@ -12,7 +12,7 @@ mod unreadable;
 use pintle_meta::base64;
 use pintle_testkit::eventually;
 use pintle_testkit::pki::replace_file;
-use pintle_tests::program::{self, Ended};
+use pintle_tests::program::{self, ProgramOutput};
 use pintle_tests::{Apiserver, Cluster, Directory, Protocol, TOKEN, pintle};
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -82,7 +82,7 @@ fn marker(name: &str) -> String {
 }
 
 /// Runs `pintle encryption COMMAND` as the administrator of a server.
-async fn encryption(server: &Apiserver, command: &str) -> Ended {
+async fn encryption(server: &Apiserver, command: &str) -> ProgramOutput {
     let directory = Directory::new();
     let url = format!("https://{}", server.address());
     let cluster = json!({"server": url, "certificate-authority": server.certificate()});

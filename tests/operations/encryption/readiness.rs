@@ -2,7 +2,7 @@
 
 use super::{ConfigFile, RELOAD, SECRETS, UNSAFE, encryption, key, object, start_unready, until_text};
 use crate::support::CONFIG_MAPS;
-use pintle_tests::member::{self, ctl, good};
+use pintle_tests::member::{self, ctl};
 use pintle_tests::{Cluster, Directory};
 use serde_json::json;
 
@@ -30,9 +30,9 @@ fn value_of_key(name: &str) -> String {
 #[tokio::test]
 async fn server_without_the_flag_is_unready_until_the_values_are_deleted() {
     let directory = Directory::new();
-    let (main, _main_member) = member::one(&directory).await;
+    let (main, _main_member) = member::start_single(&directory).await;
     let other_directory = Directory::new();
-    let (other, _other_member) = member::one(&other_directory).await;
+    let (other, _other_member) = member::start_single(&other_directory).await;
     let servers = format!("--etcd-servers={}", main.clients[0]);
     let overrides = format!("--etcd-servers-overrides=/secrets#{}", other.clients[0]);
 
@@ -40,12 +40,12 @@ async fn server_without_the_flag_is_unready_until_the_values_are_deleted() {
     define_widgets(&mut running).await;
 
     let lost = value_of_key("lost");
-    good(other.ctl(&format!("put /registry/secrets/default/a {lost}")).await);
+    other.ctl(&format!("put /registry/secrets/default/a {lost}")).await.assert_success();
     // Only the first of these counts.
     for key in
         ["example.com/widgets/a", "example.com/undefined/a", "secrets/default/left", "events/default/a"]
     {
-        good(main.ctl(&format!("put /registry/{key} {lost}")).await);
+        main.ctl(&format!("put /registry/{key} {lost}")).await.assert_success();
     }
 
     let mut api = start_unready(&[&servers, &overrides], "informer-sync").await;
@@ -94,10 +94,10 @@ async fn damaged_bootstrap_objects_do_not_stop_the_start() {
 
     let api = Cluster::start_with(&[&storage, &config.flag()]).await;
     for (key, _) in DAMAGED {
-        good(ctl(&[&endpoints, "put", &format!("/registry/{key}"), &value_of_key("right")]).await);
+        ctl(&[&endpoints, "put", &format!("/registry/{key}"), &value_of_key("right")]).await.assert_success();
     }
-    good(ctl(&[&endpoints, "put", "/registry/namespaces/kube-public", "garbage"]).await);
-    good(ctl(&[&endpoints, "del", "/registry/flowschemas/global-default"]).await);
+    ctl(&[&endpoints, "put", "/registry/namespaces/kube-public", "garbage"]).await.assert_success();
+    ctl(&[&endpoints, "del", "/registry/flowschemas/global-default"]).await.assert_success();
     drop(api);
 
     // If the server created the missing FlowSchema with the wrong key, it would reject the right file.

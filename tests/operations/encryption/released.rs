@@ -21,7 +21,7 @@ async fn values_that_f0955a3_encrypted_are_read() {
     assert_eq!(names, ["aescbc", "aesgcm", "secretbox", "kms"]);
 
     let directory = Directory::new();
-    let (plan, _member) = member::one(&directory).await;
+    let (plan, _member) = member::start_single(&directory).await;
     for entry in entries.iter() {
         let value = base64::decode(entry.text_at(&["value_base64"]).as_bytes()).unwrap();
         plan.storage().txn(put(entry.text_at(&["key"]).to_owned(), value)).await.unwrap();

@@ -4,7 +4,7 @@ use super::{ConfigFile, RELOAD, SECRETS, TIMEOUT, encryption, key, object, rows}
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use pintle_testkit::eventually;
-use pintle_tests::member::{self, good};
+use pintle_tests::member;
 use pintle_tests::{Apiserver, Cluster, Directory, Protocol, TOKEN, request};
 use std::cell::Cell;
 use std::time::Duration;
@@ -24,7 +24,7 @@ struct Node {
 async fn key_is_rotated_without_a_failed_request() {
     let directory = Directory::new();
     pintle_tests::wait_for_turn();
-    let (plan, _storage) = member::one(&directory).await;
+    let (plan, _storage) = member::start_single(&directory).await;
     let servers = format!("--etcd-servers={}", plan.clients[0]);
 
     // One at a time, so that only the first creates the default objects.
@@ -49,7 +49,7 @@ async fn key_is_rotated_without_a_failed_request() {
     };
     tokio::join!(rotation, load(&mut clients, &is_done), watch_until_last(events));
 
-    let status = good(encryption(&nodes[0].server, "status").await);
+    let status = encryption(&nodes[0].server, "status").await.assert_success();
     assert_eq!(rows(&status), ["secrets aesgcm new current 2"]);
     only_the_new_key_is_in_the_metric(&mut clients[0]).await;
 
@@ -76,7 +76,7 @@ async fn rotate(nodes: &[Node]) {
     nodes[0].server.until_logged("lacks the aescbc key", 1).await;
     assert_eq!(nodes[0].server.log().matches(RELOADED).count(), 2);
 
-    good(encryption(&nodes[1].server, "rewrite").await);
+    encryption(&nodes[1].server, "rewrite").await.assert_success();
     set(nodes, &[&new], 3).await;
 }
 

@@ -2,7 +2,7 @@
 
 use super::{ConfigFile, RELOAD, SECRETS, UNSAFE, encryption, key, object, rows, start_unready};
 use crate::support::CONFIG_MAPS;
-use pintle_tests::member::{ctl, fails, good};
+use pintle_tests::member::ctl;
 use pintle_tests::{Apiserver, Cluster, Directory, TOKEN, request};
 
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
@@ -33,7 +33,7 @@ async fn missing_key_stops_only_its_resource_until_it_is_back() {
     assert_eq!(api.names(CONFIG_MAPS).await, ["a"]);
 
     let status = encryption(&api.server, "status").await;
-    fails(&status, "stored values that can't be decrypted: 2");
+    status.assert_failure("stored values that can't be decrypted: 2");
     assert_eq!(rows(&status.stdout), ["secrets aesgcm first unreadable 2"]);
 
     config.set(&[&key("aesgcm", "first")]);
@@ -46,7 +46,7 @@ async fn corrupt_object_is_deleted_with_the_option(api: &mut Cluster, endpoints:
     let path = format!("{SECRETS}/corrupt");
     for value in ["k8s:enc:aescbc:v1:lost:0123456789abcdef0123456789abcdef", "k8s:enc:aesgcm:v1:first:short"]
     {
-        good(ctl(&[endpoints, "put", "/registry/secrets/default/corrupt", value]).await);
+        ctl(&[endpoints, "put", "/registry/secrets/default/corrupt", value]).await.assert_success();
         let message = api.error(500, "DELETE", &path, "").await;
         let expected = "unable to decrypt the value of /registry/secrets/default/corrupt";
         assert!(message.contains(expected), "{message}");
@@ -97,5 +97,5 @@ async fn invalid_file_stops_the_start() {
     let config = ConfigFile::new(directory.path().join("keys.yaml"), &[]);
     let ended = Apiserver::run(&["--embedded-storage=memory", &config.flag()]).await;
 
-    fails(&ended, "keys.yaml: resources[0].providers: Required value");
+    ended.assert_failure("keys.yaml: resources[0].providers: Required value");
 }

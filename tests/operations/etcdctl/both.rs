@@ -2,8 +2,7 @@
 //! addresses, sizes, hashes. Revisions must be equal.
 
 use super::side::Side;
-use pintle_tests::member::good;
-use pintle_tests::program::{Ended, Following};
+use pintle_tests::program::{ProgramOutput, RunningProgram};
 use regex::Regex;
 use std::sync::LazyLock;
 
@@ -32,19 +31,19 @@ impl Both {
     /// Compares the lines that a long-running command prints, up to one that contains `last`.
     pub(crate) async fn stream(&mut self, line: &str, last: &str) {
         let read_lines = async |side: &Side, _| {
-            let mut running = Following::start(side.command(&words(side, line)));
+            let mut running = RunningProgram::start(side.command(&words(side, line)));
             let mut lines: Vec<String> = Vec::new();
             while !lines.last().is_some_and(|line| line.contains(last)) {
                 lines.push(running.line().await);
             }
-            Ended { code: None, stdout: lines.join("\n"), stderr: String::new() }
+            ProgramOutput { code: None, stdout: lines.join("\n"), stderr: String::new() }
         };
         self.compare(line, read_lines).await;
     }
 
     /// Runs a command on both, and picks a value from each output, usually an ID.
     pub(crate) async fn ids(&self, line: &str, pick: impl Fn(&str) -> String) -> [String; 2] {
-        let id = async |side: &Side| pick(&good(side.etcdctl(&words(side, line), "").await));
+        let id = async |side: &Side| pick(&side.etcdctl(&words(side, line), "").await.assert_success());
         tokio::join!(id(&self.sides[0]), id(&self.sides[1])).into()
     }
 
@@ -57,7 +56,7 @@ impl Both {
     }
 
     /// Calls `run` with both sides and their indexes concurrently, and records a difference.
-    async fn compare(&mut self, line: &str, run: impl AsyncFn(&Side, usize) -> Ended) {
+    async fn compare(&mut self, line: &str, run: impl AsyncFn(&Side, usize) -> ProgramOutput) {
         let output = async |index: usize| masked(&self.sides[index], &run(&self.sides[index], index).await);
         let (etcd, pintle) = tokio::join!(output(0), output(1));
         if etcd != pintle {
@@ -83,7 +82,7 @@ fn words(side: &Side, line: &str) -> Vec<String> {
 }
 
 /// Exit status and output, with values masked that may differ.
-fn masked(side: &Side, ended: &Ended) -> String {
+fn masked(side: &Side, ended: &ProgramOutput) -> String {
     static MASKS: LazyLock<Vec<(Regex, &str)>> = LazyLock::new(|| {
         let masks = [
             (r"\+-+", "+-"),

@@ -18,7 +18,7 @@ use pintle_tests::Etcd;
 
 /// Starts both servers; `None` when a program is missing.
 async fn both() -> Option<Both> {
-    if !has_etcdctl().await || !Etcd::is_here() {
+    if !has_etcdctl().await || !Etcd::is_installed() {
         return None;
     }
     Some(Both::start().await)

@@ -5,7 +5,7 @@ use pintle_storage::suite::free_ports;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::member::timeout_flags;
-use pintle_tests::program::{self, Ended};
+use pintle_tests::program::{self, ProgramOutput};
 use pintle_tests::{Directory, pintle};
 use std::ffi::OsStr;
 use std::process::Command;
@@ -66,7 +66,7 @@ impl Side {
     }
 
     /// Runs etcdctl with this standard input.
-    pub(crate) async fn etcdctl(&self, words: &[impl AsRef<OsStr>], input: &str) -> Ended {
+    pub(crate) async fn etcdctl(&self, words: &[impl AsRef<OsStr>], input: &str) -> ProgramOutput {
         program::run(self.command(words), input, COMMAND_MAX).await
     }
 

@@ -3,13 +3,12 @@
 use super::cli::{self, find};
 use super::release::{Cluster, MEMBERS};
 use pintle_meta::Value;
-use pintle_tests::member::good;
 
 const VALUES: &str = "--set=storage.replicas=1,backup.enabled=true,backup.claimName=backups";
 
 #[tokio::test]
 async fn scheduled_backup_is_restored_beside_the_old_data() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
 
@@ -18,10 +17,10 @@ async fn scheduled_backup_is_restored_beside_the_old_data() {
     cluster.render(&[VALUES]).await;
     cluster.start_ready(member).await;
 
-    good(cluster.ctl(&["put", "key", "saved"]).await);
-    let log = good(cluster.run("backup").await);
+    cluster.ctl(&["put", "key", "saved"]).await.assert_success();
+    let log = cluster.run("backup").await.assert_success();
     let file = log.lines().last().unwrap().trim();
-    good(cluster.ctl(&["put", "key", "later"]).await);
+    cluster.ctl(&["put", "key", "later"]).await.assert_success();
 
     let count = "--set=backup.restore.count=1";
     cluster.render(&[VALUES, count, &format!("--set=backup.restore.file={file}")]).await;
@@ -29,10 +28,10 @@ async fn scheduled_backup_is_restored_beside_the_old_data() {
         assert_eq!(find(&cluster.objects, kind, name).at(&["spec", "replicas"]), Some(&Value::Int(0)));
     }
     cluster.stop(member).await;
-    good(cluster.run("restore-1-0").await);
+    cluster.run("restore-1-0").await.assert_success();
 
     cluster.render(&[VALUES, count]).await;
     cluster.start_ready(member).await;
-    assert_eq!(good(cluster.ctl(&["get", "key"]).await), "key\nsaved\n");
+    assert_eq!(cluster.ctl(&["get", "key"]).await.assert_success(), "key\nsaved\n");
     assert!(cluster.node.claim("data-pintle-storage-0").join("data/member.json").exists());
 }

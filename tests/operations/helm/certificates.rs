@@ -3,7 +3,6 @@
 use super::pods::Node;
 use crate::support::{deploy, run};
 use pintle_tests::Directory;
-use pintle_tests::member::good;
 
 /// Host names of the storage members.
 const HOSTS: [&str; 4] = [
@@ -57,7 +56,7 @@ const SECRETS: [(&str, &[(&str, &str)]); 10] = [
 pub(crate) async fn create(node: &Node) {
     let directory = Directory::new();
     let arguments = [directory.path().to_str().unwrap(), "127.0.0.1"];
-    good(run(deploy("certificates.sh"), &[&arguments[..], &HOSTS].concat()).await);
+    run(deploy("certificates.sh"), &[&arguments[..], &HOSTS].concat()).await.assert_success();
 
     for (name, files) in SECRETS {
         for (key, file) in files {

@@ -3,7 +3,7 @@
 use crate::support::program_in;
 use pintle_meta::{Object, Value};
 use pintle_schema::yaml;
-use pintle_tests::program::{self, Ended};
+use pintle_tests::program::{self, ProgramOutput};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::process::Command;
@@ -21,7 +21,7 @@ pub(crate) const ALL_VALUES: &str =
     concat!("--values=", env!("CARGO_MANIFEST_DIR"), "/operations/helm/all-values.yaml");
 
 /// Whether Helm is installed; prints `SKIPPED` when it is not.
-pub(crate) async fn is_here() -> bool {
+pub(crate) async fn is_installed() -> bool {
     let is_installed = command(&["version"]).output().await.is_ok_and(|output| output.status.success());
     if !is_installed {
         pintle_tests::skip("install Helm, or set HELM");
@@ -41,7 +41,7 @@ pub(crate) fn command(words: &[&str]) -> Command {
 }
 
 /// Runs a command with these arguments.
-pub(crate) async fn run(words: &[&str]) -> Ended {
+pub(crate) async fn run(words: &[&str]) -> ProgramOutput {
     program::run(command(words), "", COMMAND_MAX).await
 }
 

@@ -5,7 +5,6 @@ use super::cli::{self, find};
 use super::release::{Cluster, MEMBERS};
 use crate::support::probe_http;
 use pintle_testkit::eventually;
-use pintle_tests::member::good;
 
 const SECRET: &str = r#"{"metadata": {"name": "a"}, "stringData": {"password": "plain-text"}}"#;
 const ENCRYPTION: &str = "apiVersion: apiserver.config.k8s.io/v1
@@ -18,7 +17,7 @@ resources:
 
 #[tokio::test]
 async fn encrypted_data_survives_the_deletion_of_all_pods() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
 
@@ -53,19 +52,19 @@ async fn encrypted_data_survives_the_deletion_of_all_pods() {
     cluster.until("/api/v1/namespaces/default/secrets/a", "password").await;
 
     let get = ["get", "/registry/secrets/default/a", "--consistency=s", "--print-value-only"];
-    let stored = good(cluster.ctl(&get).await);
+    let stored = cluster.ctl(&get).await.assert_success();
     assert!(stored.starts_with("k8s:enc:secretbox:v1:first:"), "{stored}");
 }
 
 #[tokio::test]
 async fn hook_stops_upgrades_while_a_member_is_down() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
 
     let mut cluster = Cluster::new().await;
     cluster.start_ready(&MEMBERS).await;
-    good(cluster.run("storage-health").await);
+    cluster.run("storage-health").await.assert_success();
 
     cluster.stop(&MEMBERS[2..]).await;
     let checked = cluster.run("storage-health").await;
@@ -74,7 +73,7 @@ async fn hook_stops_upgrades_while_a_member_is_down() {
 
 #[tokio::test]
 async fn members_are_added_and_removed_one_by_one() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
     const ADDED: &str = "pintle-storage-3";
@@ -83,10 +82,10 @@ async fn members_are_added_and_removed_one_by_one() {
     cluster.start_ready(&MEMBERS).await;
 
     let url = "--peer-urls=https://pintle-storage-3.pintle-storage.default.svc.cluster.local:2380";
-    let added = good(cluster.ctl(&["member", "add", ADDED, url, "--learner"]).await);
+    let added = cluster.ctl(&["member", "add", ADDED, url, "--learner"]).await.assert_success();
     let id = added.split_whitespace().nth(1).unwrap();
     // The hook runs before the new pod exists.
-    good(cluster.run("storage-health").await);
+    cluster.run("storage-health").await.assert_success();
 
     cluster.render(&["--is-upgrade", "--set", "storage.replicas=4"]).await;
     let config_map = find(&cluster.objects, "ConfigMap", "pintle-storage");
@@ -95,14 +94,14 @@ async fn members_are_added_and_removed_one_by_one() {
     eventually!(cluster.ctl(&["member", "promote", id]).await.code == Some(0)).await;
     cluster.ready(&[ADDED]).await;
 
-    good(cluster.ctl(&["member", "remove", id]).await);
+    cluster.ctl(&["member", "remove", id]).await.assert_success();
     cluster.render(&["--is-upgrade"]).await;
-    good(cluster.run("storage-health").await);
+    cluster.run("storage-health").await.assert_success();
 }
 
 #[tokio::test]
 async fn emptied_members_do_not_bootstrap_a_new_cluster() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
 

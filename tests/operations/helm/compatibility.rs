@@ -4,7 +4,6 @@ use super::cli::{self, chart, find, template, template_of_chart};
 use super::pods::template_of;
 use pintle_meta::Object;
 use pintle_tests::Directory;
-use pintle_tests::member::fails;
 use std::collections::BTreeSet;
 use std::process::Command;
 
@@ -14,7 +13,7 @@ const FIRST_VALUES: &str = include_str!("first-values.yaml");
 /// `helm upgrade --reuse-values` renders the new templates with the old defaults.
 #[tokio::test]
 async fn first_defaults_give_the_same_objects() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
 
@@ -29,12 +28,12 @@ async fn first_defaults_give_the_same_objects() {
 
     let path = directory.path().to_str().unwrap();
     let ended = cli::run(&["template", "pintle", path, "--set=scheduler.enabled=true"]).await;
-    fails(&ended, "upgrade with --reset-then-reuse-values");
+    ended.assert_failure("upgrade with --reset-then-reuse-values");
 }
 
 #[tokio::test]
 async fn pods_need_no_new_secrets_of_the_user() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
     let objects = template(&["--set=certificates.source=secrets", "--is-upgrade"]).await;
@@ -54,7 +53,7 @@ async fn pods_need_no_new_secrets_of_the_user() {
 
 #[tokio::test]
 async fn front_proxy_of_the_user_gets_no_flags_of_the_chart() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
     let objects = template(&["--set=apiserver.extraArgs.requestheader-client-ca-file=/own.crt"]).await;

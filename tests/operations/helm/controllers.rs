@@ -33,7 +33,7 @@ fn enabled(section: &str, port: u16) -> String {
 
 #[tokio::test]
 async fn node_gets_a_range_and_a_pod() {
-    if !cli::is_here().await || !ControlPlane::is_here() {
+    if !cli::is_installed().await || !ControlPlane::is_installed() {
         return;
     }
 

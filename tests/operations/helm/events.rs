@@ -3,7 +3,6 @@
 use super::cli;
 use super::release::{Cluster, MEMBERS};
 use pintle_testkit::eventually;
-use pintle_tests::member::good;
 use std::time::Duration;
 
 const EVENTS: &str = "pintle-events-0";
@@ -13,7 +12,7 @@ const ONE_MEMBER_EACH: &str = "--set=storage.replicas=1,events.replicas=1";
 /// The steps of docs/install/helm.md#second-storage-cluster.
 #[tokio::test]
 async fn upgrade_adds_the_cluster_and_its_outage_leaves_servers_ready() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
 
@@ -35,11 +34,14 @@ async fn upgrade_adds_the_cluster_and_its_outage_leaves_servers_ready() {
         if moved.stderr.contains("an API server is running") { Err(moved.stderr) } else { Ok(moved) }
     })
     .await;
-    good(moved);
+    moved.assert_success();
 
     cluster.start_ready(&["apiserver"]).await;
     assert_eq!(cluster.send("GET", &format!("{LEASES}/moved"), "").await.status, 200);
-    assert_eq!(good(cluster.ctl(&["get", "/registry/leases/", "--prefix", "--keys-only"]).await), "");
+    assert_eq!(
+        cluster.ctl(&["get", "/registry/leases/", "--prefix", "--keys-only"]).await.assert_success(),
+        ""
+    );
 
     drop(cluster.running.remove(EVENTS));
     eventually!(cluster.send("GET", "/readyz", "").await.status != 200, "the outage is not noticed").await;

@@ -3,8 +3,7 @@
 
 use super::cli::{self, ALL_VALUES, chart};
 use pintle_testkit::eventually;
-use pintle_tests::member::{fails, good};
-use pintle_tests::program::{self, Ended};
+use pintle_tests::program::{self, ProgramOutput};
 use pintle_tests::{Directory, Kubectl, Server, kubectl_here, wait_for_turn};
 use std::time::Duration;
 
@@ -32,7 +31,7 @@ poddisruptionbudget.policy/pintle-storage
 
 #[tokio::test]
 async fn chart_is_installed_and_upgraded() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
     kubectl_here!(kubectl, server);
@@ -42,8 +41,9 @@ async fn chart_is_installed_and_upgraded() {
         "--set=monitoring.dashboard.enabled=true",
         "--set=apiserver.configFiles.audit\\.yaml=rules",
     ];
-    let installed =
-        good(run(&server, &[&["install", "pintle", chart().to_str().unwrap()], &values[..]].concat()).await);
+    let installed = run(&server, &[&["install", "pintle", chart().to_str().unwrap()], &values[..]].concat())
+        .await
+        .assert_success();
     assert!(installed.contains("    pintle-storage-client\n"), "{installed}");
     let get = "get deployments,statefulsets,services,configmaps,pdb -l app.kubernetes.io/name=pintle -o name";
     kubectl.run(get).await.is(INSTALLED);
@@ -53,26 +53,26 @@ async fn chart_is_installed_and_upgraded() {
     let directory = Directory::new();
     let path = directory.path().to_str().unwrap();
     let newer = ["--version=9.9.9", "--app-version=9.9.9", "--destination", path];
-    good(cli::run(&[&["package", chart().to_str().unwrap()], &newer[..]].concat()).await);
+    cli::run(&[&["package", chart().to_str().unwrap()], &newer[..]].concat()).await.assert_success();
     let package = format!("{path}/pintle-9.9.9.tgz");
     let upgrade = ["upgrade", "pintle", &package, "--reset-then-reuse-values"];
 
     let (stopped, ()) = tokio::join!(run(&server, &upgrade), finish(&kubectl, FAILED));
-    fails(&stopped, "pre-upgrade hooks failed");
+    stopped.assert_failure("pre-upgrade hooks failed");
     assert_state_and_image(&kubectl, concat!("new ", env!("CARGO_PKG_VERSION"))).await;
 
     let (upgraded, ()) = tokio::join!(run(&server, &upgrade), finish(&kubectl, SUCCEEDED));
-    good(upgraded);
+    upgraded.assert_success();
     assert_state_and_image(&kubectl, "existing 9.9.9").await;
 
-    good(run(&server, &["uninstall", "pintle"]).await);
+    run(&server, &["uninstall", "pintle"]).await.assert_success();
     server.stop().await;
 }
 
 /// The server validates each object. The chart reads the number of restores from it.
 #[tokio::test]
 async fn all_parts_are_installed_and_a_restore_is_not_forgotten() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
     wait_for_turn();
@@ -82,29 +82,29 @@ async fn all_parts_are_installed_and_a_restore_is_not_forgotten() {
     let chart = chart.to_str().unwrap();
     let install = ["install", "pintle", chart, ALL_VALUES, "--set=certificates.source=secrets"];
     let restore = ["--set=backup.restore.file=a.db,backup.restore.count=2"];
-    good(run(&server, &[&install[..], &restore].concat()).await);
+    run(&server, &[&install[..], &restore].concat()).await.assert_success();
 
     let raise = ["--set=backup.restore.file=,backup.restore.count=3"];
-    fails(&upgrade(&server, &raise).await, "backup.restore.file: name the backup");
+    upgrade(&server, &raise).await.assert_failure("backup.restore.file: name the backup");
 
     let end = ["--set=backup.restore.file="];
-    fails(&upgrade(&server, &end).await, "until the Job pintle-restore-2-0 is complete");
+    upgrade(&server, &end).await.assert_failure("until the Job pintle-restore-2-0 is complete");
 
     for job in ["pintle-restore-2-0", "pintle-restore-2-1", "pintle-restore-2-2"] {
         set_status(&kubectl, job, SUCCEEDED).await;
     }
-    good(upgrade(&server, &end).await);
+    upgrade(&server, &end).await.assert_success();
     let repeat = ["--set=backup.restore.file=b.db"];
-    fails(&upgrade(&server, &repeat).await, "backup.restore.count: set it to 3");
+    upgrade(&server, &repeat).await.assert_failure("backup.restore.count: set it to 3");
 
-    good(run(&server, &["uninstall", "pintle"]).await);
-    fails(&run(&server, &install).await, "backup.restore.count: set it to 2");
+    run(&server, &["uninstall", "pintle"]).await.assert_success();
+    run(&server, &install).await.assert_failure("backup.restore.count: set it to 2");
     server.stop().await;
 }
 
 #[tokio::test]
 async fn second_storage_cluster_is_not_added_in_a_rolling_update() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
     wait_for_turn();
@@ -112,29 +112,31 @@ async fn second_storage_cluster_is_not_added_in_a_rolling_update() {
 
     let chart = chart();
     let chart = chart.to_str().unwrap();
-    good(run(&server, &["install", "pintle", chart, NO_OPENAPI, "--set=certificates.source=secrets"]).await);
+    run(&server, &["install", "pintle", chart, NO_OPENAPI, "--set=certificates.source=secrets"])
+        .await
+        .assert_success();
 
     let enable = "--set=events.enabled=true";
-    fails(&upgrade(&server, &[enable]).await, "stop the API servers with apiserver.replicas=0");
+    upgrade(&server, &[enable]).await.assert_failure("stop the API servers with apiserver.replicas=0");
 
     let state = "get configmap pintle-events -o jsonpath={.data.ETCD_INITIAL_CLUSTER_STATE}";
     for (replicas, expected) in
         [("--set=apiserver.replicas=0", "new"), ("--set=apiserver.replicas=2", "existing")]
     {
-        good(upgrade(&server, &[enable, replicas]).await);
-        assert_eq!(kubectl.run(state).await.good(), expected);
+        upgrade(&server, &[enable, replicas]).await.assert_success();
+        assert_eq!(kubectl.run(state).await.assert_success(), expected);
     }
     server.stop().await;
 }
 
-async fn run(server: &Server, words: &[&str]) -> Ended {
+async fn run(server: &Server, words: &[&str]) -> ProgramOutput {
     let mut command = cli::command(words);
     command.env("KUBECONFIG", server.kubeconfig());
     program::run(command, "", TIMEOUT).await
 }
 
 /// Upgrades the release with these flags, without the health check.
-async fn upgrade(server: &Server, flags: &[&str]) -> Ended {
+async fn upgrade(server: &Server, flags: &[&str]) -> ProgramOutput {
     let chart = chart();
     let words = ["upgrade", "pintle", chart.to_str().unwrap(), "--reuse-values", "--no-hooks", NO_OPENAPI];
     run(server, &[&words, flags].concat()).await
@@ -150,7 +152,7 @@ async fn finish(kubectl: &Kubectl<'_>, status: &str) {
 
 async fn set_status(kubectl: &Kubectl<'_>, job: &str, status: &str) {
     let words = ["patch", "job", job, "--subresource=status", "--type=merge", "-p", status];
-    kubectl.words(&words, "").await.good();
+    kubectl.words(&words, "").await.assert_success();
 }
 
 /// Compares the state for members with an empty volume, and the tag of the storage image.
@@ -159,5 +161,8 @@ async fn assert_state_and_image(kubectl: &Kubectl<'_>, expected: &str) {
     let get_image = "get statefulset pintle-storage -o jsonpath={.spec.template.spec.containers[0].image}";
     let state = kubectl.run(get_state).await;
     let image = kubectl.run(get_image).await;
-    assert_eq!(format!("{} {}", state.good(), image.good().trim_start_matches("pintle:")), expected);
+    assert_eq!(
+        format!("{} {}", state.assert_success(), image.assert_success().trim_start_matches("pintle:")),
+        expected
+    );
 }

@@ -1,7 +1,6 @@
 //! The commands that Helm prints after an installation.
 
 use super::cli::{self, chart};
-use pintle_tests::member::good;
 use pintle_tests::{Directory, kubectl_here, program};
 use std::path::Path;
 use std::time::Duration;
@@ -19,18 +18,19 @@ fn commands(notes: &str, title: &str) -> String {
 
 #[tokio::test]
 async fn printed_commands_create_a_kubeconfig() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
     kubectl_here!(kubectl, server);
 
     let secret = "create secret generic pintle-admin --from-literal=ca.crt=the-ca --from-literal=tls.crt=the-certificate \
                   --from-literal=tls.key=the-key";
-    kubectl.run(secret).await.good();
+    kubectl.run(secret).await.assert_success();
 
     let address = "--set=apiserver.advertiseAddress=fd00::7";
-    let notes =
-        good(cli::run(&["install", "pintle", chart().to_str().unwrap(), "--dry-run=client", address]).await);
+    let notes = cli::run(&["install", "pintle", chart().to_str().unwrap(), "--dry-run=client", address])
+        .await
+        .assert_success();
 
     let directory = Directory::new();
     let mut shell = Command::new("sh");
@@ -40,7 +40,7 @@ async fn printed_commands_create_a_kubeconfig() {
         let directory = Path::new(&kubectl).parent().unwrap().to_str().unwrap().to_owned();
         shell.env("PATH", format!("{directory}:{}", std::env::var("PATH").unwrap()));
     }
-    good(program::run(shell, "", TIMEOUT).await);
+    program::run(shell, "", TIMEOUT).await.assert_success();
 
     let created = std::fs::read_to_string(directory.path().join("pintle.kubeconfig")).unwrap();
     // In base64: the-ca, the-certificate, the-key.

@@ -25,7 +25,7 @@ fn allowed<'a>(objects: &'a [Value], policy: &str, port: &str) -> Vec<&'a str> {
 
 #[tokio::test]
 async fn common_labels_are_everywhere_but_in_immutable_fields() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
     let objects = template(&[ALL_VALUES]).await;
@@ -43,7 +43,7 @@ async fn common_labels_are_everywhere_but_in_immutable_fields() {
 
 #[tokio::test]
 async fn own_tag_of_a_component_drops_the_common_digest() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
     let objects = template(&[ALL_VALUES]).await;
@@ -56,7 +56,7 @@ async fn own_tag_of_a_component_drops_the_common_digest() {
 
 #[tokio::test]
 async fn servers_listen_on_the_families_of_their_services() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
     let flags = [
@@ -78,7 +78,7 @@ async fn servers_listen_on_the_families_of_their_services() {
 
 #[tokio::test]
 async fn network_policies_allow_the_connections_of_the_release() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
     let objects = template(&[ALL_VALUES, "--set-json=networkPolicy.metricsFrom=[]"]).await;
@@ -98,7 +98,7 @@ async fn network_policies_allow_the_connections_of_the_release() {
 
 #[tokio::test]
 async fn names_stay_strings_and_maps_may_be_null() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
     let flags = [

@@ -7,7 +7,7 @@ use pintle_meta::Value;
 use pintle_storage::suite::free_ports;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
-use pintle_tests::program::{self, Ended};
+use pintle_tests::program::{self, ProgramOutput};
 use pintle_tests::{Connection, Protocol, Reply, request, wait_for_turn};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -117,13 +117,13 @@ impl Cluster {
     }
 
     /// Runs the pod of a Job to its end.
-    pub(crate) async fn run(&self, name: &str) -> Ended {
+    pub(crate) async fn run(&self, name: &str) -> ProgramOutput {
         let command = self.node.command(&self.pod(name));
         program::run(command.into(), "", TIMEOUT).await
     }
 
     /// Runs `pintle ctl` in the first member, as `kubectl exec` would.
-    pub(crate) async fn ctl(&self, words: &[&str]) -> Ended {
+    pub(crate) async fn ctl(&self, words: &[&str]) -> ProgramOutput {
         let words = [&["pintle", "ctl"], words, &CTL_TIMEOUTS].concat();
         program::run(self.node.command_with(&self.pod(MEMBERS[0]), &words).into(), "", TIMEOUT).await
     }

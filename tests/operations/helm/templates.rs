@@ -6,7 +6,6 @@ use crate::support::run;
 use pintle_meta::Object;
 use pintle_meta::value::to_json;
 use pintle_schema::yaml;
-use pintle_tests::member::good;
 use pintle_tests::{Directory, program};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -60,7 +59,7 @@ const PODS: [(&str, &str); 4] = [
 
 #[tokio::test]
 async fn program_accepts_the_rendered_command_lines() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
 
@@ -99,7 +98,7 @@ async fn assert_command_is_accepted(pod: &Pod<'_>) {
 
 #[tokio::test]
 async fn cert_manager_creates_all_mounted_secrets() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
 
@@ -126,7 +125,7 @@ async fn cert_manager_creates_all_mounted_secrets() {
 
 #[tokio::test]
 async fn rules_select_the_jobs_of_the_release() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
 
@@ -151,12 +150,12 @@ async fn rules_select_the_jobs_of_the_release() {
 
     let directory = Directory::new();
     let rules = directory.write("rules.yaml", &text);
-    good(run("promtool", &["check", "rules", rules.to_str().unwrap()]).await);
+    run("promtool", &["check", "rules", rules.to_str().unwrap()]).await.assert_success();
 }
 
 #[tokio::test]
 async fn only_the_storage_of_the_chart_must_have_metrics() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
     let external = "--set=storage.enabled=false,apiserver.etcdServers={https://etcd.example.com:2379}";

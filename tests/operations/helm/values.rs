@@ -74,7 +74,7 @@ const INVALID: [(&str, &[&str]); 26] = [
 
 #[tokio::test]
 async fn invalid_values_are_rejected() {
-    if !cli::is_here().await {
+    if !cli::is_installed().await {
         return;
     }
 

@@ -25,7 +25,7 @@ fn is_empty_when_healthy(expression: &Expression) -> bool {
 
 #[tokio::test]
 async fn rules_and_dashboard_find_their_metrics() {
-    if !prometheus::is_here() {
+    if !prometheus::is_installed() {
         return;
     }
 
@@ -54,7 +54,7 @@ async fn rules_and_dashboard_find_their_metrics() {
 
 #[tokio::test]
 async fn alerts_fire_when_their_fault_lasts() {
-    if !prometheus::is_here() {
+    if !prometheus::is_installed() {
         return;
     }
 

@@ -7,7 +7,6 @@ use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_storage::suite::free_ports;
 use pintle_testkit::process::Process;
-use pintle_tests::member::good;
 use pintle_tests::program;
 use pintle_tests::{Connection, Directory, Protocol};
 use regex::Regex;
@@ -28,7 +27,7 @@ pub(crate) struct Prometheus {
 }
 
 /// Whether Prometheus is installed; prints `SKIPPED` when it is not.
-pub(crate) fn is_here() -> bool {
+pub(crate) fn is_installed() -> bool {
     let is_installed = program::exists("prometheus") && program::exists("promtool");
     if !is_installed {
         pintle_tests::skip("install prometheus and promtool (Debian: prometheus)");
@@ -43,7 +42,7 @@ impl Prometheus {
         copy_certificates(cluster, directory.path());
         directory.write("rules.yaml", &source(RULES));
         let config = directory.write("prometheus.yml", &configuration(cluster));
-        good(run("promtool", &["check", "config", config.to_str().unwrap()]).await);
+        run("promtool", &["check", "config", config.to_str().unwrap()]).await.assert_success();
 
         let address = format!("127.0.0.1:{}", free_ports(1).unwrap()[0]);
         let mut command = std::process::Command::new("prometheus");

@@ -24,7 +24,7 @@ const NODE: &str = r#"{"metadata": {"name": "worker"}, "status": {
 
 #[tokio::test]
 async fn controller_manager_and_scheduler_run_on_api_server() {
-    if !ControlPlane::is_here() {
+    if !ControlPlane::is_installed() {
         return;
     }
 

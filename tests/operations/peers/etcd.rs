@@ -10,7 +10,7 @@ use serde_json::json;
 
 #[tokio::test]
 async fn api_server_runs_on_etcd() {
-    if !ControlPlane::is_here() || !Etcd::is_here() {
+    if !ControlPlane::is_installed() || !Etcd::is_installed() {
         return;
     }
 

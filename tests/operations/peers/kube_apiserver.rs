@@ -40,7 +40,7 @@ pub(super) const OBJECTS: [(&str, &str); 6] = [
 
 #[tokio::test]
 async fn kube_apiserver_runs_on_storage() {
-    if !ControlPlane::is_here() {
+    if !ControlPlane::is_installed() {
         return;
     }
 

@@ -4,8 +4,7 @@ use super::{config_map, exists, kube_apiserver};
 use crate::support::CONFIG_MAPS;
 use pintle_meta::{Object, Value};
 use pintle_tests::manual;
-use pintle_tests::member::{fails, good};
-use pintle_tests::program::{self, Ended};
+use pintle_tests::program::{self, ProgramOutput};
 use pintle_tests::{Cluster, Connection, ControlPlane, Directory, Etcd, KubeadmNode, Kubectl, Protocol};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -26,7 +25,11 @@ type Objects = BTreeMap<String, Value>;
 
 #[tokio::test]
 async fn objects_are_equal_after_the_move_and_after_the_way_back() {
-    if !(ControlPlane::is_here() && Etcd::is_here() && Etcd::can_be_restored() && Kubectl::is_here().await) {
+    if !(ControlPlane::is_installed()
+        && Etcd::is_installed()
+        && Etcd::can_be_restored()
+        && Kubectl::is_installed().await)
+    {
         return;
     }
 
@@ -79,7 +82,10 @@ async fn wrong_runtime_stops_nothing(nodes: &mut Nodes) {
         ("other", "stop-apiserver", "crictl lists no container of etcd"),
     ];
     for (runtime, step, error) in cases {
-        fails(&nodes.run(0, &format!("CONTAINER_RUNTIME_ENDPOINT={runtime} {MIGRATE} {step}")).await, error);
+        nodes
+            .run(0, &format!("CONTAINER_RUNTIME_ENDPOINT={runtime} {MIGRATE} {step}"))
+            .await
+            .assert_failure(error);
         assert!(nodes.nodes[0].path("manifests/kube-apiserver.yaml").exists());
     }
 }
@@ -88,9 +94,9 @@ async fn wrong_runtime_stops_nothing(nodes: &mut Nodes) {
 async fn move_of_one_member_is_undone(nodes: &mut Nodes) {
     let before = objects(&mut nodes.connect(0).await).await;
     nodes.run_on_all(&format!("{MIGRATE} stop-apiserver")).await;
-    good(nodes.run(0, &format!("{MIGRATE} save /root/undone")).await);
+    nodes.run(0, &format!("{MIGRATE} save /root/undone")).await.assert_success();
     nodes.run_on_all(&format!("{MIGRATE} stop-storage /root/undone")).await;
-    good(nodes.run(0, &format!("{MIGRATE} restore pintle /root/undone")).await);
+    nodes.run(0, &format!("{MIGRATE} restore pintle /root/undone")).await.assert_success();
 
     for step in
         ["stop-storage /root/undone", "restore stock /root/undone", "start-storage", "start-apiserver"]
@@ -106,7 +112,7 @@ async fn members_have_their_urls(nodes: &mut Nodes) -> String {
     let tls = format!("--cacert={pki}/ca.crt --cert={pki}/peer.crt --key={pki}/peer.key");
     let timeouts = "--dial-timeout=60s --command-timeout=60s";
     let line = format!("pintle ctl --endpoints={} {tls} {timeouts} member list", nodes.nodes[0].client_url());
-    let members = good(nodes.run(0, &line).await);
+    let members = nodes.run(0, &line).await.assert_success();
 
     assert_eq!(members.lines().count(), nodes.nodes.len(), "{members}");
     for node in &nodes.nodes {
@@ -118,14 +124,14 @@ async fn members_have_their_urls(nodes: &mut Nodes) -> String {
 /// The snapshot of the first move is still there, and lacks the writes since then.
 async fn steps_that_would_lose_writes_fail(nodes: &mut Nodes) {
     let stop_storage = format!("{MIGRATE} stop-storage /root/to-pintle");
-    fails(&nodes.run(0, &stop_storage).await, "kube-apiserver still runs on this node");
+    nodes.run(0, &stop_storage).await.assert_failure("kube-apiserver still runs on this node");
     let save = format!("{MIGRATE} save /root/early");
-    fails(&nodes.run(0, &save).await, "kube-apiserver still runs on this node");
+    nodes.run(0, &save).await.assert_failure("kube-apiserver still runs on this node");
 
-    good(nodes.run(0, &format!("{MIGRATE} stop-apiserver")).await);
-    fails(&nodes.run(0, &stop_storage).await, "the snapshot ends at revision");
+    nodes.run(0, &format!("{MIGRATE} stop-apiserver")).await.assert_success();
+    nodes.run(0, &stop_storage).await.assert_failure("the snapshot ends at revision");
     let restore = format!("{MIGRATE} restore pintle /root/to-pintle");
-    fails(&nodes.run(0, &restore).await, "etcd still runs on this node");
+    nodes.run(0, &restore).await.assert_failure("etcd still runs on this node");
 }
 
 struct Nodes {
@@ -146,7 +152,7 @@ impl Nodes {
 
         for line in &manual::commands(RUNBOOK, heading) {
             if line.starts_with(&format!("{MIGRATE} save ")) {
-                good(self.run(0, line).await);
+                self.run(0, line).await.assert_success();
             } else {
                 self.run_on_all(line).await;
             }
@@ -168,12 +174,12 @@ impl Nodes {
 
     async fn run_on_all(&mut self, line: &str) {
         for index in 0..self.nodes.len() {
-            good(self.run(index, line).await);
+            self.run(index, line).await.assert_success();
         }
     }
 
     /// Runs a line on one node, while the kubelets of all nodes work.
-    async fn run(&mut self, index: usize, line: &str) -> Ended {
+    async fn run(&mut self, index: usize, line: &str) -> ProgramOutput {
         let line = line.replace("/root/", &format!("{}/", self.home.path().display()));
         let mut shell = self.nodes[index].shell(&line);
         shell.current_dir(pintle_skip::repository());

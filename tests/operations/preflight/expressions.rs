@@ -80,7 +80,7 @@ fn other_objects() -> [(String, String); 4] {
 
 #[tokio::test]
 async fn each_field_is_an_error() {
-    if !Etcd::is_here() {
+    if !Etcd::is_installed() {
         return;
     }
 
@@ -110,7 +110,7 @@ async fn each_field_is_an_error() {
 
 #[tokio::test]
 async fn server_warns_once_and_counts_them_until_they_are_gone() {
-    if !Etcd::is_here() {
+    if !Etcd::is_installed() {
         return;
     }
 

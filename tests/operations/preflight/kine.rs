@@ -3,7 +3,6 @@
 use super::{Installation, assert_messages, report};
 use pintle_storage::etcd::{Etcd as Client, Options};
 use pintle_testkit::grpc::{self, Call, Message};
-use pintle_tests::member::fails;
 use pintle_tests::{Apiserver, Directory, Etcd};
 use tokio::task::JoinSet;
 
@@ -59,13 +58,13 @@ async fn server_exits() {
     let main = format!("--etcd-servers={url}");
     let events = format!("--etcd-servers-overrides=/events#{url}");
     for flags in [&[main.as_str()][..], &["--embedded-storage=memory", &events]] {
-        fails(&Apiserver::run(flags).await, &format!("{url}: the storage is kine"));
+        Apiserver::run(flags).await.assert_failure(&format!("{url}: the storage is kine"));
     }
 }
 
 #[tokio::test]
 async fn move_is_not_safe() {
-    if !Etcd::is_here() {
+    if !Etcd::is_installed() {
         return;
     }
 

@@ -2,12 +2,11 @@
 
 use super::{Installation, MANIFEST, SECRET, assert_messages, report};
 use pintle_tests::Etcd;
-use pintle_tests::member::{fails, good};
 use serde_json::json;
 
 #[tokio::test]
 async fn unknown_version_is_an_error() {
-    if !Etcd::is_here() {
+    if !Etcd::is_installed() {
         return;
     }
 
@@ -21,13 +20,13 @@ async fn unknown_version_is_an_error() {
         let unknown = report(&run("--allow-warnings").await);
         assert_messages(&unknown, "error", &["version of kube-apiserver is not known"]);
         assert_messages(&report(&run("--kubernetes-version=v1.34.3").await), "warning", &["is 1.34"]);
-        good(run("--kubernetes-version=1.36").await);
+        run("--kubernetes-version=1.36").await.assert_success();
     }
 }
 
 #[tokio::test]
 async fn pods_must_run_with_the_new_image() {
-    if !Etcd::is_here() {
+    if !Etcd::is_installed() {
         return;
     }
 
@@ -69,5 +68,5 @@ async fn pods_must_run_with_the_new_image() {
     assert_messages(&report, "warning", &["preStop of kube-apiserver starts sleep", "the container same"]);
 
     installation.files.write("invalid.yaml", &format!("kind: Pod\n\ntoken: {SECRET}: b\n"));
-    fails(&installation.run(&["invalid.yaml"]).await, "line 3");
+    installation.run(&["invalid.yaml"]).await.assert_failure("line 3");
 }

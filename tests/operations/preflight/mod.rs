@@ -10,7 +10,7 @@ use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_storage::etcd::{Etcd as Client, Options, TlsFiles};
 use pintle_storage::{Op, Storage, Txn};
-use pintle_tests::program::{self, Ended};
+use pintle_tests::program::{self, ProgramOutput};
 use pintle_tests::{Directory, Etcd, issue, pintle};
 use serde_json::json;
 use std::time::Duration;
@@ -73,7 +73,7 @@ impl Installation {
     }
 
     /// Runs `pintle preflight` with these arguments, for a kube-apiserver with these further flags.
-    async fn preflight(&self, arguments: &[&str], flags: &[&str]) -> Ended {
+    async fn preflight(&self, arguments: &[&str], flags: &[&str]) -> ProgramOutput {
         self.write_manifest(flags, &json!({}));
         self.run(&[&[MANIFEST], arguments].concat()).await
     }
@@ -101,7 +101,7 @@ impl Installation {
     }
 
     /// Runs `pintle preflight` with only these arguments.
-    async fn run(&self, arguments: &[&str]) -> Ended {
+    async fn run(&self, arguments: &[&str]) -> ProgramOutput {
         let mut command = Command::new(pintle());
         command.current_dir(self.files.path()).arg("preflight").args(arguments);
 
@@ -115,7 +115,7 @@ impl Installation {
         command.current_dir(self.files.path()).arg(format!("--endpoints={}", self.etcd.url()));
         command.args(["--cacert=ca.crt", "--cert=client.crt", "--key=client.key"]);
         command.args(["--dial-timeout=60s", "--command-timeout=60s"]).args(line.split(' '));
-        pintle_tests::member::good(program::run(command, "", TIMEOUT).await);
+        program::run(command, "", TIMEOUT).await.assert_success();
     }
 
     async fn save_snapshot(&self, name: &str) {
@@ -131,7 +131,7 @@ fn config_map(name: &str) -> String {
 }
 
 /// The report of `--output=json`, whose verdict must be that of the exit status.
-fn report(ended: &Ended) -> Value {
+fn report(ended: &ProgramOutput) -> Value {
     let report = parse(ended.stdout.as_bytes()).unwrap_or_else(|_| panic!("{ended:#?}"));
     let is_safe = report.get("safe").and_then(Value::as_bool).unwrap();
     assert_eq!(ended.code, Some(if is_safe { 0 } else { 1 }), "{ended:#?}");

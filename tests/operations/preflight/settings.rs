@@ -3,7 +3,7 @@
 use super::{Installation, MANIFEST, SECRET, assert_messages, report};
 use crate::support::{etcdctl_command, has_etcdctl};
 use pintle_storage::Storage;
-use pintle_tests::member::{fails, good, one};
+use pintle_tests::member::start_single;
 use pintle_tests::{Directory, Etcd, Planned, WebhookServer, pintle};
 use std::path::PathBuf;
 
@@ -18,7 +18,7 @@ const ETCD_POD: &str = "{kind: Pod, spec: {containers: [{
 
 #[tokio::test]
 async fn settings_are_judged_and_nothing_is_changed() {
-    if !Etcd::is_here() {
+    if !Etcd::is_installed() {
         return;
     }
     let installation = Installation::start().await;
@@ -32,7 +32,7 @@ async fn settings_are_judged_and_nothing_is_changed() {
 /// Templates leave such flags behind, and kube-apiserver accepts them.
 #[tokio::test]
 async fn empty_values_of_unused_flags_are_accepted() {
-    if !Etcd::is_here() {
+    if !Etcd::is_installed() {
         return;
     }
 
@@ -41,18 +41,18 @@ async fn empty_values_of_unused_flags_are_accepted() {
         "--authentication-token-webhook-version=",
         "--authorization-webhook-version=",
     ];
-    good(Installation::start().await.preflight(&[], &flags).await);
+    Installation::start().await.preflight(&[], &flags).await.assert_success();
 }
 
 #[tokio::test]
 async fn endpoint_without_the_objects_is_reported() {
-    if !Etcd::is_here() {
+    if !Etcd::is_installed() {
         return;
     }
 
     let installation = Installation::start().await;
     let directory = Directory::new();
-    let (empty, _member) = one(&directory).await;
+    let (empty, _member) = start_single(&directory).await;
 
     // The installation's etcd is in the list twice, and so has the majority.
     let more = format!("--etcd-servers={},{}", installation.etcd.url(), empty.clients[0]);
@@ -93,11 +93,11 @@ async fn nothing_is_written_or_sent(installation: &Installation) {
         "--audit-webhook-mode=blocking",
         &format!("--audit-webhook-config-file={}", kubeconfig.display()),
     ];
-    let text = good(installation.preflight(&[], &flags).await);
+    let text = installation.preflight(&[], &flags).await.assert_success();
     assert!(text.contains("Stored values read: 1. Errors: 0, warnings: 0"), "{text}");
 
     let self_signed = ["--tls-cert-file=", "--tls-private-key-file=", "--cert-dir=generated"];
-    fails(&installation.preflight(&[], &self_signed).await, "the move is not safe");
+    installation.preflight(&[], &self_signed).await.assert_failure("the move is not safe");
 
     assert_eq!(files(), files_before);
     assert_eq!(installation.client.revision().await.unwrap(), revision);
@@ -116,11 +116,11 @@ async fn warnings_must_be_allowed(installation: &Installation) {
     ];
 
     let ended = installation.preflight(&["--output=json"], &flags).await;
-    fails(&ended, "--allow-warnings");
+    ended.assert_failure("--allow-warnings");
     let warnings = ["--kubelet-read-only-port has no effect", "duplicate token"];
     assert_messages(&report(&ended), "warning", &warnings);
 
-    good(installation.preflight(&["--allow-warnings"], &flags).await);
+    installation.preflight(&["--allow-warnings"], &flags).await.assert_success();
 }
 
 async fn all_invalid_flags_and_files_are_listed(installation: &Installation) {
@@ -167,7 +167,7 @@ async fn users_of_etcd_are_reported(installation: &Installation) {
 
     // The certificate names no user of etcd.
     let ended = installation.preflight(&["--allow-warnings"], &[]).await;
-    fails(&ended, "the move is not safe");
+    ended.assert_failure("the move is not safe");
     assert!(ended.stdout.contains("can't read the stored values"), "{ended:#?}");
 
     // A tenant may move its API server, but can't tell what a move of the storage would break.
@@ -181,7 +181,7 @@ async fn users_of_etcd_are_reported(installation: &Installation) {
     }
     etcdctl("auth enable").await;
 
-    let text = good(installation.preflight(&["--allow-warnings"], &[]).await);
+    let text = installation.preflight(&["--allow-warnings"], &[]).await.assert_success();
     assert!(text.contains("that of the storage was not checked"), "{text}");
 
     let etcd_pod = "{kind: Pod, spec: {containers: [{command: [etcd, --data-dir=/data]}]}}";

@@ -1,7 +1,7 @@
 //! Stored values, in a running etcd and in its snapshot.
 
 use super::{Installation, SECRET, assert_messages, config_map, messages, report};
-use pintle_tests::member::{fails, good, one};
+use pintle_tests::member::start_single;
 use pintle_tests::{Cluster, Directory, Etcd};
 use serde_json::{Value, json};
 
@@ -64,7 +64,7 @@ fn unusual_values() -> Vec<(String, String)> {
 
 #[tokio::test]
 async fn etcd_and_its_snapshot_have_the_same_findings() {
-    if !Etcd::is_here() {
+    if !Etcd::is_installed() {
         return;
     }
 
@@ -125,14 +125,14 @@ async fn incomplete_checks_are_not_safe(installation: &Installation) {
     ];
     for (snapshot, flag, expected) in cases {
         let ended = installation.preflight(&[snapshot, "--allow-warnings"], &[flag]).await;
-        fails(&ended, "the move is not safe");
+        ended.assert_failure("the move is not safe");
         assert!(ended.stdout.contains(expected), "{ended:#?}");
     }
 }
 
 #[tokio::test]
 async fn encrypted_values_need_their_key() {
-    if !Etcd::is_here() {
+    if !Etcd::is_installed() {
         return;
     }
 
@@ -173,17 +173,20 @@ async fn encrypted_values_need_their_key() {
 
 #[tokio::test]
 async fn objects_that_an_override_leaves_behind_are_listed() {
-    if !Etcd::is_here() {
+    if !Etcd::is_installed() {
         return;
     }
 
     let installation = Installation::start().await;
     let directory = Directory::new();
-    let (second, _member) = one(&directory).await;
-    good(second.ctl(&format!("put /registry/configmaps/default/served {}", config_map("served"))).await);
-    good(second.ctl(&format!("put /registry/secrets/default/a {}", object("v1", "Secret"))).await);
+    let (second, _member) = start_single(&directory).await;
+    second
+        .ctl(&format!("put /registry/configmaps/default/served {}", config_map("served")))
+        .await
+        .assert_success();
+    second.ctl(&format!("put /registry/secrets/default/a {}", object("v1", "Secret"))).await.assert_success();
     installation.save_snapshot("main.db").await;
-    good(second.ctl(&format!("snapshot save {}", installation.path("second.db"))).await);
+    second.ctl(&format!("snapshot save {}", installation.path("second.db"))).await.assert_success();
 
     let flag = format!("--etcd-servers-overrides=/configmaps#{}", second.clients[0]);
     for arguments in
@@ -203,5 +206,8 @@ async fn objects_that_an_override_leaves_behind_are_listed() {
 
     // Another list of servers for the main cluster.
     let url = installation.etcd.url();
-    good(installation.preflight(&[], &[&format!("--etcd-servers-overrides=/configmaps#{url};{url}")]).await);
+    installation
+        .preflight(&[], &[&format!("--etcd-servers-overrides=/configmaps#{url};{url}")])
+        .await
+        .assert_success();
 }

@@ -4,7 +4,7 @@ use super::{fixture, releases};
 use flate2::read::GzDecoder;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut, Value};
-use pintle_tests::{Cluster, Directory, Protocol, Server, Who};
+use pintle_tests::{Cluster, Directory, Identity, Protocol, Server};
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::Read;
@@ -25,7 +25,7 @@ async fn dev_serves_the_directory() {
         let server = Server::start_with(Arc::new(directory), &[]);
 
         assert_eq!(fs::read(server.pki("ca.crt")).unwrap(), authority, "{release}: the CA is replaced");
-        let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+        let mut connection = server.connect(Identity::Admin, Protocol::H2).await;
         for path in ["/api/v1/namespaces/default", "/apis/storage.k8s.io/v1/storageclasses/sc2"] {
             let reply = connection.get(path, &[]).await;
             assert_eq!(reply.status, 200, "{release}: {}", reply.text());

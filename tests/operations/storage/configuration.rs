@@ -3,7 +3,7 @@
 use crate::support::{json_output, run, start_members};
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
-use pintle_tests::member::{Plan, fails, good, one};
+use pintle_tests::member::{Plan, start_single};
 use pintle_tests::{Directory, issue, pintle};
 use serde_json::json;
 use std::process::Command;
@@ -20,7 +20,10 @@ async fn member_joins_with_the_environment_that_member_add_prints() {
     first.clients.truncate(2);
     let _members = start_members(&first, &directory).await;
 
-    let output = good(first.reconfigure(&format!("member add member-2 --peer-urls {}", all.peers[2])).await);
+    let output = first
+        .reconfigure(&format!("member add member-2 --peer-urls {}", all.peers[2]))
+        .await
+        .assert_success();
     let variables = output.lines().filter(|line| line.starts_with("ETCD_")).map(|line| {
         let (name, value) = line.split_once('=').unwrap();
         (name.to_owned(), value.trim_matches('"').to_owned())
@@ -34,7 +37,7 @@ async fn member_joins_with_the_environment_that_member_add_prints() {
     let joined = Process::spawn(command, directory.path().join("2.log"));
 
     all.healthy().await;
-    let members = good(all.ctl("member list").await);
+    let members = all.ctl("member list").await.assert_success();
     assert_eq!(members.matches(", started, ").count(), 3, "{members}");
 
     let log = joined.log();
@@ -111,7 +114,7 @@ async fn unsupported_flags_fail_before_the_data_directory_is_created() {
     ];
 
     for (flag, part) in cases {
-        fails(&run(pintle(), &["storage", &data_flag, flag]).await, part);
+        run(pintle(), &["storage", &data_flag, flag]).await.assert_failure(part);
         assert!(!data.exists(), "{flag}");
     }
 }
@@ -121,7 +124,7 @@ async fn unsupported_flags_fail_before_the_data_directory_is_created() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn flags_take_precedence_over_the_environment() {
     let directory = Directory::new();
-    let (plan, member) = one(&directory).await;
+    let (plan, member) = start_single(&directory).await;
     member.stop().await;
 
     let mut command = Command::new(pintle());
@@ -132,7 +135,7 @@ async fn flags_take_precedence_over_the_environment() {
     let member = Process::spawn(command, directory.path().join("again.log"));
 
     plan.healthy().await;
-    assert!(good(plan.ctl("member list").await).contains("member-0"));
+    assert!(plan.ctl("member list").await.assert_success().contains("member-0"));
     assert!(member.log().contains("sets the same flags: ETCD_NAME"), "{}", member.log());
 }
 
@@ -174,7 +177,7 @@ async fn configuration_file_with_all_sections_is_accepted() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn status_has_a_quota_by_default() {
     let directory = Directory::new();
-    let (plan, _member) = one(&directory).await;
+    let (plan, _member) = start_single(&directory).await;
 
     let endpoints = json_output(plan.ctl("endpoint status -w json").await);
     let status = &endpoints[0]["Status"];

@@ -3,7 +3,7 @@
 use crate::support::{all_keys, put};
 use futures_util::future::join_all;
 use pintle_storage::Storage;
-use pintle_tests::member::{Plan, good};
+use pintle_tests::member::Plan;
 use pintle_tests::{Directory, pintle, program};
 use std::path::Path;
 use std::time::Duration;
@@ -71,7 +71,7 @@ async fn kill_during_conversion(crash_point: &str) {
     let limited = plan.start_with(0, &data, &["--max-cluster-version=2"]);
     plan.healthy().await;
     write("plain-in-snapshot").await.unwrap();
-    good(plan.ctl("defrag --purge-log").await);
+    plan.ctl("defrag --purge-log").await.assert_success();
     write("plain-in-log").await.unwrap();
     drop(limited);
 

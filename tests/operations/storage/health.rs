@@ -3,7 +3,7 @@
 use crate::support::{get, put, start_members};
 use pintle_storage::{Error, Storage};
 use pintle_testkit::eventually;
-use pintle_tests::member::{Plan, one};
+use pintle_tests::member::{Plan, start_single};
 use pintle_tests::{Connection, Directory, Protocol, request};
 
 /// Status and text of a page.
@@ -19,7 +19,7 @@ fn ok(text: &str) -> (u16, String) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn checks_have_the_names_and_texts_of_etcd() {
     let directory = Directory::new();
-    let (plan, _member) = one(&directory).await;
+    let (plan, _member) = start_single(&directory).await;
     let url = &plan.clients[0];
 
     for path in ["/livez", "/readyz", "/livez/serializable_read", "/readyz/non_learner"] {

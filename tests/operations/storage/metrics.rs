@@ -4,7 +4,7 @@ use crate::support::{get, put, start_members};
 use pintle_storage::{KeyRange, Storage, WatchRequest};
 use pintle_testkit::eventually;
 use pintle_testkit::published_metrics::assert_labels_are_listed;
-use pintle_tests::member::{Plan, one};
+use pintle_tests::member::{Plan, start_single};
 use pintle_tests::{Connection, Directory, Protocol, request};
 use std::collections::BTreeMap;
 
@@ -119,7 +119,7 @@ async fn all_series_that_alerts_and_dashboards_read_exist() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn cancelled_watches_are_not_failures() {
     let directory = Directory::new();
-    let (plan, _member) = one(&directory).await;
+    let (plan, _member) = start_single(&directory).await;
     let url = &plan.clients[0];
 
     // A gRPC message with a WatchCreateRequest for the key "k".
@@ -162,7 +162,7 @@ async fn cancelled_watches_are_not_failures() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unknown_paths_create_no_series() {
     let directory = Directory::new();
-    let (plan, _member) = one(&directory).await;
+    let (plan, _member) = start_single(&directory).await;
     let url = &plan.clients[0];
     let before = scrape(url).await.len();
 

@@ -3,7 +3,7 @@
 use crate::support::{all_keys, etcdctl_command, has_etcdctl, put, run};
 use pintle_storage::etcd::{Etcd as Client, Options};
 use pintle_storage::{Op, Storage, Txn};
-use pintle_tests::member::{Plan, ctl, fails, good, one};
+use pintle_tests::member::{Plan, ctl, start_single};
 use pintle_tests::{Apiserver, Directory, Etcd, pintle, program};
 use std::fs;
 use std::io::ErrorKind;
@@ -20,7 +20,7 @@ async fn data_directory_of_etcd_is_rejected() {
     let path = data.display().to_string();
     let embedded = Apiserver::run(&[&format!("--embedded-storage={path}")]).await;
     for ended in [run(pintle(), &["storage", "--data-dir", &path]).await, embedded] {
-        fails(&ended, "is the data directory of an etcd");
+        ended.assert_failure("is the data directory of an etcd");
         assert!(ended.stderr.contains("pintle ctl snapshot restore"), "{ended:?}");
         let names: Vec<_> = fs::read_dir(&data).unwrap().map(|entry| entry.unwrap().file_name()).collect();
         assert_eq!(names, ["member"], "nothing was created in it");
@@ -33,10 +33,10 @@ async fn every_data_directory_is_guarded_against_etcd() {
     let path = |name: &str| directory.path().join(name);
     let text = |name: &str| path(name).display().to_string();
 
-    let (plan, member) = one(&directory).await;
+    let (plan, member) = start_single(&directory).await;
     save(&plan.clients[0], &text("backup.db")).await;
     member.stop().await;
-    good(ctl(&["snapshot", "restore", &text("backup.db"), "--data-dir", &text("restored")]).await);
+    ctl(&["snapshot", "restore", &text("backup.db"), "--data-dir", &text("restored")]).await.assert_success();
     let server = Apiserver::start(&[&format!("--embedded-storage={}", text("embedded"))]);
     server.until("/livez/ping", 200).await;
 
@@ -72,14 +72,14 @@ async fn connect(etcd: &Etcd) -> Client {
 
 /// Saves a backup of the server at `url`.
 async fn save(url: &str, file: &str) {
-    good(ctl(&["--endpoints", url, "snapshot", "save", file]).await);
+    ctl(&["--endpoints", url, "snapshot", "save", file]).await.assert_success();
     assert_eq!(fs::metadata(file).unwrap().permissions().mode() & 0o777, 0o600);
 }
 
 /// Values, versions, revisions and leases stay the same in both directions, and revisions never decrease.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn migration_from_etcd_and_back_keeps_revisions() {
-    if !Etcd::is_here() || !Etcd::can_be_restored() {
+    if !Etcd::is_installed() || !Etcd::can_be_restored() {
         return;
     }
 
@@ -109,7 +109,7 @@ async fn migration_from_etcd_and_back_keeps_revisions() {
         ["snapshot", "restore", &file("etcd.db"), "--data-dir", data.to_str().unwrap(), "--name", "member-0"];
     let cluster_flags =
         ["--initial-cluster-token", plan.token(), "--initial-advertise-peer-urls", &plan.peers[0]];
-    good(ctl(&[&restore[..], &cluster_flags].concat()).await);
+    ctl(&[&restore[..], &cluster_flags].concat()).await.assert_success();
     let member = plan.start(0, &data);
     plan.healthy().await;
 
@@ -125,7 +125,7 @@ async fn migration_from_etcd_and_back_keeps_revisions() {
     save(&plan.clients[0], &file("pintle.db")).await;
     drop(member);
 
-    good(ctl(&["snapshot", "export", &file("pintle.db"), &file("back.db")]).await);
+    ctl(&["snapshot", "export", &file("pintle.db"), &file("back.db")]).await.assert_success();
     let etcd = Etcd::restored(&directory.path().join("back.db"));
 
     let storage = connect(&etcd).await;
@@ -138,7 +138,7 @@ async fn migration_from_etcd_and_back_keeps_revisions() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn users_and_roles_of_etcd_are_only_discarded_on_request() {
-    if !Etcd::is_here() || !has_etcdctl().await {
+    if !Etcd::is_installed() || !has_etcdctl().await {
         return;
     }
 
@@ -150,7 +150,7 @@ async fn users_and_roles_of_etcd_are_only_discarded_on_request() {
         let mut command = etcdctl_command();
         command.args(["--command-timeout=60s", "--dial-timeout=60s"]);
         command.args(["--endpoints", &etcd.url()]).args(line.split(' '));
-        good(program::run(command, "", Duration::from_secs(120)).await);
+        program::run(command, "", Duration::from_secs(120)).await.assert_success();
     };
 
     etcdctl("user add root:password").await;
@@ -162,13 +162,13 @@ async fn users_and_roles_of_etcd_are_only_discarded_on_request() {
     etcdctl(&format!("--user root:password snapshot save {}", file("enabled.db"))).await;
 
     let restore = ["snapshot", "restore", &file("enabled.db"), "--data-dir", &file("enabled")];
-    fails(&ctl(&restore).await, "authentication enabled (users: 1, roles: 2)");
+    ctl(&restore).await.assert_failure("authentication enabled (users: 1, roles: 2)");
     assert!(!directory.path().join("enabled").exists());
 
     let discarded = ctl(&[&restore[..], &["--discard-auth"]].concat()).await;
     let disabled = ctl(&["snapshot", "restore", &file("disabled.db"), "--data-dir", &file("disabled")]).await;
     for ended in [discarded, disabled] {
         assert!(ended.stderr.contains("users (1) and roles (2) of etcd were not restored"), "{ended:#?}");
-        good(ended);
+        ended.assert_success();
     }
 }

@@ -2,12 +2,12 @@
 
 use crate::support::get;
 use pintle_tests::Directory;
-use pintle_tests::member::one;
+use pintle_tests::member::start_single;
 
 #[tokio::test]
 async fn profiles_are_served_only_with_the_flag() {
     let directory = Directory::new();
-    let (plan, member) = one(&directory).await;
+    let (plan, member) = start_single(&directory).await;
     let url = &plan.clients[0];
     assert_eq!(get(url, "/debug/pprof/").await.status, 404);
     member.stop().await;

@@ -1,7 +1,7 @@
 //! TLS files with http URLs, and TLS on Unix sockets.
 
 use crate::support::start_members;
-use pintle_tests::member::{Plan, ctl, good};
+use pintle_tests::member::{Plan, ctl};
 use pintle_tests::{Directory, issue, issue_clients};
 
 /// As in etcd, TLS files are ignored for http URLs, and the log says so.
@@ -26,7 +26,7 @@ async fn tls_files_are_ignored_for_http_urls() {
     plan.healthy().await;
 
     // The restarted member itself responds, and is not only listed.
-    good(ctl(&["--endpoints", &plan.clients[0], "endpoint", "health"]).await);
+    ctl(&["--endpoints", &plan.clients[0], "endpoint", "health"]).await.assert_success();
     let log = restarted.log();
     assert!(log.contains("--peer-client-cert-auth are ignored for this URL"), "{log}");
 }
@@ -59,6 +59,6 @@ async fn unixs_socket_admits_only_the_allowed_clients() {
         ctl(&["--endpoints", &socket, "--command-timeout", timeout, &ca, &certificate, &key, "put", "a", "b"])
             .await
     };
-    good(put_as("client", "45s").await);
+    put_as("client", "45s").await.assert_success();
     assert_eq!(put_as("other", "1s").await.code, Some(1));
 }

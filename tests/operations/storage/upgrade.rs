@@ -5,7 +5,7 @@ use crate::support::{all_keys, json_output};
 use pintle_storage::{Error, Op, Storage, Txn};
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
-use pintle_tests::member::{Plan, good};
+use pintle_tests::member::Plan;
 use pintle_tests::{Directory, pintle, released};
 use std::path::Path;
 use std::process::Command;
@@ -104,7 +104,7 @@ async fn data_is_compressed_only_when_the_way_back_is_given_up() {
     let data = directory.path().join("data");
     let write_all_files = async |key: &str| {
         put(&plan, format!("{key}-in-snapshot")).await;
-        good(plan.ctl("defrag --purge-log").await);
+        plan.ctl("defrag --purge-log").await.assert_success();
         put(&plan, format!("{key}-in-log")).await;
     };
 

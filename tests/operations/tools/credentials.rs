@@ -4,9 +4,10 @@ use super::{RUN_MAX, start_server, verify, write_kubeconfig};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use pintle_meta::value::parse;
 use pintle_testkit::eventually;
-use pintle_tests::member::good;
-use pintle_tests::program::{self, Ended};
-use pintle_tests::{Directory, Planned, Protocol, Server, WebhookServer, Who, issue_clients, pintle_load};
+use pintle_tests::program::{self, ProgramOutput};
+use pintle_tests::{
+    Directory, Identity, Planned, Protocol, Server, WebhookServer, issue_clients, pintle_load,
+};
 use serde_json::json;
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
@@ -51,7 +52,7 @@ impl Login<'_> {
         write_kubeconfig(&self.directory, &cluster, user)
     }
 
-    async fn run(&self, kubeconfigs: &[PathBuf], flags: &[&str]) -> Ended {
+    async fn run(&self, kubeconfigs: &[PathBuf], flags: &[&str]) -> ProgramOutput {
         let mut command = match self.tool {
             Tool::Verify => verify(&self.directory, "--duration=1ms --scenarios=objects"),
             Tool::Load => {
@@ -69,7 +70,7 @@ impl Login<'_> {
         assert_eq!(ended.code, Some(0), "{:?}: {ended:#?}", self.tool);
     }
 
-    async fn fails(&self, cluster: &str, user: &str, expected: &str) {
+    async fn assert_failure(&self, cluster: &str, user: &str, expected: &str) {
         let ended = self.run(&[self.kubeconfig(cluster, user)], &[]).await;
 
         let code = match self.tool {
@@ -102,7 +103,7 @@ impl Login<'_> {
 
         let invalid = other.write("invalid", "users: 1");
 
-        good(self.run(&[first, missing, second, invalid], &["--context=other"]).await);
+        self.run(&[first, missing, second, invalid], &["--context=other"]).await.assert_success();
     }
 
     async fn through_a_proxy(&self) {
@@ -118,7 +119,7 @@ impl Login<'_> {
              certificate-authority-data: {ca}"
         );
         let kubeconfig = write_kubeconfig(&self.directory, &cluster, &format!("token: {}", self.token));
-        good(self.run(&[kubeconfig], &[]).await);
+        self.run(&[kubeconfig], &[]).await.assert_success();
     }
 
     /// The plugin first returns a credential that the server rejects.
@@ -191,12 +192,12 @@ impl Login<'_> {
         let token = format!("token: {}", self.token);
         let plugin = "exec: {apiVersion: client.authentication.k8s.io/v1, command: sh, args: [-c, 'echo s3cret; false']";
 
-        self.fails("", "token: s3cret", "401").await;
-        self.fails("", &format!("{token}, as: eve"), "eve").await;
-        self.fails("tls-server-name: other.invalid", &token, "other.invalid").await;
-        self.fails("", "token: *s3cret", "invalid YAML").await;
-        self.fails("", &format!("{plugin}, interactiveMode: Never}}"), "exit code 1").await;
-        self.fails("", &format!("{plugin}, interactiveMode: Always}}"), "no terminal").await;
+        self.assert_failure("", "token: s3cret", "401").await;
+        self.assert_failure("", &format!("{token}, as: eve"), "eve").await;
+        self.assert_failure("tls-server-name: other.invalid", &token, "other.invalid").await;
+        self.assert_failure("", "token: *s3cret", "invalid YAML").await;
+        self.assert_failure("", &format!("{plugin}, interactiveMode: Never}}"), "exit code 1").await;
+        self.assert_failure("", &format!("{plugin}, interactiveMode: Always}}"), "no terminal").await;
     }
 }
 
@@ -218,7 +219,7 @@ async fn tunnel(listener: TcpListener, server: std::net::SocketAddr) {
 /// Token of a new service account that may do everything.
 async fn administrators_token(server: &Server) -> String {
     const ACCOUNTS: &str = "/api/v1/namespaces/default/serviceaccounts";
-    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+    let mut connection = server.connect(Identity::Admin, Protocol::H2).await;
     let binding = json!({
         "metadata": {"name": "tool"},
         "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
@@ -232,7 +233,7 @@ async fn administrators_token(server: &Server) -> String {
     let token = parse(&response.body).unwrap().text_at(&["status", "token"]).to_owned();
 
     // The authorizer learns of the binding a little later.
-    let mut connection = server.connect(Who::Nobody, Protocol::H2).await;
+    let mut connection = server.connect(Identity::Anonymous, Protocol::H2).await;
     let bearer = format!("Bearer {token}");
     eventually!(connection.get(ACCOUNTS, &[("authorization", &bearer)]).await.status == 200).await;
     token
@@ -274,7 +275,7 @@ async fn load_accepts_the_settings_of_earlier_releases() {
     let mut command = Command::new("bash");
     command.args(["-c", script]).arg(pintle_load()).arg(format!("https://name:password@{}", server.address));
     command.arg(server.pki("ca.crt")).arg(&token).env("DISABLE_HTTP2", "1");
-    good(program::run(command, "", RUN_MAX).await);
+    program::run(command, "", RUN_MAX).await.assert_success();
 
     // This name of 127.0.0.1 is not exempt from proxies.
     let proxy = TcpSocket::new_v4().unwrap();
@@ -289,7 +290,7 @@ async fn load_accepts_the_settings_of_earlier_releases() {
     command.arg("clean").env("KUBECONFIG", kubeconfig);
     command.env("HTTPS_PROXY", proxy.local_addr().unwrap().to_string());
     command.env_remove("NO_PROXY").env_remove("no_proxy");
-    good(program::run(command, "", RUN_MAX).await);
+    program::run(command, "", RUN_MAX).await.assert_success();
 }
 
 #[tokio::test]

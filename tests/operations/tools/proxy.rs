@@ -11,7 +11,7 @@ use hyper::body::{Frame, Incoming};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
-use pintle_tests::{Connection, Protocol, Server, Who, request};
+use pintle_tests::{Connection, Identity, Protocol, Server, request};
 use std::sync::Arc;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Mutex, watch};
@@ -66,7 +66,7 @@ async fn accept(listener: TcpListener, server: Arc<Server>, injector: Injector) 
 }
 
 async fn serve(stream: TcpStream, server: Arc<Server>, injector: Injector) {
-    let upstream = Mutex::new(server.connect(Who::Admin, Protocol::H2).await);
+    let upstream = Mutex::new(server.connect(Identity::Admin, Protocol::H2).await);
     let service =
         service_fn(|request| async { injector.forward(request, &mut *upstream.lock().await).await });
 

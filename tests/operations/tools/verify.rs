@@ -2,7 +2,7 @@
 
 use super::proxy::{Fault, Proxy};
 use super::{RUN_MAX, start_server, verify, write_kubeconfig};
-use pintle_tests::{Directory, Protocol, Server, Who, program};
+use pintle_tests::{Directory, Identity, Protocol, Server, program};
 use std::process::Stdio;
 use std::sync::Arc;
 use tokio::time::timeout;
@@ -12,7 +12,7 @@ fn page(directory: &Directory) -> String {
 }
 
 async fn assert_nothing_is_left(server: &Server) {
-    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+    let mut connection = server.connect(Identity::Admin, Protocol::H2).await;
 
     let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 

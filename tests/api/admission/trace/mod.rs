@@ -6,7 +6,7 @@ mod rejections;
 use super::{Backend, configure, patch, respond, rules, start};
 use crate::fixtures::{ADMISSION, CONFIG_MAPS, SECRETS, grant};
 use pintle_meta::Value;
-use pintle_tests::program::{self, Ended};
+use pintle_tests::program::{self, ProgramOutput};
 use pintle_tests::{Cluster, Directory, Planned, Protocol, Reply, TOKEN, pintle, request};
 use serde_json::{Value as Json, json};
 use std::path::PathBuf;
@@ -49,7 +49,7 @@ impl Fixture {
     }
 
     /// Runs `pintle trace` with this standard input.
-    async fn trace(&self, arguments: &str, input: &str) -> Ended {
+    async fn trace(&self, arguments: &str, input: &str) -> ProgramOutput {
         let mut command = Command::new(pintle());
         command.arg("trace").args(arguments.split(' ')).arg("--kubeconfig").arg(&self.kubeconfig);
         program::run(command, input, TIMEOUT).await
@@ -138,8 +138,8 @@ fn deny_by_name(review: &str) -> String {
 #[tokio::test]
 async fn traces_explain_requests_and_leak_nothing() {
     let mut fixture = Fixture::start().await;
-    let mutating = Backend::start(Planned::Made(copy_data)).await;
-    let validating = Backend::start(Planned::Made(deny_by_name)).await;
+    let mutating = Backend::start(Planned::Computed(copy_data)).await;
+    let validating = Backend::start(Planned::Computed(deny_by_name)).await;
     for resource in ["configmaps", "secrets"] {
         let settings = json!({"timeoutSeconds": 30, "objectSelector": {"matchLabels": {"hooked": "yes"}}});
         configure(&mut fixture.cluster, "mutating", resource, mutating.webhook(resource, &settings)).await;

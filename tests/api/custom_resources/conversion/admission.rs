@@ -52,7 +52,7 @@ async fn parameters_are_selected_and_read_by_the_current_conversion() {
     fn labeled(review: &str) -> String {
         converted(review).replace(r#""name":"limit""#, r#""name":"limit","labels":{"new":"yes"}"#)
     }
-    webhook.plan(&[Planned::Made(labeled)]);
+    webhook.plan(&[Planned::Computed(labeled)]);
 
     let policy = json!({
         "paramKind": {"apiVersion": "example.com/v2", "kind": "Tab"},
@@ -64,7 +64,7 @@ async fn parameters_are_selected_and_read_by_the_current_conversion() {
     let one = tab("v1", "one", "{}");
     assert!(cluster.error(422, "POST", V1, &one).await.ends_with("limit old"));
 
-    webhook.plan(&[Planned::Made(|review| labeled(review).replace(r#""b":"old""#, r#""b":"new""#))]);
+    webhook.plan(&[Planned::Computed(|review| labeled(review).replace(r#""b":"old""#, r#""b":"new""#))]);
     let patch = r#"{"spec":{"conversion":{"webhook":{"conversionReviewVersions":["v1","v1beta1"]}}}}"#;
     cluster.ok("PATCH", &format!("{CRDS}/tabs.example.com"), patch).await;
     cluster.until(&format!("{V2}/limit"), |object| object.text_at(&["spec", "b"]) == "new").await;

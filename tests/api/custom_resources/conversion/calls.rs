@@ -40,7 +40,7 @@ async fn change_of_the_crd_invalidates_converted_objects() {
     let one = format!("{V2}/one?resourceVersion=0");
     assert_eq!(json_text(&cluster.ok("GET", &one, "").await["spec"]), r#"{"b":"1"}"#);
 
-    webhook.plan(&[Planned::Made(|review| converted(review).replace(r#""b":"1""#, r#""b":"new""#))]);
+    webhook.plan(&[Planned::Computed(|review| converted(review).replace(r#""b":"1""#, r#""b":"new""#))]);
     let patch = r#"{"spec":{"conversion":{"webhook":{"conversionReviewVersions":["v1","v1beta1"]}}}}"#;
     cluster.ok("PATCH", &format!("{CRDS}/tabs.example.com"), patch).await;
     cluster.until(&one, |object| object.text_at(&["spec", "b"]) == "new").await;
@@ -52,12 +52,12 @@ async fn gets_and_writes_use_a_corrected_webhook_at_once() {
     cluster.ok("POST", V1, &tab("v1", "one", r#"{"a":"1","c":"kept"}"#)).await;
     let one = format!("{V2}/one");
 
-    webhook.plan(&[Planned::Made(|review| converted(review).replace("kept", "lost"))]);
+    webhook.plan(&[Planned::Computed(|review| converted(review).replace("kept", "lost"))]);
     for path in [V2, &one] {
         assert!(json_text(&cluster.ok("GET", path, "").await).contains("lost"));
     }
 
-    webhook.plan(&[Planned::Made(converted)]);
+    webhook.plan(&[Planned::Computed(converted)]);
     assert_eq!(cluster.ok("GET", &one, "").await.text_at(&["spec", "c"]), "kept");
     let patched = cluster.ok("PATCH", &one, r#"{"spec":{"b":"2"}}"#).await;
     assert_eq!(patched.text_at(&["spec", "c"]), "kept");
@@ -69,7 +69,7 @@ async fn webhook_that_rejects_several_objects_gets_one_at_a_time() {
     for name in ["one", "two"] {
         cluster.ok("POST", V1, &tab("v1", name, "{}")).await;
     }
-    webhook.plan(&[Planned::Body(413, String::new()), Planned::Made(converted)]);
+    webhook.plan(&[Planned::Body(413, String::new()), Planned::Computed(converted)]);
 
     assert_eq!(cluster.names(V2).await, ["one", "two"]);
     let objects = |review: &String| parse(review.as_bytes()).unwrap().items_at(&["request", "objects"]).len();
@@ -83,7 +83,7 @@ async fn failure_of_the_last_call_for_a_long_list_is_its_status() {
     let long = json!({"a": "x".repeat(1024 * 1024)});
     cluster.ok("POST", V1, &tab("v1", "first", &long)).await;
     cluster.ok("POST", V1, &tab("v1", "last", "{}")).await;
-    webhook.plan(&[Planned::Made(converted), Planned::Body(404, String::new())]);
+    webhook.plan(&[Planned::Computed(converted), Planned::Body(404, String::new())]);
 
     let message = cluster.error(500, "GET", V2, "").await;
     assert!(message.contains("conversion webhook"), "{message}");

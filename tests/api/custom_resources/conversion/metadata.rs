@@ -26,7 +26,7 @@ async fn send(cluster: &mut Cluster, method: &str, suffix: &str, accept: &str) -
 
 #[tokio::test]
 async fn metadata_has_the_labels_of_a_healthy_webhook() {
-    let relabel = Planned::Made(|review| converted(review).replace("storage", "webhook"));
+    let relabel = Planned::Computed(|review| converted(review).replace("storage", "webhook"));
     let (mut cluster, _webhook) = start_with_labelled_object(relabel).await;
     // This caches the conversion, however slow the machine is.
     cluster.ok("GET", V2, "").await;

@@ -42,7 +42,7 @@ async fn start_without_webhook(versions: &[Json]) -> Cluster {
 /// `spec.b` in v2.
 async fn start_with_webhook() -> (Cluster, WebhookServer) {
     let directory = Directory::new();
-    let webhook = WebhookServer::start_with_tls(Planned::Made(converted), directory.path()).await;
+    let webhook = WebhookServer::start_with_tls(Planned::Computed(converted), directory.path()).await;
     let mut cluster = Cluster::start().await;
 
     let versions = [("v1", "a"), ("v2", "b")].map(|(name, field)| {
@@ -162,8 +162,8 @@ async fn failure_of_a_webhook_is_the_error_of_the_request() {
     };
 
     for (planned, problem) in [
-        (Planned::Made(other_name), "must have the same name: one != other"),
-        (Planned::Made(nothing), "returned 0 objects, expected 1"),
+        (Planned::Computed(other_name), "must have the same name: one != other"),
+        (Planned::Computed(nothing), "returned 0 objects, expected 1"),
         (Planned::Body(200, "<html>".to_owned()), "failed"),
         (Planned::Body(200, "{}".to_owned()), "expected webhook response of"),
         (

@@ -34,7 +34,7 @@ async fn collection_delete_removes_only_selected_objects() {
     assert!(cluster.error(500, "DELETE", &others, "").await.starts_with("conversion webhook for "));
     assert_eq!(cluster.names(V1).await, ["t0", "t1"]);
 
-    webhook.plan(&[Planned::Made(converted)]);
+    webhook.plan(&[Planned::Computed(converted)]);
     cluster.ok("DELETE", &others, "").await;
     assert_eq!(cluster.names(V1).await, ["t0"]);
 }
@@ -65,7 +65,7 @@ async fn label_selectors_see_the_labels_of_the_webhook() {
     create(&mut cluster, &["1", "2"]).await;
     let label_t1 =
         |review: &str| converted(review).replace(r#""name":"t1""#, r#""name":"t1","labels":{"new":"yes"}"#);
-    webhook.plan(&[Planned::Made(label_t1)]);
+    webhook.plan(&[Planned::Computed(label_t1)]);
 
     assert_eq!(cluster.names(&format!("{V2}?labelSelector=new")).await, ["t1"]);
     assert_eq!(cluster.names(&format!("{V1}?labelSelector=!new")).await, ["t0", "t1"]);

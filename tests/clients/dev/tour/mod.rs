@@ -23,7 +23,7 @@ const REPEAT_INTERVAL: Duration = Duration::from_secs(1);
 
 #[tokio::test]
 async fn every_command_shows_the_lines_of_the_page() {
-    if !(Kubectl::is_here().await && other_programs_are_here()) {
+    if !(Kubectl::is_installed().await && other_programs_are_here()) {
         return;
     }
     let home = Directory::new();

@@ -23,7 +23,7 @@ impl Cluster {
 
         let directory = Directory::new();
         issue(directory.path(), &["apiserver"]);
-        let (plan, storage) = member::one(&directory).await;
+        let (plan, storage) = member::start_single(&directory).await;
 
         let file = |flag: &str, name: &str| format!("--{flag}={}", directory.path().join(name).display());
         let flags = [
