@@ -13,7 +13,6 @@ use super::verbs::apply::ApplyConfiguration;
 use super::verbs::delete::{self, DeleteOptions, Deleted};
 use crate::server::Server;
 use crate::test_server::test_server;
-use pintle_admission::Operation;
 use pintle_config::StoredAs;
 use pintle_context::Query;
 use pintle_meta::value::parse;
