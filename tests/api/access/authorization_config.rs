@@ -2,7 +2,7 @@
 
 use super::authorization_webhook::{HEAD, TOKENS, get};
 use pintle_testkit::eventually;
-use pintle_tests::{Apiserver, Directory, MEMORY, member};
+use pintle_tests::{Apiserver, Directory, MEMORY};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 

@@ -1,7 +1,7 @@
 //! Users that an authenticating proxy names in headers.
 
 use super::user_in;
-use pintle_tests::{Apiserver, Directory, MEMORY, Protocol, issue, member};
+use pintle_tests::{Apiserver, Directory, MEMORY, Protocol, issue};
 
 /// Common name of all certificates of [`issue`].
 const NAME: &str = "rcgen self signed cert";

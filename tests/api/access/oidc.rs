@@ -5,7 +5,7 @@ use super::provider::Provider;
 use super::user;
 use crate::fixtures::with;
 use pintle_testkit::eventually;
-use pintle_tests::{Apiserver, Directory, MEMORY, Protocol, member};
+use pintle_tests::{Apiserver, Directory, MEMORY, Protocol};
 use serde_json::{Value as Json, json};
 use std::path::{Path, PathBuf};
 

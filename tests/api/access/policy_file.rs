@@ -1,6 +1,6 @@
 //! `--authorization-mode=ABAC` with a policy file.
 
-use pintle_tests::{Apiserver, Directory, MEMORY, Protocol, issue_clients, member, request};
+use pintle_tests::{Apiserver, Directory, MEMORY, Protocol, issue_clients, request};
 use serde_json::json;
 
 #[tokio::test]

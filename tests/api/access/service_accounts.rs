@@ -5,7 +5,7 @@ use crate::fixtures::{PODS, SECRETS, SERVICE_ACCOUNTS, named, plain_pod};
 use pintle_meta::value::to_json;
 use pintle_meta::{Object, Value, base64};
 use pintle_testkit::eventually;
-use pintle_tests::{Apiserver, Directory, MEMORY, Protocol, Reply, member, request};
+use pintle_tests::{Apiserver, Directory, MEMORY, Protocol, Reply, request};
 use serde_json::{Value as Json, json};
 use std::fmt::Display;
 use std::time::Duration;

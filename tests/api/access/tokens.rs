@@ -1,7 +1,7 @@
 //! Token files, and tokens together with other credentials.
 
 use crate::fixtures::SERVICES;
-use pintle_tests::{Apiserver, Directory, MEMORY, Protocol, Reply, TOKEN, issue, member, request};
+use pintle_tests::{Apiserver, Directory, MEMORY, Protocol, Reply, TOKEN, issue, request};
 
 const NAMESPACES: &str = "/api/v1/namespaces";
 

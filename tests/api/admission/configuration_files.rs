@@ -3,7 +3,7 @@
 
 use super::start;
 use crate::fixtures::{PODS, plain_pod};
-use pintle_tests::{Apiserver, Directory, MEMORY, member};
+use pintle_tests::{Apiserver, Directory, MEMORY};
 use serde_json::json;
 
 const ADMISSION: &str = "apiVersion: apiserver.config.k8s.io/v1\nkind: AdmissionConfiguration\n";

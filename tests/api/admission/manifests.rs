@@ -3,7 +3,7 @@
 use super::{Backend, configure, dead_webhook, patch, respond, rules, start};
 use crate::fixtures::{ADMISSION, CONFIG_MAPS, SERVICES, named, with};
 use pintle_testkit::eventually;
-use pintle_tests::{Apiserver, Cluster, Directory, MEMORY, Planned, member};
+use pintle_tests::{Apiserver, Cluster, Directory, MEMORY, Planned};
 use serde_json::{Value as Json, json};
 use std::path::PathBuf;
 use std::time::Duration;

@@ -2,7 +2,7 @@
 
 use super::start;
 use crate::fixtures::{PODS, plain_pod, pod_spec, with};
-use pintle_tests::{Apiserver, Directory, MEMORY, Planned, Protocol, TOKEN, WebhookServer, member, request};
+use pintle_tests::{Apiserver, Directory, MEMORY, Planned, Protocol, TOKEN, WebhookServer, request};
 use serde_json::{Value as Json, json};
 
 /// Writes the file with the settings of one plugin, and returns its flag.

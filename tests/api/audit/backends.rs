@@ -6,7 +6,7 @@ use crate::metrics::scrape::Scrape;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_testkit::eventually;
-use pintle_tests::{Apiserver, Directory, MEMORY, Planned, WebhookServer, member};
+use pintle_tests::{Apiserver, Directory, MEMORY, Planned, WebhookServer};
 
 fn respond(code: u16) -> Planned {
     Planned::Body(code, "not JSON".to_owned())
