@@ -147,5 +147,9 @@ fn private_keys_are_only_accessible_to_their_owner() {
     let private = directory.path().join("private");
     make_directory(&private, "").unwrap();
     assert_eq!(mode(private), 0o700);
-    assert!(fs::read_dir(directory.path()).unwrap().all(|file| !file.unwrap().path().ends_with(".new")));
+
+    for file in fs::read_dir(directory.path()).unwrap() {
+        let name = file.unwrap().file_name();
+        assert!(!name.to_string_lossy().ends_with(".new"), "{name:?} is left behind");
+    }
 }
