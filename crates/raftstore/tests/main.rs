@@ -5,9 +5,9 @@ mod embedded;
 mod fixtures;
 mod log;
 mod lost_state;
-mod machine;
 mod partitions;
 mod served;
+mod store;
 
 use std::fs;
 use std::path::{Path, PathBuf};
