@@ -219,7 +219,7 @@ fn open(directory: &Path) -> Store {
     let options = Options {
         volume: Arc::new(SledVolume::open_in(&directory.join("state"), 16 << 20).unwrap()),
         snapshots: Arc::new(SystemFiles::open(&directory.join("snapshots")).unwrap()),
-        bounds: MemoryLimits::default(),
+        memory_limits: MemoryLimits::default(),
         compression: Compression::default(),
     };
     Store::open(options, || Ok::<_, OpenError>(None)).unwrap()

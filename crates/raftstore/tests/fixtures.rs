@@ -34,7 +34,7 @@ pub(crate) fn options(directory: &Path, index: usize, peer_urls: &[String]) -> O
         token: "test".to_owned(),
         timeouts: QUICK,
         limits: pintle_storage::Limits::default(),
-        bounds: ResourceLimits { reserve_bytes: 0, log, ..ResourceLimits::default() },
+        resource_limits: ResourceLimits { reserve_bytes: 0, log, ..ResourceLimits::default() },
         since_epoch: || Duration::from_secs(1_000_000_000),
     }
 }
@@ -50,8 +50,8 @@ pub(crate) fn in_process_options(directory: &Path, index: usize, size: usize) ->
     };
 
     let peer_urls: Vec<String> = (0..size).map(|index| format!("http://member-{index}:2380")).collect();
-    let bounds = ResourceLimits { reserve_bytes: 0, ..ResourceLimits::default() };
-    Options { timeouts, bounds, ..options(directory, index, &peer_urls) }
+    let resource_limits = ResourceLimits { reserve_bytes: 0, ..ResourceLimits::default() };
+    Options { timeouts, resource_limits, ..options(directory, index, &peer_urls) }
 }
 
 pub(crate) fn put(key: &str, value: impl Into<Vec<u8>>) -> PutRequest {

@@ -66,14 +66,14 @@ impl Flags {
             batch_bytes: BATCH_BYTES * factor,
             queue: 1024,
         };
-        let bounds = ResourceLimits {
+        let resource_limits = ResourceLimits {
             store,
             log,
             cache_bytes: 0,
             log_bytes: 8000 * scale,
             reserve_bytes: 1,
             quota_bytes: 0,
-            compare_interval: Some(Duration::from_secs(10)),
+            corrupt_check_interval: Some(Duration::from_secs(10)),
             lease_checkpoint_interval: Duration::from_millis(400),
             max_cluster_version: None,
         };
@@ -86,7 +86,7 @@ impl Flags {
             token: self.token.clone(),
             timeouts,
             limits: Limits::default(),
-            bounds,
+            resource_limits,
             since_epoch: wall_time,
         }
     }

@@ -174,7 +174,7 @@ fn options(config: &EmbeddedStorage) -> node::Options {
         token: TOKEN.to_owned(),
         timeouts: SINGLE_MEMBER,
         limits: Limits::default(),
-        bounds: ResourceLimits {
+        resource_limits: ResourceLimits {
             store: MemoryLimits::embedded(),
             cache_bytes: config.cache_bytes,
             max_cluster_version: config.max_cluster_version,

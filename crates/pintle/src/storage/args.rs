@@ -224,13 +224,13 @@ impl StorageArgs {
                 election: Duration::from_millis(self.election_timeout),
             },
             limits: Limits { request_bytes: self.max_request_bytes, txn_ops: self.max_txn_ops },
-            bounds: ResourceLimits {
+            resource_limits: ResourceLimits {
                 cache_bytes: self.state_cache_bytes,
                 reserve_bytes: self.disk_reserve_bytes,
                 quota_bytes: self.quota_backend_bytes,
                 log: log::Options { segment_bytes: self.log_segment_bytes, ..log::Options::default() },
                 log_bytes: self.snapshot_log_bytes,
-                compare_interval: Some(self.corrupt_check_time).filter(|time| !time.is_zero()),
+                corrupt_check_interval: Some(self.corrupt_check_time).filter(|time| !time.is_zero()),
                 max_cluster_version: NonZeroU32::new(self.max_cluster_version),
                 ..ResourceLimits::default()
             },

@@ -37,7 +37,7 @@ pub(super) async fn compare_states(inner: Arc<Inner>) {
                 tracing::debug!(%error, "the state comparison waits for a leader");
                 tokio::time::sleep(PAUSE).await;
             }
-        } else if let Some(interval) = inner.bounds.compare_interval {
+        } else if let Some(interval) = inner.resource_limits.corrupt_check_interval {
             tokio::time::sleep(interval).await;
         } else {
             return;

@@ -295,7 +295,7 @@ impl Inner {
     /// Waits for an entry after `applied`, or until a [`TICK`] before a lease expires or needs a checkpoint. Each
     /// grant and each new leader is such an entry.
     async fn wait_for_lease_work(&self, applied: u64, leases: &[GrantedLease]) {
-        let interval = self.bounds.lease_checkpoint_interval;
+        let interval = self.resource_limits.lease_checkpoint_interval;
         let due = self.lease_expiry.deadlines.lock().next_due(leases, interval);
 
         // After an error, too, the leases are checked again.

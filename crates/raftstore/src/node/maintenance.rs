@@ -105,7 +105,7 @@ impl Inner {
     /// Measures the free space, and adapts the reserved space to it.
     async fn measure_and_reserve(&self, reserved: &mut ReservedSpace) -> io::Result<()> {
         let free = self.measure_space().await?;
-        let reserve = reserved.target(self.bounds.reserve_bytes, free);
+        let reserve = reserved.target(self.resource_limits.reserve_bytes, free);
 
         if reserve != reserved.bytes {
             let data_dir = Arc::clone(&self.data_dir);
@@ -132,7 +132,7 @@ impl Inner {
         // Before and after: a copy that proceeds meanwhile must not count twice.
         let copy = self.store.space_for_copy();
         let free = self.free_space().await?;
-        let reserve = self.bounds.reserve_bytes;
+        let reserve = self.resource_limits.reserve_bytes;
         let copy = if reserve == 0 { 0 } else { copy.min(self.store.space_for_copy()) };
 
         self.disk_quota.note_free(reserve, copy, free);

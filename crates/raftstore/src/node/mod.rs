@@ -95,7 +95,7 @@ pub struct Node {
 struct Inner {
     identity: Identity,
     timeouts: RaftTimeouts,
-    bounds: ResourceLimits,
+    resource_limits: ResourceLimits,
     limits: Limits,
     store: Arc<Store>,
     consensus: Consensus,

@@ -275,7 +275,7 @@ impl Inner {
 
     /// Whether the data would exceed its quota with this many more bytes.
     pub(super) fn exceeds_quota(&self, bytes: u64) -> bool {
-        let quota = self.bounds.quota_bytes;
+        let quota = self.resource_limits.quota_bytes;
         quota > 0 && self.store.size_in_use().saturating_add(bytes) >= quota
     }
 }

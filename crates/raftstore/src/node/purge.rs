@@ -24,7 +24,10 @@ impl Node {
     pub async fn purge_log(&self) -> Result<()> {
         let inner = &self.inner;
         // The new segment takes space in addition to the old one until the snapshots are written.
-        if !inner.disk_quota.has_free_bytes(inner.bounds.log.segment_bytes + 2 * inner.store.stored_size()) {
+        if !inner
+            .disk_quota
+            .has_free_bytes(inner.resource_limits.log.segment_bytes + 2 * inner.store.stored_size())
+        {
             return Err(Error::NoSpace.into());
         }
 

@@ -52,7 +52,7 @@ pub struct Options {
     /// Limits of requests.
     pub limits: Limits,
     /// Limits of memory and disk space.
-    pub bounds: ResourceLimits,
+    pub resource_limits: ResourceLimits,
     /// Returns the time since 1970. It is used only to generate unique IDs.
     pub since_epoch: fn() -> Duration,
 }
@@ -75,7 +75,7 @@ pub struct ResourceLimits {
     pub quota_bytes: u64,
     /// Interval between comparisons of the members' states, for which each member reads all its data. `None`: compare
     /// only after a start.
-    pub compare_interval: Option<Duration>,
+    pub corrupt_check_interval: Option<Duration>,
     /// Time by which an election may prolong a lease. After this time, the leader commits how much of its TTL remains.
     pub lease_checkpoint_interval: Duration,
     /// Holds the cluster version back: it does not rise above this one. `None`: no limit.
@@ -91,7 +91,7 @@ impl Default for ResourceLimits {
             log_bytes: 64 << 20,
             reserve_bytes: 192 << 20,
             quota_bytes: 0,
-            compare_interval: Some(Duration::from_secs(12 * 60 * 60)),
+            corrupt_check_interval: Some(Duration::from_secs(12 * 60 * 60)),
             lease_checkpoint_interval: Duration::from_secs(30),
             max_cluster_version: None,
         }
@@ -242,10 +242,10 @@ impl Node {
         let storage = Storage {
             logs: data_dir.log_files()?,
             snapshots: data_dir.snapshot_files()?,
-            volume: data_dir.volume(options.bounds.cache_bytes)?,
+            volume: data_dir.volume(options.resource_limits.cache_bytes)?,
             data_dir: Arc::clone(&data_dir),
             member: identity.member,
-            bounds: options.bounds,
+            resource_limits: options.resource_limits,
         };
 
         let peers = transport.peers(identity.cluster, identity.member);
@@ -271,7 +271,7 @@ impl Node {
 
     async fn assemble(parts: Components, options: Options) -> Result<Node, StartError> {
         let Components { data_dir, identity, log, store, peers, founder_delay } = parts;
-        versions::check(store.cluster_version(), options.bounds.max_cluster_version)?;
+        versions::check(store.cluster_version(), options.resource_limits.max_cluster_version)?;
 
         let disk_quota = DiskQuota::default();
         let log_size = log.gauge();
@@ -304,7 +304,7 @@ impl Node {
         let inner = Arc::new(Inner {
             identity,
             timeouts: options.timeouts,
-            bounds: options.bounds,
+            resource_limits: options.resource_limits,
             limits: options.limits,
             store,
             consensus,
@@ -392,7 +392,7 @@ struct Storage {
     logs: Arc<dyn Files>,
     snapshots: Arc<dyn Files>,
     volume: Arc<dyn Volume>,
-    bounds: ResourceLimits,
+    resource_limits: ResourceLimits,
 }
 
 impl Storage {
@@ -408,14 +408,14 @@ impl Storage {
 
         // Log and state database are read in parallel.
         let logs = Arc::clone(&self.logs);
-        let log_options = self.bounds.log;
+        let log_options = self.resource_limits.log;
         let log_compression = compression.clone();
         let mut opening = Some(BlockingTask::begin(move || open_log(logs, log_options, log_compression)));
         let mut opened = None;
         let options = store::Options {
             volume: Arc::clone(&self.volume),
             snapshots: Arc::clone(&self.snapshots),
-            bounds: self.bounds.store,
+            memory_limits: self.resource_limits.store,
             compression,
         };
 
@@ -435,7 +435,7 @@ impl Storage {
                 .map_err(|error| StartError::Inconsistent(format!("the log: {error}")))?;
         }
 
-        store.set_reserve(self.bounds.reserve_bytes);
+        store.set_reserve(self.resource_limits.reserve_bytes);
 
         // The snapshot was damaged, or the state is ahead of the entries that were durable in this member's log,
         // because a majority had them. The log then continues after the state.

@@ -191,7 +191,7 @@ impl Node {
 impl Inner {
     /// Size in bytes that the data can reach: the quota or, without one, what the disk has space for.
     pub(super) fn size_limit(&self) -> u64 {
-        match self.bounds.quota_bytes {
+        match self.resource_limits.quota_bytes {
             0 => {
                 // Alerts for etcd divide the size of the file by this, and that includes its unused space.
                 let in_use = self.store.size_in_use();

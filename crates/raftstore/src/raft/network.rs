@@ -416,7 +416,7 @@ mod tests {
         let options = Options {
             volume: Arc::new(MemoryVolume::new()),
             snapshots: Arc::new(MemoryFiles::new()),
-            bounds: MemoryLimits::default(),
+            memory_limits: MemoryLimits::default(),
             compression: Compression::default(),
         };
         let store = Store::open(options, || Ok::<_, crate::store::OpenError>(None)).unwrap();

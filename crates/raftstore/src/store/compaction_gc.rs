@@ -146,7 +146,7 @@ impl GcQueue {
     /// Waits for a compaction, for the next attempt to write a state that exists only in memory, or for the next
     /// release of values after the one at `released`. `None` when the store is closed.
     fn next(&self, shared: &Shared, released: Instant) -> Option<Work> {
-        let shares_values = shared.options.bounds.shares_values;
+        let shares_values = shared.options.memory_limits.shares_values;
         let mut progress = self.progress.lock();
         loop {
             if progress.closing {

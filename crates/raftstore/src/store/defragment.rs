@@ -301,7 +301,7 @@ impl Copy<'_> {
             (inner.metadata(), inner.leases())
         };
 
-        let limits = shared.options.bounds.limits();
+        let limits = shared.options.memory_limits.limits();
         let records = self.fill.complete(metadata, &leases, limits, Arc::clone(&shared.counters))?;
         let mut inner = shared.state.write();
         Ok(std::mem::replace(&mut inner.records, Arc::new(records)))

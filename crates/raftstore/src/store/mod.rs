@@ -83,7 +83,7 @@ pub struct Options {
     /// The snapshot directory.
     pub snapshots: Arc<dyn Files>,
     /// Memory limits.
-    pub bounds: MemoryLimits,
+    pub memory_limits: MemoryLimits,
     /// Turned on when the store has reached the cluster version for it.
     pub compression: Compression,
 }

@@ -124,8 +124,8 @@ fn load(
     options: &Options,
     counters: &Arc<Counters>,
 ) -> Result<Option<StoreState>, LoadError> {
-    let mut state_builder = StateBuilder::new(&options.bounds);
-    let limits = options.bounds.limits();
+    let mut state_builder = StateBuilder::new(&options.memory_limits);
+    let limits = options.memory_limits.limits();
     let compression = options.compression.clone();
 
     let mut add_record = |record: Record| state_builder.add(&record);
@@ -173,7 +173,7 @@ pub(super) fn from_snapshot(
 
     on_new_disk(options, |disk| {
         let mut disk_builder = DiskBuilder::new(disk, options.compression.clone())?;
-        let mut state_builder = StateBuilder::new(&options.bounds);
+        let mut state_builder = StateBuilder::new(&options.memory_limits);
 
         let header = snapshot.visit::<InstallError>(|_| Ok(()), &mut |record| {
             state_builder.add(&record).map_err(|reason| {
@@ -183,7 +183,7 @@ pub(super) fn from_snapshot(
             Ok(disk_builder.add(&record)?)
         })?;
 
-        let limits = options.bounds.limits();
+        let limits = options.memory_limits.limits();
         let records =
             disk_builder.finish(header.metadata.clone(), &header.leases, limits, Arc::clone(counters))?;
         Ok(state_builder.finish(&header.metadata, &header.leases, Arc::new(records)))
@@ -195,9 +195,9 @@ fn empty(options: &Options, counters: &Arc<Counters>) -> Result<StoreState, Inst
     let metadata = StateMetadata { applied: None, revision, compacted, cluster_version, membership: None };
     on_new_disk(options, |disk| {
         let disk_builder = DiskBuilder::new(disk, options.compression.clone())?;
-        let limits = options.bounds.limits();
+        let limits = options.memory_limits.limits();
         let records = disk_builder.finish(metadata.clone(), &[], limits, Arc::clone(counters))?;
-        Ok(StateBuilder::new(&options.bounds).finish(&metadata, &[], Arc::new(records)))
+        Ok(StateBuilder::new(&options.memory_limits).finish(&metadata, &[], Arc::new(records)))
     })
 }
 

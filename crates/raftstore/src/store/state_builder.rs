@@ -15,8 +15,10 @@ pub(super) struct StateBuilder {
 }
 
 impl StateBuilder {
-    pub(super) fn new(bounds: &MemoryLimits) -> StateBuilder {
-        StateBuilder { state: State { index: KeyIndex::new(bounds.shares_values), ..State::default() } }
+    pub(super) fn new(memory_limits: &MemoryLimits) -> StateBuilder {
+        StateBuilder {
+            state: State { index: KeyIndex::new(memory_limits.shares_values), ..State::default() },
+        }
     }
 
     /// Adds the next record. Returns an error if it does not fit the records before.

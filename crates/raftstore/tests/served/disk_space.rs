@@ -44,11 +44,11 @@ impl Drop for Cluster {
 }
 
 impl Cluster {
-    pub(crate) async fn start(count: usize, bounds: ResourceLimits, speed: Option<u64>) -> Cluster {
+    pub(crate) async fn start(count: usize, resource_limits: ResourceLimits, speed: Option<u64>) -> Cluster {
         let disks = (0..count).map(|_| new_disk(speed)).collect();
         let mut cluster = Cluster { disks, nodes: Vec::new(), transport: InProcessTransport::default() };
         for index in 0..count {
-            let node = cluster.start_member(index, bounds).await;
+            let node = cluster.start_member(index, resource_limits).await;
             cluster.nodes.push(node);
         }
 
@@ -58,21 +58,22 @@ impl Cluster {
         cluster
     }
 
-    async fn start_member(&self, index: usize, bounds: ResourceLimits) -> Node {
-        let options = Options { bounds, ..in_process_options(Path::new(""), index, self.disks.len()) };
+    async fn start_member(&self, index: usize, resource_limits: ResourceLimits) -> Node {
+        let options =
+            Options { resource_limits, ..in_process_options(Path::new(""), index, self.disks.len()) };
         let disk = Arc::clone(&self.disks[index]);
         let node = Node::start_at(disk, options, &self.transport).await.unwrap();
         self.transport.join(node.clone());
         node
     }
 
-    async fn restart(&mut self, index: usize, bounds: ResourceLimits) {
+    async fn restart(&mut self, index: usize, resource_limits: ResourceLimits) {
         let stopped = self.nodes.remove(index);
         stopped.stop().await;
         self.transport.leave(stopped.identity().member);
         drop(stopped);
 
-        let node = self.start_member(index, bounds).await;
+        let node = self.start_member(index, resource_limits).await;
         self.nodes.insert(index, node);
     }
 
@@ -93,9 +94,9 @@ impl Cluster {
     }
 }
 
-pub(crate) fn bounds() -> ResourceLimits {
+pub(crate) fn resource_limits() -> ResourceLimits {
     let log = log::Options { segment_bytes: 1 << 20, ..log::Options::default() };
-    ResourceLimits { reserve_bytes: RESERVE, log, compare_interval: None, ..ResourceLimits::default() }
+    ResourceLimits { reserve_bytes: RESERVE, log, corrupt_check_interval: None, ..ResourceLimits::default() }
 }
 
 pub(crate) fn put(key: &str, bytes: usize) -> PutRequest {
@@ -112,7 +113,7 @@ fn is_no_space<T>(outcome: Result<T, NodeError>) -> bool {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_full_disk_rejects_only_writes_that_grow_the_data() {
-    let cluster = Cluster::start(1, bounds(), None).await;
+    let cluster = Cluster::start(1, resource_limits(), None).await;
     let node = &cluster.nodes[0];
     for key in ["a", "b", "c"] {
         node.put(put(key, 10)).await.unwrap();
@@ -151,7 +152,7 @@ async fn a_full_disk_rejects_only_writes_that_grow_the_data() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn deletes_continue_when_other_programs_use_all_free_space() {
-    let cluster = Cluster::start(1, bounds(), None).await;
+    let cluster = Cluster::start(1, resource_limits(), None).await;
     let node = &cluster.nodes[0];
     let disk = &cluster.disks[0];
     eventually!(disk.space.reserved.load(Ordering::Relaxed) > 0, "space is reserved").await;
@@ -174,7 +175,8 @@ async fn overwrite(node: &Node) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn constant_data_never_fills_a_disk_for_good() {
     // The reserve has to take what is written between two measurements.
-    let cluster = Cluster::start(1, ResourceLimits { reserve_bytes: 3 << 20, ..bounds() }, None).await;
+    let cluster =
+        Cluster::start(1, ResourceLimits { reserve_bytes: 3 << 20, ..resource_limits() }, None).await;
     let node = &cluster.nodes[0];
     let disk = &cluster.disks[0];
     disk.set_free(20 << 20);
@@ -194,7 +196,7 @@ async fn constant_data_never_fills_a_disk_for_good() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_full_disk_is_freed_without_free_space() {
-    let cluster = Cluster::start(1, bounds(), None).await;
+    let cluster = Cluster::start(1, resource_limits(), None).await;
     let node = &cluster.nodes[0];
     let disk = &cluster.disks[0];
     for _ in 0..2 {
@@ -214,7 +216,7 @@ async fn a_full_disk_is_freed_without_free_space() {
 
 /// Starts a single member, and makes it write two snapshots.
 async fn with_two_snapshots() -> Cluster {
-    let cluster = Cluster::start(1, bounds(), None).await;
+    let cluster = Cluster::start(1, resource_limits(), None).await;
     for key in ["a", "b"] {
         cluster.nodes[0].put(put(key, 1000)).await.unwrap();
         cluster.nodes[0].snapshot_now().await.unwrap();
@@ -258,7 +260,7 @@ async fn the_log_stays_after_a_damaged_snapshot_could_not_be_replaced() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_large_state_has_one_snapshot_and_keeps_entries_for_followers() {
-    let cluster = Cluster::start(3, ResourceLimits { log_bytes: 500_000, ..bounds() }, None).await;
+    let cluster = Cluster::start(3, ResourceLimits { log_bytes: 500_000, ..resource_limits() }, None).await;
     let leader = cluster.leader().await;
     let node = &cluster.nodes[leader];
     let disk = &cluster.disks[leader];
@@ -277,7 +279,7 @@ async fn a_large_state_has_one_snapshot_and_keeps_entries_for_followers() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_members_know_which_disks_are_full_and_a_majority_decides() {
-    let cluster = Cluster::start(3, bounds(), None).await;
+    let cluster = Cluster::start(3, resource_limits(), None).await;
     let leader = cluster.leader().await;
     let exhausted = (leader + 1) % 3;
     let low = (leader + 2) % 3;
@@ -311,7 +313,7 @@ async fn all_members_know_which_disks_are_full_and_a_majority_decides() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_with_a_full_disk_transfers_leadership() {
-    let cluster = Cluster::start(3, bounds(), None).await;
+    let cluster = Cluster::start(3, resource_limits(), None).await;
     let leader = cluster.leader().await;
 
     cluster.disks[leader].set_free(RESERVE / 2);
@@ -325,7 +327,7 @@ async fn a_leader_with_a_full_disk_transfers_leadership() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_quota_rejects_growth_until_data_is_deleted() {
     const QUOTA: u64 = 4 << 20;
-    let cluster = Cluster::start(1, ResourceLimits { quota_bytes: QUOTA, ..bounds() }, None).await;
+    let cluster = Cluster::start(1, ResourceLimits { quota_bytes: QUOTA, ..resource_limits() }, None).await;
     let node = &cluster.nodes[0];
 
     let mut written = 0;
@@ -354,10 +356,10 @@ async fn the_quota_rejects_growth_until_data_is_deleted() {
 /// It is the metric `etcd_server_quota_backend_bytes`, and `dbSizeQuota` of the status.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_reported_quota_is_the_flag_or_follows_the_disk() {
-    let cluster = Cluster::start(1, ResourceLimits { quota_bytes: 4 << 20, ..bounds() }, None).await;
+    let cluster = Cluster::start(1, ResourceLimits { quota_bytes: 4 << 20, ..resource_limits() }, None).await;
     assert_eq!(cluster.nodes[0].quota_bytes(), 4 << 20);
 
-    let cluster = Cluster::start(1, bounds(), None).await;
+    let cluster = Cluster::start(1, resource_limits(), None).await;
     let node = &cluster.nodes[0];
     let disk = &cluster.disks[0];
     node.store().flush().unwrap();
@@ -372,7 +374,7 @@ async fn the_reported_quota_is_the_flag_or_follows_the_disk() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_idle_member_rarely_measures_its_disk() {
-    let cluster = Cluster::start(1, bounds(), None).await;
+    let cluster = Cluster::start(1, resource_limits(), None).await;
     let disk = &cluster.disks[0];
 
     let begun = tokio::time::Instant::now();
@@ -390,7 +392,7 @@ async fn clients_faster_than_the_disk_leave_no_backlog() {
     /// Maximum bytes waiting for the disk: what it writes in slightly more than a second.
     const BACKLOG_MAX: u64 = 48 << 20;
 
-    let cluster = Cluster::start(1, bounds(), Some(SPEED)).await;
+    let cluster = Cluster::start(1, resource_limits(), Some(SPEED)).await;
     let node = &cluster.nodes[0];
     let written = &cluster.disks[0].log_writes.written;
 

@@ -1,6 +1,6 @@
 //! Disks that stop completing writes.
 
-use super::disk_space::{Cluster, bounds, put};
+use super::disk_space::{Cluster, put, resource_limits};
 use futures_util::future::join_all;
 use pintle_raftstore::node::{NodeError, ResourceLimits};
 use pintle_raftstore::raft::DiskStall;
@@ -30,7 +30,7 @@ async fn recover(cluster: &Cluster, index: usize) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_disk_hangs_resigns() {
-    let cluster = Cluster::start(3, bounds(), Some(SPEED)).await;
+    let cluster = Cluster::start(3, resource_limits(), Some(SPEED)).await;
     let old = cluster.leader().await;
     let old_id = cluster.nodes[old].identity().member;
     let other = &cluster.nodes[(old + 1) % 3];
@@ -45,7 +45,7 @@ async fn a_leader_whose_disk_hangs_resigns() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_whose_disk_hangs_rejects_clients_and_entries() {
-    let cluster = Cluster::start(3, bounds(), Some(SPEED)).await;
+    let cluster = Cluster::start(3, resource_limits(), Some(SPEED)).await;
     let leader = cluster.leader().await;
     let follower = (leader + 1) % 3;
     stall(&cluster, follower, leader).await;
@@ -61,8 +61,8 @@ async fn a_follower_whose_disk_hangs_rejects_clients_and_entries() {
 /// On one thread, which a full queue of the log must not block.
 #[tokio::test]
 async fn a_single_member_whose_disk_hangs_still_serves_reads() {
-    let log = pintle_raftstore::log::Options { queue: 1, ..bounds().log };
-    let cluster = Cluster::start(1, ResourceLimits { log, ..bounds() }, Some(SPEED)).await;
+    let log = pintle_raftstore::log::Options { queue: 1, ..resource_limits().log };
+    let cluster = Cluster::start(1, ResourceLimits { log, ..resource_limits() }, Some(SPEED)).await;
     let node = &cluster.nodes[0];
     cluster.disks[0].log_writes.hangs.store(true, Ordering::Relaxed);
 

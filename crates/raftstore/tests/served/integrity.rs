@@ -11,7 +11,7 @@ use tempfile::TempDir;
 
 /// Starts members from two backups with the same revision and one different value. `backups` names that of each
 /// member: "right" or "wrong".
-async fn restored(backups: &[&str], compare_interval: Option<Duration>) -> Members {
+async fn restored(backups: &[&str], corrupt_check_interval: Option<Duration>) -> Members {
     let directory = TempDir::new().unwrap();
     for value in ["right", "wrong"] {
         let members = Members::start(1).await;
@@ -20,7 +20,7 @@ async fn restored(backups: &[&str], compare_interval: Option<Duration>) -> Membe
         std::fs::write(directory.path().join(value), backup_of(&members.client_urls()[0]).await).unwrap();
     }
 
-    let setup = Setup { compare_interval, ..Setup::default() };
+    let setup = Setup { corrupt_check_interval, ..Setup::default() };
     Members::start_as(backups.len(), setup, |urls, directories| {
         for (index, name) in backups.iter().enumerate() {
             let backup = directory.path().join(name);
@@ -94,8 +94,8 @@ async fn the_leader_compares_states_periodically() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn identical_members_raise_no_alarm() {
-    let compare_interval = Some(Duration::from_millis(50));
-    let setup = Setup { compare_interval, ..Setup::default() };
+    let corrupt_check_interval = Some(Duration::from_millis(50));
+    let setup = Setup { corrupt_check_interval, ..Setup::default() };
     let mut members = Members::start_as(3, setup, |_, _| {}).await;
 
     let writes = if pintle_skip::is_long_run() { 200 } else { 100 };

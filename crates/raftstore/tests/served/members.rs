@@ -38,7 +38,7 @@ pub(crate) struct Setup {
     pub(crate) tls: Option<Tls>,
     /// By default [`STABLE`] for a cluster that starts with several members, and `QUICK` otherwise.
     pub(crate) timeouts: Option<RaftTimeouts>,
-    pub(crate) compare_interval: Option<Duration>,
+    pub(crate) corrupt_check_interval: Option<Duration>,
     pub(crate) lease_checkpoint_interval: Option<Duration>,
 }
 
@@ -244,9 +244,9 @@ impl Members {
         };
 
         options.timeouts = self.setup.timeouts.unwrap_or(options.timeouts);
-        options.bounds.compare_interval = self.setup.compare_interval;
+        options.resource_limits.corrupt_check_interval = self.setup.corrupt_check_interval;
         if let Some(interval) = self.setup.lease_checkpoint_interval {
-            options.bounds.lease_checkpoint_interval = interval;
+            options.resource_limits.lease_checkpoint_interval = interval;
         }
 
         let transport = GrpcTransport::new(peer_tls).unwrap();

@@ -99,7 +99,7 @@ async fn a_former_leader_starts_with_a_newer_snapshot_and_a_longer_log() {
 async fn a_snapshot_is_due_only_for_the_entries_after_the_last_one() {
     let mut members = Members::start(1).await;
     members.stop(0).await;
-    members.restart_with(0, |options| options.bounds.log_bytes = 1 << 20).await;
+    members.restart_with(0, |options| options.resource_limits.log_bytes = 1 << 20).await;
     let node = members.node(0);
     // Reads in a transaction make the log grow, and not the state.
     let read = get(&"k".repeat(600_000));

@@ -41,7 +41,7 @@ async fn one_member_holds_the_version_back() {
     let mut members = Members::start(3).await;
     members.leader().await;
     members.stop(2).await;
-    members.restart_with(2, |options| options.bounds.max_cluster_version = NonZeroU32::new(1)).await;
+    members.restart_with(2, |options| options.resource_limits.max_cluster_version = NonZeroU32::new(1)).await;
     for index in 0..3 {
         members.announce_until_done(index).await;
     }

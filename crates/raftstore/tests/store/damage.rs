@@ -77,7 +77,7 @@ fn open(directory: &Path) -> Store {
     open_store(Options {
         volume: Arc::new(SledVolume::open_in(&directory.join("state"), 1 << 20).unwrap()),
         snapshots: Arc::new(SystemFiles::open(&directory.join("snapshots")).unwrap()),
-        bounds: SMALL,
+        memory_limits: SMALL,
         compression: Compression::default(),
     })
 }

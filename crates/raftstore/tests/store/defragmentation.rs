@@ -20,7 +20,7 @@ fn open(directory: &Path) -> Store {
     open_store(Options {
         volume: Arc::new(SledVolume::open_in(directory, 16 * MEBIBYTE).unwrap()),
         snapshots: Arc::new(MemoryFiles::new()),
-        bounds: MemoryLimits::default(),
+        memory_limits: MemoryLimits::default(),
         compression: Compression::default(),
     })
 }
@@ -92,7 +92,7 @@ fn value_files_are_removed_or_copied_after_a_compaction() {
 #[test]
 fn many_small_compacted_versions_are_no_reason_to_copy_large_ones() {
     let mut world = World::new();
-    world.bounds = MemoryLimits::default();
+    world.memory_limits = MemoryLimits::default();
     let store = world.open().unwrap();
     let mut model = Model::new();
 

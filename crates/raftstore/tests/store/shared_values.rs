@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering;
 
 fn sharing_world() -> World {
     let mut world = World::new();
-    world.bounds.shares_values = true;
+    world.memory_limits.shares_values = true;
     world
 }
 

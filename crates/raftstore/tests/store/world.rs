@@ -33,7 +33,7 @@ pub(crate) struct World {
     /// The model after each entry.
     pub(crate) models: Vec<Model>,
     pub(crate) needed: Option<u64>,
-    pub(crate) bounds: MemoryLimits,
+    pub(crate) memory_limits: MemoryLimits,
 }
 
 impl World {
@@ -44,7 +44,7 @@ impl World {
             log: Vec::new(),
             models: Vec::new(),
             needed: None,
-            bounds: SMALL,
+            memory_limits: SMALL,
         }
     }
 
@@ -52,7 +52,7 @@ impl World {
         Options {
             volume: Arc::new(self.volume.clone()),
             snapshots: Arc::new(self.files.clone()),
-            bounds: self.bounds,
+            memory_limits: self.memory_limits,
             compression: Compression::default(),
         }
     }

@@ -167,9 +167,9 @@ fn member_options(address: usize, count: usize) -> Options {
     let production = ResourceLimits::default();
     let mut options = Flags::initial((0..count).collect()).options(address, RAFT_TIMEOUTS, STORAGE_SCALE);
 
-    options.bounds.store.write_after = production.store.write_after;
-    options.bounds.compare_interval = production.compare_interval;
-    options.bounds.lease_checkpoint_interval = production.lease_checkpoint_interval;
+    options.resource_limits.store.write_after = production.store.write_after;
+    options.resource_limits.corrupt_check_interval = production.corrupt_check_interval;
+    options.resource_limits.lease_checkpoint_interval = production.lease_checkpoint_interval;
     options
 }
 

@@ -30,7 +30,7 @@ impl Inner {
         }
 
         let number = self.ids.next().cast_unsigned();
-        let interval = self.bounds.lease_checkpoint_interval;
+        let interval = self.resource_limits.lease_checkpoint_interval;
         let count = (self.limits.request_bytes / LEASE_BYTES).clamp(1, LEASES_MAX);
         let due = {
             let mut deadlines = self.lease_expiry.deadlines.lock();

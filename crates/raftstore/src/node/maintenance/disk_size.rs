@@ -44,7 +44,11 @@ impl Inner {
 
         DiskSize {
             available: free.saturating_add(state + snapshot + self.log.bytes()),
-            fixed: self.bounds.reserve_bytes.saturating_add(self.bounds.log.segment_bytes).saturating_mul(2),
+            fixed: self
+                .resource_limits
+                .reserve_bytes
+                .saturating_add(self.resource_limits.log.segment_bytes)
+                .saturating_mul(2),
             data: self.store.size_in_use(),
             stored: self.store.stored_size(),
         }

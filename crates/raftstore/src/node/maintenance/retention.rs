@@ -150,7 +150,7 @@ impl Retention {
 
     fn is_snapshot_due(&mut self) -> bool {
         let sizes = self.sizes();
-        let Inner { bounds, disk_quota, .. } = &*self.inner;
+        let Inner { resource_limits, disk_quota, .. } = &*self.inner;
         let purged = self.inner.consensus.progress().purged;
 
         // A damaged one could not be replaced, at the start or later.
@@ -162,7 +162,7 @@ impl Retention {
             return false;
         }
 
-        if is_missing || sizes.is_log_long(bounds) {
+        if is_missing || sizes.is_log_long(resource_limits) {
             return true;
         }
         if !disk_quota.is_short() {
@@ -170,7 +170,7 @@ impl Retention {
         }
 
         let covered = self.covered.measure(&self.inner.log_reader, purged + 1..self.growth.snapshot + 1);
-        sizes.is_worth_freeing(bounds, covered, disk_quota.is_low())
+        sizes.is_worth_freeing(resource_limits, covered, disk_quota.is_low())
     }
 
     /// Returns the index of the snapshot's last entry.
@@ -205,7 +205,7 @@ impl Retention {
         let sizes = self.sizes();
         let progress = self.inner.consensus.progress();
         let is_short = self.inner.disk_quota.is_short();
-        let catch_up_bytes = sizes.catch_up_bytes(&self.inner.bounds);
+        let catch_up_bytes = sizes.catch_up_bytes(&self.inner.resource_limits);
         let serves_followers = !self.inner.disk_quota.is_scarce()
             && sizes.grown < catch_up_bytes
             && self.inner.consensus.members().len() > 1;
@@ -271,7 +271,7 @@ impl Retention {
     /// Whether the older snapshot and the log up to the newest one take little space.
     fn is_small(&self, older: OlderSnapshot, newest: u64) -> bool {
         let log = self.inner.log_reader.size_of(older.index + 1..newest + 1);
-        older.size + log <= self.inner.bounds.log_bytes.saturating_mul(2)
+        older.size + log <= self.inner.resource_limits.log_bytes.saturating_mul(2)
     }
 
     /// Returns whether the newest snapshot is intact. If it is not, it is replaced, or an error without space for that.
@@ -359,21 +359,21 @@ struct Sizes {
 impl Sizes {
     /// Whether a snapshot would replace half as much again as it has. A compaction makes the data smaller, so this
     /// mostly becomes true right after one, when the snapshot is cheapest.
-    fn is_log_long(&self, bounds: &ResourceLimits) -> bool {
+    fn is_log_long(&self, resource_limits: &ResourceLimits) -> bool {
         let shrunk = scaled(self.shrunk(), self.data, self.stored);
         let replaced = self.grown.saturating_add(shrunk);
-        replaced >= bounds.log_bytes.max(self.data.saturating_add(self.data / 2))
+        replaced >= resource_limits.log_bytes.max(self.data.saturating_add(self.data / 2))
     }
 
     /// Whether a snapshot is worth its cost while space is short. It is worth more once writes are rejected. `covered`
     /// is the size of the log's entries that the newest snapshot has, before compression.
-    fn is_worth_freeing(&self, bounds: &ResourceLimits, covered: u64, is_low: bool) -> bool {
+    fn is_worth_freeing(&self, resource_limits: &ResourceLimits, covered: u64, is_low: bool) -> bool {
         // Small entries compress far worse than the state, so the log has a ratio of its own. Preallocated space
         // can make that exceed 1.
         let grown = scaled(self.grown, self.log, self.grown + covered).min(self.grown);
 
         // The open segment stays.
-        let segment = bounds.log.segment_bytes;
+        let segment = resource_limits.log.segment_bytes;
         let freed = grown.min(self.log.saturating_sub(segment)) + self.shrunk();
 
         let share = if is_low { self.stored / 16 } else { self.stored / 4 };
@@ -382,8 +382,8 @@ impl Sizes {
 
     /// Bytes of the newest entries that are kept for followers. One that lags further gets a snapshot, which then is
     /// not much more to send.
-    fn catch_up_bytes(&self, bounds: &ResourceLimits) -> u64 {
-        bounds.log_bytes.max(self.data / 2)
+    fn catch_up_bytes(&self, resource_limits: &ResourceLimits) -> u64 {
+        resource_limits.log_bytes.max(self.data / 2)
     }
 
     /// Bytes by which the next snapshot is smaller than the newest.
@@ -397,7 +397,7 @@ mod tests {
     use super::*;
     use crate::log;
 
-    fn bounds() -> ResourceLimits {
+    fn resource_limits() -> ResourceLimits {
         let log = log::Options { segment_bytes: 16, ..log::Options::default() };
         ResourceLimits { log_bytes: 64, log, ..ResourceLimits::default() }
     }
@@ -408,7 +408,7 @@ mod tests {
 
     #[test]
     fn a_snapshot_is_due_when_it_replaces_much_more_than_its_own_size() {
-        let is_due = |data, snapshot, grown| sizes(data, snapshot, grown).is_log_long(&bounds());
+        let is_due = |data, snapshot, grown| sizes(data, snapshot, grown).is_log_long(&resource_limits());
 
         assert!(!is_due(1, 1, 63) && is_due(1, 1, 64));
         assert!(!is_due(800, 800, 1199) && is_due(800, 800, 1200));
@@ -420,14 +420,17 @@ mod tests {
     fn compressed_sizes_are_not_compared_with_plain_ones() {
         let compressed = |snapshot, grown| Sizes { data: 3200, stored: 800, snapshot, grown, log: 5000 };
 
-        assert!(!compressed(1999, 1).is_log_long(&bounds()) && compressed(2000, 1).is_log_long(&bounds()));
+        assert!(
+            !compressed(1999, 1).is_log_long(&resource_limits())
+                && compressed(2000, 1).is_log_long(&resource_limits())
+        );
     }
 
     #[test]
     fn the_log_counts_as_it_is_compressed_itself() {
         let is_due = |grown, log| {
             let sizes = Sizes { data: 16_000, stored: 800, snapshot: 800, grown, log };
-            sizes.is_worth_freeing(&bounds(), 0, false)
+            sizes.is_worth_freeing(&resource_limits(), 0, false)
         };
 
         assert!(is_due(300, 216), "the log hardly compresses");
@@ -436,8 +439,9 @@ mod tests {
 
     #[test]
     fn a_snapshot_on_a_full_disk_must_free_space() {
-        let is_due =
-            |sizes: Sizes, is_low| sizes.is_worth_freeing(&bounds(), sizes.log - sizes.grown, is_low);
+        let is_due = |sizes: Sizes, is_low| {
+            sizes.is_worth_freeing(&resource_limits(), sizes.log - sizes.grown, is_low)
+        };
 
         assert!(!is_due(sizes(800, 800, 199), false) && is_due(sizes(800, 800, 200), false));
         assert!(!is_due(sizes(800, 800, 49), true) && is_due(sizes(800, 800, 50), true));

@@ -1,6 +1,6 @@
 //! Members that are short of space, and recover without an operator.
 
-use super::{Cluster, RESERVE, bounds, is_no_space, overwrite, put};
+use super::{Cluster, RESERVE, is_no_space, overwrite, put, resource_limits};
 use pintle_fakedisk::PLENTY;
 use pintle_raftstore::files::Files;
 use pintle_raftstore::node::ResourceLimits;
@@ -45,7 +45,7 @@ impl Cluster {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_with_the_documented_free_space_installs_a_snapshot() {
-    let cluster = Cluster::start(3, bounds(), None).await;
+    let cluster = Cluster::start(3, resource_limits(), None).await;
     overwrite(&cluster.nodes[0]).await;
     let (leader, follower) = cluster.isolate_follower().await;
     cluster.nodes[follower].snapshot_now().await.unwrap();
@@ -61,7 +61,7 @@ async fn a_follower_with_the_documented_free_space_installs_a_snapshot() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_frees_its_log_for_a_snapshot_of_more_data() {
-    let cluster = Cluster::start(3, bounds(), None).await;
+    let cluster = Cluster::start(3, resource_limits(), None).await;
     for _ in 0..4 {
         overwrite(&cluster.nodes[0]).await;
     }
@@ -81,7 +81,7 @@ async fn a_follower_frees_its_log_for_a_snapshot_of_more_data() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn entries_for_followers_stay_until_writes_would_be_rejected() {
-    let cluster = Cluster::start(3, ResourceLimits { log_bytes: 500_000, ..bounds() }, None).await;
+    let cluster = Cluster::start(3, ResourceLimits { log_bytes: 500_000, ..resource_limits() }, None).await;
     let leader = cluster.leader().await;
     let node = &cluster.nodes[leader];
     let disk = &cluster.disks[leader];
@@ -100,7 +100,7 @@ async fn entries_for_followers_stay_until_writes_would_be_rejected() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_start_and_lead_without_space_to_replace_their_only_snapshot() {
-    let mut cluster = Cluster::start(3, bounds(), None).await;
+    let mut cluster = Cluster::start(3, resource_limits(), None).await;
     let (leader, follower) = cluster.isolate_follower().await;
     cluster.nodes[leader].put(put("key", 10_000)).await.unwrap();
     cluster.purge_without(follower).await;
@@ -114,7 +114,7 @@ async fn members_start_and_lead_without_space_to_replace_their_only_snapshot() {
         // In the header, which a start reads.
         disk.snapshots.flip(&disk.snapshots.list().unwrap()[0], 30);
         disk.snapshots.set_full(true);
-        cluster.restart(index, bounds()).await;
+        cluster.restart(index, resource_limits()).await;
     }
 
     // The leader is asked for a snapshot that it does not have.
@@ -138,7 +138,7 @@ async fn members_start_and_lead_without_space_to_replace_their_only_snapshot() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn puts_resume_after_an_upgrade_if_the_compressed_data_fits() {
-    let cluster = Cluster::start(1, bounds(), None).await;
+    let cluster = Cluster::start(1, resource_limits(), None).await;
     let node = &cluster.nodes[0];
     overwrite(node).await;
     cluster.disks[0].set_free(DATA / 4);
@@ -154,7 +154,7 @@ async fn puts_resume_after_an_upgrade_if_the_compressed_data_fits() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn without_a_reserve_no_space_is_kept_free() {
-    let cluster = Cluster::start(1, ResourceLimits { reserve_bytes: 0, ..bounds() }, None).await;
+    let cluster = Cluster::start(1, ResourceLimits { reserve_bytes: 0, ..resource_limits() }, None).await;
     let node = &cluster.nodes[0];
     let disk = &cluster.disks[0];
     overwrite(node).await;
