@@ -65,7 +65,7 @@ pub fn matches(pattern: &str, name: &str) -> bool {
 }
 
 /// Metrics of the API server on the page that only Pintle has.
-pub fn own() -> BTreeSet<&'static str> {
+pub fn pintle_only() -> BTreeSet<&'static str> {
     let (of_api_server, _) = PAGE.split_once(OF_STORAGE).unwrap();
     of_api_server.split('`').filter(|name| name.starts_with("pintle_")).collect()
 }

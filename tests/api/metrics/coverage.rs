@@ -5,7 +5,9 @@ use crate::fixtures::{
     ADMISSION, API_SERVICES, CONFIG_MAPS, CRDS, PODS, SERVICE_ACCOUNTS, WEBHOOKS, core_rule, crd_version,
     crd_with_versions, named, pod_spec, webhook_conversion, webhook_for, with,
 };
-use pintle_testkit::published_metrics::{assert_labels_are_listed, matches, not_served, own, published};
+use pintle_testkit::published_metrics::{
+    assert_labels_are_listed, matches, not_served, pintle_only, published,
+};
 use pintle_tests::Apiserver;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
@@ -143,7 +145,7 @@ async fn scrape_has_the_published_types_and_labels() {
 
     let published = published();
     let patterns = not_served();
-    let mut expected = own();
+    let mut expected = pintle_only();
     expected.extend(published.iter().map(|row| row.name.as_str()));
     expected.retain(|name| !patterns.iter().any(|pattern| matches(pattern, name)));
     for name in &expected {

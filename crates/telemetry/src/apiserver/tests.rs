@@ -1,7 +1,7 @@
 //! Every metric of kube-apiserver is defined, or listed in `docs/reference/metrics.md` with a reason.
 
 use super::descriptors::{Descriptor, MetricType, Stability, descriptors};
-use pintle_testkit::published_metrics::{OPTIONAL_LABEL, matches, not_served, own, published};
+use pintle_testkit::published_metrics::{OPTIONAL_LABEL, matches, not_served, pintle_only, published};
 use std::collections::BTreeSet;
 
 /// Metrics that the table lacks, although kube-apiserver serves them with a `staticManifestsDir`.
@@ -67,7 +67,7 @@ fn every_metric_is_served_or_listed() {
 
     let is_published = |name: &str| published.iter().any(|row| row.name == name);
     let unpublished = descriptors().map(|descriptor| descriptor.name).filter(|name| !is_published(name));
-    let expected: BTreeSet<_> = own().into_iter().chain(MISSING_IN_TABLE).collect();
+    let expected: BTreeSet<_> = pintle_only().into_iter().chain(MISSING_IN_TABLE).collect();
     assert_eq!(unpublished.collect::<BTreeSet<_>>(), expected);
 
     for pattern in patterns {
