@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use pintle_fakedisk::Disk;
 use pintle_raftstore::crash_point::CrashPoint;
 use pintle_raftstore::executor::{DiskSpeeds, set_disk_speeds};
-use pintle_raftstore::node::{Node, StartError};
+use pintle_raftstore::node::{FatalError, Node, StartError};
 use pintle_raftstore::raft::RaftTimeouts;
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -92,7 +92,7 @@ enum Pause {
 #[derive(Debug, Default)]
 struct ProcessResults {
     started: Option<Result<Node, StartError>>,
-    failed: Option<String>,
+    failed: Option<FatalError>,
 }
 
 /// Change of a process since the last check.
@@ -103,7 +103,7 @@ pub(crate) enum ProcessEvent {
     /// The node failed to start.
     StartFailed(StartError),
     /// The node stopped by itself.
-    Ended(String),
+    Ended(FatalError),
     /// The node has reached an armed crash point, and must be killed.
     Crashed(CrashPoint),
 }

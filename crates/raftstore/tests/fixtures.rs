@@ -93,7 +93,7 @@ pub(crate) async fn snapshot(node: &Node) {
 
 /// Waits until a member stops because of an error, and returns the error.
 pub(crate) async fn failure(node: &Node) -> String {
-    tokio::time::timeout(TIMEOUT, node.failure()).await.expect("the member stops")
+    tokio::time::timeout(TIMEOUT, node.failure()).await.expect("the member stops").to_string()
 }
 
 /// Storage for the suite. `guard` is what it needs to run, such as its members or its directory.

@@ -5,7 +5,7 @@ use crate::disk_contents::oversized_record;
 use crate::host::{BATCH_BYTES, Flags, Host, ProcessEvent};
 use crate::network::Address;
 use crate::operator::MachineChange;
-use pintle_raftstore::node::StartError;
+use pintle_raftstore::node::{FatalError, StartError};
 use pintle_raftstore::{log, store};
 
 /// Timeout for a node to stop after its log has failed.
@@ -133,18 +133,18 @@ impl Simulation {
         }
     }
 
-    fn handle_stop(&mut self, address: Address, reason: &str) {
+    fn handle_stop(&mut self, address: Address, reason: &FatalError) {
         self.net.note(format_args!("{address} ended: {reason}"));
         if let Some(member) = self.hosts[address].disk.member() {
             // It may detect its removal before the operator gets a response, or without one. The removal is
             // verified at the end.
             let is_unwanted = self.pending.lock().unwanted.contains(&member);
-            if is_unwanted && reason.contains("was removed from the cluster") {
+            if is_unwanted && matches!(reason, FatalError::Removed { .. }) {
                 self.removed_members.insert(member);
                 self.wipe(address);
                 return;
             }
-            if reason == (StartError::LostDataDir { member }).to_string() && self.replace_if_lost(address) {
+            if *reason == (FatalError::LostDataDir { member }) && self.replace_if_lost(address) {
                 return;
             }
         }

@@ -11,7 +11,7 @@
 //! embedded; and a second cluster that has added members before the first one contacts it.
 
 use super::local_data_dir::BootstrapState;
-use super::{Inner, Node, StartError};
+use super::{FatalError, Inner, Node};
 use crate::raft::{PeerError, Rejection};
 use futures_util::future::join_all;
 use std::sync::Arc;
@@ -83,16 +83,7 @@ pub(super) async fn stop_on_loss(inner: Arc<Inner>) {
         tracing::error!(%error, "can't record that this member has lost data; do not start it again");
     }
 
-    let why = if has_founded {
-        format!(
-            "member {member:x} has founded a cluster of its own, but other members regard it as a member of \
-             theirs: it has probably lost its data directory. They do not have the writes that it has accepted \
-             since. To keep their data, remove this member there (`pintle ctl member remove {member:x}`), add it \
-             again (`member add`), and start it in an empty data directory with \
-             --initial-cluster-state=existing. To keep the data of this member, stop them and start it again"
-        )
-    } else {
-        StartError::LostDataDir { member }.to_string()
-    };
-    inner.fatal_error.send_replace(Some(why));
+    let error =
+        if has_founded { FatalError::SecondCluster { member } } else { FatalError::LostDataDir { member } };
+    inner.fatal_error.send_replace(Some(error));
 }

@@ -9,7 +9,7 @@
 //!                 server/etcdserver/corrupt.go).
 //! ```
 
-use super::{Inner, NodeError, Result};
+use super::{FatalError, Inner, NodeError, Result};
 use crate::executor;
 use crate::raft::{PeerError, Rejection};
 use crate::store::HashKv;
@@ -72,12 +72,9 @@ impl Inner {
                 tracing::info!(revision, members = hashes.len(), "the members' states are identical");
             }
             Comparison::Different { corrupt, by_majority: true } if at_start && corrupt.contains(&own_id) => {
-                let why = format!(
-                    "this member's state differs from that of the majority at revision {revision}: remove {own_id:x} \
-                     from the cluster, and add it again with an empty data directory"
-                );
-                tracing::error!("{why}");
-                self.fatal_error.send_replace(Some(why));
+                let error = FatalError::Corrupt { member: own_id, revision };
+                tracing::error!("{error}");
+                self.fatal_error.send_replace(Some(error));
             }
             Comparison::Different { corrupt, by_majority: true } if at_start => {
                 // They notice it when they start, and the leader does at its next comparison.

@@ -19,6 +19,7 @@ mod data_loss;
 mod disk_stall;
 mod error;
 pub(crate) mod etcd_guard;
+mod fatal_error;
 mod identity;
 mod ids;
 mod integrity;
@@ -49,6 +50,7 @@ mod versions;
 pub use alarms::{Alarm, AlarmKind};
 pub use data_dir::DataDir;
 pub use error::{NodeError, Result};
+pub use fatal_error::FatalError;
 pub(crate) use identity::restored_cluster_id;
 pub use identity::{AddTime, Identity, cluster_id, member_id, parse_members};
 pub use leases::RemainingTtl;
@@ -117,7 +119,7 @@ struct Inner {
     /// Whether there is a CORRUPT alarm for any member. Then all writes are rejected.
     corrupt: Corrupt,
     /// Reason why this member must stop, if there is one.
-    fatal_error: watch::Sender<Option<String>>,
+    fatal_error: watch::Sender<Option<FatalError>>,
     counters: NodeCounters,
     since_epoch: fn() -> Duration,
     /// Locked during a membership change: consensus accepts one at a time, all members announce themselves at a first
@@ -315,20 +317,20 @@ impl Node {
     }
 
     /// Waits until the member has to stop because of an error, and returns the error. The process should exit.
-    pub async fn failure(&self) -> String {
+    pub async fn failure(&self) -> FatalError {
         let mut fatal_error = self.inner.fatal_error.subscribe();
-        let found = async {
-            let why = fatal_error.wait_for(Option::is_some).await.map(|why| why.clone().unwrap_or_default());
-            match why {
-                Ok(why) => why,
+        let reported = async {
+            let error = fatal_error.wait_for(Option::is_some).await.ok().and_then(|error| error.clone());
+            match error {
+                Some(error) => error,
                 // The `Node` is dropped, so nobody waits.
-                Err(_) => std::future::pending().await,
+                None => std::future::pending().await,
             }
         };
 
         tokio::select! {
-            why = self.inner.consensus.failure() => why,
-            why = found => why,
+            reason = self.inner.consensus.failure() => FatalError::Consensus(reason),
+            error = reported => error,
         }
     }
 

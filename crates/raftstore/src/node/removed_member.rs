@@ -4,7 +4,7 @@
 //! members reject the requests of a removed one, and it stops, too (rafthttp, "the member has been permanently removed
 //! from the cluster").
 
-use super::Inner;
+use super::{FatalError, Inner};
 use crate::raft::{PeerError, Rejection, members, wire_member};
 use futures_util::future::join_all;
 use pintle_wire::pintle::peer as wire;
@@ -19,12 +19,7 @@ pub(super) async fn watch(inner: Arc<Inner>) {
     let mut leader_lost = inner.leader_lost.subscribe();
     while leader_lost.wait_for(|lost| *lost).await.is_ok() {
         if inner.is_removed().await {
-            let member = inner.identity.member;
-            let why = format!(
-                "member {member:x} was removed from the cluster; to run a member here again, empty its data \
-                 directory, add it (`pintle ctl member add`), and start it with --initial-cluster-state=existing"
-            );
-            inner.fatal_error.send_replace(Some(why));
+            inner.fatal_error.send_replace(Some(FatalError::Removed { member: inner.identity.member }));
             return;
         }
         tokio::time::sleep(PAUSE).await;
