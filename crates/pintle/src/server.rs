@@ -80,10 +80,7 @@ pub(crate) fn listen_failure(address: SocketAddr, error: &io::Error, port_flag: 
         _ => format!("choose another address with --bind-address, or another port with {port_flag}"),
     };
 
-    // The API server prefixes its error with the address, which is in the message already.
-    let reason = io_reason(error);
-    let reason = reason.rsplit(": ").next().unwrap_or_default();
-    Failure::with_help(format!("can't listen on {address}: {reason}"), &help)
+    Failure::with_help(format!("can't listen on {address}: {}", io_reason(error)), &help)
 }
 
 /// Failure of the storage, with which the server can't go on.
@@ -188,7 +185,7 @@ mod tests {
 
     #[test]
     fn port_in_use_suggests_another_port() {
-        let text = "cannot listen on it: Address already in use (os error 98)";
+        let text = "Address already in use (os error 98)";
         let error = io::Error::new(io::ErrorKind::AddrInUse, text);
 
         let failure = listen_failure(([127, 0, 0, 1], 6443).into(), &error, "--port");

@@ -44,12 +44,10 @@ impl Listener {
     /// `share_port`, other processes of the same user may bind it, too.
     ///
     /// # Errors
-    /// Error of the operating system, with the address in its text.
+    /// Error of the operating system.
     pub fn bind(address: SocketAddr, share_port: bool) -> io::Result<Listener> {
-        let named =
-            |error: io::Error| io::Error::new(error.kind(), format!("cannot listen on {address}: {error}"));
-        let tcp = listen(address, share_port).map_err(named)?;
-        let port = tcp.local_addr().map_err(named)?.port();
+        let tcp = listen(address, share_port)?;
+        let port = tcp.local_addr()?.port();
         Ok(Listener { tcp, address: SocketAddr::new(address.ip(), port) })
     }
 }
