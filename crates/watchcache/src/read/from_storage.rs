@@ -57,8 +57,11 @@ impl ResourceView {
     }
 
     async fn scan_storage(&self, request: &ListRequest) -> Result<Option<Snapshot>> {
+        if request.limit > 0 {
+            return Ok(None);
+        }
+
         let revision = match request.freshness {
-            _ if request.limit > 0 => return Ok(None),
             Freshness::Exact(revision) => revision,
             Freshness::Latest => self.context.current_revision.revision().await?,
             Freshness::Any | Freshness::NotOlderThan(_) => return Ok(None),
