@@ -11,10 +11,10 @@ use pintle_wire::mvccpb::KeyValue;
 /// Keys that match a range request.
 #[derive(Debug)]
 pub struct Selection {
-    now: u64,
+    current_revision: u64,
     count: usize,
     more: bool,
-    chosen: Vec<SelectedKey>,
+    keys: Vec<SelectedKey>,
     /// Sorting by value, which is done once the values are read.
     by_value: Option<ByValue>,
 }
@@ -41,14 +41,15 @@ struct ByValue {
     keys_only: bool,
 }
 
-/// Selects the keys of a range request whose revision can be read; `now` is the revision of the response.
-pub fn select(state: &State, request: &RangeRequest, now: u64) -> Selection {
+/// Selects the keys of a range request whose revision can be read. The response reports `current_revision`.
+pub fn select(state: &State, request: &RangeRequest, current_revision: u64) -> Selection {
     let span = Span::of(&request.key, &request.range_end);
-    // Changes of a command that is being applied are newer than `now`.
-    let revision = u64::try_from(request.revision).ok().filter(|revision| *revision > 0).unwrap_or(now);
+    // Changes of a command that is being applied are newer than `current_revision`.
+    let revision =
+        u64::try_from(request.revision).ok().filter(|revision| *revision > 0).unwrap_or(current_revision);
     let versions = state.index.range(&span, Some(revision));
 
-    let empty = Selection { now, count: 0, more: false, chosen: Vec::new(), by_value: None };
+    let empty = Selection { current_revision, count: 0, more: false, keys: Vec::new(), by_value: None };
     if request.count_only {
         return Selection { count: versions.count(), ..empty };
     }
@@ -64,7 +65,7 @@ pub fn select(state: &State, request: &RangeRequest, now: u64) -> Selection {
 impl Selection {
     /// Records whose values [`Selection::finish`] needs, in order.
     pub fn change_ids(&self) -> impl Iterator<Item = ChangeId> {
-        self.chosen.iter().filter(|selected| selected.value.is_none()).map(|selected| selected.version.at)
+        self.keys.iter().filter(|selected| selected.value.is_none()).map(|selected| selected.version.at)
     }
 
     /// Builds the response. `values` are those of [`Selection::change_ids`].
@@ -75,7 +76,7 @@ impl Selection {
             key_value(key, &version, value.unwrap_or_default())
         };
 
-        let mut kvs: Vec<KeyValue> = self.chosen.into_iter().map(to_key_value).collect();
+        let mut kvs: Vec<KeyValue> = self.keys.into_iter().map(to_key_value).collect();
 
         let mut more = self.more;
         if let Some(ByValue { descending, limit, keys_only }) = self.by_value {
@@ -88,7 +89,7 @@ impl Selection {
                 }
             }
         }
-        RangeResponse { header: Some(header(self.now)), kvs, more, count: length(self.count) }
+        RangeResponse { header: Some(header(self.current_revision)), kvs, more, count: length(self.count) }
     }
 }
 
@@ -100,10 +101,10 @@ fn select_plain<'a>(
     empty: Selection,
 ) -> Selection {
     let selected = |found| SelectedKey::new(found, !request.keys_only);
-    let chosen: Vec<_> = versions.by_ref().take(limit).map(selected).collect();
+    let keys: Vec<_> = versions.by_ref().take(limit).map(selected).collect();
     // As in etcd, the count is that of all keys in the range, whatever the limit.
     let beyond = versions.count();
-    Selection { count: chosen.len() + beyond, more: beyond > 0, chosen, ..empty }
+    Selection { count: keys.len() + beyond, more: beyond > 0, keys, ..empty }
 }
 
 fn select_sorted<'a>(
@@ -114,30 +115,30 @@ fn select_sorted<'a>(
 ) -> Selection {
     let wants_values = !request.keys_only || request.sort_target() == SortTarget::Value;
     let mut count = 0;
-    let mut chosen = Vec::new();
+    let mut keys = Vec::new();
     for found in versions {
         count += 1;
         if is_within(request, &found.version) {
-            chosen.push(SelectedKey::new(found, wants_values));
+            keys.push(SelectedKey::new(found, wants_values));
         }
     }
 
     let descending = request.sort_order() == SortOrder::Descend;
     match request.sort_target() {
-        SortTarget::Key if descending => chosen.reverse(),
+        SortTarget::Key if descending => keys.reverse(),
         SortTarget::Key => {}
-        SortTarget::Version => sort(&mut chosen, descending, |selected| &selected.version.version),
-        SortTarget::Create => sort(&mut chosen, descending, |selected| &selected.version.created),
-        SortTarget::Mod => sort(&mut chosen, descending, |selected| &selected.version.at.revision),
+        SortTarget::Version => sort(&mut keys, descending, |selected| &selected.version.version),
+        SortTarget::Create => sort(&mut keys, descending, |selected| &selected.version.created),
+        SortTarget::Mod => sort(&mut keys, descending, |selected| &selected.version.at.revision),
         SortTarget::Value => {
             let by_value = Some(ByValue { descending, limit, keys_only: request.keys_only });
-            return Selection { count, chosen, by_value, ..empty };
+            return Selection { count, keys, by_value, ..empty };
         }
     }
 
-    let more = chosen.len() > limit;
-    chosen.truncate(limit);
-    Selection { count, more, chosen, ..empty }
+    let more = keys.len() > limit;
+    keys.truncate(limit);
+    Selection { count, more, keys, ..empty }
 }
 
 /// Sorts items that are ordered by key. The sort is stable in both directions, as in etcd.

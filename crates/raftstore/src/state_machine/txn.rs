@@ -145,11 +145,15 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
             responses.push(ResponseOp { response });
         }
 
-        Ok(TxnResponse { header: Some(header(self.now())), succeeded: path.succeeded, responses })
+        Ok(TxnResponse {
+            header: Some(header(self.current_revision())),
+            succeeded: path.succeeded,
+            responses,
+        })
     }
 
     /// The revision that reads within the transaction see.
-    fn now(&self) -> u64 {
+    fn current_revision(&self) -> u64 {
         self.state().revision + u64::from(!self.changes.is_empty())
     }
 
@@ -189,7 +193,7 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
             return Ok(RangeResponse::default());
         }
 
-        let selection = select(self.state(), request, self.now());
+        let selection = select(self.state(), request, self.current_revision());
         let ids: Vec<ChangeId> = selection.change_ids().collect();
         let mut values = Vec::with_capacity(ids.len());
         for chunk in ids.chunks(CHANGES_AT_ONCE) {
@@ -225,7 +229,7 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
         };
 
         self.write(put.key.clone(), before, version, value);
-        Ok(PutResponse { header: Some(header(self.now())), prev_kv })
+        Ok(PutResponse { header: Some(header(self.current_revision())), prev_kv })
     }
 
     /// The previous version of a key, if the response contains it.
@@ -263,7 +267,7 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
             }
         }
 
-        Ok(DeleteRangeResponse { header: Some(header(self.now())), deleted, prev_kvs })
+        Ok(DeleteRangeResponse { header: Some(header(self.current_revision())), deleted, prev_kvs })
     }
 
     fn write(&mut self, key: Bytes, before: Option<Version>, version: Version, value: Bytes) {
@@ -283,7 +287,7 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
 /// Result of a read-only transaction; the values of its selections are read afterwards.
 #[derive(Debug)]
 pub struct ReadTxn {
-    now: u64,
+    current_revision: u64,
     succeeded: bool,
     /// Selections of the range requests, in order.
     pub selections: Vec<Selection>,
@@ -310,7 +314,7 @@ pub fn select_read_txn(
         selections.push(select(state, range, state.revision));
     }
 
-    Ok(Ok(ReadTxn { now: state.revision, succeeded, selections }))
+    Ok(Ok(ReadTxn { current_revision: state.revision, succeeded, selections }))
 }
 
 impl ReadTxn {
@@ -318,7 +322,7 @@ impl ReadTxn {
     pub fn finish(self, ranges: impl IntoIterator<Item = RangeResponse>) -> TxnResponse {
         let response = |range| ResponseOp { response: Some(Response::ResponseRange(range)) };
         let responses = ranges.into_iter().map(response).collect();
-        TxnResponse { header: Some(header(self.now)), succeeded: self.succeeded, responses }
+        TxnResponse { header: Some(header(self.current_revision)), succeeded: self.succeeded, responses }
     }
 }
 
