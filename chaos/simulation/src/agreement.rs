@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 pub(crate) struct Agreement {
     leaders: BTreeMap<u64, u64>,
     applied: BTreeMap<u64, State>,
-    /// Last applied index of each node, to skip unchanged ones.
+    /// Last applied index of each member, to skip unchanged ones.
     last: BTreeMap<Address, u64>,
 }
 
@@ -25,7 +25,7 @@ struct State {
 }
 
 impl Agreement {
-    /// Compares a node with the others. Returns a violation, if any. With `hash`, the contents are compared as well,
+    /// Compares a member with the others. Returns a violation, if any. With `hash`, the contents are compared as well,
     /// which is slower.
     pub(crate) fn check(&mut self, address: Address, node: &Node, hash: bool) -> Option<String> {
         let leadership = node.leadership();
@@ -65,7 +65,7 @@ impl Agreement {
         None
     }
 
-    /// Must be called when a node gets another disk or process.
+    /// Must be called when a member gets another disk or process.
     pub(crate) fn forget(&mut self, address: Address) {
         self.last.remove(&address);
     }

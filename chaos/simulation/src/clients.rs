@@ -1,4 +1,4 @@
-//! Simulated clients: each sends one request after the other to random nodes, and records the outcome.
+//! Simulated clients: each sends one request after the other to random members, and records the outcome.
 
 mod probe;
 
@@ -323,7 +323,7 @@ impl Client {
         outcome
     }
 
-    /// Sends a request to the node at `host` over the simulated network.
+    /// Sends a request to the member at `host` over the simulated network.
     async fn call<T: Send + 'static>(
         &self,
         host: Address,

@@ -31,25 +31,25 @@ const YEAR: u64 = 365 * 24 * 60 * 60;
 /// Kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fault {
-    /// The process of a node is killed.
+    /// The process of a member is killed.
     Kill,
     /// One machine loses power.
     Power,
     /// All machines lose power.
     Blackout,
-    /// The next node that reaches one of a few crash points is killed there.
+    /// The next member that reaches one of a few crash points is killed there.
     CrashPoints,
     /// A process does not run for some time.
     Pause,
-    /// Network partition of one or two nodes, in one or both directions.
+    /// Network partition of one or two members, in one or both directions.
     Cut,
-    /// A node executes requests, but its responses to the storage's clients are lost.
+    /// A member executes requests, but its responses to the storage's clients are lost.
     Mute,
     /// Messages are delayed, lost and duplicated, and streams are reset.
     NetworkQuality,
     /// Writes to the log fail, permanently or once.
     LogFails,
-    /// The disk of the log is not mounted when the node restarts.
+    /// The disk of the log is not mounted when the member restarts.
     LogMissing,
     /// One write of a snapshot fails.
     SnapshotsFail,
@@ -73,9 +73,9 @@ enum Fault {
     Snapshot,
     /// Leadership is transferred.
     Transfer,
-    /// The monotonic clock of a node runs faster or slower.
+    /// The monotonic clock of a member runs faster or slower.
     Clock,
-    /// The wall clock of a node jumps.
+    /// The wall clock of a member jumps.
     ClockJump,
 }
 
@@ -231,7 +231,7 @@ impl Simulation {
         true
     }
 
-    /// A running node, often the leader.
+    /// A running member, often the leader.
     fn victim(&mut self) -> Option<Address> {
         if self.random.one_in(3)
             && let Some(leader) = self.leader()
@@ -303,7 +303,7 @@ impl Simulation {
         }
     }
 
-    /// Removes all faults. Stopped nodes start in the next step; one that has lost data is replaced.
+    /// Removes all faults. Stopped members start in the next step; one that has lost data is replaced.
     pub(crate) fn remove_faults(&mut self) {
         self.net.note(format_args!("all faults are removed"));
         self.undo(true);

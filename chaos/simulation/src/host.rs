@@ -1,4 +1,4 @@
-//! Simulated machine: starts, pauses and kills its node, loses power, and has its own clocks.
+//! Simulated machine: starts, pauses and kills its member, loses power, and has its own clocks.
 
 mod crash_points;
 mod options;
@@ -39,7 +39,7 @@ pub(crate) fn set_time(micros: u64) {
     ELAPSED.set(Duration::from_micros(micros));
 }
 
-/// Wall time of the machine that runs, from which its node derives new IDs.
+/// Wall time of the machine that runs, from which its member derives new IDs.
 fn wall_time() -> Duration {
     Duration::from_secs(EPOCH.saturating_add_signed(WALL_OFFSET.get())) + ELAPSED.get()
 }
@@ -61,7 +61,7 @@ pub(crate) struct Host {
     pub(crate) running: Option<Running>,
     /// ID of its member, if that has lost data on this machine.
     pub(crate) lost_member: Option<u64>,
-    /// Time at which its stopped node is restarted.
+    /// Time at which its stopped member is restarted.
     pub(crate) restart_at: Option<u64>,
     /// Time that its monotonic clock has yet to advance, in nanoseconds.
     behind: u64,
@@ -100,11 +100,11 @@ struct ProcessResults {
 pub(crate) enum ProcessEvent {
     None,
     Started,
-    /// The node failed to start.
+    /// The member failed to start.
     StartFailed(StartError),
-    /// The node stopped by itself.
+    /// The member stopped by itself.
     Ended(FatalError),
-    /// The node has reached an armed crash point, and must be killed.
+    /// The member has reached an armed crash point, and must be killed.
     Crashed(CrashPoint),
 }
 
@@ -130,9 +130,9 @@ impl Host {
         self.running.as_ref()?.node.as_ref()
     }
 
-    /// ID of the leader that its node is in contact with.
+    /// ID of the leader that its member is in contact with.
     pub(crate) fn leader_in_contact(&self) -> Option<u64> {
-        // Outside of its runtime, the node would read the real clock.
+        // Outside of its runtime, the member would read the real clock.
         let _clock = self.running.as_ref()?.runtime.enter();
         let node = self.node()?;
         if node.has_leader() { node.leadership().leader } else { None }
@@ -144,12 +144,12 @@ impl Host {
             || self.running.as_ref().is_some_and(|running| running.pause.is_some())
     }
 
-    /// Whether the node runs, may vote, and is not affected by a fault of this machine.
+    /// Whether the member runs, may vote, and is not affected by a fault of this machine.
     pub(crate) fn is_healthy(&self) -> bool {
         self.node().is_some() && !self.is_delayed() && self.disk.is_healthy()
     }
 
-    /// Starts the node. `scale` multiplies its limits.
+    /// Starts the member. `scale` multiplies its limits.
     pub(crate) fn start(&mut self, net: &Network, seed: u64, scale: u64) {
         net.note(format_args!("{} starts", self.address));
         let options = self.flags.options(self.address, self.timeouts, scale);
@@ -191,7 +191,7 @@ impl Host {
         }
     }
 
-    /// Runs the node for a duration of simulated time, in microseconds.
+    /// Runs the member for a duration of simulated time, in microseconds.
     pub(crate) fn work(&mut self, time: u64, crash_points: &mut BTreeSet<CrashPoint>) {
         let Some(running) = &mut self.running else { return };
         if running.pause != Some(Pause::Machine) {
@@ -276,7 +276,7 @@ pub const fn is_repeatable() -> bool {
     cfg!(tokio_unstable)
 }
 
-/// Publishes the client URL of the node, as a server does when it is ready.
+/// Publishes the client URL of the member, as a server does when it is ready.
 async fn announce(node: &Node, name: &str) {
     let urls = vec![format!("http://node-{name}:2379")];
     while node.announce(name, urls.clone()).await.is_err() {

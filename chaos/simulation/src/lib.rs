@@ -1,5 +1,5 @@
 //! Deterministic simulation of a cluster and its clients in one thread and with virtual time, driven by a seed. The
-//! nodes run the production code, including the format of the log; only disks, network and clocks are simulated.
+//! members run the production code, including the format of the log; only disks, network and clocks are simulated.
 //! `kubernetes` adds API servers to that cluster.
 //!
 //! Sockets, processes and sled are not simulated; the chaos tests cover them.

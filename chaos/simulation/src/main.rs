@@ -53,7 +53,7 @@ struct Args {
     /// Print all simulated events
     #[arg(long)]
     trace: bool,
-    /// Print the logs of the nodes and API servers
+    /// Print the logs of the members and API servers
     #[arg(long)]
     logs: bool,
     /// In place of faults, run the soak test for this many simulated hours, or until --minutes are over; 720 are

@@ -30,7 +30,7 @@ pub(crate) struct Read {
     /// Revision that was read.
     pub(crate) revision: u64,
     pub(crate) keys: Keys,
-    /// Address of the node.
+    /// Address of the member.
     pub(crate) host: usize,
 }
 

@@ -22,7 +22,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// Change of a machine.
 #[derive(Clone, Debug)]
 pub(crate) enum MachineChange {
-    /// Start a new node with an empty disk and these initial members.
+    /// Start a new member with an empty disk and these initial members.
     Start(Address, Vec<Address>),
     /// The member was removed: wipe its disk.
     Retire(Address),
@@ -153,7 +153,7 @@ impl Operator {
         }
     }
 
-    /// Retries until a node returns the members. The read is linearizable, so earlier changes are included.
+    /// Retries until it gets the list of members. The read is linearizable, so earlier changes are included.
     async fn members(&mut self) -> Vec<MemberStatus> {
         loop {
             if let Some(Ok(members)) = self.call(|node| async move { node.members(true).await }).await {
@@ -163,7 +163,7 @@ impl Operator {
         }
     }
 
-    /// Sends a request to a random running node. Returns `None` if there is no response.
+    /// Sends a request to a random running member. Returns `None` if there is no response.
     async fn call<T: Send + 'static, F: Future<Output = Result<T, NodeError>> + Send + 'static>(
         &mut self,
         work: impl FnOnce(Node) -> F + Send + 'static,

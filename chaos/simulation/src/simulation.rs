@@ -3,7 +3,7 @@
 //! ```text
 //! Simulation   in each step: network, machines, clients, faults
 //!   |-- run        phases of a seed: faults, recovery, checks, and sometimes a restore
-//!   |-- processes  nodes that start and stop, and whether a fault explains it
+//!   |-- processes  members that start and stop, and whether a fault explains it
 //!   |-- health     whether a majority is healthy and connected
 //!   |-- progress   such a majority acknowledges writes
 //!   |-- recovery   the cluster after the last fault
@@ -56,7 +56,7 @@ pub(crate) struct Simulation {
     pub(crate) random: Random,
     /// Violations.
     pub(crate) violations: Vec<String>,
-    /// Factor of the nodes' limits in bytes, for clients that store more. Set it before the members start.
+    /// Factor of the members' limits in bytes, for clients that store more. Set it before they start.
     pub(crate) scale: u64,
     pub(crate) active: ActiveFaults,
     pub(crate) pending: Arc<Mutex<PendingChanges>>,
@@ -155,12 +155,12 @@ impl Simulation {
         (0..HOSTS).filter(|address| self.hosts[*address].running.is_some()).collect()
     }
 
-    /// Nodes that have completed their start.
+    /// Members that have completed their start.
     pub(crate) fn nodes(&self) -> impl Iterator<Item = &Node> {
         self.hosts.iter().filter_map(Host::node)
     }
 
-    /// Address of a node that regards itself as the leader.
+    /// Address of a member that regards itself as the leader.
     pub(crate) fn leader(&self) -> Option<Address> {
         (0..HOSTS).find(|address| self.hosts[*address].node().is_some_and(|node| node.leadership().is_leader))
     }

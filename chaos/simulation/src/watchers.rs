@@ -1,4 +1,4 @@
-//! Watches that are restarted on random nodes whenever they end. They also end at random, as if the client had
+//! Watches that are restarted on random members whenever they end. They also end at random, as if the client had
 //! disconnected, and resume after the last revision that they have received.
 
 mod streams;

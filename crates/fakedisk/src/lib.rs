@@ -21,7 +21,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Disk of a node. A clone has the same contents.
+/// Disk of a member. A clone has the same contents.
 #[derive(Clone, Debug, Default)]
 pub struct Disk {
     /// Segments of the log.
@@ -108,7 +108,7 @@ impl Disk {
         self.snapshots.list().unwrap_or_default().len()
     }
 
-    /// Unmounts the disk of the log. Returns whether the node must detect this.
+    /// Unmounts the disk of the log. Returns whether the member must detect this.
     pub fn unmount_log(&mut self) -> bool {
         let must_miss = self.has_log.load(Ordering::Relaxed) && self.unmounted.is_none();
         if must_miss {

@@ -1,4 +1,4 @@
-//! Runs the common storage test suite on an embedded node, and tests its durability.
+//! Runs the common storage test suite on an embedded member, and tests its durability.
 
 use crate::fixtures::{get, operation, options, put, suite_subject, txn};
 use pintle_raftstore::embedded::Embedded;

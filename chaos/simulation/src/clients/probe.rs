@@ -1,5 +1,5 @@
 //! Writes that show whether the cluster makes progress. The other clients can't: all of them may be waiting
-//! for a node that does not respond.
+//! for a member that does not respond.
 
 use super::Client;
 use crate::network::Address;
@@ -12,11 +12,11 @@ use std::time::Duration;
 use tokio::time::interval;
 
 const KEY: &str = "/probe";
-/// Time without an acknowledged write after which all nodes are probed, and interval of probes.
+/// Time without an acknowledged write after which all members are probed, and interval of probes.
 const PROBED_EVERY: u64 = SECOND / 2;
 
 impl Client {
-    /// Sends a write to every node while there is no progress, without waiting for earlier ones.
+    /// Sends a write to every member while there is no progress, without waiting for earlier ones.
     pub(crate) async fn probe(self) {
         let mut ticks = interval(Duration::from_micros(PROBED_EVERY));
         let mut probes = FuturesUnordered::new();

@@ -17,7 +17,7 @@ impl Simulation {
     }
 
     pub(super) fn fail_reads(&mut self, victim: Address) {
-        // A running node reads little, and a start reads everything.
+        // A running member reads little, and a start reads everything.
         if self.random.one_in(2) {
             self.crash(victim, false);
         }

@@ -5,7 +5,7 @@ use crate::network::{Address, CLIENTS};
 use crate::simulation::{HOSTS, SECOND, Simulation};
 
 impl Simulation {
-    /// Cuts a node off from the others, in one or both directions. Another node may be on its side.
+    /// Cuts a member off from the others, in one or both directions. Another member may be on its side.
     pub(super) fn cut(&mut self, victim: Address) {
         self.schedule_end(3 * SECOND, LONG_RARITY, Undo::Cut);
 
@@ -35,7 +35,7 @@ impl Simulation {
         self.active.isolated.push(side);
     }
 
-    /// Drops the responses of a node to clients, so that they are lost after the commit.
+    /// Drops the responses of a member to clients, so that they are lost after the commit.
     pub(super) fn mute(&mut self, victim: Address) {
         self.net.cut(victim, CLIENTS);
         self.active.muted.push(victim);

@@ -21,8 +21,8 @@ impl Simulation {
         self.active.restores
     }
 
-    /// Replaces the cluster by three members that are restored from the newest snapshot of a random node.
-    /// Returns `None` if that node has none, or after a violation.
+    /// Replaces the cluster by three members that are restored from the newest snapshot of a random member.
+    /// Returns `None` if that member has none, or after a violation.
     pub(crate) fn restore(&mut self) -> Option<Restored> {
         self.restore_with(BUMP)
     }

@@ -1,4 +1,4 @@
-//! Kills a simulated node at a crash point. A node can't be stopped in the middle of a function, so its disk is
+//! Kills a simulated member at a crash point. A member can't be stopped in the middle of a function, so its disk is
 //! copied there, and every later write fails. It acknowledges nothing more until it is killed after the step.
 
 use pintle_fakedisk::Disk;
@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 thread_local! {
-    /// Set while a node runs and crash points are armed.
+    /// Set while a member runs and crash points are armed.
     static TRAP: RefCell<Option<Trap>> = const { RefCell::new(None) };
 }
 
@@ -17,7 +17,7 @@ struct Trap {
     crash: Option<Crash>,
 }
 
-/// A crash point that a node has reached.
+/// A crash point that a member has reached.
 #[derive(Debug)]
 pub(super) struct Crash {
     pub(super) point: CrashPoint,
@@ -25,7 +25,7 @@ pub(super) struct Crash {
     pub(super) disk: Disk,
 }
 
-/// Runs a node. The first armed point that it reaches is returned, and is no longer armed.
+/// Runs a member. The first armed point that it reaches is returned, and is no longer armed.
 pub(super) fn run(armed: &mut BTreeSet<CrashPoint>, disk: &Disk, work: impl FnOnce()) -> Option<Crash> {
     if armed.is_empty() {
         work();

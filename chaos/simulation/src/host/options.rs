@@ -1,4 +1,4 @@
-//! Flags and options of a simulated node.
+//! Flags and options of a simulated member.
 
 use super::wall_time;
 use crate::network::{Address, url};
@@ -17,12 +17,12 @@ pub(super) const RAFT_TIMEOUTS: RaftTimeouts =
 /// Maximum size of a log record: so small that one command often needs several records.
 pub(crate) const BATCH_BYTES: usize = 1000;
 
-/// Flags of a node.
+/// Flags of a member.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Flags {
     /// `--initial-cluster`.
     pub(crate) members: Vec<Address>,
-    /// Whether the node joins an existing cluster.
+    /// Whether the member joins an existing cluster.
     pub(crate) existing: bool,
     /// `--initial-cluster-token`.
     pub(crate) token: String,

@@ -84,7 +84,7 @@ impl ControlPlane {
         Ok(())
     }
 
-    /// Reads from a node, without its API.
+    /// Reads from a member, without its API.
     pub(super) fn stored_versions(&self, resource: Resource) -> Result<Versions, String> {
         let prefix = format!("{STORAGE_PREFIX}{}/", resource.key);
         let request = RangeRequest {

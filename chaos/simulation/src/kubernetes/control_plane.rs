@@ -23,7 +23,7 @@ use std::path::Path;
 
 /// Time within which an undisturbed API server must acknowledge a write while storage has a healthy majority.
 const WRITE_WITHIN: u64 = Bound::FAILOVER.tight.as_secs() * SECOND;
-/// Factor for the memory and log limits of the nodes, which are made for values of a few bytes.
+/// Factor for the memory and log limits of the members, which are made for values of a few bytes.
 const STORAGE_SCALE: u64 = 64;
 
 /// Everything that is simulated.
@@ -136,7 +136,7 @@ impl ControlPlane {
         MemberConnector { from: CLIENTS, watches: Valve::default(), ..self.servers[0].members.clone() }
     }
 
-    /// The running node with the highest revision.
+    /// The running member with the highest revision.
     pub(super) fn newest_node(&self) -> Option<Node> {
         let nodes = NODES.filter_map(|address| self.net.up(address)).map(|up| up.node);
         nodes.max_by_key(Node::revision)

@@ -6,7 +6,7 @@
 //!    |        simulated sockets
 //! api_server  the production server, with the `settings` of the seed
 //!    |        simulated sockets
-//! members     etcd's gRPC API of the nodes of the storage simulation
+//! members     etcd's gRPC API of the members of the storage simulation
 //! ```
 //! `control_plane` steps all of them, `faults` disturbs them, and `run` has the phases and checks of a seed.
 //! `installation` saves the time of the first start. `process` and `machine` make a run repeatable.

@@ -33,7 +33,7 @@ pub struct ApiSeed {
     pub fault_seconds: u64,
     /// Whether to print all simulated events.
     pub prints_trace: bool,
-    /// Whether to print the logs of servers and nodes.
+    /// Whether to print the logs of servers and members.
     pub prints_logs: bool,
 }
 

@@ -7,7 +7,7 @@
 //! mod.rs     messages: functions that run at their destination when they arrive
 //! ```
 //!
-//! Each node has its own runtime and clock. Messages are delivered between the steps of the nodes.
+//! Each member has its own runtime and clock. Messages are delivered between the steps of the members.
 
 mod peers;
 mod pipe;
@@ -33,7 +33,7 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-/// Address of a node.
+/// Address of a member.
 pub(crate) type Address = usize;
 /// Address of all clients.
 pub(crate) const CLIENTS: Address = 1000;
@@ -88,7 +88,7 @@ impl NetworkQuality {
         NetworkQuality { delay: 40_000, late: 40, lost: 150, duplicated: 20 };
 }
 
-/// Node that accepts requests.
+/// Member that accepts requests.
 #[derive(Clone)]
 pub(crate) struct ReachableNode {
     pub(crate) node: Node,
@@ -266,7 +266,7 @@ impl Network {
         self.at(due, Box::new(arrive));
     }
 
-    /// Sends a request to a node, and waits for the response. With `member`, other members reject it.
+    /// Sends a request to an address, and waits for the response. With `member`, other members reject it.
     pub(crate) async fn call<T: Send + 'static>(
         &self,
         request: RequestOptions,

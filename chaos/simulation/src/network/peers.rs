@@ -21,14 +21,14 @@ const INTRODUCE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum delay of a duplicated request, in microseconds.
 const DUPLICATE_DELAY_MAX: u64 = 3_000_000;
 
-/// Transport of a node.
+/// Transport of a member.
 #[derive(Clone, Debug)]
 pub(crate) struct NodeTransport {
     pub(crate) net: Network,
     pub(crate) address: Address,
 }
 
-/// Peer URL of the node at an address.
+/// Peer URL of the member at an address.
 pub(crate) fn url(address: Address) -> String {
     format!("http://node-{address}:2380")
 }
@@ -169,7 +169,7 @@ impl PeerConnection {
     }
 }
 
-/// Checks the cluster that a request for this node names, as over gRPC.
+/// Checks the cluster that a request for this member names, as over gRPC.
 fn check_recipient(node: &Node, cluster: u64) -> Result<(), PeerError> {
     node.check_recipient(cluster, node.identity().member)?;
     if cluster != node.identity().cluster {
@@ -232,7 +232,7 @@ impl Peer for PeerConnection {
             let net = &self.from.net;
             let (sender, responses) = pipe(net, self.address()?, self.from.address, "appended", reset_error);
             let work = move |node: Node| async move {
-                // The task belongs to the runtime of the node, and ends with it.
+                // The task belongs to the runtime of the member, and ends with it.
                 Handle::current().spawn(send_all(sender, node.append_for_peer(received)));
                 Ok(())
             };

@@ -57,7 +57,7 @@ impl Simulation {
         self.health = Health { members, since };
     }
 
-    /// Healthy nodes, grouped by their side of all partitions.
+    /// Healthy members, grouped by their side of all partitions.
     fn healthy_groups(&self) -> Vec<Vec<Address>> {
         if self.active.is_network_poor {
             return Vec::new();
@@ -78,7 +78,7 @@ impl Simulation {
             && !self.active.data_loss.affects(address)
     }
 
-    /// Whether these nodes are a majority of every set of voters that one of them knows.
+    /// Whether these members are a majority of every set of voters that one of them knows.
     fn is_majority(&self, group: &[Address]) -> bool {
         let nodes = || group.iter().filter_map(|address| self.hosts[*address].node());
         let ids: BTreeSet<u64> = nodes().map(|node| node.identity().member).collect();

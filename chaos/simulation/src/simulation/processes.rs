@@ -8,16 +8,16 @@ use crate::operator::MachineChange;
 use pintle_raftstore::node::{FatalError, StartError};
 use pintle_raftstore::{log, store};
 
-/// Timeout for a node to stop after its log has failed.
+/// Timeout for a member to stop after its log has failed.
 const STOPS_WITHIN: u64 = 3 * SECOND;
 
 impl Simulation {
-    /// Starts the node of a machine.
+    /// Starts the member of a machine.
     pub(crate) fn start(&mut self, address: Address) {
         self.hosts[address].start(&self.net, self.random.number(), self.scale);
     }
 
-    /// Kills a node, which is restarted after a random delay.
+    /// Kills a member, which is restarted after a random delay.
     pub(crate) fn crash(&mut self, address: Address, power_loss: bool) {
         let host = &mut self.hosts[address];
         if host.running.is_none() {
@@ -35,13 +35,13 @@ impl Simulation {
         self.agreement.forget(address);
     }
 
-    /// Kills a node, which stays down until it is started.
+    /// Kills a member, which stays down until it is started.
     pub(crate) fn shut_down(&mut self, address: Address) {
         self.crash(address, false);
         self.hosts[address].restart_at = None;
     }
 
-    /// Replaces a machine by a new one with an empty disk and the same flags. Its node is not started.
+    /// Replaces a machine by a new one with an empty disk and the same flags. Its member is not started.
     pub(crate) fn wipe(&mut self, address: Address) {
         self.shut_down(address);
         let flags = self.hosts[address].flags.clone();
@@ -67,7 +67,7 @@ impl Simulation {
             match change {
                 MachineChange::Retire(address) => self.wipe(address),
                 MachineChange::Start(address, members) => {
-                    // A node that still runs there has been removed.
+                    // A member that still runs there has been removed.
                     self.wipe(address);
                     self.hosts[address].flags = Flags::added(members);
                     self.start(address);
@@ -76,7 +76,7 @@ impl Simulation {
         }
     }
 
-    /// Handles started, failed and stopped nodes.
+    /// Handles started, failed and stopped members.
     pub(super) fn handle_process_events(&mut self) {
         for address in 0..HOSTS {
             match self.hosts[address].take_event(&self.net) {
@@ -125,7 +125,7 @@ impl Simulation {
                 disk.snapshots.failures() > 0
             }
             StartError::NoSnapshot { .. } => may_be_damaged,
-            // The member will be added again, or the other nodes do not respond yet.
+            // The member will be added again, or the other members do not respond yet.
             StartError::NoResponse(_) | StartError::NotAdded(_) => flags.existing,
             // The log failed during the start.
             StartError::Consensus(_) => disk.has_failed(),
@@ -156,7 +156,7 @@ impl Simulation {
         self.crash(address, power_loss);
     }
 
-    /// Checks the invariants of a node, and that it stops after errors of its log.
+    /// Checks the invariants of a member, and that it stops after errors of its log.
     pub(super) fn check_node(&mut self, address: Address, hash: bool) {
         let host = &mut self.hosts[address];
         let is_delayed = host.is_delayed();

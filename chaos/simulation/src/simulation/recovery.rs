@@ -20,7 +20,7 @@ const KEYS_START: Bytes = Bytes::from_static(b"/");
 const KEYS_END: Bytes = Bytes::from_static(b"0");
 
 impl Simulation {
-    /// Waits until the clients have ended, all nodes run and agree, and all events were delivered.
+    /// Waits until the clients have ended, all members run and agree, and all events were delivered.
     pub(super) fn await_recovery(&mut self, workload: &Workload) {
         self.pending.lock().makes_random_changes = false;
         self.run_until("the cluster did not recover", |simulation| {
@@ -79,7 +79,7 @@ impl Simulation {
         }
     }
 
-    /// Whether nothing is being repaired, and all nodes run, have the same leader and have applied the same
+    /// Whether nothing is being repaired, and all members run, have the same leader and have applied the same
     /// entries.
     pub(super) fn is_settled(&self) -> bool {
         let is_starting = self.hosts.iter().any(|host| host.restart_at.is_some())
@@ -94,7 +94,7 @@ impl Simulation {
             && self.nodes().all(|node| node.store().applied() == first.store().applied())
     }
 
-    /// State of all nodes, for error messages.
+    /// State of all members, for error messages.
     pub(super) fn describe_nodes(&self) -> String {
         let hosts = self.running().into_iter().map(|address| match self.hosts[address].node() {
             None => format!("{address} is starting"),
@@ -111,7 +111,7 @@ impl Simulation {
         format!("{:#?}; {:x?}", hosts.collect::<Vec<_>>(), self.pending.lock())
     }
 
-    /// Compares the contents of all nodes, and checks that no removed member is still in the cluster.
+    /// Compares the contents of all members, and checks that no removed member is still in the cluster.
     pub(super) fn check_members(&mut self) {
         for address in self.running() {
             self.check_node(address, true);
@@ -124,7 +124,7 @@ impl Simulation {
         }
     }
 
-    /// Final state, read from any node.
+    /// Final state, read from any member.
     pub(super) fn final_state(&mut self) -> FinalState {
         let Some(node) = self.nodes().next().cloned() else { return FinalState::default() };
         let keys = keys(&node, node.revision()).unwrap_or_else(|error| {
@@ -135,7 +135,7 @@ impl Simulation {
     }
 }
 
-/// Reads all keys of a node at a revision.
+/// Reads all keys of a member at a revision.
 fn keys(node: &Node, revision: u64) -> Result<Keys, pintle_raftstore::store::ReadError> {
     let revision = revision.cast_signed();
     let request = RangeRequest { key: KEYS_START, range_end: KEYS_END, revision, ..RangeRequest::default() };

@@ -9,7 +9,7 @@ use crate::random::Random;
 use pintle_raftstore::executor::{self, Device, SimulationGuard, Speed};
 use std::time::Duration;
 
-/// Election timeout of the simulated nodes.
+/// Election timeout of the simulated members.
 const ELECTION: u64 = 3 * SECOND / 10;
 
 /// A cluster of three that has begun with this many members.

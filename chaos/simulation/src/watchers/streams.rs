@@ -1,4 +1,4 @@
-//! Watch streams of a node, either by direct calls or through the etcd API without a socket. Both request progress
+//! Watch streams of a member, either by direct calls or through the etcd API without a socket. Both request progress
 //! periodically.
 
 use crate::network::StreamSender;

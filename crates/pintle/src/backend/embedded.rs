@@ -60,7 +60,7 @@ const FAILED_HELP: &str = "acknowledged writes are not lost: restart when the di
 pub(super) struct EmbeddedNode {
     directory: PathBuf,
     node: Node,
-    /// Exports the node's metrics.
+    /// Exports the member's metrics.
     _exported: ScrapeHook,
     serving: TaskTracker,
     stop: CancellationToken,
@@ -101,14 +101,14 @@ impl EmbeddedNode {
         Arc::new(Embedded::new(self.node.clone()))
     }
 
-    /// Waits until the node has failed.
+    /// Waits until the member has failed.
     pub(super) async fn failure(&self) -> Failure {
         let reason = self.node.failure().await;
         let problem = format!("the embedded storage in {} has failed: {reason}", self.directory.display());
         Failure::with_help(problem, FAILED_HELP)
     }
 
-    /// Stops serving the etcd API, and then the node.
+    /// Stops serving the etcd API, and then the member.
     pub(super) async fn close(self) {
         self.stop.cancel();
         self.serving.close();

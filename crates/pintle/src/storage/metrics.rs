@@ -14,7 +14,7 @@ use pintle_telemetry::ScrapeHook;
 use tokio::net::TcpListener;
 use tonic::service::Routes;
 
-/// Exports the metrics of a node, until the result is dropped.
+/// Exports the metrics of a member, until the result is dropped.
 pub(crate) fn export(node: &Node) -> ScrapeHook {
     let exporter = telemetry::exporter();
     describe();

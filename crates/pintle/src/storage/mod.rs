@@ -47,10 +47,10 @@ Examples:
       a=http://127.0.0.1:2380,b=http://127.0.0.1:12380,c=http://127.0.0.1:22380
   etcdctl --endpoints http://127.0.0.1:2379 member list";
 
-/// Runs the member until shutdown or until its node fails.
+/// Runs the member until shutdown or until it fails.
 ///
 /// # Errors
-/// If the flags are invalid, or the node fails to start or stops with an error.
+/// If the flags are invalid, or the member fails to start or stops with an error.
 pub(crate) fn run(args: &StorageArgs) -> Result<(), Failure> {
     umask::restrict();
     let spans = args.tracing.options()?.as_ref().map(SpanExport::start).transpose()?;
@@ -96,10 +96,10 @@ pub(crate) fn check(args: &StorageArgs) -> Result<(), Failure> {
 /// Time for other members to finish their requests at a shutdown: a few round trips.
 const PEER_DRAIN_MAX: Duration = Duration::from_secs(1);
 
-/// Running node with its listeners.
+/// Running member with its listeners.
 struct Member {
     node: Node,
-    /// Exports the node's metrics.
+    /// Exports the member's metrics.
     _exported: ScrapeHook,
     /// Listeners for clients. They end when `leaving` is cancelled, and requests under way are finished.
     clients: JoinSet<Result<(), Failure>>,
@@ -129,7 +129,7 @@ impl Member {
         }
         args.warn_of_open_urls();
 
-        // Before the node, so that its handles of metrics record.
+        // Before the member, so that its handles of metrics record.
         telemetry::exporter();
         let mut metrics_listeners = Vec::new();
         for url in &args.listen_metrics_urls {
@@ -223,7 +223,7 @@ impl Member {
             self.node.resign().await;
         }
 
-        // Then the clients leave. Their last requests need the node, and the new leader must be able to reach it.
+        // Then the clients leave. Their last requests need the member, and the new leader must be able to reach it.
         self.leaving.cancel();
         self.node.end_streams();
         while self.clients.join_next().await.is_some() {}

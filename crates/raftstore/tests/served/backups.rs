@@ -88,7 +88,7 @@ fn check(directory: &Path, scratch: &Path) -> CheckReport {
     backup::check(directory, scratch, &mut |_, _, _| {}).unwrap()
 }
 
-/// Writes data to a node. Returns a temporary directory, the node's backup in it, and all keys.
+/// Writes data to a member. Returns a temporary directory, the member's backup in it, and all keys.
 async fn backed_up() -> (TempDir, PathBuf, RangeResponse) {
     let members = Members::start(1).await;
     fill(members.node(0)).await;

@@ -1,4 +1,4 @@
-//! Clusters of several nodes.
+//! Clusters of several members.
 
 use super::members::Members;
 use crate::fixtures::{count_keys, get, get_all, put};

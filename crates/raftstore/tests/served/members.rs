@@ -266,7 +266,7 @@ impl Members {
     }
 }
 
-/// Blocking work of a stopped node, such as a hash for another member, keeps its data directory locked for a moment.
+/// Blocking work of a stopped member, such as a hash for another member, keeps its data directory locked for a moment.
 async fn start_when_unlocked(options: Options, transport: &GrpcTransport) -> Node {
     eventually!(match Node::start(options.clone(), transport).await {
         Err(error @ StartError::DataDir(DataDirError::InUse(_))) => Err(error),

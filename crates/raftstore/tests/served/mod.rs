@@ -1,4 +1,4 @@
-//! Runs the common storage test suite over etcd's API, on one node and on three that communicate over gRPC, and tests
+//! Runs the common storage test suite over etcd's API, on one member and on three that communicate over gRPC, and tests
 //! clusters.
 
 mod backups;

@@ -46,7 +46,7 @@ impl ControlPlane {
         true
     }
 
-    /// Carries out the fault that waits for a commit, if a node has applied one in this step.
+    /// Carries out the fault that waits for a commit, if a member has applied one in this step.
     pub(super) fn inject_at_commit(&mut self) {
         let Some(waiting) = self.faults.at_commit else { return };
         let revision = self.newest_node().map_or(0, |node| node.revision());
