@@ -3,7 +3,7 @@
 mod authentication;
 mod authorization;
 mod cache_budget;
-mod frontend;
+mod connection_source;
 mod left_behind;
 mod overrides;
 mod restart;
@@ -13,12 +13,12 @@ mod shutdown_sequence;
 mod stale_series;
 
 pub use authentication::OidcError;
-pub use frontend::ServeConnections;
+pub use connection_source::ServeConnections;
 pub use overrides::{OverriddenResource, SERVER_KEY_PREFIXES, SplitRbacError, assign_prefixes};
 
 use crate::background;
 use authorization::ConfiguredAuthorizers;
-use frontend::{BoundFrontend, Frontend};
+use connection_source::{BoundFrontend, Frontend};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, LocalBoxFuture};
 use pintle_admission::{Admission, AdmissionConfigError};

@@ -6,7 +6,7 @@
 //! with 410. A client that returns only after storage has passed its resourceVersion is not noticed;
 //! `--bump-revision` prevents that.
 
-use super::frontend::Frontend;
+use super::connection_source::Frontend;
 use super::{StartError, start_and_serve};
 use futures_util::future::join_all;
 use pintle_config::Config;
