@@ -14,7 +14,7 @@ pub type ServeConnections<'a> = dyn Fn(ServeOptions, RequestHandler) -> LocalBox
 
 /// Where a server gets its connections.
 #[derive(Clone, Copy)]
-pub(super) enum Frontend<'a> {
+pub(super) enum ConnectionSource<'a> {
     /// The configured address. `listening` is called when clients can connect.
     Port {
         listening: fn(),
@@ -22,41 +22,41 @@ pub(super) enum Frontend<'a> {
     Custom(&'a ServeConnections<'a>),
 }
 
-/// Frontend of one start of the server, which is not served yet.
-pub(super) enum BoundFrontend<'a> {
+/// Source of one start of the server, which is not served yet.
+pub(super) enum BoundSource<'a> {
     Port { listener: Listener, listening: fn() },
     Custom { address: SocketAddr, serve: &'a ServeConnections<'a> },
 }
 
-impl<'a> Frontend<'a> {
-    pub(super) fn bind(self, config: &Config) -> io::Result<BoundFrontend<'a>> {
+impl<'a> ConnectionSource<'a> {
+    pub(super) fn bind(self, config: &Config) -> io::Result<BoundSource<'a>> {
         let address = config.bind_address;
         match self {
-            Frontend::Port { listening } => {
+            ConnectionSource::Port { listening } => {
                 let listener = Listener::bind(address, config.serving.share_port)?;
-                Ok(BoundFrontend::Port { listener, listening })
+                Ok(BoundSource::Port { listener, listening })
             }
-            Frontend::Custom(serve) => Ok(BoundFrontend::Custom { address, serve }),
+            ConnectionSource::Custom(serve) => Ok(BoundSource::Custom { address, serve }),
         }
     }
 }
 
-impl BoundFrontend<'_> {
+impl BoundSource<'_> {
     pub(super) fn address(&self) -> SocketAddr {
         match self {
-            BoundFrontend::Port { listener, .. } => listener.address,
-            BoundFrontend::Custom { address, .. } => *address,
+            BoundSource::Port { listener, .. } => listener.address,
+            BoundSource::Custom { address, .. } => *address,
         }
     }
 
     /// Serves connections until the shutdown has ended all of them.
     pub(super) async fn serve(self, tls: ServerTls, options: ServeOptions, handler: RequestHandler) {
         match self {
-            BoundFrontend::Port { listener, listening } => {
+            BoundSource::Port { listener, listening } => {
                 listening();
                 serve(listener, tls, options, handler).await;
             }
-            BoundFrontend::Custom { serve, .. } => serve(options, handler).await,
+            BoundSource::Custom { serve, .. } => serve(options, handler).await,
         }
     }
 }

@@ -18,7 +18,7 @@ pub use overrides::{OverriddenResource, SERVER_KEY_PREFIXES, SplitRbacError, ass
 
 use crate::background;
 use authorization::ConfiguredAuthorizers;
-use connection_source::{BoundFrontend, Frontend};
+use connection_source::{BoundSource, ConnectionSource};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, LocalBoxFuture};
 use pintle_admission::{Admission, AdmissionConfigError};
@@ -132,8 +132,8 @@ pub fn run<'a>(
     ready: Box<dyn FnOnce(SocketAddr) + 'a>,
     stopping: ShutdownSignals,
 ) -> LocalBoxFuture<'a, Result<(), StartError>> {
-    let frontend = Frontend::Port { listening };
-    Box::pin(restart::serve_with_restarts(config, storage, exporter, frontend, ready, stopping))
+    let connection_source = ConnectionSource::Port { listening };
+    Box::pin(restart::serve_with_restarts(config, storage, exporter, connection_source, ready, stopping))
 }
 
 /// Like [`run`], but no port is opened: `serve` accepts the connections.
@@ -148,8 +148,15 @@ pub fn run_without_port<'a>(
     ready: Box<dyn FnOnce(SocketAddr) + 'a>,
     stopping: ShutdownSignals,
 ) -> LocalBoxFuture<'a, Result<(), StartError>> {
-    let frontend = Frontend::Custom(serve);
-    Box::pin(restart::serve_with_restarts(config, storage.into(), exporter, frontend, ready, stopping))
+    let connection_source = ConnectionSource::Custom(serve);
+    Box::pin(restart::serve_with_restarts(
+        config,
+        storage.into(),
+        exporter,
+        connection_source,
+        ready,
+        stopping,
+    ))
 }
 
 /// Runs one server from its start to its shutdown. Returns the address on which it has listened.
@@ -157,7 +164,7 @@ async fn start_and_serve(
     mut config: Config,
     storage: StorageClusters,
     exporter: Exporter,
-    frontend: Frontend<'_>,
+    connection_source: ConnectionSource<'_>,
     ready: Box<dyn FnOnce(SocketAddr) + '_>,
     stopping: ShutdownSignals,
     replacements: &restart::Replacements,
@@ -172,8 +179,8 @@ async fn start_and_serve(
     let configured = ConfiguredAuthorizers::read(&mut config.authorization, config.feature_gates)?;
     let audit = Audit::start(&config.audit, &config.egress, Sources)?;
 
-    let frontend = frontend.bind(&config)?;
-    let address = frontend.address();
+    let connection_source = connection_source.bind(&config)?;
+    let address = connection_source.address();
     tracing::debug!(%address, "listening");
 
     let tasks = TaskTracker::new();
@@ -247,7 +254,7 @@ async fn start_and_serve(
     }
 
     // A server on a simulated network must not depend on the memory of the real machine.
-    if matches!(frontend, BoundFrontend::Port { .. }) {
+    if matches!(connection_source, BoundSource::Port { .. }) {
         let monitor = MemoryMonitor::new(Arc::clone(&server.flows.memory), server.config.memory_limit);
         spawn(monitor.run().boxed());
         spawn(cache_budget::run(Arc::clone(&server)).boxed());
@@ -260,7 +267,7 @@ async fn start_and_serve(
         sources: server.sources,
         phases: phases.clone(),
     };
-    let serving = frontend.serve(tls, options, RequestHandler(Arc::clone(&server)));
+    let serving = connection_source.serve(tls, options, RequestHandler(Arc::clone(&server)));
     let reporting_ready = async {
         tokio::select! {
             () = wait_started(&server) => ready(address),

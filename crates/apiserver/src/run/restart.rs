@@ -6,7 +6,7 @@
 //! with 410. A client that returns only after storage has passed its resourceVersion is not noticed;
 //! `--bump-revision` prevents that.
 
-use super::connection_source::Frontend;
+use super::connection_source::ConnectionSource;
 use super::{StartError, start_and_serve};
 use futures_util::future::join_all;
 use pintle_config::Config;
@@ -73,7 +73,7 @@ pub(super) async fn serve_with_restarts(
     mut config: Config,
     mut storage: StorageClusters,
     exporter: Exporter,
-    frontend: Frontend<'_>,
+    connection_source: ConnectionSource<'_>,
     ready: Box<dyn FnOnce(SocketAddr) + '_>,
     stopping: ShutdownSignals,
 ) -> Result<(), StartError> {
@@ -102,7 +102,7 @@ pub(super) async fn serve_with_restarts(
             config.clone(),
             storage.clone(),
             exporter.clone(),
-            frontend,
+            connection_source,
             report_ready,
             signals.clone(),
             &replacements,
