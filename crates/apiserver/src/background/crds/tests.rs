@@ -8,6 +8,7 @@ use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut};
 use pintle_storage::memory::Memory;
 use pintle_storage::{Op, Storage, Txn};
+use pintle_testkit::eventually;
 use serde_json::json;
 use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -242,9 +243,7 @@ async fn freed_names_are_accepted() {
 
     cluster.delete_crd("tabs").await;
     cluster.until_deleted("tabs").await;
-    while cluster.served("others").await.is_none() {
-        sleep(Duration::from_millis(1)).await;
-    }
+    eventually!(cluster.served("others").await.is_some()).await;
 }
 
 #[tokio::test]
@@ -289,9 +288,7 @@ async fn api_services_stay_while_a_crd_cannot_be_decoded() {
         async || loopback::get_stored(&cluster.server, &api_services, &name).await.unwrap().is_some();
 
     cluster.define("tabs", "Tab").await;
-    while !exists().await {
-        sleep(RETRY_DELAY).await;
-    }
+    eventually!(every = RETRY_DELAY, exists().await).await;
 
     storage.txn(Txn::new().then(Op::put(INVALID, "invalid"))).await.unwrap();
     cluster.delete_crd("tabs").await;
@@ -300,9 +297,7 @@ async fn api_services_stay_while_a_crd_cannot_be_decoded() {
     assert!(exists().await);
 
     storage.txn(Txn::new().then(Op::delete(INVALID))).await.unwrap();
-    while exists().await {
-        sleep(RETRY_DELAY).await;
-    }
+    eventually!(every = RETRY_DELAY, !exists().await).await;
 }
 
 #[derive(Clone, Default)]
