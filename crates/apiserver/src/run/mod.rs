@@ -132,8 +132,8 @@ pub fn run<'a>(
     ready: Box<dyn FnOnce(SocketAddr) + 'a>,
     stopping: ShutdownSignals,
 ) -> LocalBoxFuture<'a, Result<(), StartError>> {
-    let connection_source = ConnectionSource::Port { listening };
-    Box::pin(restart::serve_with_restarts(config, storage, exporter, connection_source, ready, stopping))
+    let source = ConnectionSource::Port { listening };
+    Box::pin(restart::serve_with_restarts(config, storage, exporter, source, ready, stopping))
 }
 
 /// Like [`run`], but no port is opened: `serve` accepts the connections.
@@ -148,15 +148,8 @@ pub fn run_without_port<'a>(
     ready: Box<dyn FnOnce(SocketAddr) + 'a>,
     stopping: ShutdownSignals,
 ) -> LocalBoxFuture<'a, Result<(), StartError>> {
-    let connection_source = ConnectionSource::Custom(serve);
-    Box::pin(restart::serve_with_restarts(
-        config,
-        storage.into(),
-        exporter,
-        connection_source,
-        ready,
-        stopping,
-    ))
+    let source = ConnectionSource::Custom(serve);
+    Box::pin(restart::serve_with_restarts(config, storage.into(), exporter, source, ready, stopping))
 }
 
 /// Runs one server from its start to its shutdown. Returns the address on which it has listened.
@@ -164,7 +157,7 @@ async fn start_and_serve(
     mut config: Config,
     storage: StorageClusters,
     exporter: Exporter,
-    connection_source: ConnectionSource<'_>,
+    source: ConnectionSource<'_>,
     ready: Box<dyn FnOnce(SocketAddr) + '_>,
     stopping: ShutdownSignals,
     replacements: &restart::Replacements,
@@ -179,8 +172,8 @@ async fn start_and_serve(
     let configured = ConfiguredAuthorizers::read(&mut config.authorization, config.feature_gates)?;
     let audit = Audit::start(&config.audit, &config.egress, Sources)?;
 
-    let connection_source = connection_source.bind(&config)?;
-    let address = connection_source.address();
+    let source = source.bind(&config)?;
+    let address = source.address();
     tracing::debug!(%address, "listening");
 
     let tasks = TaskTracker::new();
@@ -254,7 +247,7 @@ async fn start_and_serve(
     }
 
     // A server on a simulated network must not depend on the memory of the real machine.
-    if matches!(connection_source, BoundSource::Port { .. }) {
+    if matches!(source, BoundSource::Port { .. }) {
         let monitor = MemoryMonitor::new(Arc::clone(&server.flows.memory), server.config.memory_limit);
         spawn(monitor.run().boxed());
         spawn(cache_budget::run(Arc::clone(&server)).boxed());
@@ -267,7 +260,7 @@ async fn start_and_serve(
         sources: server.sources,
         phases: phases.clone(),
     };
-    let serving = connection_source.serve(tls, options, RequestHandler(Arc::clone(&server)));
+    let serving = source.serve(tls, options, RequestHandler(Arc::clone(&server)));
     let reporting_ready = async {
         tokio::select! {
             () = wait_started(&server) => ready(address),

@@ -73,7 +73,7 @@ pub(super) async fn serve_with_restarts(
     mut config: Config,
     mut storage: StorageClusters,
     exporter: Exporter,
-    connection_source: ConnectionSource<'_>,
+    source: ConnectionSource<'_>,
     ready: Box<dyn FnOnce(SocketAddr) + '_>,
     stopping: ShutdownSignals,
 ) -> Result<(), StartError> {
@@ -102,7 +102,7 @@ pub(super) async fn serve_with_restarts(
             config.clone(),
             storage.clone(),
             exporter.clone(),
-            connection_source,
+            source,
             report_ready,
             signals.clone(),
             &replacements,
