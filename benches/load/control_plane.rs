@@ -190,7 +190,7 @@ impl ControlPlane {
         let kubeconfig = KUBECONFIG.replace("$url", &self.url).replace("$token", &self.admin_token);
 
         fs::write(self.kubeconfig(), kubeconfig)?;
-        fs::write(self.path("tokens.csv"), format!("{admin_token},admin,1,system:masters\n"))?;
+        fs::write(self.path("tokens.csv"), format!("{},admin,1,system:masters\n", self.admin_token))?;
         fs::write(self.path("audit-policy.yaml"), AUDIT_POLICY)?;
         fs::write(self.path("server.crt"), &self.certificate.pem)?;
         fs::write(self.path("server.key"), &self.certificate.key_pem)
