@@ -136,6 +136,7 @@ impl Injector {
                     skipped = lines[0].len();
                 }
             }
+            Frame::data(start.freeze().slice(skipped..))
         });
         StreamBody::new(frames).boxed_unsync()
     }
