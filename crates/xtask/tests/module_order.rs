@@ -485,10 +485,14 @@ fn sources(directory: &Path) -> Vec<(Vec<String>, String)> {
         for entry in fs::read_dir(directory).unwrap() {
             let path = entry.unwrap().path();
             let name = path.file_stem().unwrap().to_str().unwrap().to_owned();
+            if name == "tests" {
+                continue;
+            }
+
             let inner = [module.as_slice(), std::slice::from_ref(&name)].concat();
             if path.is_dir() {
                 directories.push((path, inner));
-            } else if path.extension().is_some_and(|extension| extension == "rs") && name != "tests" {
+            } else if path.extension().is_some_and(|extension| extension == "rs") {
                 let text = fs::read_to_string(&path).unwrap();
                 let code = text.split("#[cfg(test)]\nmod ").next().unwrap();
                 let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
