@@ -41,7 +41,7 @@ pub(super) fn fold(stage: &Value) -> FoldedSteps<'_> {
     FoldedSteps { shown, summary: outcomes.join(", ") }
 }
 
-/// The outcome of a step in one word, if nothing else is to be told about it.
+/// The outcome of a step in one word, if it has nothing else to report.
 fn idle_outcome<'a>(stage: &str, step: &'a Value) -> Option<&'a str> {
     let name = step.text_at(&["name"]);
     let verdict = step.text_at(&["verdict"]);

@@ -89,7 +89,7 @@ async fn process(
             match (input, &mut stdin) {
                 // The process may have closed its standard input.
                 (Input::Stdin(bytes), Some(stdin)) => drop(stdin.write_all(&bytes).await),
-                (Input::StdinClosed, _) => drop(stdin.take()),
+                (Input::StdinClosed, _) => stdin = None,
                 _ => {}
             }
         }
