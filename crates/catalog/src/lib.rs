@@ -10,7 +10,8 @@
 //! data/outdated.facts --> kinds that are not served any more
 //! data/resources.facts --> Resource ---------------+ <-- strategy/GROUP/KIND.rs, validation/GROUP/KIND.rs
 //! data/columns.texts --> descriptions of its columns
-//! data/removed/*.facts --> types of removed versions <-- strategy/removed_versions/
+//! data/removed/types.facts --> types of removed versions <-- strategy/removed_versions/
+//! data/gates.facts, data/removed/gates.facts --> history of the feature gates
 //! data/bootstrap.facts --> objects that a new server creates
 //! data/configuration.facts --> types of configuration files
 //! data/openapi.facts, descriptions --> OpenAPI data that is not in the types
@@ -31,6 +32,7 @@ pub mod pod_security;
 mod quality_of_service;
 pub mod quota;
 pub mod references;
+mod server_resource;
 pub mod strategy;
 pub mod validation;
 
@@ -39,6 +41,7 @@ pub use configuration::configuration;
 pub use document_type::document_type;
 pub use openapi::{Descriptions, OpenApiTypes, descriptions, openapi_types};
 pub use quality_of_service::quality_of_service;
+pub use server_resource::server_resource;
 
 use aws_lc_rs::digest;
 use load::types::Definitions;
@@ -77,7 +80,8 @@ impl Catalog {
         Catalog { resources, groups, definitions: structs, kinds, outdated }
     }
 
-    /// All resources, including those that are not served by default.
+    /// All resources of all Kubernetes versions, including those that are not served by default. [`server_resource`]
+    /// makes those of one server.
     pub fn resources(&self) -> &[Arc<Resource>] {
         &self.resources
     }

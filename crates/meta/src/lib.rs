@@ -6,6 +6,7 @@ pub mod base64;
 pub mod field;
 mod go_quote;
 pub mod group;
+mod kubernetes_version;
 pub mod names;
 pub mod net;
 pub mod netip;
@@ -22,6 +23,7 @@ pub mod value;
 
 pub use field::{FieldError, FieldErrorKind};
 pub use group::{GroupResource, GroupVersion, GroupVersionKind, GroupVersionResource};
+pub use kubernetes_version::{EffectiveVersion, KubernetesVersion, UnservedVersion};
 pub use object::{Object, ObjectMut};
 pub use quantity::Quantity;
 pub use resource_version::ResourceVersion;

@@ -4,13 +4,15 @@
 //! warnings, so that a command line keeps working after Kubernetes has locked or removed one of its gates. Only a
 //! setting without which the server would be less secure stops the start.
 
-use super::{FeatureGates, Gate, Stage, Support};
+use super::history::{History, Stage};
+use super::{FeatureGates, Gate, Support, default_gates};
+use pintle_meta::EffectiveVersion;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Gates that stay enabled without their dependencies, because the server would be less secure without them.
 const PROTECTIVE: [Gate; 1] = [Gate::DRAResourceClaimGranularStatusAuthorization];
 
-/// Locked gates that administrators disabled to withhold a privilege, and what users can do with it.
+/// Gates that administrators disable to withhold a privilege, and what users can do once the gate is locked.
 const PRIVILEGES: [(Gate, &str); 3] = [
     (Gate::DRAAdminAccess, "ResourceClaims can set `adminAccess`"),
     (Gate::ProcMountType, "containers can set `procMount: Unmasked`"),
@@ -45,24 +47,24 @@ impl GateFlag {
         }
     }
 
-    /// The gates that follow from the settings.
+    /// The gates that follow from the settings in a server of this version.
     ///
     /// Upstream: featuregate.featureGate.unsafeSetFromMap
-    pub fn resolve(&self) -> ResolvedGates {
-        let mut resolved = ResolvedGates::default();
+    pub fn resolve(&self, version: EffectiveVersion) -> ResolvedGates {
+        let mut resolved = ResolvedGates { gates: default_gates(version), ..ResolvedGates::default() };
         for name in &self.unknown {
-            resolved.warnings.push(format!("{name} has no effect: Kubernetes 1.36 has no such gate"));
+            resolved.warn_unknown(name);
         }
 
         for &gate in Gate::ALL {
-            if let Some(is_enabled) = self.setting(gate) {
+            if let Some(is_enabled) = self.setting(gate, version) {
                 resolved.apply(gate, is_enabled);
             }
         }
 
         for &gate in Gate::ALL {
             if resolved.gates.is_enabled(gate)
-                && let Some(dependency) = self.disabled_dependency(gate)
+                && let Some(dependency) = self.disabled_dependency(gate, version)
             {
                 resolved.handle_disabled_dependency(gate, dependency);
             }
@@ -71,20 +73,23 @@ impl GateFlag {
     }
 
     /// Setting of a gate: by its name, or else by `AllAlpha` or `AllBeta`.
-    fn setting(&self, gate: Gate) -> Option<bool> {
-        let stage_setting = match gate.definition().stage {
-            Stage::Alpha => self.known.get(&Gate::AllAlpha),
-            Stage::Beta => self.known.get(&Gate::AllBeta),
-            Stage::Stable | Stage::Deprecated => None,
+    fn setting(&self, gate: Gate, version: EffectiveVersion) -> Option<bool> {
+        let stage_setting = match History::of(gate).at(version).map(|spec| spec.stage) {
+            Some(Stage::Alpha) => self.known.get(&Gate::AllAlpha),
+            Some(Stage::Beta) => self.known.get(&Gate::AllBeta),
+            Some(Stage::Stable | Stage::Deprecated) | None => None,
         };
         self.known.get(&gate).or(stage_setting).copied()
     }
 
     /// A disabled gate that this one depends on, directly or through others.
-    fn disabled_dependency(&self, gate: Gate) -> Option<Gate> {
+    fn disabled_dependency(&self, gate: Gate, version: EffectiveVersion) -> Option<Gate> {
         gate.definition().dependencies.iter().find_map(|&dependency| {
-            let is_requested = self.setting(dependency).unwrap_or(dependency.definition().default);
-            if is_requested { self.disabled_dependency(dependency) } else { Some(dependency) }
+            let can_be_set = History::of(dependency).at(version).is_some_and(|spec| !spec.is_locked);
+            let setting = self.setting(dependency, version).filter(|_| can_be_set);
+
+            let is_requested = setting.unwrap_or_else(|| dependency.upstream_default_in(version));
+            if is_requested { self.disabled_dependency(dependency, version) } else { Some(dependency) }
         })
     }
 }
@@ -92,34 +97,52 @@ impl GateFlag {
 impl ResolvedGates {
     fn apply(&mut self, gate: Gate, is_enabled: bool) {
         let name = gate.name();
-        let definition = gate.definition();
-        let is_default = is_enabled == definition.default;
+        let history = History::of(gate);
+        let version = self.gates.version();
+        let is_locked = history.last_until(self.gates.effective_version()).is_some_and(|spec| spec.is_locked);
 
-        if !is_enabled && let Some((_, privilege)) = PRIVILEGES.iter().find(|(other, _)| *other == gate) {
+        if is_locked
+            && !is_enabled
+            && let Some((_, privilege)) = PRIVILEGES.iter().find(|(other, _)| *other == gate)
+        {
             self.errors.push(format!(
-                "{name}=false can not be honored: Kubernetes 1.36 has locked the gate, so {privilege}; forbid that \
-                 with a ValidatingAdmissionPolicy, and remove the setting"
+                "{name}=false can not be honored: Kubernetes {version} has locked the gate, so \
+                 {privilege}; forbid that with a ValidatingAdmissionPolicy, and remove the setting"
             ));
             return;
         }
 
-        let ignored_because = match definition.support {
+        let Some(spec) = history.at(self.gates.effective_version()) else {
+            self.warn_unknown(name);
+            return;
+        };
+        let is_default = is_enabled == spec.default;
+        let support = if is_locked { Support::Locked } else { gate.definition().support };
+
+        let ignored_because = match support {
             Support::Switchable | Support::Elsewhere | Support::Without(_) => {
                 self.gates = self.gates.with(gate, is_enabled);
-                if is_enabled && let Support::Without(part) = definition.support {
+                if is_enabled && let Support::Without(part) = support {
                     self.warnings.push(format!("{name}=true has only a part of its effect: {part}"));
                 }
                 return;
             }
-            Support::Locked if !is_default => "Kubernetes 1.36 has locked the gate to its default",
-            Support::Missing if is_enabled => "the feature is not implemented",
-            Support::AlwaysOn if !is_enabled && !is_default => "the feature can not be disabled",
+            Support::Locked if !is_default => {
+                format!("Kubernetes {version} has locked the gate to its default")
+            }
+            Support::Missing if is_enabled => "the feature is not implemented".to_owned(),
+            Support::AlwaysOn if !is_enabled && !is_default => "the feature can not be disabled".to_owned(),
             Support::Internal if !is_default => {
-                "the gate selects a detail of kube-apiserver's implementation"
+                "the gate selects a detail of kube-apiserver's implementation".to_owned()
             }
             Support::Locked | Support::Missing | Support::AlwaysOn | Support::Internal => return,
         };
         self.warnings.push(format!("{name}={is_enabled} has no effect: {ignored_because}"));
+    }
+
+    fn warn_unknown(&mut self, name: &str) {
+        let version = self.gates.version();
+        self.warnings.push(format!("{name} has no effect: Kubernetes {version} has no such gate"));
     }
 
     fn handle_disabled_dependency(&mut self, gate: Gate, dependency: Gate) {

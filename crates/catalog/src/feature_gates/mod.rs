@@ -1,9 +1,11 @@
-//! Feature gates: the table of all gates, the meaning of `--feature-gates`, and the default roles that follow.
+//! Feature gates: the table of all gates, their history, the meaning of `--feature-gates`, and the default roles that
+//! follow.
 //!
-//! The state of the gates is a value of one server, [`FeatureGates`]. Strategies and validation find it in their
-//! context, everything else in the server's settings.
+//! The state of the gates is a value of one server, [`FeatureGates`], which also has its Kubernetes version. Strategies
+//! and validation find it in their context, everything else in the server's settings.
 
 mod flag;
+mod history;
 mod rbac;
 #[cfg(test)]
 mod reference;
@@ -16,23 +18,19 @@ pub use pintle_schema::FeatureGates;
 pub use rbac::bootstrap;
 pub use table::Gate;
 
+use history::{History, Stage};
+use pintle_meta::EffectiveVersion;
 use pintle_schema::FeatureGate;
+use std::sync::LazyLock;
 
-/// Maturity of a feature.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
-    Alpha,
-    Beta,
-    Stable,
-    Deprecated,
-}
+const _: () = assert!(Gate::ALL.len() <= FeatureGates::CAPACITY, "`FeatureGates` needs another word");
 
-/// What setting a gate does in this server.
+/// What setting a gate does in this server, in the Kubernetes versions that have not locked it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Support {
     /// Both states are implemented.
     Switchable,
-    /// Kubernetes has locked the gate to its default.
+    /// Each served version that has the gate has locked it, so only its default is implemented.
     Locked,
     /// The API server does not read the gate: it is for kubelets, the scheduler, controllers, kube-proxy or client-go.
     Elsewhere,
@@ -50,12 +48,14 @@ enum Support {
 #[derive(Debug)]
 struct Definition {
     name: &'static str,
-    stage: Stage,
-    /// Default of kube-apiserver.
-    default: bool,
     support: Support,
     /// Gates that must be enabled if this one is.
     dependencies: &'static [Gate],
+}
+
+/// Gates of a server of this version without `--feature-gates`.
+pub fn default_gates(version: EffectiveVersion) -> FeatureGates {
+    FeatureGates::new(version, Gate::ALL.iter().map(|&gate| (gate, gate.default_in(version))))
 }
 
 impl Gate {
@@ -64,19 +64,34 @@ impl Gate {
         self.definition().name
     }
 
-    /// Label `stage` of the metric `kubernetes_feature_enabled`.
-    pub fn stage_label(self) -> &'static str {
-        match self.definition().stage {
+    /// Label `stage` of the metric `kubernetes_feature_enabled`; `None` if the version has no such gate.
+    pub fn stage_label(self, version: EffectiveVersion) -> Option<&'static str> {
+        Some(match History::of(self).at(version)?.stage {
             Stage::Alpha => "ALPHA",
             Stage::Beta => "BETA",
             Stage::Stable => "",
             Stage::Deprecated => "DEPRECATED",
-        }
+        })
     }
 
     /// Whether a server with these gates has the whole feature.
     pub fn is_in_effect(self, gates: FeatureGates) -> bool {
         gates.is_enabled(self) && !matches!(self.definition().support, Support::Without(_))
+    }
+
+    /// Whether the gate is enabled in this server if nobody sets it.
+    fn default_in(self, version: EffectiveVersion) -> bool {
+        match self.definition().support {
+            Support::AlwaysOn => true,
+            Support::Missing | Support::Internal => false,
+            Support::Switchable | Support::Locked | Support::Elsewhere | Support::Without(_) => {
+                self.upstream_default_in(version)
+            }
+        }
+    }
+
+    fn upstream_default_in(self, version: EffectiveVersion) -> bool {
+        History::of(self).last_until(version).is_some_and(|spec| spec.default)
     }
 
     fn named(name: &str) -> Option<Gate> {
@@ -89,18 +104,16 @@ impl Gate {
 }
 
 impl FeatureGate for Gate {
-    fn index(self) -> u8 {
-        self as u8
+    #[inline]
+    fn index(self) -> usize {
+        self as usize
     }
 
+    #[inline]
     fn is_enabled_by_default(self) -> bool {
-        let definition = self.definition();
-        match definition.support {
-            Support::AlwaysOn => true,
-            Support::Missing | Support::Internal => false,
-            Support::Switchable | Support::Locked | Support::Elsewhere | Support::Without(_) => {
-                definition.default
-            }
-        }
+        // Each request reads gates, so their histories are searched only once.
+        static DEFAULTS: LazyLock<[bool; Gate::ALL.len()]> =
+            LazyLock::new(|| std::array::from_fn(|at| Gate::ALL[at].default_in(EffectiveVersion::default())));
+        DEFAULTS[self as usize]
     }
 }

@@ -1,37 +1,57 @@
-//! Default ClusterRoles and their rules that depend on feature gates. `rbac.facts` has a line for each:
+//! Default roles and rules that depend on feature gates or on the Kubernetes version. The lines of `rbac.facts` change
+//! the objects of `data/bootstrap.facts`, in order:
 //!
 //! ```text
-//! role GATE NAME                                          the role and its binding exist only with the gate
-//! rule GATE ROLE VERB,... GROUP,... RESOURCE,... [NAME]   the role ends with this rule, if the gate is enabled
+//! role IF NAME                  the ClusterRole and its binding exist only if IF holds
+//! rule IF ROLE RULE             the role ends with the rule if IF holds, and else lacks it
+//! keep IF ROLE RULE             the role loses the rule, unless IF holds
+//! insert IF ROLE INDEX RULE     the role has the rule at this index, if IF holds
+//! url IF ROLE PATH              the role loses this non-resource URL, unless IF holds
 //! ```
+//! RULE is `VERB,... GROUP,... RESOURCE,... [NAME]`. IF has terms with commas between them, which must all hold: an
+//! enabled gate, `1.35+` or `<1.35`.
 //!
-//! Upstream: bootstrappolicy.ClusterRoles, bootstrappolicy.ControllerRoles
+//! Upstream: bootstrappolicy.ClusterRoles, bootstrappolicy.ControllerRoles, bootstrappolicy.NamespaceRoles
 
 use super::{FeatureGates, Gate};
 use crate::BootstrapObject;
-use pintle_meta::{Object, Value};
+use crate::fields::items_mut;
+use pintle_meta::{KubernetesVersion, Object, Value};
+
+const FACTS: &str = include_str!("rbac.facts");
 
 const RBAC: &str = "rbac.authorization.k8s.io";
 const ROLES: &str = "clusterroles";
 const BINDINGS: &str = "clusterrolebindings";
 
-/// [`crate::bootstrap`] for a server with these gates.
+/// [`crate::bootstrap`] for a server with this version and these gates.
 pub fn bootstrap(gates: FeatureGates) -> Vec<BootstrapObject> {
     let mut objects = crate::bootstrap();
-    for line in include_str!("rbac.facts").lines() {
+    for line in FACTS.lines() {
         let words: Vec<&str> = line.split(' ').collect();
-        let [kind, gate, role, ref rule @ ..] = words[..] else {
-            panic!("a line has a gate and a role: {line}")
+        let [kind, condition, name, ref arguments @ ..] = words[..] else {
+            panic!("a line has a condition and a role: {line}")
         };
 
-        let is_enabled = gates.is_enabled(Gate::named(gate).expect("the line names a gate"));
+        let is_met = condition.split(',').all(|term| holds(term, gates));
         if kind == "role" {
-            set_role(&mut objects, role, is_enabled);
-        } else {
-            set_rule(&mut objects, role, policy_rule(rule), is_enabled);
+            set_role(&mut objects, name, is_met);
+        } else if let Some(role) = find_role(&mut objects, name) {
+            change_rules(role, kind, arguments, is_met);
         }
     }
     objects
+}
+
+fn holds(term: &str, gates: FeatureGates) -> bool {
+    let version = |text| KubernetesVersion::parse(text).expect("the term names a version");
+    if let Some(first) = term.strip_suffix('+') {
+        return gates.version() >= version(first);
+    }
+    if let Some(end) = term.strip_prefix('<') {
+        return gates.version() < version(end);
+    }
+    gates.is_enabled(Gate::named(term).expect("the term names a gate"))
 }
 
 fn set_role(objects: &mut Vec<BootstrapObject>, name: &str, is_enabled: bool) {
@@ -54,18 +74,46 @@ fn set_role(objects: &mut Vec<BootstrapObject>, name: &str, is_enabled: bool) {
     objects.push(BootstrapObject { group: RBAC.into(), resource: BINDINGS.into(), object: binding });
 }
 
-/// A rule that the role has by default moves to the end too, so that the rules are in the order of the file.
-fn set_rule(objects: &mut [BootstrapObject], role: &str, rule: Value, is_enabled: bool) {
-    let bootstrap_role =
-        objects.iter_mut().find(|default| default.resource == ROLES && default.object.name() == role);
-    let Some(Value::Map(role)) = bootstrap_role.map(|default| &mut default.object) else { return };
+/// The ClusterRole or Role with this name; `None` if an earlier line has removed it.
+fn find_role<'a>(objects: &'a mut [BootstrapObject], name: &str) -> Option<&'a mut Value> {
+    let mut roles =
+        objects.iter_mut().filter(|default| default.resource == ROLES || default.resource == "roles");
+    roles.find(|default| default.object.name() == name).map(|default| &mut default.object)
+}
 
-    let old_rules = role.get("rules").map_or(&[][..], |rules| rules.items_at(&[]));
-    let mut rules: Vec<Value> = old_rules.iter().filter(|other| **other != rule).cloned().collect();
-    if is_enabled {
-        rules.push(rule);
+fn change_rules(role: &mut Value, kind: &str, arguments: &[&str], is_met: bool) {
+    match (kind, arguments, is_met) {
+        ("rule", rule, true) => place_rule(role, policy_rule(rule), Some(usize::MAX)),
+        ("rule" | "keep", rule, false) => place_rule(role, policy_rule(rule), None),
+        ("insert", [index, rule @ ..], true) => {
+            let index = index.parse().expect("an index is a number");
+            place_rule(role, policy_rule(rule), Some(index));
+        }
+        ("url", [path], false) => remove_url(role, path),
+        ("keep" | "url", _, true) | ("insert", _, false) => {}
+        _ => panic!("unknown line: {kind} {arguments:?}"),
     }
-    role.insert("rules", Value::from_iter(rules));
+}
+
+/// Removes the rule, and with an index puts it there, or at the end if the role has fewer rules.
+fn place_rule(role: &mut Value, rule: Value, index: Option<usize>) {
+    let others = role.items_at(&["rules"]).iter().filter(|other| **other != rule);
+    let mut rules: Vec<Value> = others.cloned().collect();
+    if let Some(index) = index {
+        rules.insert(index.min(rules.len()), rule);
+    }
+
+    if let Value::Map(role) = role {
+        role.insert("rules", Value::from_iter(rules));
+    }
+}
+
+fn remove_url(role: &mut Value, path: &str) {
+    for rule in items_mut(role, &["rules"]).iter_mut().filter_map(Value::as_map_mut) {
+        if let Some(Value::List(urls)) = rule.get_mut("nonResourceURLs") {
+            urls.retain(|url| url.as_str() != Some(path));
+        }
+    }
 }
 
 fn policy_rule(words: &[&str]) -> Value {
@@ -97,5 +145,55 @@ fn subject(role: &str) -> Value {
             ("apiGroup", RBAC.into()),
             ("name", "system:serviceaccounts".into()),
         ]),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::feature_gates::default_gates;
+    use pintle_meta::EffectiveVersion;
+
+    fn role_as(minor: u8, name: &str) -> Option<Value> {
+        let mut objects = bootstrap(default_gates(EffectiveVersion::of(KubernetesVersion::new(minor))));
+        find_role(&mut objects, name).cloned()
+    }
+
+    #[test]
+    fn default_gates_give_the_default_roles() {
+        let objects =
+            |all: Vec<BootstrapObject>| Vec::from_iter(all.into_iter().map(|default| default.object));
+        assert_eq!(objects(bootstrap(FeatureGates::default())), objects(crate::bootstrap()));
+    }
+
+    /// A line would have no effect after upstream has changed its rule.
+    #[test]
+    fn each_rule_that_is_kept_exists() {
+        let mut objects = crate::bootstrap();
+        for line in FACTS.lines().filter(|line| line.starts_with("keep ")) {
+            let words: Vec<&str> = line.split(' ').collect();
+            let role = find_role(&mut objects, words[2]).unwrap();
+            assert!(role.items_at(&["rules"]).contains(&policy_rule(&words[3..])), "{line}");
+        }
+    }
+
+    #[test]
+    fn roles_follow_the_version() {
+        let rule =
+            |minor, name, index: usize| role_as(minor, name).unwrap().items_at(&["rules"])[index].clone();
+        let events = |groups| policy_rule(&["create,patch,update", groups, "events"]);
+        assert_eq!(rule(34, "system:node", 6), events("core"));
+        assert_eq!(rule(35, "system:node", 6), events("core,events.k8s.io"));
+
+        let lock = rule(34, "system::leader-locking-kube-scheduler", 1);
+        assert_eq!(lock, policy_rule(&["get,update", "core", "configmaps", "kube-scheduler"]));
+
+        let reads_flags = |minor| {
+            rule(minor, "system:monitoring", 0).texts_at(&["nonResourceURLs"]).any(|url| url == "/flagz")
+        };
+        assert_eq!([35, 36].map(reads_flags), [false, true]);
+
+        let exists = |minor| role_as(minor, "system:controller:device-taint-eviction-controller").is_some();
+        assert_eq!([35, 36].map(exists), [false, true]);
     }
 }

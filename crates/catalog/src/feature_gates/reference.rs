@@ -1,12 +1,15 @@
 //! Generates the table of all gates in `docs/reference/feature-gates.md`.
 
-use super::{Gate, Stage, Support};
+use super::history::{History, Stage};
+use super::{Gate, Support};
+use pintle_meta::{EffectiveVersion, KubernetesVersion};
 use pintle_testkit::generated_page;
 
 #[test]
 fn feature_gate_reference_is_current() {
-    let mut table = "| gate | stage | default in kube-apiserver | in Pintle | depends on |\n".to_owned();
-    table.push_str("|---|---|---|---|---|");
+    let versions: Vec<String> = KubernetesVersion::served().map(|version| version.to_string()).collect();
+    let mut table = format!("| gate | {} | in Pintle | depends on |\n", versions.join(" | "));
+    table.push_str(&format!("|---|{}---|---|", "---|".repeat(versions.len())));
     for gate in Gate::ALL {
         table.push('\n');
         table.push_str(&row(*gate));
@@ -16,14 +19,10 @@ fn feature_gate_reference_is_current() {
 }
 
 fn row(gate: Gate) -> String {
+    let states = KubernetesVersion::served().map(|version| state(gate, version));
+    let states = Vec::from_iter(states).join(" | ");
+
     let definition = gate.definition();
-    let stage = match definition.stage {
-        Stage::Alpha => "alpha",
-        Stage::Beta => "beta",
-        Stage::Stable => "stable",
-        Stage::Deprecated => "deprecated",
-    };
-    let default = if definition.default { "on" } else { "off" };
     let support = match definition.support {
         Support::Switchable => "can be switched",
         Support::Locked => "locked",
@@ -36,5 +35,20 @@ fn row(gate: Gate) -> String {
 
     let dependencies = definition.dependencies.iter().map(|dependency| format!("`{}`", dependency.name()));
     let dependencies = Vec::from_iter(dependencies).join(", ");
-    format!("| `{}` | {stage} | {default} | {support} | {dependencies} |", gate.name())
+    format!("| `{}` | {states} | {support} | {dependencies} |", gate.name())
+}
+
+/// Stage, default and lock in kube-apiserver.
+fn state(gate: Gate, version: KubernetesVersion) -> String {
+    let Some(spec) = History::of(gate).at(EffectiveVersion::of(version)) else { return String::new() };
+
+    let stage = match spec.stage {
+        Stage::Alpha => "alpha",
+        Stage::Beta => "beta",
+        Stage::Stable => "stable",
+        Stage::Deprecated => "deprecated",
+    };
+    let default = if spec.default { "on" } else { "off" };
+    let lock = if spec.is_locked { ", locked" } else { "" };
+    format!("{stage}, {default}{lock}")
 }

@@ -1,13 +1,18 @@
 //! Tests of the table and of the flag. `tests/api/feature_gates` has the effects of the gates.
 
 use super::*;
+use pintle_meta::KubernetesVersion;
 
 fn resolve(settings: &[(&str, bool)]) -> ResolvedGates {
+    resolve_as(KubernetesVersion::DEFAULT.minor(), settings)
+}
+
+fn resolve_as(minor: u8, settings: &[(&str, bool)]) -> ResolvedGates {
     let mut flag = GateFlag::default();
     for (name, is_enabled) in settings {
         flag.set(name, *is_enabled);
     }
-    flag.resolve()
+    flag.resolve(EffectiveVersion::of(KubernetesVersion::new(minor)))
 }
 
 #[test]
@@ -105,10 +110,68 @@ fn gate_is_disabled_with_its_dependencies() {
 }
 
 #[test]
-fn default_gates_give_the_default_roles() {
-    let objects =
-        |all: Vec<crate::BootstrapObject>| Vec::from_iter(all.into_iter().map(|default| default.object));
-    assert_eq!(objects(bootstrap(FeatureGates::default())), objects(crate::bootstrap()));
+fn defaults_follow_the_version() {
+    for (gate, defaults) in [
+        (Gate::ImageVolume, [false, true, true]),
+        (Gate::StrictIPCIDRValidation, [false, false, true]),
+        (Gate::DRAResourceClaimGranularStatusAuthorization, [false, false, true]),
+        (Gate::LoadBalancerIPMode, [true, true, true]),
+    ] {
+        let is_enabled = |minor| resolve_as(minor, &[]).gates.is_enabled(gate);
+        assert_eq!([34, 35, 36].map(is_enabled), defaults, "{gate:?}");
+    }
+
+    for version in KubernetesVersion::served() {
+        let resolved = resolve_as(version.minor(), &[]);
+        assert_eq!(resolved.gates, default_gates(EffectiveVersion::of(version)));
+        assert_eq!(resolved.warnings, [""; 0], "{version}");
+    }
+}
+
+#[test]
+fn gate_can_be_set_until_its_version_locks_it() {
+    let settings = [("DynamicResourceAllocation", false), ("ProcMountType", false)];
+
+    let old = resolve_as(34, &settings);
+    assert_eq!(old.errors, [""; 0]);
+    for gate in [Gate::DynamicResourceAllocation, Gate::DRAPrioritizedList, Gate::ProcMountType] {
+        assert!(!old.gates.is_enabled(gate), "{gate:?}");
+    }
+
+    let new = resolve_as(35, &settings);
+    assert!(new.gates.is_enabled(Gate::DRAPrioritizedList) && !new.gates.is_enabled(Gate::ProcMountType));
+    let warning =
+        "DynamicResourceAllocation=false has no effect: Kubernetes 1.35 has locked the gate to its default";
+    assert_eq!(new.warnings, [warning]);
+}
+
+#[test]
+fn version_knows_neither_later_nor_removed_gates() {
+    let settings = [("GenericWorkload", true), ("LoadBalancerIPMode", true)];
+
+    let old = resolve_as(34, &settings);
+    assert!(!old.gates.is_enabled(Gate::GenericWorkload));
+    assert_eq!(old.warnings, ["GenericWorkload has no effect: Kubernetes 1.34 has no such gate"]);
+
+    let new = resolve_as(35, &settings);
+    assert!(new.gates.is_enabled(Gate::GenericWorkload));
+    assert_eq!(new.warnings, ["LoadBalancerIPMode has no effect: Kubernetes 1.35 has no such gate"]);
+}
+
+#[test]
+fn stage_switches_use_the_stages_of_the_version() {
+    let gates = resolve_as(34, &[("AllAlpha", true)]).gates;
+    assert!(gates.is_enabled(Gate::StrictIPCIDRValidation) && !gates.is_enabled(Gate::GenericWorkload));
+}
+
+#[test]
+fn gate_with_only_one_implemented_state_is_locked_in_each_version() {
+    for &gate in Gate::ALL.iter().filter(|gate| gate.definition().support == Support::Locked) {
+        for version in KubernetesVersion::served() {
+            let spec = History::of(gate).at(EffectiveVersion::of(version));
+            assert!(spec.is_none_or(|spec| spec.is_locked), "{gate:?} can be set in {version}");
+        }
+    }
 }
 
 #[test]
