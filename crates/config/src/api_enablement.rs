@@ -1,11 +1,12 @@
-//! Selection of the served versions of built-in resources: `--runtime-config`, and the feature gates that
-//! some resources need as well.
+//! Selection of the served versions of built-in resources: those that the Kubernetes version has, if
+//! `--runtime-config` and the feature gates that some resources need as well turn them on.
 //!
 //! Upstream: resourceconfig.MergeAPIResourceConfigs, storage.ResourceConfig
 
 use crate::{FeatureGates, Gate};
 use pintle_catalog::catalog;
-use pintle_meta::GroupVersion;
+use pintle_meta::{GroupVersion, KubernetesVersion};
+use pintle_schema::Resource;
 use std::collections::BTreeMap;
 
 const ALL: &str = "api/all";
@@ -19,7 +20,14 @@ const CORE: &str = "/v1";
 
 /// API versions and resources that are turned on or off. By default, the stable versions are on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct RuntimeConfig(BTreeMap<String, bool>);
+pub struct RuntimeConfig {
+    keys: BTreeMap<String, bool>,
+    /// `--emulation-forward-compatible`: a served beta or stable version brings the preferred ones of its resource with
+    /// it, even from later Kubernetes versions.
+    pub serves_successors: bool,
+    /// `--runtime-config-emulation-forward-compatible`: a key serves the API that it names, even from a later version.
+    pub serves_named: bool,
+}
 
 /// Key of `--runtime-config` that selects nothing.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -54,7 +62,7 @@ impl RuntimeConfig {
             }
         };
 
-        self.0.insert(key.to_owned(), is_enabled);
+        self.keys.insert(key.to_owned(), is_enabled);
         Ok(())
     }
 
@@ -69,12 +77,15 @@ impl RuntimeConfig {
     /// Whether the flag enables a built-in resource in this version. The most specific key decides.
     pub fn enables(&self, group: &str, version: &str, plural: &str) -> bool {
         let stage = stage(version);
+        let of_stage = || [stage, ALL].into_iter().find_map(|key| self.keys.get(key).copied());
+        self.named(group, version, plural).or_else(of_stage).unwrap_or(stage == GA)
+    }
+
+    /// Value of the key that names the resource in this version, or else of the one that names the version.
+    fn named(&self, group: &str, version: &str, plural: &str) -> Option<bool> {
         let of_version = format!("{group}/{version}");
         let of_resource = format!("{of_version}/{plural}");
-
-        let keys = [of_resource.as_str(), of_version.as_str(), stage, ALL];
-        let decided = keys.into_iter().find_map(|key| self.0.get(key).copied());
-        decided.unwrap_or(stage == GA)
+        self.keys.get(&of_resource).or(self.keys.get(&of_version)).copied()
     }
 
     /// Whether an API may be on that an invalid `key` is meant for. Alpha and beta versions are off unless a
@@ -85,13 +96,67 @@ impl RuntimeConfig {
         }
 
         let enables_unstable = |key: &str| key == ALL || stage(key) != GA;
-        self.0.iter().any(|(key, is_enabled)| *is_enabled && enables_unstable(key))
+        self.keys.iter().any(|(key, is_enabled)| *is_enabled && enables_unstable(key))
     }
 
-    /// Whether the flag enables a built-in resource in this version, and the gate that it needs is on.
+    /// Whether a server with these gates serves a built-in resource in this version: its Kubernetes version has it, the
+    /// flag enables it, and the gate that it needs is on.
     pub fn serves(&self, gates: FeatureGates, group: &str, version: &str, plural: &str) -> bool {
         let has_gate = RuntimeConfig::required_gate(group, plural).is_none_or(|gate| gates.is_enabled(gate));
-        has_gate && self.enables(group, version, plural)
+        let mut resources = catalog().resources().iter();
+        let resource = resources.find(|resource| resource.group == group && resource.names.plural == plural);
+
+        has_gate
+            && resource.is_some_and(|resource| self.selected(resource, gates.version()).contains(&version))
+    }
+
+    /// Versions of a resource that are served if its gate is on.
+    ///
+    /// Upstream: apiserver/server.resourceExpirationEvaluator, resourceconfig.EmulationForwardCompatibleResourceConfig
+    pub fn selected<'a>(&self, resource: &'a Resource, release: KubernetesVersion) -> Vec<&'a str> {
+        let group = resource.group.as_str();
+        let plural = resource.names.plural.as_str();
+        let mut selected = Vec::new();
+        let mut is_successor = false;
+
+        for version in resource.versions.iter().rev().filter(|version| !version.lifecycle.is_removed(release))
+        {
+            let name = version.name.as_str();
+            let named = self.named(group, name, plural);
+
+            let is_enabled = named.unwrap_or(is_successor || self.enables(group, name, plural));
+            let is_early = is_successor || (self.serves_named && named == Some(true));
+            if is_enabled && (is_early || version.lifecycle.is_introduced(release)) {
+                selected.push(name);
+                is_successor |= self.serves_successors && stage(name) != ALPHA;
+            }
+        }
+        selected
+    }
+
+    /// Keys that turn on nothing, because only other Kubernetes versions than `release` have what they name.
+    pub fn keys_of_other_releases(&self, release: KubernetesVersion) -> Vec<&str> {
+        let is_of_other_release = |key: &&str| {
+            let mut is_known = false;
+            for resource in catalog().resources() {
+                for version in &resource.versions {
+                    let of_version = format!("{}/{}", resource.group, version.name);
+                    if *key != of_version && *key != format!("{of_version}/{}", resource.names.plural) {
+                        continue;
+                    }
+
+                    let is_selected = self.selected(resource, release).contains(&version.name.as_str());
+                    if is_selected || version.lifecycle.exists_in(release) {
+                        return false;
+                    }
+                    is_known = true;
+                }
+            }
+            is_known
+        };
+
+        let enabled = self.keys.iter().filter(|(_, is_enabled)| **is_enabled).map(|(key, _)| key.as_str());
+        enabled.filter(is_of_other_release).collect()
     }
 
     /// Gate without which a built-in resource is served in no version.
@@ -214,6 +279,36 @@ mod tests {
         assert!(serves(&config(&[(ALPHA, true)]), true));
         assert!(!serves(&config(&[(ALPHA, true)]), false));
         assert!(!serves(&config(&[]), true));
+    }
+
+    /// Served versions of MutatingAdmissionPolicies as 1.35, which has no v1.
+    fn policy_versions(config: &RuntimeConfig) -> Vec<&'static str> {
+        let gates = crate::default_gates(pintle_meta::EffectiveVersion::of(KubernetesVersion::new(35)));
+        let serves = |version: &&str| {
+            config.serves(gates, "admissionregistration.k8s.io", version, "mutatingadmissionpolicies")
+        };
+        ["v1", "v1beta1", "v1alpha1"].into_iter().filter(serves).collect()
+    }
+
+    #[test]
+    fn later_version_is_served_only_if_a_flag_asks_for_it() {
+        const STABLE: &str = "admissionregistration.k8s.io/v1/mutatingadmissionpolicies";
+        assert_eq!(policy_versions(&config(&[])), [""; 0]);
+        assert_eq!(policy_versions(&config(&[(ALL, true)])), ["v1beta1", "v1alpha1"]);
+
+        let with_successors =
+            |keys: &[(&str, bool)]| RuntimeConfig { serves_successors: true, ..config(keys) };
+        assert_eq!(policy_versions(&with_successors(&[(BETA, true)])), ["v1", "v1beta1"]);
+        assert_eq!(policy_versions(&with_successors(&[(BETA, true), (STABLE, false)])), ["v1beta1"]);
+        assert_eq!(policy_versions(&with_successors(&[(ALPHA, true)])), ["v1alpha1"]);
+
+        let mut named = config(&[(STABLE, true), ("admissionregistration.k8s.io/v1", true)]);
+        assert_eq!(policy_versions(&named), [""; 0]);
+        assert_eq!(named.keys_of_other_releases(KubernetesVersion::new(35)), [STABLE]);
+
+        named.serves_named = true;
+        assert_eq!(policy_versions(&named), ["v1"]);
+        assert_eq!(named.keys_of_other_releases(KubernetesVersion::new(35)), [""; 0]);
     }
 
     #[test]

@@ -4,7 +4,7 @@ use crate::json_path::JsonPath;
 use crate::strategy::Strategy;
 use crate::types::Struct;
 use crate::validation::Validation;
-use pintle_meta::{GroupResource, GroupVersion, GroupVersionKind, Str, Value};
+use pintle_meta::{GroupResource, GroupVersion, GroupVersionKind, KubernetesVersion, Str, Value};
 use std::sync::Arc;
 
 /// API resource with everything that is needed to serve it.
@@ -81,10 +81,23 @@ pub struct Version {
     pub selectable_fields: Vec<SelectableField>,
     /// `status`, `scale`, ...
     pub subresources: Vec<Subresource>,
-    /// Deprecation warning.
+    /// Deprecation warning. The catalog also has those of later Kubernetes versions.
     pub deprecated: Option<String>,
-    /// First Kubernetes release without this deprecated version, such as `1.38`.
-    pub removed_release: Option<Str>,
+    /// Kubernetes versions that have it.
+    pub lifecycle: Lifecycle,
+}
+
+/// Kubernetes versions in which an API version of a built-in kind changes. By default, all versions have it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Lifecycle {
+    /// First one that serves it.
+    pub introduced: Option<KubernetesVersion>,
+    /// First one that warns of it.
+    pub deprecated: Option<KubernetesVersion>,
+    /// First one that no longer serves it.
+    pub removed: Option<KubernetesVersion>,
+    /// The versions before this one store the resource in it, whatever their minimum compatibility version is.
+    pub stored_before: Option<KubernetesVersion>,
 }
 
 /// Version that the resource does not serve, but in which an older server may have stored its objects.
@@ -345,6 +358,28 @@ impl Version {
     /// Subresource of this name.
     pub fn subresource(&self, name: &str) -> Option<&Subresource> {
         self.subresources.iter().find(|subresource| subresource.name == name)
+    }
+}
+
+impl Lifecycle {
+    /// Whether `version` or an earlier one has introduced it.
+    pub fn is_introduced(self, version: KubernetesVersion) -> bool {
+        self.introduced.is_none_or(|first| first <= version)
+    }
+
+    /// Whether `version` or an earlier one has deprecated it.
+    pub fn is_deprecated(self, version: KubernetesVersion) -> bool {
+        self.deprecated.is_some_and(|first| first <= version)
+    }
+
+    /// Whether `version` or an earlier one has removed it.
+    pub fn is_removed(self, version: KubernetesVersion) -> bool {
+        self.removed.is_some_and(|first| first <= version)
+    }
+
+    /// Whether `version` has it.
+    pub fn exists_in(self, version: KubernetesVersion) -> bool {
+        self.is_introduced(version) && !self.is_removed(version)
     }
 }
 

@@ -3,8 +3,8 @@
 //! The facts are part of the binary. An error in them is a bug, which the tests of this crate find, so it panics.
 
 mod column_descriptions;
-mod deprecations;
 pub(crate) mod flags;
+mod lifecycle;
 pub(crate) mod outdated;
 mod overlay;
 pub(crate) mod resources;

@@ -7,19 +7,20 @@
 //!   strategy WORD...
 //!   column NAME|TYPE|FORMAT|PRIORITY|SOURCE
 //!   version NAME on|off KIND VERB,...
+//!     lifecycle WORD...
 //!     fields LABEL[->FIELD],...
 //!     sub NAME GROUP/VERSION/KIND VERB,... [resets=MEMBER,...] [connect[=subpath] | text=GROUP/VERSION/KIND]
 //! ```
 
 use super::column_descriptions::ColumnDescriptions;
-use super::deprecations::Deprecation;
 use super::flags::names;
+use super::lifecycle;
 use super::types::Definitions;
 use crate::{strategy, validation};
 use pintle_meta::{GroupVersionKind, Str};
 use pintle_schema::resource::{
-    Access, Cell, Column, Generation, NameRule, Names, Propagation, ScalePaths, Scope, SelectableField,
-    Storage, StrategyFlags, Subresource, Verb, Verbs, Version, View,
+    Access, Cell, Column, Generation, Lifecycle, NameRule, Names, Propagation, ScalePaths, Scope,
+    SelectableField, Storage, StrategyFlags, Subresource, Verb, Verbs, Version, View,
 };
 use pintle_schema::{Resource, Struct};
 use std::sync::Arc;
@@ -94,6 +95,7 @@ fn resource(
             "graceful" => resource.flags.graceful_deletion = true,
             "column" => columns.push(column(rest)),
             "version" => resource.versions.push(version(rest, &group, definitions)),
+            "lifecycle" => lifecycle::set(last(&mut resource.versions), rest),
             "fields" => {
                 last(&mut resource.versions).selectable_fields = rest.split(',').map(selectable).collect()
             }
@@ -153,7 +155,6 @@ fn version(text: &str, group: &Str, definitions: &Definitions) -> Version {
 
     let kind = GroupVersionKind::new(group.clone(), name, kind);
     let schema = schema_of(&kind, definitions);
-    let deprecation = Deprecation::of(&kind);
 
     Version {
         name: name.into(),
@@ -163,8 +164,8 @@ fn version(text: &str, group: &Str, definitions: &Definitions) -> Version {
         columns: Vec::new(),
         selectable_fields: Vec::new(),
         subresources: Vec::new(),
-        deprecated: deprecation.map(|deprecation| deprecation.warning(&kind.kind)),
-        removed_release: deprecation.and_then(Deprecation::removed_release),
+        deprecated: None,
+        lifecycle: Lifecycle::default(),
         kind,
     }
 }

@@ -43,7 +43,7 @@ use std::time::Duration;
 pub struct Config {
     /// Whether privileged containers are allowed.
     pub allow_privileged: bool,
-    /// `--feature-gates`, applied to the defaults.
+    /// The Kubernetes version, and `--feature-gates` applied to its defaults.
     pub feature_gates: pintle_schema::FeatureGates,
     /// Listening address. Port 0 selects a free port.
     pub bind_address: SocketAddr,
@@ -248,9 +248,6 @@ pub struct Cidr {
     /// Prefix length in bits.
     pub prefix_len: u8,
 }
-
-/// Kubernetes release whose behaviour this server implements.
-pub const KUBERNETES_VERSION: &str = "v1.36.2";
 
 /// Connections to extension API servers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

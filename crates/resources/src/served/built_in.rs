@@ -1,8 +1,8 @@
 //! Built-in resources as one server has them: copies of those in the catalog, with the versions that its
-//! flags turn on, and the strategies of its feature gates.
+//! Kubernetes version has and its flags turn on.
 
 use super::{Group, ResourceEndpoint};
-use pintle_catalog::{catalog, strategy};
+use pintle_catalog::{catalog, server_resource};
 use pintle_config::{FeatureGates, RuntimeConfig};
 use pintle_meta::Str;
 use pintle_schema::Resource;
@@ -15,8 +15,8 @@ pub(super) struct BuiltIn {
     pub(super) resources: Arc<[Arc<Resource>]>,
     /// Their groups, in the order of discovery.
     pub(super) groups: Vec<Arc<Group>>,
-    /// Stable resources that are turned off in all versions. They have the versions that are served by
-    /// default, so that a write of the server keeps the managed fields of those.
+    /// Stable resources that are turned off in all versions, or that the Kubernetes version lacks. They have the
+    /// versions that are served by default, so that a write of the server keeps the managed fields of those.
     disabled: Vec<ResourceEndpoint>,
 }
 
@@ -26,8 +26,7 @@ impl BuiltIn {
         let mut disabled = Vec::new();
 
         for original in catalog().resources() {
-            let default =
-                Resource { strategy: strategy::with_gates(original, gates), ..Resource::clone(original) };
+            let default = server_resource(original, gates);
             let configured = with_served_versions(default.clone(), runtime_config, gates);
 
             if configured.versions.iter().any(|version| version.served) {
@@ -35,7 +34,7 @@ impl BuiltIn {
             } else if let Some(at) = default.versions.iter().position(|version| version.served) {
                 disabled.push(ResourceEndpoint::new(Arc::new(default), at));
             } else {
-                log_missing_gate(original, runtime_config);
+                log_missing_gate(original, runtime_config, gates);
             }
         }
 
@@ -63,12 +62,9 @@ fn with_served_versions(
 
 /// Explains why a resource is not served although one of its versions is on. This is no warning, because
 /// `api/all` and whole versions are turned on for their other resources.
-fn log_missing_gate(resource: &Resource, runtime_config: &RuntimeConfig) {
+fn log_missing_gate(resource: &Resource, runtime_config: &RuntimeConfig, gates: FeatureGates) {
     let plural = &resource.names.plural;
-    let is_enabled = resource
-        .versions
-        .iter()
-        .any(|version| runtime_config.enables(&resource.group, &version.name, plural));
+    let is_enabled = !runtime_config.selected(resource, gates.version()).is_empty();
 
     if is_enabled && let Some(gate) = RuntimeConfig::required_gate(&resource.group, plural) {
         let resource = resource.group_resource();

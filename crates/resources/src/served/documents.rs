@@ -7,17 +7,14 @@ use aws_lc_rs::digest::{self, Context, SHA512};
 use bytes::Bytes;
 use pintle_catalog::custom::{WithCustom, published};
 use pintle_catalog::openapi_types;
-use pintle_meta::Value;
 use pintle_meta::value::to_json;
+use pintle_meta::{KubernetesVersion, Str, Value};
 use pintle_schema::Resource;
 use pintle_schema::openapi::{Api, proto, v2_document, v3_document, v3_index, v3_names};
 use pintle_watchcache::CacheSize;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::SystemTime;
-
-/// API version in the `info` of the documents.
-const API_VERSION: &str = "1.36";
 
 /// OpenAPI documents of one set of served resources and extension servers. A change of either makes a new value.
 #[derive(Debug)]
@@ -32,6 +29,8 @@ pub struct Documents {
     custom: BTreeMap<String, ServedVersion>,
     /// Documents of extension servers, by the names of those of version 3.
     extensions: Arc<BTreeMap<String, ExtensionDocuments>>,
+    /// Kubernetes version in the `info` of the documents.
+    release: Str,
     made: SystemTime,
 }
 
@@ -65,9 +64,14 @@ pub(crate) struct CustomDocument {
 
 impl Documents {
     /// Documents of the built-in `resources`, generated later. `now` is the time of their last change.
-    pub(super) fn new(resources: Arc<[Arc<Resource>]>, now: SystemTime) -> Documents {
+    pub(super) fn new(
+        resources: Arc<[Arc<Resource>]>,
+        version: KubernetesVersion,
+        now: SystemTime,
+    ) -> Documents {
+        let release = Str::from(version.to_string());
         let types = openapi_types();
-        let names = v3_names(&Api { resources: &resources, types: &types, version: API_VERSION });
+        let names = v3_names(&Api { resources: &resources, types: &types, version: &release });
         let built_in = Arc::new(names.into_iter().map(|name| (name, OnceLock::new())).collect());
 
         Documents {
@@ -77,6 +81,7 @@ impl Documents {
             built_in,
             custom: BTreeMap::new(),
             extensions: Arc::default(),
+            release,
             made: now,
         }
     }
@@ -118,6 +123,7 @@ impl Documents {
             built_in,
             custom,
             extensions,
+            release: self.release.clone(),
             made,
         }
     }
@@ -154,7 +160,8 @@ impl Documents {
     /// OpenAPI v2 document of all resources. The first call generates it, which is slow.
     pub fn v2(&self) -> &Document {
         self.v2.get_or_init(|| {
-            let built_in = Api { resources: &self.resources, types: &openapi_types(), version: API_VERSION };
+            let built_in =
+                Api { resources: &self.resources, types: &openapi_types(), version: &self.release };
             let mut document = v2_document(&built_in);
 
             // In a document of their own, so that `deployments.apps.api.k8s.io` can't replace the definition
@@ -180,7 +187,7 @@ impl Documents {
         }
 
         let types = WithCustom::new(resources.iter());
-        v2_document(&Api { resources: &resources, types: &types, version: API_VERSION })
+        v2_document(&Api { resources: &resources, types: &types, version: &self.release })
     }
 
     /// OpenAPI v3 document with this name. The first call generates it, which is slow.
@@ -189,7 +196,7 @@ impl Documents {
             return Some(document);
         }
         if let Some(version) = self.custom.get(name) {
-            return version.document.get(name, version);
+            return version.document.get(name, version, &self.release);
         }
 
         let cell = self.built_in.get(name)?;
@@ -198,7 +205,7 @@ impl Documents {
         }
 
         let types = openapi_types();
-        let api = Api { resources: &self.resources, types: &types, version: API_VERSION };
+        let api = Api { resources: &self.resources, types: &types, version: &self.release };
         let document = v3_document(&api, name)?;
         Some(cell.get_or_init(|| Document::v3(&document)))
     }
@@ -214,7 +221,7 @@ impl Documents {
                 }
             }
             for (name, version) in &self.custom {
-                hashes.insert(name, version.document.hash(version));
+                hashes.insert(name, version.document.hash(version, &self.release));
             }
             for name in self.extensions.keys() {
                 if let Some(document) = self.of_extension(name) {
@@ -240,11 +247,12 @@ impl Document {
 }
 
 impl CustomDocument {
-    fn hash(&self, version: &ServedVersion) -> &str {
+    fn hash(&self, version: &ServedVersion, release: &str) -> &str {
         self.hash.get_or_init(|| {
             let mut inputs = Context::new(&SHA512);
             // A newer program can make another document of the same CRDs.
             inputs.update(env!("CARGO_PKG_VERSION").as_bytes());
+            inputs.update(release.as_bytes());
             for (resource, at) in &version.resources {
                 inputs.update(&published(resource, &resource.versions[*at]));
             }
@@ -252,7 +260,7 @@ impl CustomDocument {
         })
     }
 
-    fn get(&self, name: &str, version: &ServedVersion) -> Option<&Document> {
+    fn get(&self, name: &str, version: &ServedVersion, release: &str) -> Option<&Document> {
         if let Some(document) = self.document.get() {
             return Some(document);
         }
@@ -260,10 +268,10 @@ impl CustomDocument {
         let resources: Vec<Arc<Resource>> =
             version.resources.iter().map(|(resource, _)| Arc::clone(resource)).collect();
         let types = WithCustom::new(resources.iter());
-        let api = Api { resources: &resources, types: &types, version: API_VERSION };
+        let api = Api { resources: &resources, types: &types, version: release };
         let document = v3_document(&api, name)?;
 
-        let hash = self.hash(version).to_owned();
+        let hash = self.hash(version, release).to_owned();
         let encoded = Document { json: to_json(&document).into(), protobuf: proto::v3(&document), hash };
         Some(self.document.get_or_init(|| encoded))
     }

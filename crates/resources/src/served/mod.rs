@@ -50,7 +50,7 @@ impl ServedResources {
     pub fn new(runtime_config: &RuntimeConfig, gates: FeatureGates, now: SystemTime) -> ServedResources {
         let built_in = BuiltIn::new(runtime_config, gates);
         let groups = built_in.groups.clone();
-        let documents = Documents::new(Arc::clone(&built_in.resources), now);
+        let documents = Documents::new(Arc::clone(&built_in.resources), gates.version(), now);
 
         ServedResources {
             by_name: positions(&groups),

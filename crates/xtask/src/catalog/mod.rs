@@ -103,7 +103,7 @@ fn from_source(checkout: &Checkout, repository: &Path) -> Result<Files, Failure>
     let resources = resources::discover(checkout, &packages)?;
 
     let mut files = types::make(checkout, &packages, &resources, repository)?;
-    let resource_table = resources::make(checkout, &resources, &published, repository)?;
+    let resource_table = resources::make(checkout, &packages, &resources, &published, repository)?;
     files.insert(data.join("resources.facts"), resource_table);
     files.insert(data.join("openapi.facts"), published.facts());
     files.insert(data.join(gates::FILE), gates::make(checkout)?);

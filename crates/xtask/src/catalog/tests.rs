@@ -4,6 +4,7 @@ use super::*;
 use crate::go::testing::Tree;
 
 const TYPES: &str = "staging/src/k8s.io/api/toys/v1/types.go";
+const LIFECYCLE: &str = "staging/src/k8s.io/api/toys/v1/zz_generated.prerelease-lifecycle.go";
 const STRATEGY: &str = "pkg/registry/toys/kite/strategy.go";
 const STORAGE: &str = "pkg/registry/toys/kite/storage/storage.go";
 const PRINTERS: &str = "pkg/printers/internalversion/printers.go";
@@ -62,6 +63,7 @@ resource toys.example.org kites kite Kite namespaced
   column Name|string|name|0|.metadata.name
   column Tails|integer||1|len:.spec.tails
   version v1 on Kite create,get
+    lifecycle introduced=1.1 replacement=toys.example.org/v2/Drone stored-before=1.3
     fields metadata.name,metadata.namespace
     sub status toys.example.org/v1/Kite update resets=spec,metadata.labels
 ";
@@ -115,6 +117,14 @@ fn unknown_input_is_an_error_with_file_and_line() {
         (input::RESOURCES, "generation=1:spec", "generation=1:spec shiny", "unknown word \"shiny\""),
         (input::RESOURCES, "len:.spec", "sum:.spec", "expected `column"),
         (input::RESOURCES, "org kites", "org yoyos", "upstream has no such resource"),
+        (input::RESOURCES, "lifecycle v1", "lifecycle v3", "upstream has no such version"),
+        (input::RESOURCES, "stored-before=1.3", "stored=1.3", "expected `lifecycle"),
+        (
+            LIFECYCLE,
+            "minor int) {\n\treturn 1, 1",
+            "minor int) { return never()",
+            "expected `return 1, MINOR`",
+        ),
         (input::TYPES, "v1 Note", "v1 Nope", "has no struct Nope"),
         (input::TYPES, "Note.words", "Note.signs", "no struct has this field"),
     ] {
@@ -169,7 +179,7 @@ fn edits_are_found_without_a_checkout() {
     for (file, old, new, reason) in [
         ("crates/catalog/data/types/toys.v1.facts", "\"Diamond\"", "\"Box\"", "toys.v1.facts; run it again"),
         (input::RESOURCES, "1:spec", "1:status", "input/resources.facts; run it again"),
-        (gates::TABLE, "Alpha, OFF", "Beta, ON", "table.rs:2: QuietClient is Alpha:off upstream"),
+        (gates::TABLE, "Calm:", "Storm:", "table.rs:2: upstream has no gate Storm"),
         (gates::TABLE, "Wind:", "Rain:", "add the gate Wind"),
     ] {
         let tree = Tree::new();

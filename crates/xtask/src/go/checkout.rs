@@ -113,6 +113,15 @@ impl Checkout {
         Ok(package)
     }
 
+    /// Declarations in a generated file of a package, which [`Checkout::package`] skips; none if there is no such file.
+    pub(crate) fn generated_file(&self, path: &str, name: &str) -> Result<Vec<Declaration>, Failure> {
+        let file = self.directory(path)?.join(name);
+        if !file.exists() {
+            return Ok(Vec::new());
+        }
+        Declaration::read_all(&file, path, &read_text(&file)?)
+    }
+
     /// All packages that were read so far.
     pub(crate) fn packages_read(&self) -> Vec<Rc<Package>> {
         self.packages.borrow().values().cloned().collect()

@@ -2,12 +2,16 @@
 
 use crate::catalog::input::{self, Line};
 use crate::failure::Failure;
+use pintle_meta::KubernetesVersion;
 use std::collections::BTreeMap;
 use std::path::Path;
 
 /// Words of a line `strategy`, besides `generation=...`.
 const STRATEGY_WORDS: [&str; 5] =
     ["name=label", "name=own", "name=path-segment", "orphan", "returns-deleted"];
+
+/// Keys of a line `lifecycle`.
+const LIFECYCLE_KEYS: [&str; 3] = ["introduced", "removed", "stored-before"];
 
 /// Content of [`input::RESOURCES`].
 #[derive(Default)]
@@ -26,6 +30,8 @@ pub(super) struct Entry {
     pub(super) fields: Option<String>,
     /// Lines `column NAME|CELL`, by name.
     pub(super) columns: BTreeMap<String, Line>,
+    /// Lines `lifecycle VERSION KEY=RELEASE...`, by version.
+    pub(super) lifecycles: BTreeMap<String, Line>,
 }
 
 impl Edited {
@@ -48,10 +54,14 @@ impl Edited {
                     entry.strategy.extend(strategy_words(words).map_err(|reason| line.error(reason))?);
                     false
                 }
+                (("lifecycle", _), Some(entry)) => {
+                    entry.lifecycles.insert(lifecycle_version(&line)?, line.clone()).is_some()
+                }
                 (("index", members), Some(entry)) => entry.index.replace(members.to_owned()).is_some(),
                 (("fields", labels), Some(entry)) => entry.fields.replace(labels.to_owned()).is_some(),
                 _ => {
-                    let reason = "expected `resource`, or below it `strategy`, `index`, `fields` or `column`";
+                    let reason =
+                        "expected `resource`, or below it one of the lines that the top of this file lists";
                     return Err(line.error(reason));
                 }
             };
@@ -71,6 +81,7 @@ impl Entry {
             index: None,
             fields: None,
             columns: BTreeMap::new(),
+            lifecycles: BTreeMap::new(),
         }
     }
 }
@@ -90,6 +101,19 @@ fn column_name(line: &Line) -> Result<String, Failure> {
         _ => {
             Err(line.error("expected `column NAME|code` or `column NAME|[age:|len:|labels:|selector:].PATH`"))
         }
+    }
+}
+
+fn lifecycle_version(line: &Line) -> Result<String, Failure> {
+    let is_valid = |word: &str| {
+        word.split_once('=').is_some_and(|(key, release)| {
+            LIFECYCLE_KEYS.contains(&key) && KubernetesVersion::parse(release).is_some()
+        })
+    };
+
+    match line.split().1.split_once(' ') {
+        Some((version, words)) if words.split(' ').all(is_valid) => Ok(version.to_owned()),
+        _ => Err(line.error("expected `lifecycle VERSION introduced|removed|stored-before=1.MINOR...`")),
     }
 }
 

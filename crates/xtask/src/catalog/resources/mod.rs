@@ -3,11 +3,13 @@
 mod columns;
 mod discovery;
 mod edited;
+mod lifecycle;
 mod registry;
 
 use super::input::{self, Line};
 use super::is_stable;
 use super::openapi::Published;
+use super::types::ApiPackage;
 use crate::Outcome;
 use crate::failure::Failure;
 use crate::go::{Checkout, tokens};
@@ -28,6 +30,7 @@ const CONTROL_PLANE: &str = "k8s.io/kubernetes/pkg/controlplane";
 /// Generates the table. The error lists all that the edited input lacks, or has too much.
 pub(super) fn make(
     checkout: &Checkout,
+    packages: &[ApiPackage],
     discovery: &Discovery,
     published: &Published,
     repository: &Path,
@@ -36,8 +39,15 @@ pub(super) fn make(
     let Edited { common_columns, resources: mut entries } = Edited::read(repository)?;
     let stores = registry::stores(checkout)?;
     let printers = Printers::read(checkout)?;
-    let mut writer =
-        Writer { checkout, published, printers, common_columns, text: String::new(), problems: Vec::new() };
+    let mut writer = Writer {
+        checkout,
+        packages,
+        published,
+        printers,
+        common_columns,
+        text: String::new(),
+        problems: Vec::new(),
+    };
 
     for (group, versions) in &discovery.groups {
         let stable: Vec<&str> =
@@ -84,6 +94,7 @@ fn check_only_stable_versions_are_on(checkout: &Checkout) -> Outcome {
 
 struct Writer<'a> {
     checkout: &'a Checkout,
+    packages: &'a [ApiPackage],
     published: &'a Published,
     printers: Printers,
     common_columns: BTreeMap<String, Line>,
@@ -123,7 +134,13 @@ impl Writer<'_> {
         }
 
         self.columns(resource, store, &mut entry)?;
-        resource.versions.iter().try_for_each(|version| self.version(resource, version, store, &entry))
+        for version in &resource.versions {
+            let lifecycle = entry.lifecycles.remove(&version.name);
+            self.version(resource, version, store, &entry, lifecycle.as_ref())?;
+        }
+        self.problems
+            .extend(entry.lifecycles.values().map(|line| line.error("upstream has no such version")));
+        Ok(())
     }
 
     fn strategy(&mut self, resource: &Resource, store: &Store, entry: &Entry) -> Outcome {
@@ -194,10 +211,12 @@ impl Writer<'_> {
         version: &Version,
         store: Option<&Store>,
         entry: &Entry,
+        lifecycle: Option<&Line>,
     ) -> Outcome {
         let served = if is_stable(&version.name) { "on" } else { "off" };
         let _ =
             writeln!(self.text, "  version {} {served} {} {}", version.name, resource.kind, version.verbs);
+        self.lifecycle(resource, version, lifecycle)?;
         if let Some(fields) = &entry.fields {
             let _ = writeln!(self.text, "    fields {fields}");
         }
@@ -207,6 +226,26 @@ impl Writer<'_> {
             let resets = resets.map(|members| format!(" resets={members}")).unwrap_or_default();
             let access = self.published.access(resource, version, &sub.name);
             let _ = writeln!(self.text, "    sub {} {} {}{resets}{access}", sub.name, sub.kind, sub.verbs);
+        }
+        Ok(())
+    }
+
+    /// The words of the edited line come last, so they replace those of upstream.
+    fn lifecycle(&mut self, resource: &Resource, version: &Version, edited: Option<&Line>) -> Outcome {
+        let mut packages = self.packages.iter();
+        let package =
+            packages.find(|package| package.group == resource.group && package.version == version.name);
+
+        let mut words = match package {
+            Some(package) => lifecycle::words(self.checkout, package, &resource.kind)?,
+            None => Vec::new(),
+        };
+        if let Some(line) = edited {
+            words.extend(line.text.split(' ').skip(2).map(str::to_owned));
+        }
+
+        if !words.is_empty() {
+            let _ = writeln!(self.text, "    lifecycle {}", words.join(" "));
         }
         Ok(())
     }

@@ -17,7 +17,7 @@ const OTHER_GROUPS: [&str; 4] = [
 
 /// One version of an API group.
 pub(in crate::catalog) struct ApiPackage {
-    pub(super) path: String,
+    pub(in crate::catalog) path: String,
     /// "" for the core group.
     pub(in crate::catalog) group: String,
     pub(in crate::catalog) version: String,

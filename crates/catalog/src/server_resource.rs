@@ -1,0 +1,119 @@
+//! A built-in resource as one server has it: with the storage version, warnings, subresources and code that follow from
+//! its Kubernetes version and its feature gates. `--runtime-config` then selects the served versions.
+
+use crate::feature_gates::{FeatureGates, Gate};
+use crate::{strategy, validation};
+use pintle_meta::EffectiveVersion;
+use pintle_schema::Resource;
+use pintle_schema::resource::Version;
+use std::sync::Arc;
+
+/// Subresources that exist only with a gate, each after the plural of its resource.
+const GATED_SUBRESOURCES: [(&str, &str, Gate); 1] = [("pods", "resize", Gate::InPlacePodVerticalScaling)];
+
+/// Copy of a resource of the catalog for a server with these gates.
+pub fn server_resource(original: &Resource, gates: FeatureGates) -> Resource {
+    let mut resource = Resource {
+        strategy: strategy::with_gates(original, gates),
+        validation: validation::with_gates(original, gates),
+        ..original.clone()
+    };
+
+    if let Some(storage) = &mut resource.storage
+        && let Some(version) = storage_version(original, gates.effective_version())
+    {
+        storage.kind = version.kind.clone();
+        storage.schema = Arc::clone(&version.schema);
+    }
+
+    for version in &mut resource.versions {
+        if !version.lifecycle.is_deprecated(gates.version()) {
+            version.deprecated = None;
+        }
+        for (plural, name, gate) in GATED_SUBRESOURCES {
+            if original.names.plural == plural && !gates.is_enabled(gate) {
+                version.subresources.retain(|subresource| subresource.name != name);
+            }
+        }
+    }
+    resource
+}
+
+/// Version in which a server stores the resource: the preferred one that the oldest compatible release can read. `None`
+/// if the storage version of the catalog stays: the release lacks the resource, or it is stored in a version or group
+/// that it does not serve.
+///
+/// Upstream: server/storage.DefaultResourceEncodingConfig.BackwardCompatibileStorageEncodingFor
+/// Upstream: server/storage.emulatedStorageVersion
+fn storage_version(resource: &Resource, effective: EffectiveVersion) -> Option<&Version> {
+    let storage = resource.storage.as_ref()?;
+    if resource.versions.iter().all(|version| version.kind != storage.kind) {
+        return None;
+    }
+
+    let existing =
+        || resource.versions.iter().filter(|version| version.lifecycle.exists_in(effective.emulation));
+    let pinned = existing()
+        .find(|version| version.lifecycle.stored_before.is_some_and(|end| effective.emulation < end));
+    // Alpha versions promise no way back.
+    let compatible = existing().find(|version| {
+        !version.name.contains("alpha") && version.lifecycle.is_introduced(effective.min_compatibility)
+    });
+    pinned.or(compatible).or(existing().next())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::catalog;
+    use crate::feature_gates::default_gates;
+    use pintle_meta::KubernetesVersion;
+
+    fn resource(plural: &str, emulation: u8, min_compatibility: u8) -> Resource {
+        let gates = default_gates(EffectiveVersion {
+            emulation: KubernetesVersion::new(emulation),
+            min_compatibility: KubernetesVersion::new(min_compatibility),
+        });
+        let original = catalog().resources().iter().find(|resource| resource.names.plural == plural);
+        server_resource(original.unwrap(), gates)
+    }
+
+    /// If it fails after an update of the catalog, upstream overrides a storage version: add `stored-before`.
+    #[test]
+    fn newest_version_has_the_storage_versions_of_its_discovery() {
+        let gates = default_gates(EffectiveVersion::of(KubernetesVersion::NEWEST));
+        let stored = |resource: &Resource| resource.storage.as_ref().map(|storage| storage.kind.clone());
+
+        for original in catalog().resources() {
+            assert_eq!(stored(&server_resource(original, gates)), stored(original));
+        }
+    }
+
+    #[test]
+    fn objects_are_stored_in_a_version_that_the_oldest_compatible_release_has() {
+        for (plural, emulation, min_compatibility, expected) in [
+            ("resourceclaims", 34, 33, "v1beta2"),
+            ("resourceclaims", 34, 34, "v1"),
+            ("resourceclaims", 35, 34, "v1"),
+            ("resourceclaims", 36, 33, "v1beta2"),
+            ("volumeattributesclasses", 34, 33, "v1beta1"),
+            ("ipaddresses", 34, 33, "v1"),
+            ("mutatingadmissionpolicies", 34, 33, "v1beta1"),
+            ("mutatingadmissionpolicies", 36, 36, "v1beta1"),
+            ("devicetaintrules", 36, 35, "v1alpha3"),
+            ("customresourcedefinitions", 34, 33, "v1beta1"),
+        ] {
+            let storage = resource(plural, emulation, min_compatibility).storage.unwrap();
+            assert_eq!(storage.kind.version, expected, "{plural} as 1.{emulation}");
+        }
+    }
+
+    #[test]
+    fn warning_begins_with_the_release_that_deprecates_the_version() {
+        let warns = |minor: u8| {
+            let classes = resource("deviceclasses", minor, minor - 1);
+            classes.version("v1beta1").unwrap().deprecated.is_some()
+        };
+        assert_eq!([34, 35].map(warns), [false, true]);
+    }
+}
