@@ -2,6 +2,7 @@
 
 use crate::ast::{Ast, operator};
 use crate::check::{self, Checked};
+use crate::compatibility::Compatibility;
 use crate::declarations::{Declaration, Function, Overload};
 use crate::library::{self, Library};
 use crate::parse::{self, Limits, Macros, ParseOptions};
@@ -24,6 +25,7 @@ pub struct Environment {
     pub(crate) options: Options,
     /// Whether `Object` and `JSONPatch` are types.
     has_patch_types: bool,
+    compatibility: Compatibility,
 }
 
 /// Language features.
@@ -39,7 +41,7 @@ pub(crate) struct Options {
 }
 
 impl Environment {
-    /// Environment of Kubernetes 1.36, without variables.
+    /// Environment of Kubernetes for stored expressions, without variables.
     ///
     /// Upstream: environment.MustBaseEnvSet
     pub fn kubernetes() -> Environment {
@@ -56,7 +58,8 @@ impl Environment {
             limits: Limits::default(),
         };
         let options = Options { parse, mixed_comparisons: true, unchecked: false, checks_literals: true };
-        Environment::new(library::KUBERNETES, options)
+        let libraries: Vec<Library> = library::KUBERNETES.iter().map(|(_, library)| *library).collect();
+        Environment::new(&libraries, options)
     }
 
     pub(crate) fn new(libraries: &[Library], options: Options) -> Environment {
@@ -92,7 +95,14 @@ impl Environment {
             container: Str::new(),
             options,
             has_patch_types: false,
+            compatibility: Compatibility::default(),
         }
+    }
+
+    /// Limits what new expressions can use.
+    #[must_use]
+    pub fn with_compatibility(self, compatibility: Compatibility) -> Environment {
+        Environment { compatibility, ..self }
     }
 
     /// Adds a variable.
@@ -152,8 +162,11 @@ impl Environment {
     }
 
     pub(crate) fn check(&self, text: &str) -> Result<Checked, CompileError> {
-        let ast: Ast = parse::parse(text, &self.options.parse)?;
-        check::check(text, ast, self)
+        let restricted = self.compatibility.restrict(self, text);
+        let environment = restricted.as_ref().unwrap_or(self);
+
+        let ast: Ast = parse::parse(text, &environment.options.parse)?;
+        check::check(text, ast, environment)
     }
 
     /// Names that a name can stand for, in the order of the lookup.

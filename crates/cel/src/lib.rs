@@ -10,6 +10,7 @@
 
 mod ast;
 mod check;
+mod compatibility;
 mod cost;
 mod declarations;
 #[cfg(test)]
@@ -26,6 +27,7 @@ mod specification;
 mod types;
 mod value;
 
+pub use compatibility::Compatibility;
 pub use cost::estimate::{CostEstimate, Node, SizeEstimate, SizeOf};
 pub use environment::Environment;
 pub use eval::{EvalError, Variables, try_within};

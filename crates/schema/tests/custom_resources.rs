@@ -98,7 +98,7 @@ fn tabs(strategy: Arc<dyn Strategy>, validation: Arc<dyn Validation>) -> Arc<Res
             selectable_fields: Vec::new(),
             subresources: vec![scale],
             deprecated: None,
-            removed_release: None,
+            lifecycle: Default::default(),
         }],
         storage: None,
         generation: 1,

@@ -8,7 +8,7 @@ mod types;
 pub use types::type_of_kind;
 
 use parking_lot::Mutex;
-use pintle_cel::{Environment, Fields, ObjectType, Program, Type};
+use pintle_cel::{Compatibility, Environment, Fields, ObjectType, Program, Type};
 use pintle_meta::Str;
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock, OnceLock};
@@ -81,6 +81,17 @@ impl Compiler {
             );
 
         Compiler { basic, authorizing, patching: OnceLock::new(), variables: Arc::default() }
+    }
+
+    /// Limits what new expressions can use. Without it, all are taken to be stored.
+    #[must_use]
+    pub fn with_compatibility(self, compatibility: &Compatibility) -> Compiler {
+        Compiler {
+            basic: self.basic.with_compatibility(compatibility.clone()),
+            authorizing: self.authorizing.with_compatibility(compatibility.clone()),
+            patching: OnceLock::new(),
+            variables: self.variables,
+        }
     }
 
     /// Declares `variables`, which [`Compiler::add_variable`] fills.

@@ -22,8 +22,8 @@ use crate::cells::flag_at;
 use crate::{catalog, fields};
 use pintle_meta::{GroupVersionKind, Object, Str, Value};
 use pintle_schema::resource::{
-    Generation, NameRule, Names, Propagation, Scope, SelectableField, Storage, StrategyFlags, Verb, Verbs,
-    Version,
+    Generation, Lifecycle, NameRule, Names, Propagation, Scope, SelectableField, Storage, StrategyFlags,
+    Verb, Verbs, Version,
 };
 use pintle_schema::types::{Field, OpenSchema};
 use pintle_schema::{Resource, Struct, Type, decode};
@@ -150,7 +150,7 @@ fn version(version: &Value, group: &Str, names: &Names, scope: Scope, schema: Ar
         selectable_fields,
         subresources: subresources::of(version, &kind, &schema),
         deprecated: None,
-        removed_release: None,
+        lifecycle: Lifecycle::default(),
         name,
         kind,
         schema,

@@ -97,6 +97,7 @@ impl CustomValidation {
         object: &Value,
         old: Option<&Value>,
         scope: Scope,
+        ctx: &ValidationContext<'_>,
         errors_before: usize,
         errors: &mut ErrorList,
     ) {
@@ -112,7 +113,7 @@ impl CustomValidation {
 
         let schema = open.and_then(OpenSchema::structural);
         if let Some(schema) = schema {
-            validate_values(schema, object, old, scope, errors);
+            validate_values(schema, object, old, scope, ctx.gates.min_compatibility_version(), errors);
         }
 
         if let Some(scale) = self.scale(object) {
@@ -153,7 +154,7 @@ impl Validation for CustomValidation {
 
         let errors_before = errors.len();
         validate_object_meta_with_any_finalizer(object, ctx, errors);
-        self.validate_by_schema(object.value(), None, Scope::Object, errors_before, errors);
+        self.validate_by_schema(object.value(), None, Scope::Object, ctx, errors_before, errors);
     }
 
     fn validate_update(
@@ -172,7 +173,7 @@ impl Validation for CustomValidation {
         validate_object_meta_update_with_any_finalizer(object, old, errors);
 
         let scope = if ctx.subresource == "status" { Scope::Status } else { Scope::Object };
-        self.validate_by_schema(object.value(), Some(old.value()), scope, errors_before, errors);
+        self.validate_by_schema(object.value(), Some(old.value()), scope, ctx, errors_before, errors);
     }
 
     fn create_forbidden(&self) -> Option<&'static str> {

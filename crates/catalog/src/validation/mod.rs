@@ -17,6 +17,7 @@ mod core;
 mod declarative;
 mod discovery;
 mod events;
+mod expressions;
 mod flowcontrol;
 mod networking;
 mod node;
@@ -39,7 +40,20 @@ pub use certificates::parse_certificate_request;
 pub(crate) use core::validate_service_cluster_ips_related_fields;
 pub(crate) use pod::uses_restart_rules;
 
-use pintle_schema::{MetadataValidation, Validation};
+use pintle_schema::{FeatureGates, MetadataValidation, Resource, Validation};
+use std::sync::Arc;
+
+/// Validation of a built-in resource on a server with these gates. Warnings have no context, so the few validations in
+/// which they depend on a gate or on the version hold the gates themselves.
+pub(crate) fn with_gates(resource: &Resource, gates: FeatureGates) -> Arc<dyn Validation> {
+    match (resource.group.as_str(), resource.names.kind.as_str()) {
+        ("apiextensions.k8s.io", "CustomResourceDefinition") => {
+            Arc::new(apiextensions::CustomResourceDefinition { gates })
+        }
+        ("storage.k8s.io", "CSIDriver") => Arc::new(storage::CsiDriver { gates }),
+        _ => Arc::clone(&resource.validation),
+    }
+}
 
 /// Validation of a kind.
 pub fn of(group: &str, kind: &str) -> Box<dyn Validation> {

@@ -32,35 +32,30 @@ pub(crate) type Library = fn() -> Vec<Declaration>;
 /// Longest string that a function returns, in bytes. The costs of functions do not limit the size of all results.
 const TEXT_MAX: usize = 16 << 20;
 
-/// Libraries of Kubernetes 1.36.
+/// Minor version that introduced the extension for lists, which also has a macro.
+pub(crate) const LISTS_SINCE: u8 = 34;
+
+/// Libraries of Kubernetes, each after the minor version that introduced it.
 ///
 /// Upstream: environment.baseOpts
-pub(crate) const KUBERNETES: &[Library] = &[
-    operators::declarations,
-    numbers::declarations,
-    conversions::declarations,
-    times::declarations,
-    // Since the first release.
-    urls::declarations,
-    regex::declarations,
-    lists::of_kubernetes,
-    // 1.27
-    authorizer::declarations,
-    // 1.28
-    optionals::declarations,
-    quantity::declarations,
-    // 1.29
-    strings::declarations,
-    format::of_kubernetes,
-    sets::declarations,
-    // 1.30
-    net::declarations,
-    // 1.31
-    formats::declarations,
-    // 1.33
-    semver::declarations,
-    // 1.34
-    lists::declarations,
+pub(crate) const KUBERNETES: &[(u8, Library)] = &[
+    (0, operators::declarations),
+    (0, numbers::declarations),
+    (0, conversions::declarations),
+    (0, times::declarations),
+    (0, urls::declarations),
+    (0, regex::declarations),
+    (0, lists::of_kubernetes),
+    (27, authorizer::declarations),
+    (28, optionals::declarations),
+    (28, quantity::declarations),
+    (29, strings::declarations),
+    (29, format::of_kubernetes),
+    (29, sets::declarations),
+    (30, net::declarations),
+    (31, formats::declarations),
+    (33, semver::declarations),
+    (LISTS_SINCE, lists::declarations),
 ];
 
 /// Code of functions that the evaluator itself handles. They are only declared for the checker.

@@ -61,7 +61,7 @@ pub fn validate(
 ) {
     let old = old.map(FieldValue::value);
 
-    validate_values(schema, object.value(), old, scope, errors);
+    validate_values(schema, object.value(), old, scope, pintle_meta::KubernetesVersion::NEWEST, errors);
     if scope == Scope::Object {
         validate_embedded_metadata(schema, object.value(), errors);
     }

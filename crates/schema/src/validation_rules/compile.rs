@@ -2,7 +2,7 @@
 
 use super::field_path::normalize_field_path;
 use crate::structural::Structural;
-use pintle_cel::{DeclaredType, Environment, Program, Type};
+use pintle_cel::{Compatibility, DeclaredType, Environment, Program, Type};
 use pintle_meta::{Str, Value};
 use std::sync::Arc;
 
@@ -43,9 +43,11 @@ pub fn compile<'a>(
     schema: &'a Structural,
     validations: &'a [Value],
     ty: &'a DeclaredType,
+    compatibility: Compatibility,
 ) -> impl Iterator<Item = CompiledRule> + 'a {
     let self_type = ty.ty_named("selfType".to_owned());
-    let environment = Environment::kubernetes().with_variable(SELF, self_type.clone());
+    let environment =
+        Environment::kubernetes().with_compatibility(compatibility).with_variable(SELF, self_type.clone());
     let strict = environment.clone().with_variable(OLD_SELF, self_type.clone());
     let optional = environment.with_variable(OLD_SELF, Type::optional(self_type));
 

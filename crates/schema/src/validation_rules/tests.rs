@@ -87,7 +87,9 @@ fn costs_are_estimated_from_the_schema() {
             "properties":{"list":{"type":"array","items":{"type":"string"}}}}"#,
     );
     let ty = declared_type(&unbounded, true).unwrap();
-    assert!(compile(&unbounded, &unbounded.rules, &ty).next().unwrap().max_cost > 10_000_000);
+    assert!(
+        compile(&unbounded, &unbounded.rules, &ty, Default::default()).next().unwrap().max_cost > 10_000_000
+    );
 }
 
 #[test]
@@ -106,7 +108,7 @@ fn declared_metadata_only_counts_if_type_and_names_are_all_declared() {
             }
         }));
         let ty = declared_type(&schema, true).unwrap();
-        compile(&schema, &schema.rules, &ty).next().unwrap().max_cost
+        compile(&schema, &schema.rules, &ty, Default::default()).next().unwrap().max_cost
     };
 
     assert_eq!(cost(r#""kind":{"type":"string"},"#), 3 + 20);

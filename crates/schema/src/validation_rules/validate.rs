@@ -162,7 +162,7 @@ fn compile_node(
     }
 
     let rules: Vec<CompiledRule> =
-        ty.map(|ty| compile(schema, &validation.rules, ty).collect()).unwrap_or_default();
+        ty.map(|ty| compile(schema, &validation.rules, ty, Default::default()).collect()).unwrap_or_default();
     let element = match ty.map(|ty| &ty.kind) {
         Some(DeclaredKind::List(element, _) | DeclaredKind::Map(element)) => Some(&**element),
         _ => None,

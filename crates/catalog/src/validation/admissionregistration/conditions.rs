@@ -1,6 +1,7 @@
 //! Match conditions of policies and webhooks, and variables of policies.
 
 use crate::admission_expressions::{Compiler, Purpose};
+use pintle_cel::Compatibility;
 use pintle_meta::{FieldError, FieldErrorKind, Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -13,9 +14,10 @@ const CONDITIONS_MAX: usize = 64;
 pub(super) fn validate_match_conditions(
     conditions: &FieldValue<'_>,
     has_params: bool,
+    compatibility: &Compatibility,
     errors: &mut ErrorList,
 ) {
-    let compiler = Compiler::new(has_params);
+    let compiler = Compiler::new(has_params).with_compatibility(compatibility);
     if conditions.len() > CONDITIONS_MAX {
         errors.push(conditions.too_many(CONDITIONS_MAX));
     }

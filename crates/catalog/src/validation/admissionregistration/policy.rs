@@ -3,6 +3,8 @@
 use super::conditions::{compile_error, validate_expression, validate_match_conditions, validate_variable};
 use super::{FAILURE_POLICIES, REINVOCATION_POLICIES, matching, required_enum, required_enum_pointer};
 use crate::admission_expressions::{Compiler, Purpose};
+use crate::validation::expressions::compatibility;
+use pintle_cel::Compatibility;
 use pintle_meta::{GroupVersion, Object, Value, names};
 use pintle_schema::JsonPath;
 use pintle_schema::Lookup;
@@ -22,25 +24,8 @@ pub(super) struct ValidatingAdmissionPolicy;
 
 impl Validation for ValidatingAdmissionPolicy {
     /// Upstream: admissionregistration.ValidateValidatingAdmissionPolicy
-    /// Upstream: admissionregistration.validateValidatingAdmissionPolicy
-    /// Upstream: admissionregistration.validateValidatingAdmissionPolicySpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        validate_object_meta_with_any_finalizer(object, ctx, errors);
-
-        let spec = object.get("spec");
-        let compiler = validate_policy_spec(&spec, |_, _| {}, errors);
-
-        let validations = spec.get("validations");
-        let annotations = spec.get("auditAnnotations");
-        if validations.is_empty() && annotations.is_empty() {
-            let detail = "validations or auditAnnotations must contain at least one item";
-            errors.push(validations.required(detail));
-            errors.push(annotations.required(detail));
-            return;
-        }
-
-        validations.items().for_each(|validation| validate_validation(&validation, &compiler, errors));
-        validate_audit_annotations(&annotations, object.value().name(), &compiler, errors);
+        validate_validating_policy(object, None, ctx, errors);
     }
 
     /// Upstream: admissionregistration.ValidateValidatingAdmissionPolicyUpdate
@@ -48,15 +33,41 @@ impl Validation for ValidatingAdmissionPolicy {
     fn validate_update(
         &self,
         object: &FieldValue<'_>,
-        _old: &FieldValue<'_>,
+        old: &FieldValue<'_>,
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
         match ctx.subresource {
             "status" => validate_policy_status(&object.get("status"), errors),
-            _ => self.validate(object, ctx, errors),
+            _ => validate_validating_policy(object, Some(old.value()), ctx, errors),
         }
     }
+}
+
+/// Upstream: admissionregistration.validateValidatingAdmissionPolicy
+/// Upstream: admissionregistration.validateValidatingAdmissionPolicySpec
+fn validate_validating_policy(
+    object: &FieldValue<'_>,
+    old: Option<&Value>,
+    ctx: &ValidationContext<'_>,
+    errors: &mut ErrorList,
+) {
+    validate_object_meta_with_any_finalizer(object, ctx, errors);
+
+    let spec = object.get("spec");
+    let compiler = validate_policy_spec(&spec, &compatibility(ctx.gates, old), |_, _| {}, errors);
+
+    let validations = spec.get("validations");
+    let annotations = spec.get("auditAnnotations");
+    if validations.is_empty() && annotations.is_empty() {
+        let detail = "validations or auditAnnotations must contain at least one item";
+        errors.push(validations.required(detail));
+        errors.push(annotations.required(detail));
+        return;
+    }
+
+    validations.items().for_each(|validation| validate_validation(&validation, &compiler, errors));
+    validate_audit_annotations(&annotations, object.value().name(), &compiler, errors);
 }
 
 /// MutatingAdmissionPolicy.
@@ -65,39 +76,54 @@ pub(super) struct MutatingAdmissionPolicy;
 
 impl Validation for MutatingAdmissionPolicy {
     /// Upstream: admissionregistration.ValidateMutatingAdmissionPolicy
-    /// Upstream: admissionregistration.validateMutatingAdmissionPolicy
-    /// Upstream: admissionregistration.validateMutatingAdmissionPolicySpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        validate_object_meta_with_any_finalizer(object, ctx, errors);
-
-        let spec = object.get("spec");
-        let compiler = validate_policy_spec(&spec, matching::validate_mutating_operations, errors);
-
-        let mutations = spec.get("mutations");
-        if mutations.is_empty() {
-            errors.push(mutations.required("mutations must contain at least one item"));
-        }
-        mutations.items().for_each(|mutation| validate_mutation(&mutation, &compiler, errors));
-
-        required_enum(&spec.get("reinvocationPolicy"), &REINVOCATION_POLICIES, errors);
+        validate_mutating_policy(object, None, ctx, errors);
     }
 
     /// Upstream: admissionregistration.ValidateMutatingAdmissionPolicyUpdate
     fn validate_update(
         &self,
         object: &FieldValue<'_>,
-        _old: &FieldValue<'_>,
+        old: &FieldValue<'_>,
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        self.validate(object, ctx, errors);
+        validate_mutating_policy(object, Some(old.value()), ctx, errors);
     }
+}
+
+/// Upstream: admissionregistration.validateMutatingAdmissionPolicy
+/// Upstream: admissionregistration.validateMutatingAdmissionPolicySpec
+fn validate_mutating_policy(
+    object: &FieldValue<'_>,
+    old: Option<&Value>,
+    ctx: &ValidationContext<'_>,
+    errors: &mut ErrorList,
+) {
+    validate_object_meta_with_any_finalizer(object, ctx, errors);
+
+    let spec = object.get("spec");
+    let compiler = validate_policy_spec(
+        &spec,
+        &compatibility(ctx.gates, old),
+        matching::validate_mutating_operations,
+        errors,
+    );
+
+    let mutations = spec.get("mutations");
+    if mutations.is_empty() {
+        errors.push(mutations.required("mutations must contain at least one item"));
+    }
+    mutations.items().for_each(|mutation| validate_mutation(&mutation, &compiler, errors));
+
+    required_enum(&spec.get("reinvocationPolicy"), &REINVOCATION_POLICIES, errors);
 }
 
 /// Fields that both kinds of policy have; `validate_constraints` adds the rules of one kind for `matchConstraints`.
 /// Returns the compiler for the other expressions.
 fn validate_policy_spec(
     spec: &FieldValue<'_>,
+    compatibility: &Compatibility,
     validate_constraints: fn(&FieldValue<'_>, &mut ErrorList),
     errors: &mut ErrorList,
 ) -> Compiler {
@@ -120,10 +146,10 @@ fn validate_policy_spec(
     }
 
     let has_params = spec.get("paramKind").is_set();
-    validate_match_conditions(&spec.get("matchConditions"), has_params, errors);
+    validate_match_conditions(&spec.get("matchConditions"), has_params, compatibility, errors);
 
     let variables = spec.get("variables");
-    let mut compiler = Compiler::new(has_params);
+    let mut compiler = Compiler::new(has_params).with_compatibility(compatibility);
     if !variables.is_empty() {
         compiler = compiler.with_variables();
     }

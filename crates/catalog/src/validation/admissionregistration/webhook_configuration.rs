@@ -2,7 +2,9 @@
 
 use super::matching::{MATCH_POLICIES, validate_rule_with_operations};
 use super::{FAILURE_POLICIES, REINVOCATION_POLICIES, conditions, optional_enum};
+use crate::validation::expressions::compatibility;
 use crate::validation::webhook;
+use pintle_cel::Compatibility;
 use pintle_meta::names;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
@@ -23,7 +25,9 @@ impl Validation for WebhookConfiguration {
     /// Upstream: admissionregistration.ValidateValidatingWebhookConfiguration
     /// Upstream: admissionregistration.ValidateMutatingWebhookConfiguration
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        validate_webhook_configuration(object, ctx, &ValidationOptions::default(), errors);
+        let options =
+            ValidationOptions { compatibility: compatibility(ctx.gates, None), ..Default::default() };
+        validate_webhook_configuration(object, ctx, &options, errors);
     }
 
     /// Upstream: admissionregistration.ValidateValidatingWebhookConfigurationUpdate
@@ -35,7 +39,7 @@ impl Validation for WebhookConfiguration {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        validate_webhook_configuration(object, ctx, &ValidationOptions::for_update(old), errors);
+        validate_webhook_configuration(object, ctx, &ValidationOptions::for_update(old, ctx), errors);
     }
 }
 
@@ -46,14 +50,16 @@ struct ValidationOptions {
     allow_unknown_review_versions: bool,
     allow_duplicate_names: bool,
     allow_invalid_selectors: bool,
+    compatibility: Compatibility,
 }
 
 impl ValidationOptions {
     /// Upstream: admissionregistration.validatingWebhookHasInvalidLabelValueInSelector
     /// Upstream: admissionregistration.mutatingWebhookHasInvalidLabelValueInSelector
-    fn for_update(old: &FieldValue<'_>) -> ValidationOptions {
+    fn for_update(old: &FieldValue<'_>, ctx: &ValidationContext<'_>) -> ValidationOptions {
         let webhooks = old.get("webhooks");
-        let mut options = ValidationOptions::default();
+        let compatibility = compatibility(ctx.gates, Some(old.value()));
+        let mut options = ValidationOptions { compatibility, ..Default::default() };
         let mut seen = Lookup::new();
         for (hook, value) in webhooks.items().zip(webhooks.list()) {
             options.allow_side_effects |= !WITHOUT_SIDE_EFFECTS.contains(&hook.get("sideEffects").text());
@@ -112,7 +118,12 @@ fn validate_webhook(hook: &FieldValue<'_>, options: &ValidationOptions, errors: 
     validate_selectors(hook, options.allow_invalid_selectors, errors);
     optional_enum(&hook.try_get("reinvocationPolicy"), &REINVOCATION_POLICIES, errors);
     webhook::validate_client_config(&hook.get("clientConfig"), errors);
-    conditions::validate_match_conditions(&hook.get("matchConditions"), false, errors);
+    conditions::validate_match_conditions(
+        &hook.get("matchConditions"),
+        false,
+        &options.compatibility,
+        errors,
+    );
 }
 
 fn validate_selectors(hook: &FieldValue<'_>, allow_invalid_values: bool, errors: &mut ErrorList) {

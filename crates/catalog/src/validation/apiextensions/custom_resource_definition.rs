@@ -3,6 +3,8 @@
 use super::options::Options;
 use super::{approval, formats, names, spec};
 use crate::cells::flag_at;
+use crate::feature_gates::FeatureGates;
+use crate::validation::expressions::compatibility;
 use pintle_meta::FieldError;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
@@ -11,12 +13,14 @@ use pintle_schema::validation::{
 };
 
 /// CustomResourceDefinition.
-#[derive(Debug)]
-pub(super) struct CustomResourceDefinition;
+#[derive(Debug, Default)]
+pub(in crate::validation) struct CustomResourceDefinition {
+    pub(in crate::validation) gates: FeatureGates,
+}
 
 impl Validation for CustomResourceDefinition {
     /// Upstream: apiextensions-apiserver/apis/apiextensions.ValidateCustomResourceDefinition
-    fn validate(&self, object: &FieldValue<'_>, _ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
+    fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         let spec = object.get("spec");
         let value = object.value();
         let required_name =
@@ -30,7 +34,7 @@ impl Validation for CustomResourceDefinition {
         };
         errors.extend(object_meta::validate(value, false, name_check));
 
-        spec::validate_spec(&spec, &Options::default(), errors);
+        spec::validate_spec(&spec, &Options::new(&compatibility(ctx.gates, None)), errors);
         validate_status(object, errors);
         validate_stored_versions(object, errors);
         approval::validate_api_approval(object, None, errors);
@@ -55,11 +59,12 @@ impl Validation for CustomResourceDefinition {
         let mut spec_errors = ErrorList::new();
         let new_spec = object.get("spec");
         let old_spec = old.get("spec");
-        spec::validate_spec(&new_spec, &Options::strict_for_update(old), &mut spec_errors);
+        let compatibility = compatibility(ctx.gates, Some(old_spec.value()));
+        spec::validate_spec(&new_spec, &Options::strict_for_update(old, &compatibility), &mut spec_errors);
         if !spec_errors.is_empty() {
             // Finding the errors that the old CRD may keep takes as long as validation, so it is done only on failure.
             spec_errors = ErrorList::new();
-            spec::validate_spec(&new_spec, &Options::for_update(old), &mut spec_errors);
+            spec::validate_spec(&new_spec, &Options::for_update(old, &compatibility), &mut spec_errors);
         }
         errors.extend(spec_errors);
 
@@ -71,7 +76,7 @@ impl Validation for CustomResourceDefinition {
     }
 
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
-        formats::warnings(object, old)
+        formats::warnings(object, old, self.gates.min_compatibility_version())
     }
 
     fn subresource_warnings(&self, _: &FieldValue<'_>, _: &FieldValue<'_>, _: &str) -> Vec<String> {

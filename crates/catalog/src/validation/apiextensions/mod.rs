@@ -24,6 +24,7 @@ mod versions;
 
 pub(crate) use approval::approval_condition;
 pub(crate) use conversion::has_invalid_webhook_ca_bundle;
+pub(super) use custom_resource_definition::CustomResourceDefinition;
 pub(crate) use schema::non_structural_condition;
 
 use pintle_schema::Validation;
@@ -31,7 +32,7 @@ use pintle_schema::Validation;
 /// Validation of a kind in this group; `None` if only its metadata is validated.
 pub(super) fn of(kind: &str) -> Option<Box<dyn Validation>> {
     Some(match kind {
-        "CustomResourceDefinition" => Box::new(custom_resource_definition::CustomResourceDefinition),
+        "CustomResourceDefinition" => Box::new(CustomResourceDefinition::default()),
         _ => return None,
     })
 }

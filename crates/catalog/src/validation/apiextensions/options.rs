@@ -3,6 +3,7 @@
 use super::custom_resource_definition::is_established;
 use super::schema::{is_structural, lists, walk};
 use super::{conversion, schema};
+use pintle_cel::Compatibility;
 use pintle_meta::Value;
 use pintle_schema::structural::SchemaType;
 use pintle_schema::validation::FieldValue;
@@ -29,11 +30,13 @@ pub(super) struct Options<'a> {
     pub(super) allows_invalid_ca_bundle: bool,
     /// Spec that an update replaces: its versions may keep too many selectable fields.
     pub(super) old_spec: Option<&'a Value>,
+    /// What the expressions of rules can use.
+    pub(super) compatibility: &'a Compatibility,
 }
 
-/// Rules for a new CRD.
-impl Default for Options<'_> {
-    fn default() -> Self {
+impl<'a> Options<'a> {
+    /// Rules for a new CRD.
+    pub(super) fn new(compatibility: &'a Compatibility) -> Options<'a> {
         Options {
             requires_schemas: true,
             requires_known_types: true,
@@ -44,20 +47,19 @@ impl Default for Options<'_> {
             requires_known_reviews: true,
             allows_invalid_ca_bundle: true,
             old_spec: None,
+            compatibility,
         }
     }
-}
 
-impl<'a> Options<'a> {
     /// Rules for an update of `old`, without exceptions for its schemas.
-    pub(super) fn strict_for_update(old: &FieldValue<'a>) -> Options<'a> {
+    pub(super) fn strict_for_update(old: &FieldValue<'a>, compatibility: &'a Compatibility) -> Options<'a> {
         let spec = old.value().get("spec");
         let conversion = spec.and_then(|spec| spec.get("conversion"));
         Options {
             requires_known_reviews: conversion::has_known_review_or_none(conversion),
             allows_invalid_ca_bundle: !is_established(old) || conversion::has_invalid_ca_bundle(conversion),
             old_spec: spec,
-            ..Options::default()
+            ..Options::new(compatibility)
         }
     }
 
@@ -81,7 +83,7 @@ impl<'a> Options<'a> {
     /// See upstream: apiextensions.requireOpenAPISchema, apiextensions.requireValidPropertyType
     /// See upstream: apiextensions.requireStructuralSchema, apiextensions.requirePrunedDefaults
     /// See upstream: apiextensions.requireAtomicSetType, apiextensions.requireMapListKeysMapSetValidation
-    pub(super) fn for_update(old: &FieldValue<'a>) -> Options<'a> {
+    pub(super) fn for_update(old: &FieldValue<'a>, compatibility: &'a Compatibility) -> Options<'a> {
         let spec = old.value().get("spec").unwrap_or(&Value::Null);
         let schemas = || schema::of_spec(spec);
         let any_schema =
@@ -98,7 +100,7 @@ impl<'a> Options<'a> {
             requires_pruned_defaults: !schemas().any(schema::has_unpruned_defaults),
             requires_atomic_set_items: !any_schema(&lists::has_non_atomic_set_type),
             requires_list_keys: !any_schema(&lists::has_invalid_map_list_keys),
-            ..Options::strict_for_update(old)
+            ..Options::strict_for_update(old, compatibility)
         }
     }
 }

@@ -2,8 +2,8 @@
 
 use super::lists::validate_slice;
 use super::requests::{ITEMS_MAX, validate_device_configuration};
-use super::selectors::validate_selectors;
-use crate::feature_gates::{FeatureGates, Gate};
+use super::selectors::{gates_of_stored, validate_selectors};
+use crate::feature_gates::FeatureGates;
 use crate::validation::pod::is_extended;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta_update,
@@ -32,11 +32,8 @@ impl Validation for DeviceClass {
         validate_object_meta_with_generated_name(object, ctx, errors);
         validate_object_meta_update(object, old, errors);
 
-        // Stored selectors may use features whose gates have been turned off since.
-        let mut gates = ctx.gates;
-        if object.get("spec.selectors").is_equal(&old.get("spec.selectors")) {
-            gates = gates.with(Gate::DRAConsumableCapacity, true).with(Gate::DRAListTypeAttributes, true);
-        }
+        let is_stored = object.get("spec.selectors").is_equal(&old.get("spec.selectors"));
+        let gates = if is_stored { gates_of_stored() } else { ctx.gates };
         validate_device_class_spec(&object.get("spec"), gates, errors);
     }
 }

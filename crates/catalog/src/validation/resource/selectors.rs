@@ -2,9 +2,10 @@
 
 use super::lists::validate_slice;
 use super::requests::{ITEMS_MAX, TEXT_MAX};
-use crate::feature_gates::{FeatureGates, Gate};
+use crate::feature_gates::{FeatureGates, Gate, default_gates};
+use crate::validation::expressions::compatibility;
 use pintle_cel::{Environment, Fields, ObjectType, SizeEstimate, SizeOf, Type};
-use pintle_meta::Str;
+use pintle_meta::{EffectiveVersion, KubernetesVersion, Str};
 use pintle_schema::validation::{ErrorList, FieldValue};
 use std::sync::Arc;
 
@@ -12,6 +13,13 @@ use std::sync::Arc;
 ///
 /// See upstream: resource.CELSelectorExpressionMaxCost
 const COST_MAX: u64 = 1_000_000;
+
+/// Gates for stored selectors, which may use all libraries, and features that have been turned off since.
+pub(super) fn gates_of_stored() -> FeatureGates {
+    let newest = KubernetesVersion::NEWEST;
+    let gates = default_gates(EffectiveVersion { emulation: newest, min_compatibility: newest });
+    gates.with(Gate::DRAConsumableCapacity, true).with(Gate::DRAListTypeAttributes, true)
+}
 
 /// Upstream: resource.validateSelectorSlice, resource.validateSelector, resource.validateCELSelector
 pub(super) fn validate_selectors(selectors: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
@@ -62,8 +70,10 @@ impl Device {
     /// See upstream: dynamic-resource-allocation/cel.newCompiler
     fn environment(self) -> Environment {
         let device = ObjectType { name: "kubernetes.DRADevice".into(), fields: Arc::new(self) };
-        let environment =
-            Environment::kubernetes().with_bindings().with_variable("device", Type::Object(device));
+        let environment = Environment::kubernetes()
+            .with_compatibility(compatibility(self.gates, None))
+            .with_bindings()
+            .with_variable("device", Type::Object(device));
         if self.has_lists() { environment.with_includes() } else { environment }
     }
 

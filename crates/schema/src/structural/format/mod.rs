@@ -8,7 +8,7 @@ use super::schema::SchemaType;
 use pintle_meta::net::{Cidr, parse_exact_ip, parse_ip};
 use pintle_meta::time::Time;
 use pintle_meta::url::Url;
-use pintle_meta::{names, strfmt};
+use pintle_meta::{KubernetesVersion, names, strfmt};
 
 /// `format` of a text. Each also has the name that its documentation in OpenAPI uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -117,6 +117,16 @@ impl Format {
             (Some(SchemaType::Integer), "int32" | "int64")
             | (Some(SchemaType::Number), "float" | "double") => Some(Format::Number),
             _ => None,
+        }
+    }
+
+    /// Whether a Kubernetes version checks the format. A server ignores those that its oldest compatible one does not.
+    ///
+    /// Upstream: apiserver/validation.supportedVersionedFormats
+    pub fn exists_in(self, version: KubernetesVersion) -> bool {
+        match self {
+            Format::LongName | Format::ShortName => version >= KubernetesVersion::new(34),
+            _ => true,
         }
     }
 

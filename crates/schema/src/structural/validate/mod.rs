@@ -18,7 +18,7 @@ use crate::validation::{ErrorList, FieldValue, error_size};
 use outcome::Outcome;
 pub(super) use path::Path;
 use pintle_meta::field::FieldErrorKind;
-use pintle_meta::{FieldError, Value};
+use pintle_meta::{FieldError, KubernetesVersion, Value};
 use std::collections::HashSet;
 
 /// Limit of checks, each of which compares one value with one schema. Long texts count several times. Real objects
@@ -35,7 +35,7 @@ const ERROR_BYTES_PER_CHECK: usize = 16;
 const ERROR_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Errors of the values of an object. With `old`, errors in values that have not changed are dropped. With
-/// [`Scope::Status`], only the status is validated.
+/// [`Scope::Status`], only the status is validated. Formats that `min_compatibility` lacks are ignored.
 ///
 /// Upstream: apiserver/validation.ValidateCustomResource, apiserver/validation.ValidateCustomResourceUpdate
 pub fn validate_values(
@@ -43,6 +43,7 @@ pub fn validate_values(
     object: &Value,
     old: Option<&Value>,
     scope: Scope,
+    min_compatibility: KubernetesVersion,
     errors: &mut ErrorList,
 ) {
     match scope {
@@ -50,13 +51,13 @@ pub fn validate_values(
         Scope::Object if too_many_defaults(schema, object) => {
             errors.push(FieldError::new(FieldErrorKind::Internal, "<nil>", TooManyDefaults.to_string()));
         }
-        Scope::Object => run(schema, object, old, &String::new, None, errors),
+        Scope::Object => run(schema, object, old, &String::new, None, min_compatibility, errors),
         Scope::Status => {
             let (Some(status), Some(schema)) = (object.get("status"), schema.property("status")) else {
                 return;
             };
             let old_status = old.and_then(|old| old.get("status"));
-            run(schema, status, old_status, &|| "status".to_owned(), None, errors);
+            run(schema, status, old_status, &|| "status".to_owned(), None, min_compatibility, errors);
         }
     }
 }
@@ -81,7 +82,7 @@ pub fn default_errors(
     errors: &mut ErrorList,
 ) {
     if checks.0 > 0 {
-        run(schema, &schema.default, None, &|| field.path(), Some(checks), errors);
+        run(schema, &schema.default, None, &|| field.path(), Some(checks), KubernetesVersion::NEWEST, errors);
     }
 }
 
@@ -91,11 +92,13 @@ fn run(
     old: Option<&Value>,
     prefix: &dyn Fn() -> String,
     shared_checks: Option<&mut Checks>,
+    min_compatibility: KubernetesVersion,
     errors: &mut ErrorList,
 ) {
     let mut validator = Validator {
         prefix,
         of_default: shared_checks.is_some(),
+        min_compatibility,
         checks_left: shared_checks.as_ref().map_or(CHECKS_MAX, |checks| checks.0),
         bytes_left: ERROR_BYTES_MAX,
         changes: Changes::default(),
@@ -127,6 +130,8 @@ struct Validator<'a> {
     prefix: &'a dyn Fn() -> String,
     /// Whether the value is a default: kube-apiserver validates these with all formats, and without int-or-string.
     of_default: bool,
+    /// Only the formats of this Kubernetes version are checked.
+    min_compatibility: KubernetesVersion,
     /// 0 after validation has stopped.
     checks_left: u64,
     bytes_left: usize,
@@ -268,7 +273,8 @@ impl<'a> Validator<'a> {
 
     /// Format by which a value is checked, or "".
     fn format<'b>(&self, constraints: &'b Constraints) -> &'b str {
-        let is_checked = self.of_default || constraints.checked_format.is_some();
+        let is_checked = self.of_default
+            || constraints.checked_format.is_some_and(|format| format.exists_in(self.min_compatibility));
         if is_checked { &constraints.format } else { "" }
     }
 }

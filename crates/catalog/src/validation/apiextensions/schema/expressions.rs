@@ -1,6 +1,7 @@
 //! CEL expressions in the rules of a schema: syntax, types, and the estimated cost of evaluating them.
 
 use super::rules::SchemaNode;
+use pintle_cel::Compatibility;
 use pintle_meta::FieldError;
 use pintle_meta::field::FieldErrorKind;
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -20,6 +21,7 @@ const REQUEST_MAX: u64 = 3 * 1024 * 1024;
 pub(super) struct Expressions {
     /// Whether an update does not change the schema. Its expressions may cost more than new ones.
     is_unchanged: bool,
+    compatibility: Compatibility,
     errors: ErrorList,
     cost: u64,
     /// Cost and path of the most expensive expressions.
@@ -28,8 +30,14 @@ pub(super) struct Expressions {
 
 impl Expressions {
     /// No expressions yet.
-    pub(super) fn new(is_unchanged: bool) -> Expressions {
-        Expressions { is_unchanged, errors: ErrorList::new(), cost: 0, most_expensive: Vec::new() }
+    pub(super) fn new(is_unchanged: bool, compatibility: Compatibility) -> Expressions {
+        Expressions {
+            is_unchanged,
+            compatibility,
+            errors: ErrorList::new(),
+            cost: 0,
+            most_expensive: Vec::new(),
+        }
     }
 
     /// Compiles the expressions of a schema that has no other errors.
@@ -51,7 +59,8 @@ impl Expressions {
 
         // Without limits above, as many values as fit in a request.
         let max_cardinality = node.max_cardinality.unwrap_or(REQUEST_MAX / ty.min_size.saturating_add(1));
-        for (rule, compiled) in rules.items().zip(compile(schema, &schema.rules, &ty)) {
+        let compiled_rules = compile(schema, &schema.rules, &ty, self.compatibility.clone());
+        for (rule, compiled) in rules.items().zip(compiled_rules) {
             let cost = compiled.max_cost.saturating_mul(max_cardinality);
             self.observe_cost(&rule.get("rule"), "estimated rule cost", cost);
             self.validate_rule(&rule, &compiled);

@@ -68,7 +68,7 @@ pub(super) fn validate_schema(
     let checks_expressions =
         options.requires_structural_schemas && compiled.is_ok() && !has_structural_errors;
     let expressions = if checks_expressions {
-        Some(Expressions::new(options.keeps_schema(version, holder.value())))
+        Some(Expressions::new(options.keeps_schema(version, holder.value()), options.compatibility.clone()))
     } else {
         None
     };
