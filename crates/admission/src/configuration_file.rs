@@ -7,7 +7,7 @@ use super::PLUGINS;
 use super::settings_error::{AdmissionConfigError, SettingsError};
 use pintle_config::{AdmissionConfig, ConfigurationKind, check_single_document, warn_ignored};
 use pintle_meta::value::to_json;
-use pintle_meta::{Map, Value};
+use pintle_meta::{KubernetesVersion, Map, Value};
 use pintle_schema::yaml::{self, Parsed};
 use pintle_watchcache::Caches;
 use std::path::{Path, PathBuf};
@@ -44,6 +44,8 @@ const VERSIONED: [&str; 8] = [
 #[derive(Debug)]
 pub(super) struct ConfigurationFile<'a> {
     flags: &'a AdmissionConfig,
+    /// Decides which plugins are enabled by default.
+    version: KubernetesVersion,
     caches: Caches,
     entries: Vec<Value>,
 }
@@ -63,9 +65,10 @@ pub(super) struct PluginSettings<'a> {
 impl<'a> ConfigurationFile<'a> {
     pub(super) fn read(
         flags: &'a AdmissionConfig,
+        version: KubernetesVersion,
         caches: Caches,
     ) -> Result<ConfigurationFile<'a>, AdmissionConfigError> {
-        let mut file = ConfigurationFile { flags, caches, entries: Vec::new() };
+        let mut file = ConfigurationFile { flags, version, caches, entries: Vec::new() };
         if let Some(path) = &flags.file {
             file.entries = file.read_entries(path).map_err(AdmissionConfigError::of_file)?;
             for warning in file.ignored_entries() {
@@ -78,7 +81,7 @@ impl<'a> ConfigurationFile<'a> {
     /// Whether a plugin is enabled.
     pub(super) fn is_enabled(&self, plugin: &str) -> bool {
         let has = |names: &[String]| names.iter().any(|name| name == plugin);
-        let is_default = PLUGINS.iter().any(|entry| entry.name == plugin && entry.is_default);
+        let is_default = PLUGINS.iter().any(|entry| entry.name == plugin && entry.is_default(self.version));
         has(&self.flags.enabled) || (is_default && !has(&self.flags.disabled))
     }
 

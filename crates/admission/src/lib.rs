@@ -93,7 +93,7 @@ impl Admission {
         authorization: &Arc<Authorization>,
         services: &Arc<ClusterServices>,
     ) -> Result<Admission, AdmissionConfigError> {
-        let file = ConfigurationFile::read(config, cache.caches().clone())?;
+        let file = ConfigurationFile::read(config, gates.version(), cache.caches().clone())?;
         let dynamic = |phase| DynamicAdmission::new(phase, &file, gates, cache, authorization, services);
 
         Ok(Admission {

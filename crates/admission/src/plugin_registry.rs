@@ -15,7 +15,7 @@ use super::plugins::{
     ServiceAccount, StorageObjectInUseProtection, TaintNodesByCondition,
 };
 use super::settings_error::{AdmissionConfigError, SettingsError};
-use pintle_meta::GroupResource;
+use pintle_meta::{GroupResource, KubernetesVersion};
 
 /// Makes a plugin from its settings, or says what is wrong with them.
 type Start = fn(&PluginSettings<'_>) -> Result<PluginPhases, SettingsError>;
@@ -25,8 +25,8 @@ type Start = fn(&PluginSettings<'_>) -> Result<PluginPhases, SettingsError>;
 pub struct PluginEntry {
     /// Name in `--enable-admission-plugins` and `--disable-admission-plugins`.
     pub name: &'static str,
-    /// Whether it is enabled by default.
-    pub is_default: bool,
+    /// First Kubernetes version that enables it by default; `None` if none does.
+    default_since: Option<KubernetesVersion>,
     scope: PluginScope,
     /// `None` for plugins that are no part of the chains.
     start: Option<Start>,
@@ -140,6 +140,7 @@ pub static PLUGINS: [PluginEntry; 41] = [
         |_| Ok(PluginPhases::mutating(StorageObjectInUseProtection)),
     ),
     on("PodGroupProtection")
+        .since(36)
         .handles(PluginScope::Only(&[POD_GROUPS]), |_| Ok(PluginPhases::mutating(PodGroupProtection))),
     off("OwnerReferencesPermissionEnforcement")
         .handles(PluginScope::All, |_| Ok(PluginPhases::validating(OwnerReferencesPermissionEnforcement))),
@@ -168,12 +169,16 @@ pub static PLUGINS: [PluginEntry; 41] = [
     on("PodTopologyLabels")
         .handles(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::mutating(PodTopologyLabels))),
     on("PodGroupWorkloadExists")
+        .since(36)
         .handles(PluginScope::Only(&[POD_GROUPS]), |_| Ok(PluginPhases::validating(PodGroupWorkloadExists))),
     on("NodeDeclaredFeatureValidator")
+        .since(35)
         .handles(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::validating(NodeDeclaredFeatureValidator))),
     on("JobValidation")
+        .since(36)
         .handles(PluginScope::Only(&[("batch", "jobs")]), |_| Ok(PluginPhases::validating(JobValidation))),
     on("PodResizeValidator")
+        .since(36)
         .handles(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::validating(PodResizeValidator))),
     // These five run after the chains: see `dynamic/` and `quota.rs`.
     on("MutatingAdmissionPolicy"),
@@ -185,14 +190,29 @@ pub static PLUGINS: [PluginEntry; 41] = [
 ];
 
 const fn on(name: &'static str) -> PluginEntry {
-    PluginEntry { name, is_default: true, scope: PluginScope::Only(&[]), start: None }
+    PluginEntry {
+        name,
+        default_since: Some(KubernetesVersion::OLDEST),
+        scope: PluginScope::Only(&[]),
+        start: None,
+    }
 }
 
 const fn off(name: &'static str) -> PluginEntry {
-    PluginEntry { is_default: false, ..on(name) }
+    PluginEntry { default_since: None, ..on(name) }
 }
 
 impl PluginEntry {
+    /// Whether a server of this version enables the plugin by default.
+    pub fn is_default(&self, version: KubernetesVersion) -> bool {
+        self.default_since.is_some_and(|first| first <= version)
+    }
+
+    /// The plugin came with Kubernetes 1.`minor`.
+    const fn since(self, minor: u8) -> PluginEntry {
+        PluginEntry { default_since: Some(KubernetesVersion::new(minor)), ..self }
+    }
+
     const fn handles(self, scope: PluginScope, start: Start) -> PluginEntry {
         PluginEntry { scope, start: Some(start), ..self }
     }
@@ -240,7 +260,9 @@ mod tests {
             ..AdmissionConfig::default()
         };
         let is_on = |name: &str, config: &AdmissionConfig| {
-            ConfigurationFile::read(config, Default::default()).unwrap().is_enabled(name)
+            ConfigurationFile::read(config, KubernetesVersion::new(35), Default::default())
+                .unwrap()
+                .is_enabled(name)
         };
 
         assert!(is_on("Priority", &flags(&[], &[])));
@@ -248,6 +270,10 @@ mod tests {
         assert!(!is_on("Priority", &flags(&[], &["Priority"])));
         assert!(!is_on("NodeRestriction", &flags(&[], &[])));
         assert!(is_on("NodeRestriction", &flags(&["NodeRestriction"], &[])));
+
+        assert!(is_on("NodeDeclaredFeatureValidator", &flags(&[], &[])));
+        assert!(!is_on("PodResizeValidator", &flags(&[], &[])), "it came with 1.36");
+        assert!(is_on("PodResizeValidator", &flags(&["PodResizeValidator"], &[])));
     }
 
     #[test]

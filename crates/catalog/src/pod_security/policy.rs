@@ -2,7 +2,7 @@
 //!
 //! Upstream: k8s.io/pod-security-admission/api
 
-use pintle_meta::{FieldError, Object, Value};
+use pintle_meta::{FieldError, KubernetesVersion, Object, Value};
 use std::fmt;
 
 /// Prefix of the labels and of the audit annotations.
@@ -25,7 +25,7 @@ pub enum Level {
 pub enum Version {
     /// Kubernetes 1.x, with this minor version.
     Minor(u64),
-    /// The newest rules that this server knows.
+    /// The rules of the Kubernetes version of the server.
     #[default]
     Latest,
 }
@@ -90,6 +90,22 @@ impl Version {
         let version = minor.and_then(|minor| u64::try_from(minor).ok()).map(Version::Minor);
         // The comparison rejects signs and leading zeros.
         version.filter(|version| version.to_string() == text).ok_or(r#"must be "latest" or "v1.x""#)
+    }
+}
+
+impl From<KubernetesVersion> for Version {
+    fn from(version: KubernetesVersion) -> Version {
+        Version::Minor(u64::from(version.minor()))
+    }
+}
+
+impl Standard {
+    /// The standard that a server of this version checks: it has no newer rules.
+    ///
+    /// Upstream: policy.checkRegistry.EvaluatePod
+    #[must_use]
+    pub fn known_to(self, server: KubernetesVersion) -> Standard {
+        Standard { version: self.version.min(server.into()), ..self }
     }
 }
 

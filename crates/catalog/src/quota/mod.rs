@@ -57,7 +57,9 @@ impl Evaluator {
             ("", "pods") => EvaluatorKind::Pods,
             ("", "services") => EvaluatorKind::Services,
             ("", "persistentvolumeclaims") => EvaluatorKind::VolumeClaims,
-            ("resource.k8s.io", "resourceclaims") => EvaluatorKind::DeviceClaims,
+            ("resource.k8s.io", "resourceclaims") if gates.is_enabled(Gate::DynamicResourceAllocation) => {
+                EvaluatorKind::DeviceClaims
+            }
             _ => EvaluatorKind::CountOnly,
         };
         Some(Evaluator { resource: resource.clone(), kind, extended: ExtendedResources::new(gates), gates })
@@ -144,7 +146,9 @@ impl Evaluator {
     fn is_in_scope(&self, scope: &Scope<'_>, object: &Value) -> bool {
         match self.kind {
             EvaluatorKind::Pods => pods::is_in_scope(scope, object, self.gates),
-            EvaluatorKind::VolumeClaims => claims::is_in_scope(scope, object),
+            EvaluatorKind::VolumeClaims => {
+                self.gates.is_enabled(Gate::VolumeAttributesClass) && claims::is_in_scope(scope, object)
+            }
             EvaluatorKind::Services | EvaluatorKind::DeviceClaims | EvaluatorKind::CountOnly => false,
         }
     }

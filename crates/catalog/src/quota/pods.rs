@@ -78,7 +78,8 @@ fn effective(pod: &Value, list: &str, gates: FeatureGates) -> ResourceList {
         ["containerStatuses", "initContainerStatuses"].into_iter().flat_map(|list| status.items_at(&[list]));
     let mut statuses: HashMap<&str, &Value> =
         statuses.map(|status| (status.text_at(&["name"]), status)).collect();
-    statuses.retain(|_, status| !status["resources"].is_null());
+    let uses_statuses = gates.is_enabled(Gate::InPlacePodVerticalScaling);
+    statuses.retain(|_, status| uses_statuses && !status["resources"].is_null());
     for container in spec.items_at(&["initContainers"]) {
         if container.text_at(&["restartPolicy"]) != "Always" {
             statuses.remove(container.text_at(&["name"]));

@@ -35,7 +35,7 @@ use std::sync::Arc;
 
 /// Strategy of a built-in resource on a server with these gates. Defaults and reset fields are needed
 /// where there is no context, so the few strategies in which they depend on a gate hold the gates themselves.
-pub fn with_gates(resource: &Resource, gates: FeatureGates) -> Arc<dyn Strategy> {
+pub(crate) fn with_gates(resource: &Resource, gates: FeatureGates) -> Arc<dyn Strategy> {
     match (resource.group.as_str(), resource.names.kind.as_str()) {
         ("", "Pod") => Arc::new(core::Pod { gates }),
         ("apps", "StatefulSet") => Arc::new(apps::StatefulSet { gates }),

@@ -67,6 +67,7 @@ impl Validates for PodSecurity {
             is_create: attributes.is_create(),
             is_pod,
             subresource: attributes.subresource,
+            newest: attributes.gates.version().into(),
         };
         self.validate_pod(&PodCheck { attributes, lister, recorder, is_pod }, object)
     }
@@ -131,7 +132,7 @@ impl PodCheck<'_> {
 
         let check_mode = |mode: Mode| {
             let standard = policy.get(mode);
-            let found = violations(standard, pod);
+            let found = violations(standard.known_to(self.attributes.gates.version()), pod);
             if mode == Mode::Enforce || !found.is_empty() {
                 self.count(mode, standard, found.is_empty());
             }

@@ -4,7 +4,7 @@
 use super::{PodSecurity, has};
 use crate::{Attributes, Finding, Lister, Rejection, WatchedResource};
 use pintle_catalog::pod_security::{Level, Mode, Policy, Standard, violations};
-use pintle_meta::{Object, Status, Value};
+use pintle_meta::{KubernetesVersion, Object, Status, Value};
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
@@ -41,7 +41,7 @@ impl PodSecurity {
             _ if has(&self.exempt_namespaces, namespace.name()) => {
                 Vec::from_iter(self.ignored_labels(namespace, &policy))
             }
-            Some(_) => self.violating_pods(namespace.name(), enforced, lister)?,
+            Some(_) => self.violating_pods(namespace.name(), enforced, attributes.gates.version(), lister)?,
             // A new namespace has no pods.
             None => Vec::new(),
         };
@@ -79,6 +79,7 @@ impl PodSecurity {
         &self,
         namespace: &str,
         standard: Standard,
+        version: KubernetesVersion,
         lister: &dyn Lister,
     ) -> Result<Vec<String>, Rejection> {
         let (pods, total) = lister.first(WatchedResource::Pods, PODS_MAX)?;
@@ -89,8 +90,10 @@ impl PodSecurity {
                 continue;
             }
 
-            let reasons: Vec<&str> =
-                violations(standard, pod).iter().map(|violation| violation.reason).collect();
+            let reasons: Vec<&str> = violations(standard.known_to(version), pod)
+                .iter()
+                .map(|violation| violation.reason)
+                .collect();
             if reasons.is_empty() {
                 continue;
             }

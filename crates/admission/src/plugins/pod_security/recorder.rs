@@ -5,9 +5,6 @@
 use metrics::{Counter, Label, counter};
 use pintle_catalog::pod_security::{Level, Mode, Standard, Version};
 
-/// Newest version that gets a label of its own. Users choose versions, so later ones share a label.
-const NEWEST: Version = Version::Minor(36);
-
 /// Counters for one request.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PodSecurityRecorder<'a> {
@@ -17,6 +14,8 @@ pub(super) struct PodSecurityRecorder<'a> {
     pub(super) is_pod: bool,
     /// Subresource of the request, or empty.
     pub(super) subresource: &'a str,
+    /// Newest version that gets a label of its own. Users choose versions, so later ones share a label.
+    pub(super) newest: Version,
 }
 
 impl PodSecurityRecorder<'_> {
@@ -25,7 +24,7 @@ impl PodSecurityRecorder<'_> {
         let version = match standard.version {
             _ if standard.level == Level::Privileged => Label::new("policy_version", "latest"),
             Version::Latest => Label::new("policy_version", "latest"),
-            version if version > NEWEST => Label::new("policy_version", "future"),
+            version if version > self.newest => Label::new("policy_version", "future"),
             version => Label::new("policy_version", version.to_string()),
         };
 

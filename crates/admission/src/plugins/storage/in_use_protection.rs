@@ -3,6 +3,7 @@
 
 use crate::{Attributes, Lister, Mutates, Rejection};
 use pintle_catalog::fields::set_at;
+use pintle_config::Gate;
 use pintle_meta::{Object, Value};
 
 /// Upstream: storageobjectinuseprotection.storageProtectionPlugin
@@ -23,7 +24,9 @@ impl Mutates for StorageObjectInUseProtection {
         let finalizer = match attributes.resource.resource.as_str() {
             "persistentvolumes" => "kubernetes.io/pv-protection",
             "persistentvolumeclaims" => "kubernetes.io/pvc-protection",
-            "volumeattributesclasses" => "kubernetes.io/vac-protection",
+            "volumeattributesclasses" if attributes.gates.is_enabled(Gate::VolumeAttributesClass) => {
+                "kubernetes.io/vac-protection"
+            }
             _ => return Ok(()),
         };
 

@@ -101,6 +101,10 @@ fn no_opinion(reason: impl Into<String>) -> Evaluated {
     Ok(Evaluation::no_opinion(reason))
 }
 
+fn unrelated(node: &str) -> Evaluated {
+    no_opinion(format!("no relationship found between node '{node}' and this object"))
+}
+
 fn allow() -> Evaluated {
     Ok(Evaluation::allow(""))
 }
@@ -179,7 +183,7 @@ impl NodeAuthorizer {
         if Box::pin(self.objects.is_related(node, kind, request.namespace, request.name)).await? {
             return allow();
         }
-        no_opinion(format!("no relationship found between node '{node}' and this object"))
+        unrelated(node)
     }
 
     /// Upstream: node.NodeAuthorizer.authorizeServiceAccount, node.NodeAuthorizer.authorizeCreateToken
@@ -235,6 +239,11 @@ impl NodeAuthorizer {
 
         match request.verb {
             "create" => allow(),
+            "get" | "update" | "patch" | "delete"
+                if !self.gates.is_enabled(Gate::DynamicResourceAllocation) =>
+            {
+                unrelated(node)
+            }
             "get" | "update" | "patch" | "delete" => {
                 self.related(node, ObjectKind::ResourceSlice, request).await
             }

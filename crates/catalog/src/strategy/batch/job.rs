@@ -3,7 +3,9 @@
 mod progress;
 
 use crate::cells::{count_at, is_set};
+use crate::feature_gates::Gate;
 use crate::fields::{definition, set_at};
+use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
 use pintle_meta::field::go_quote;
@@ -22,6 +24,9 @@ const UID_LABEL: &str = "batch.kubernetes.io/controller-uid";
 const NAME_LABELS: [&str; 2] = ["job-name", "batch.kubernetes.io/job-name"];
 /// Labels with the uid of the job: legacy and current.
 const UID_LABELS: [&str; 2] = ["controller-uid", UID_LABEL];
+
+/// Only a create drops it: the field is immutable.
+const FIELDS: [GatedFields; 1] = [gated(Gate::JobManagedBy, &["spec.managedBy"])];
 
 /// batch Job.
 #[derive(Debug)]
@@ -54,6 +59,7 @@ impl Strategy for Job {
             }
         }
 
+        drop_gated(&FIELDS, object, None, ctx.gates);
         drop_disabled(object, None, &POD_SPEC, ctx.gates);
     }
 

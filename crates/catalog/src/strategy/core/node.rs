@@ -51,9 +51,12 @@ impl Strategy for Node {
         drop_field(object, &CONFIG_SOURCE);
         drop_field(object, &CONFIG);
 
-        // kube-apiserver does not drop it from an update of the status.
+        // kube-apiserver does not drop these from an update of the status.
         if !ctx.gates.is_enabled(Gate::NodeDeclaredFeatures) {
             drop_field(object, &["status", "declaredFeatures"]);
+        }
+        if !ctx.gates.is_enabled(Gate::SupplementalGroupsPolicy) {
+            drop_field(object, &["status", "features"]);
         }
     }
 

@@ -2,10 +2,15 @@
 
 use super::volumes::{access_modes, phase, spec_text, storage, storage_class};
 use crate::cells::is_set;
+use crate::feature_gates::Gate;
 use crate::fields::{definition, set_at};
+use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
 use pintle_meta::Value;
 use pintle_meta::time::Time;
 use pintle_schema::{FieldMask, Strategy, ValidationContext};
+
+/// Upstream: persistentvolume.DropDisabledSpecFields
+const FIELDS: [GatedFields; 1] = [gated(Gate::VolumeAttributesClass, &["spec.volumeAttributesClassName"])];
 
 /// core PersistentVolume.
 #[derive(Debug)]
@@ -31,11 +36,17 @@ impl Strategy for PersistentVolume {
         )])
     }
 
-    fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
+    fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
+        drop_gated(&FIELDS, object, None, ctx.gates);
+
         let ty = definition("io.k8s.api.core.v1.PersistentVolume");
         let now = object["metadata"]["creationTimestamp"].clone();
         set_at(ty, object, &["status", "phase"], "Pending");
         set_at(ty, object, &["status", "lastPhaseTransitionTime"], now);
+    }
+
+    fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_gated(&FIELDS, object, Some(old), ctx.gates);
     }
 
     /// Sets the time of the last phase transition, unless the client does.

@@ -4,11 +4,21 @@ use super::volumes::{access_modes, phase, spec_text, storage, storage_class};
 use crate::cells::{is_set, non_null_at};
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{definition, set_at};
+use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
 use pintle_meta::Value;
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
 
 const SOURCE: [&str; 2] = ["spec", "dataSource"];
 const REFERENCE: [&str; 2] = ["spec", "dataSourceRef"];
+
+/// Upstream: persistentvolumeclaim.DropDisabledFields
+const FIELDS: [GatedFields; 1] = [gated(Gate::VolumeAttributesClass, &["spec.volumeAttributesClassName"])];
+
+/// Upstream: persistentvolumeclaim.DropDisabledFieldsFromStatus
+const STATUS_FIELDS: [GatedFields; 2] = [
+    gated(Gate::VolumeAttributesClass, &["status.currentVolumeAttributesClassName"]),
+    gated(Gate::VolumeAttributesClass, &["status.modifyVolumeStatus"]),
+];
 
 /// core PersistentVolumeClaim.
 #[derive(Debug)]
@@ -16,12 +26,14 @@ pub(super) struct PersistentVolumeClaim;
 
 impl Strategy for PersistentVolumeClaim {
     fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
+        drop_gated(&FIELDS, object, None, ctx.gates);
         drop_cross_namespace_source(object, ctx.gates);
         drop_unknown_source(object);
         normalize_data_sources(object);
     }
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_gated(&FIELDS, object, Some(old), ctx.gates);
         if !is_set(old, &REFERENCE) {
             drop_cross_namespace_source(object, ctx.gates);
         }
@@ -31,13 +43,8 @@ impl Strategy for PersistentVolumeClaim {
         normalize_data_sources(object);
     }
 
-    /// The status is stored as it is sent.
-    fn prepare_for_subresource_update(
-        &self,
-        _object: &mut Value,
-        _old: &Value,
-        _ctx: &ValidationContext<'_>,
-    ) {
+    fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_gated(&STATUS_FIELDS, object, Some(old), ctx.gates);
     }
 
     /// Old claims have one of the two fields only. They are read with both, because clients send both back and the spec

@@ -1,7 +1,9 @@
 //! EndpointSlice.
 
 use crate::cells::shortened;
+use crate::feature_gates::Gate;
 use crate::fields::{self, bump_when_unequal, definition};
+use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
 use pintle_meta::names::dns1123_subdomain;
 use pintle_meta::{Map, Value};
 use pintle_schema::validation::FieldValue;
@@ -14,16 +16,22 @@ const HOST: &str = "kubernetes.io/hostname";
 /// Ports or addresses that a cell lists.
 const NAMED_MAX: usize = 3;
 
+const FIELDS: [GatedFields; 1] =
+    [gated(Gate::PreferSameTrafficDistribution, &["endpoints.*.hints.forNodes"])];
+
 /// discovery.k8s.io EndpointSlice.
 #[derive(Debug)]
 pub(super) struct EndpointSlice;
 
 impl Strategy for EndpointSlice {
-    fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
+    fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
+        drop_gated(&FIELDS, object, None, ctx.gates);
         drop_topology_on_v1(object, &[]);
     }
 
-    fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
+    fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_gated(&FIELDS, object, Some(old), ctx.gates);
+
         let ty = definition("io.k8s.api.discovery.v1.EndpointSlice");
         let new_slice = FieldValue::root(object, ty);
         let old_slice = FieldValue::root(old, ty);

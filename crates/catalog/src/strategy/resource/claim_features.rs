@@ -6,7 +6,8 @@ use crate::strategy::gated_fields::{GatedFields, gated};
 /// Fields of the spec of a claim, also in a template.
 ///
 /// Upstream: resourceclaimspec.DropDisabledFields
-pub(super) const SPEC_FIELDS: [GatedFields; 3] = [
+pub(super) const SPEC_FIELDS: [GatedFields; 4] = [
+    gated(Gate::DRAAdminAccess, &["devices.requests.*.exactly?.adminAccess"]),
     gated(
         Gate::DRAConsumableCapacity,
         &[
@@ -22,11 +23,14 @@ pub(super) const SPEC_FIELDS: [GatedFields; 3] = [
     gated(Gate::DRAPrioritizedList, &["devices.requests.*.firstAvailable"]),
 ];
 
+const ALLOCATED_ACCESS: &str = "status.allocation.devices.results.*.adminAccess";
 const ALLOCATED_SHARES: &str = "status.allocation.devices.results.*.shareID|consumedCapacity";
 const REPORTED_SHARES: &str = "status.devices.*.shareID";
 
 /// Upstream: resourceclaim.dropDisabledStatusFields
-pub(super) const STATUS_FIELDS: [GatedFields; 3] = [
+pub(super) const STATUS_FIELDS: [GatedFields; 4] = [
+    gated(Gate::DRAAdminAccess, &[ALLOCATED_ACCESS])
+        .kept_by(&[ALLOCATED_ACCESS, "spec.devices.requests.*.exactly?.adminAccess"]),
     gated(Gate::DRAConsumableCapacity, &[ALLOCATED_SHARES, REPORTED_SHARES]).kept_by(&[
         ALLOCATED_SHARES,
         REPORTED_SHARES,

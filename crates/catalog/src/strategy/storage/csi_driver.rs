@@ -7,8 +7,18 @@ use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
 use pintle_meta::Value;
 use pintle_schema::{FieldMask, Strategy, ValidationContext};
 
-const PREVENTS_SCHEDULING: [&str; 2] = ["spec", "preventPodSchedulingIfMissing"];
-const FIELDS: [GatedFields; 1] = [gated(Gate::VolumeLimitScaling, &["spec.preventPodSchedulingIfMissing"])];
+/// Fields of the spec that are false by default while their gate is on.
+const DEFAULTS: [(Gate, &str); 2] = [
+    (Gate::SELinuxMountReadWriteOncePod, "seLinuxMount"),
+    (Gate::VolumeLimitScaling, "preventPodSchedulingIfMissing"),
+];
+
+const FIELDS: [GatedFields; 4] = [
+    gated(Gate::CSIServiceAccountTokenSecrets, &["spec.serviceAccountTokenInSecrets"]),
+    gated(Gate::MutableCSINodeAllocatableCount, &["spec.nodeAllocatableUpdatePeriodSeconds"]),
+    gated(Gate::SELinuxMountReadWriteOncePod, &["spec.seLinuxMount"]),
+    gated(Gate::VolumeLimitScaling, &["spec.preventPodSchedulingIfMissing"]),
+];
 
 /// storage.k8s.io CSIDriver.
 #[derive(Debug, Default)]
@@ -18,13 +28,21 @@ pub(in crate::strategy) struct CsiDriver {
 
 impl Strategy for CsiDriver {
     fn set_defaults(&self, _version: &str, object: &mut Value) {
-        if self.gates.is_enabled(Gate::VolumeLimitScaling) && !is_set(object, &PREVENTS_SCHEDULING) {
-            set_at(definition("io.k8s.api.storage.v1.CSIDriver"), object, &PREVENTS_SCHEDULING, false);
+        for (gate, member) in DEFAULTS {
+            if self.gates.is_enabled(gate) && !is_set(object, &["spec", member]) {
+                set_at(definition("io.k8s.api.storage.v1.CSIDriver"), object, &["spec", member], false);
+            }
         }
     }
 
     fn defaulting_inputs(&self) -> FieldMask {
-        FieldMask::At(&[("spec", FieldMask::At(&[("preventPodSchedulingIfMissing", FieldMask::Whole)]))])
+        FieldMask::At(&[(
+            "spec",
+            FieldMask::At(&[
+                ("seLinuxMount", FieldMask::Whole),
+                ("preventPodSchedulingIfMissing", FieldMask::Whole),
+            ]),
+        )])
     }
 
     fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {

@@ -1,5 +1,6 @@
 //! CSIDriver.
 
+use crate::feature_gates::{FeatureGates, Gate};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
@@ -13,14 +14,16 @@ const EXPIRATION_MIN: i64 = 10 * 60;
 const EXPIRATION_MAX: i64 = 1 << 32;
 
 /// storage.k8s.io CSIDriver.
-#[derive(Debug)]
-pub(super) struct CsiDriver;
+#[derive(Debug, Default)]
+pub(in crate::validation) struct CsiDriver {
+    pub(in crate::validation) gates: FeatureGates,
+}
 
 impl Validation for CsiDriver {
     /// Upstream: storage.ValidateCSIDriver
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         validate_object_meta(object, ctx, errors);
-        validate_csi_driver_spec(&object.get("spec"), errors);
+        validate_csi_driver_spec(&object.get("spec"), ctx.gates, errors);
     }
 
     /// Upstream: storage.ValidateCSIDriverUpdate
@@ -28,13 +31,13 @@ impl Validation for CsiDriver {
         &self,
         object: &FieldValue<'_>,
         old: &FieldValue<'_>,
-        _ctx: &ValidationContext<'_>,
+        ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
         validate_object_meta_update(object, old, errors);
         let spec = object.get("spec");
         let old_spec = old.get("spec");
-        validate_csi_driver_spec(&spec, errors);
+        validate_csi_driver_spec(&spec, ctx.gates, errors);
 
         // kube-apiserver misspells the name in its errors.
         let attach = spec.error_path("attachedRequired");
@@ -52,6 +55,10 @@ impl Validation for CsiDriver {
 
     /// Without `serviceAccountTokenInSecrets`, tokens are in volume attributes, which drivers may log.
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
+        if !self.gates.is_enabled(Gate::CSIServiceAccountTokenSecrets) {
+            return Vec::new();
+        }
+
         let spec = object.get("spec");
         let requests = spec.get("tokenRequests");
         let is_unchanged = old.is_some_and(|old| old.get("spec.tokenRequests").value() == requests.value());
@@ -69,7 +76,7 @@ impl Validation for CsiDriver {
 /// Upstream: storage.validateStorageCapacity, storage.validateFSGroupPolicy, storage.validateVolumeLifecycleModes
 /// Upstream: storage.validateSELinuxMount, storage.validateNodeAllocatableUpdatePeriodSeconds
 /// Upstream: storage.validateServiceAccountTokenInSecrets
-fn validate_csi_driver_spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_csi_driver_spec(spec: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
     for (member, reported_name) in [
         ("attachRequired", "attachedRequired"),
         ("podInfoOnMount", "podInfoOnMount"),
@@ -93,7 +100,7 @@ fn validate_csi_driver_spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
         errors.push(modes.with_value(mode.value()).not_supported(&["Persistent", "Ephemeral"]));
     }
 
-    if !spec.get("seLinuxMount").is_set() {
+    if gates.is_enabled(Gate::SELinuxMountReadWriteOncePod) && !spec.get("seLinuxMount").is_set() {
         errors.push(spec.get("seLinuxMount").required(""));
     }
 

@@ -1,5 +1,6 @@
 //! CSINode. Of an existing driver only `allocatable` can change.
 
+use crate::feature_gates::Gate;
 use crate::validation::pod::validate_csi_driver_name;
 use pintle_meta::{FieldError, Value, names};
 use pintle_schema::Lookup;
@@ -40,13 +41,17 @@ impl Validation for CsiNode {
         let drivers = object.get("spec.drivers");
         let old_drivers = old.get("spec.drivers");
         let indexes = Lookup::last(drivers.list().iter().map(driver_name));
+        let is_count_mutable = ctx.gates.is_enabled(Gate::MutableCSINodeAllocatableCount);
+        let immutable_part_of =
+            |driver: &Value| if is_count_mutable { without_allocatable(driver) } else { driver.clone() };
+
         for old_driver in old_drivers.list() {
             let Some(index) = indexes.get(driver_name(old_driver)) else { continue };
             let driver = drivers.item(index);
-            let immutable_part = without_allocatable(driver.value());
+            let immutable_part = immutable_part_of(driver.value());
             if !driver
                 .with_value(&immutable_part)
-                .is_equal(&driver.with_value(&without_allocatable(old_driver)))
+                .is_equal(&driver.with_value(&immutable_part_of(old_driver)))
             {
                 let error = driver.with_value(&immutable_part).invalid("field is immutable");
                 errors.push(FieldError { path: drivers.path(), ..error });

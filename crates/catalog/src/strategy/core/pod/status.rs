@@ -5,14 +5,14 @@ use crate::cells::count_at;
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{definition, items_mut, set};
 use crate::quality_of_service::quality_of_service;
-use crate::strategy::gated_fields::{GatedFields, drop_gated_below, gated};
+use crate::strategy::gated_fields::{GatedFields, drop_gated, drop_gated_below, gated};
 use pintle_meta::Value;
 use std::collections::{HashMap, VecDeque};
 
 const CONDITIONS: [&str; 2] = ["status", "conditions"];
 
 /// Upstream: pod.dropDisabledPodStatusFields
-const FIELDS: [GatedFields; 6] = [
+const FIELDS: [GatedFields; 7] = [
     gated(Gate::DRAExtendedResource, &["extendedResourceClaimStatus"]),
     gated(Gate::DRANodeAllocatableResources, &["nodeAllocatableResourceClaimStatuses"]),
     gated(
@@ -20,6 +20,7 @@ const FIELDS: [GatedFields; 6] = [
         &["containerStatuses|initContainerStatuses|ephemeralContainerStatuses.*.volumeMounts.*.volumeStatus"],
     ),
     gated(Gate::InPlacePodLevelResourcesVerticalScaling, &["resources|allocatedResources"]),
+    gated(Gate::PodObservedGenerationTracking, &["observedGeneration", "conditions.*.observedGeneration"]),
     gated(
         Gate::ResourceHealthStatus,
         &["containerStatuses|initContainerStatuses|ephemeralContainerStatuses.*.allocatedResourcesStatus"],
@@ -29,6 +30,23 @@ const FIELDS: [GatedFields; 6] = [
         &["containerStatuses|initContainerStatuses|ephemeralContainerStatuses.*.\
            allocatedResourcesStatus.*.resources.*.message"],
     ),
+];
+
+/// Fields that are kept if the old spec uses their feature.
+const FIELDS_KEPT_BY_SPEC: [GatedFields; 3] = [
+    gated(Gate::DynamicResourceAllocation, &["status.resourceClaimStatuses"])
+        .kept_by(&["spec.resourceClaims"]),
+    gated(
+        Gate::InPlacePodVerticalScaling,
+        &["status.containerStatuses|initContainerStatuses|ephemeralContainerStatuses.*.\
+           resources|allocatedResources"],
+    )
+    .kept_by(&["spec.containers|initContainers.*.resizePolicy"]),
+    gated(
+        Gate::SupplementalGroupsPolicy,
+        &["status.containerStatuses|initContainerStatuses|ephemeralContainerStatuses.*.user"],
+    )
+    .kept_by(&["spec.securityContext.supplementalGroupsPolicy"]),
 ];
 
 /// A new pod is Pending. Scheduling gates add a condition. Of the status in the request only the quality of service
@@ -67,9 +85,10 @@ pub(super) fn keep_unsent_fields(pod: &mut Value, old: &Value) {
     preserve_condition_generations(pod, old);
 }
 
-/// Drops fields whose feature gates are off, unless the old status has them.
+/// Drops fields whose feature gates are off, unless the old pod uses their feature.
 pub(super) fn drop_disabled(pod: &mut Value, old: &Value, gates: FeatureGates) {
     drop_gated_below(&["status"], &FIELDS, pod, Some(old), gates);
+    drop_gated(&FIELDS_KEPT_BY_SPEC, pod, Some(old), gates);
 }
 
 /// Conditions without an observed generation get that of the old conditions of their type, in order.

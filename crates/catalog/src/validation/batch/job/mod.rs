@@ -53,7 +53,7 @@ impl Validation for Job {
     ) {
         if ctx.subresource == "status" {
             validate_object_meta_update(object, old, errors);
-            status_change::validate_job_status_update(object, old, errors);
+            status_change::validate_job_status_update(object, old, ctx.gates, errors);
             return;
         }
 

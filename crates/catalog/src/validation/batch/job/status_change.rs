@@ -5,23 +5,36 @@
 
 use super::status::{has_condition, is_condition_true, is_job_finished, validate_uncounted_pods};
 use super::{indexes, spec};
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::apps::counts::non_negative_each;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Status of `job` as an update of that of `old`.
 ///
 /// Upstream: batch.ValidateJobStatusUpdate
-pub(super) fn validate_job_status_update(job: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_job_status_update(
+    job: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
     let update = StatusUpdate { spec: job.get("spec"), status: job.get("status"), old: old.get("status") };
     non_negative_each(&update.status, &["active", "succeeded", "failed", "ready", "terminating"], errors);
     validate_uncounted_pods(&update.status, errors);
 
-    update.validate_terminal_conditions(errors);
-    update.validate_finished_job(errors);
-    update.validate_indexes(errors);
-    update.validate_pod_counts(errors);
+    // Without other controllers, the built-in one is trusted.
+    let is_strict = gates.is_enabled(Gate::JobManagedBy);
+    if is_strict {
+        update.validate_terminal_conditions(errors);
+        update.validate_finished_job(errors);
+        update.validate_indexes(errors);
+        update.validate_pod_counts(errors);
+    }
     update.validate_success_criteria(errors);
-    update.validate_monotonic(errors);
+    if is_strict {
+        update.validate_monotonic(errors);
+    }
+    update.validate_success_criteria_change(errors);
 }
 
 struct StatusUpdate<'a> {
@@ -228,6 +241,11 @@ impl StatusUpdate<'_> {
         }
 
         self.validate_immutable_times(errors);
+    }
+
+    fn validate_success_criteria_change(&self, errors: &mut ErrorList) {
+        let conditions = self.status.get("conditions");
+        let old = &self.old;
 
         let is_met = self.is_true("SuccessCriteriaMet");
         let was_met = is_condition_true(old, "SuccessCriteriaMet");

@@ -37,6 +37,11 @@ pub(super) fn validate_persistent_volume_update(
 
     let class = object.get("spec.volumeAttributesClassName");
     let old_class = old.get("spec.volumeAttributesClassName");
+    if !gates.is_enabled(Gate::VolumeAttributesClass) && class.value() != old_class.value() {
+        errors.push(
+            class.forbidden("update is forbidden when the VolumeAttributesClass feature gate is disabled"),
+        );
+    }
     if old_class.is_set() && !class.is_set() {
         errors.push(class.forbidden("update from non-nil value to nil is forbidden"));
     }

@@ -1,5 +1,6 @@
 //! Updates of a PersistentVolumeClaim: it is bound once, gets its class once, and can grow while it is bound.
 
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::core::STORAGE_CLASS;
 use pintle_meta::Value;
 use pintle_schema::validation::{ErrorList, FieldValue, quantity, validate_immutable_field};
@@ -10,6 +11,7 @@ use pintle_schema::validation::{ErrorList, FieldValue, quantity, validate_immuta
 pub(super) fn validate_persistent_volume_claim_update(
     object: &FieldValue<'_>,
     old: &FieldValue<'_>,
+    gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
     let spec = object.get("spec");
@@ -28,7 +30,7 @@ pub(super) fn validate_persistent_volume_claim_update(
     let error_path = object.error_path("volumeMode");
     validate_immutable_field(&volume_mode.reported_at(&error_path), &old.get("spec.volumeMode"), errors);
 
-    validate_attributes_class_update(object, old, errors);
+    validate_attributes_class_update(object, old, gates, errors);
 }
 
 /// Whether the storage class moves from the annotation to its field.
@@ -127,10 +129,20 @@ fn validate_size_update(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &
 }
 
 /// A volume attributes class can be changed, but not removed.
-fn validate_attributes_class_update(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_attributes_class_update(
+    object: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
     let class = object.get("spec.volumeAttributesClassName");
     let old_class = old.get("spec.volumeAttributesClassName");
     let is_changed = class.value() != old_class.value();
+    if is_changed && !gates.is_enabled(Gate::VolumeAttributesClass) {
+        errors.push(
+            class.forbidden("update is forbidden when the VolumeAttributesClass feature gate is disabled"),
+        );
+    }
     if !is_changed || !old.get("status.currentVolumeAttributesClassName").is_set() {
         return;
     }

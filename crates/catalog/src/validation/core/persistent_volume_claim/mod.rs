@@ -38,7 +38,7 @@ impl Validation for PersistentVolumeClaim {
 
         validate_persistent_volume_claim(object, Some(old), ctx, errors);
         validate_object_meta_update(object, old, errors);
-        changes::validate_persistent_volume_claim_update(object, old, errors);
+        changes::validate_persistent_volume_claim_update(object, old, ctx.gates, errors);
     }
 
     fn warnings(&self, object: &FieldValue<'_>, _old: Option<&FieldValue<'_>>) -> Vec<String> {

@@ -119,7 +119,7 @@ fn validate_service(
     balancer::validate_source_ranges(service, old, gates, errors);
     balancer::validate_allocate_node_ports(service, errors);
     balancer::validate_load_balancer_class_field(service, errors);
-    policies::validate_traffic_policies(service, errors);
+    policies::validate_traffic_policies(service, gates, errors);
 }
 
 fn service_type<'a>(service: &FieldValue<'a>) -> &'a str {

@@ -1,13 +1,18 @@
 //! Traffic policies of services.
 
 use super::service_type;
+use crate::feature_gates::{FeatureGates, Gate};
 use pintle_meta::names;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// All of a service's policies.
 ///
 /// Upstream: core.validateServiceInternalTrafficFieldsValue, core.validateServiceTrafficDistribution
-pub(super) fn validate_traffic_policies(service: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_traffic_policies(
+    service: &FieldValue<'_>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
     validate_service_external_traffic_policy(service, errors);
     validate_health_check_node_port(service, errors);
 
@@ -22,9 +27,13 @@ pub(super) fn validate_traffic_policies(service: &FieldValue<'_>, errors: &mut E
     }
 
     let distribution = service.get("spec.trafficDistribution");
-    let supported = ["PreferClose", "PreferSameZone", "PreferSameNode"];
+    let supported: &[&str] = if gates.is_enabled(Gate::PreferSameTrafficDistribution) {
+        &["PreferClose", "PreferSameZone", "PreferSameNode"]
+    } else {
+        &["PreferClose"]
+    };
     if distribution.is_set() && !supported.contains(&distribution.text()) {
-        errors.push(distribution.not_supported(&supported));
+        errors.push(distribution.not_supported(supported));
     }
 }
 

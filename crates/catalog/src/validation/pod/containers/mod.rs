@@ -92,6 +92,10 @@ pub(super) fn validate_init_containers(context: &PodContext<'_>, errors: &mut Er
             handlers::validate_probes_and_hooks(&container, context.spec, errors);
         } else {
             handlers::forbid_probes_and_hooks(&container, errors);
+        }
+
+        restarts::forbid_disabled_resize(&container, context.options, errors);
+        if !is_sidecar {
             restarts::forbid_restart_on_resize(&container, context.options, errors);
         }
     }

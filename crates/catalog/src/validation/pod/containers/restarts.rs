@@ -145,6 +145,29 @@ pub(super) fn validate_resize_policy(
     }
 }
 
+/// Without in-place resizing, an init container has no resize policy, unless a sidecar of the old pod has one.
+pub(super) fn forbid_disabled_resize(
+    container: &FieldValue<'_>,
+    options: &PodOptions<'_>,
+    errors: &mut ErrorList,
+) {
+    if options.allows(Gate::InPlacePodVerticalScaling, sidecar_has_resize_policy) {
+        return;
+    }
+
+    let policies = container.get("resizePolicy");
+    if !policies.is_empty() {
+        errors.push(policies.invalid("must not be set for init containers"));
+    }
+}
+
+/// Upstream: pod.hasRestartableInitContainerResizePolicy
+fn sidecar_has_resize_policy(spec: &FieldValue<'_>) -> bool {
+    spec.value().items_at(&["initContainers"]).iter().any(|container| {
+        container.text_at(&["restartPolicy"]) == "Always" && !container.items_at(&["resizePolicy"]).is_empty()
+    })
+}
+
 /// Init containers that are not sidecars cannot restart to be resized, unless the old pod has one that does.
 pub(super) fn forbid_restart_on_resize(
     container: &FieldValue<'_>,
