@@ -1,16 +1,15 @@
-//! Version and commit of this program, and the Kubernetes version that it is compatible with.
+//! Version and commit of this program, and its default Kubernetes version.
 
 use pintle_config::Build;
+use pintle_meta::KubernetesVersion;
 use pintle_meta::time::Time;
 use std::sync::OnceLock;
-
-pub(crate) use pintle_config::KUBERNETES_VERSION;
 
 static BUILD: OnceLock<Build> = OnceLock::new();
 
 /// Text of `pintle --version`: `1.2.3 (Kubernetes v1.36.2)`.
 pub(crate) fn own() -> String {
-    format!("{} (Kubernetes {KUBERNETES_VERSION})", env!("CARGO_PKG_VERSION"))
+    format!("{} (Kubernetes {})", env!("CARGO_PKG_VERSION"), KubernetesVersion::DEFAULT.release())
 }
 
 /// Text of `pintle version`. The commit comes last and on the same line, for scripts that count words.

@@ -19,10 +19,12 @@
 //! namespaces, collects garbage and counts quotas. There are no nodes and no workload controllers: a Deployment gets no
 //! Pods.
 //!
-//! [`Server::builder`] installs your CustomResourceDefinitions first, and takes flags of kube-apiserver.
+//! [`Server::builder`] installs your CustomResourceDefinitions first, chooses the Kubernetes version, and takes flags
+//! of kube-apiserver.
 
 use pintle::{InProcess, serve_in_process};
 use pintle_apiserver::ShutdownSignals;
+use pintle_meta::KubernetesVersion;
 use pintle_meta::value::STACK_SIZE;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -46,12 +48,18 @@ pub struct Server {
 pub struct Builder {
     load: Vec<PathBuf>,
     flags: Vec<String>,
+    kubernetes_version: Option<String>,
 }
 
 /// Why a server did not start.
 #[derive(Debug, thiserror::Error)]
 #[error("the API server did not start: {0}")]
 pub struct Error(String);
+
+/// Values for [`Builder::kubernetes_version`], the oldest first.
+pub fn kubernetes_versions() -> Vec<String> {
+    KubernetesVersion::served().map(|version| version.to_string()).collect()
+}
 
 impl Server {
     /// Starts a server, and blocks until it is ready.
@@ -86,6 +94,12 @@ impl Builder {
         self
     }
 
+    /// Chooses one of the [`kubernetes_versions`], such as `1.34`. The default is 1.36.
+    pub fn kubernetes_version(mut self, version: impl Into<String>) -> Builder {
+        self.kubernetes_version = Some(version.into());
+        self
+    }
+
     /// Adds a flag of `pintle apiserver`, such as `--disable-admission-plugins=ServiceAccount` or
     /// `--controllers=false`.
     pub fn flag(mut self, flag: impl Into<String>) -> Builder {
@@ -96,8 +110,15 @@ impl Builder {
     /// Starts the server, and blocks until it is ready.
     ///
     /// # Errors
-    /// If a flag or a manifest is invalid, or the system has no temporary directory, port or thread for it.
-    pub fn start(self) -> Result<Server, Error> {
+    /// If the version, a flag or a manifest is invalid, or the system has no temporary directory, port or thread.
+    pub fn start(mut self) -> Result<Server, Error> {
+        // The flag alone would only warn, and the test would pass on another version.
+        if let Some(text) = &self.kubernetes_version {
+            let version = KubernetesVersion::parse_served(text)
+                .map_err(|error| Error(format!("Kubernetes version {text:?}: {error}")))?;
+            self.flags.push(format!("--emulated-version={version}"));
+        }
+
         let directory = TempDir::with_prefix("pintle-testing-").map_err(|error| Error(error.to_string()))?;
         let stopping = ShutdownSignals::default();
         let settings = InProcess {

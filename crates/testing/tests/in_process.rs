@@ -38,3 +38,18 @@ fn invalid_flag_is_an_error() {
     let error = Server::builder().flag("--enable-admission-plugins=Nothing").start().unwrap_err().to_string();
     assert!(error.contains("Nothing"), "{error}");
 }
+
+#[tokio::test]
+async fn each_server_has_its_own_kubernetes_version() {
+    let versions = pintle_testing::kubernetes_versions();
+    let start = |version: &String| Server::builder().kubernetes_version(version).start().unwrap();
+    let servers: Vec<Server> = versions.iter().map(start).collect();
+
+    for (server, version) in servers.iter().zip(&versions) {
+        let info = client(server).apiserver_version().await.unwrap();
+        assert_eq!(format!("{}.{}", info.major, info.minor), *version);
+    }
+
+    let error = Server::builder().kubernetes_version("1.20").start().unwrap_err().to_string();
+    assert!(error.contains("expected one of 1.34"), "{error}");
+}

@@ -40,7 +40,8 @@ pub(super) fn observe(server: &Arc<Server>, stale_series: Arc<StaleSeries>) -> S
 
 fn set_feature_gates(gates: FeatureGates) {
     for &gate in Gate::ALL {
-        gauge!("kubernetes_feature_enabled", "name" => gate.name(), "stage" => gate.stage_label())
+        let Some(stage) = gate.stage_label(gates.effective_version()) else { continue };
+        gauge!("kubernetes_feature_enabled", "name" => gate.name(), "stage" => stage)
             .set(u8::from(gate.is_in_effect(gates)));
     }
 }

@@ -99,7 +99,7 @@ impl RequestMetrics {
                 EndpointMetrics::new(Some(Arc::downgrade(resource)), names, "apiserver", labels);
 
             if served.deprecated.is_some() {
-                let removed = served.removed_release.as_deref().unwrap_or_default().to_owned();
+                let removed = served.lifecycle.removed.map(|release| release.to_string()).unwrap_or_default();
                 let labels = with(&names.labels(), [Label::new("removed_release", removed)]);
                 let requested = gauge!("apiserver_requested_deprecated_apis", labels);
                 metrics.deprecated.insert(requested).set(1);

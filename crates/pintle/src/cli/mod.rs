@@ -8,6 +8,7 @@ mod reference;
 use crate::child;
 use crate::dev::DevArgs;
 use crate::flags::{self, FlagTable, FlagValues};
+use crate::options::kubernetes_version;
 use crate::preflight::PreflightArgs;
 use crate::storage::StorageArgs;
 use crate::storage::config::Configuration;
@@ -15,6 +16,7 @@ use crate::version;
 use clap::error::ErrorKind;
 use clap::{ArgMatches, FromArgMatches};
 use pintle_command::failure::Failure;
+use pintle_meta::KubernetesVersion;
 use pintle_raftstore::node::ETCD_VERSION;
 use pintle_tools::ctl::{self, CtlArgs};
 use pintle_tools::encryption::EncryptionArgs;
@@ -144,10 +146,16 @@ fn args<A: FromArgMatches>(matches: &ArgMatches) -> Result<A, Failure> {
 }
 
 /// `pintle apiserver --version` prints the same as kube-apiserver.
-fn apiserver(values: FlagValues) -> CliCommand {
+fn apiserver(mut values: FlagValues) -> CliCommand {
+    values.version_variable = std::env::var(KubernetesVersion::VARIABLE).ok().filter(|text| !text.is_empty());
+
     match values.text("version") {
         "" | "false" | "0" | "f" | "F" | "FALSE" | "False" => CliCommand::Apiserver(values),
-        _ => CliCommand::Print(format!("Kubernetes {}\n", version::KUBERNETES_VERSION)),
+        _ => {
+            // The warnings are for the log of a server.
+            let effective = kubernetes_version::read(&values, &mut Vec::new());
+            CliCommand::Print(format!("Kubernetes {}\n", effective.emulation.release()))
+        }
     }
 }
 

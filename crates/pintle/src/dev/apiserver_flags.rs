@@ -11,6 +11,9 @@ impl Prepared<'_> {
         let mut flags = settings(self.args, port);
         flags.extend(credential_flags(&self.credentials)?);
 
+        if let Some(version) = self.args.kubernetes_version {
+            flags.push(format!("--emulated-version={version}"));
+        }
         if self.args.front_proxy {
             flags.extend(front_proxy_flags(&self.credentials)?);
         }

@@ -2,8 +2,8 @@
 
 use super::data_dir::DataDir;
 use super::users::USERS;
-use crate::version;
 use pintle_command::terminal;
+use pintle_meta::KubernetesVersion;
 use std::net::SocketAddr;
 use std::path::Path;
 
@@ -17,6 +17,7 @@ pub(super) const BUILD_NOTICE: &str = if cfg!(debug_assertions) {
 /// Text with the address, example commands, and the location of the objects; `storage` is `None` if they are in memory.
 /// `details` are the lines about users, the web page and the audit log.
 pub(super) fn greeting(
+    version: KubernetesVersion,
     address: SocketAddr,
     kubeconfig: &Path,
     details: &str,
@@ -41,7 +42,7 @@ Kubernetes {} is served at https://{address}. Paste the line above into another 
 {stored} Press Ctrl-C to stop the server.
 {BUILD_NOTICE}",
         quoted(&kubeconfig.display().to_string()),
-        version::KUBERNETES_VERSION,
+        version.release(),
     )
 }
 
@@ -82,7 +83,13 @@ mod tests {
     #[test]
     fn first_line_exports_kubeconfig() {
         let first = |path: &str| {
-            let text = greeting(([127, 0, 0, 1], 6443).into(), Path::new(path), "", None);
+            let text = greeting(
+                KubernetesVersion::DEFAULT,
+                ([127, 0, 0, 1], 6443).into(),
+                Path::new(path),
+                "",
+                None,
+            );
             text.lines().next().unwrap().to_owned()
         };
         assert_eq!(first("/home/me/.pintle/kubeconfig"), "export KUBECONFIG=/home/me/.pintle/kubeconfig");
@@ -91,7 +98,9 @@ mod tests {
 
     #[test]
     fn message_contains_the_location_of_objects() {
-        let text = |storage| greeting(([127, 0, 0, 1], 6443).into(), Path::new("/k"), "", storage);
+        let text = |storage| {
+            greeting(KubernetesVersion::DEFAULT, ([127, 0, 0, 1], 6443).into(), Path::new("/k"), "", storage)
+        };
         let on_disk = text(Some(Path::new("/d/storage")));
         let in_memory = text(None);
 

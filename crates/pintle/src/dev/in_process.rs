@@ -28,6 +28,7 @@ pub struct InProcess {
 pub fn serve_in_process(settings: InProcess, ready: impl FnOnce(SocketAddr, &Path)) -> Result<(), String> {
     let args = DevArgs {
         data_dir: settings.directory,
+        kubernetes_version: None,
         in_memory: true,
         reset: false,
         load: settings.load,

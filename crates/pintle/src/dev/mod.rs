@@ -27,6 +27,7 @@ use pintle_command::clock;
 use pintle_command::failure::Failure;
 use pintle_command::pki::{self, Renewal};
 use pintle_command::runtime;
+use pintle_meta::KubernetesVersion;
 use pintle_tools::load::{self, Existing};
 use pintle_tools::manifests::{self, Manifest};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -46,6 +47,8 @@ Examples:
 
   pintle dev --reset --load config/crd --load config/samples
   helm template ./chart | pintle dev --in-memory --load -
+
+  pintle dev --in-memory --kubernetes-version 1.34
 
   pintle dev --audit -- --enable-admission-plugins=AlwaysPullImages
 
@@ -71,6 +74,14 @@ pub(crate) struct DevArgs {
     /// Path to the directory for objects, certificates and kubeconfig; created if missing
     #[arg(long, value_name = "DIR", default_value = ".pintle")]
     data_dir: PathBuf,
+    /// Kubernetes version to serve, such as 1.35 [default: 1.36]
+    #[arg(
+        long,
+        value_name = "VERSION",
+        env = KubernetesVersion::VARIABLE,
+        value_parser = KubernetesVersion::parse_served
+    )]
+    kubernetes_version: Option<KubernetesVersion>,
     /// Store objects in memory; they are lost when the server stops, and stored objects are not changed
     #[arg(long)]
     in_memory: bool,
@@ -161,7 +172,7 @@ pub(crate) fn run(args: &DevArgs) -> Result<(), Failure> {
     for warning in warnings {
         tracing::warn!("{warning}");
     }
-    cluster::run(&prepared, size)
+    cluster::run(&prepared, size, options.feature_gates.version())
 }
 
 /// Runs the API server and its storage in this process.
@@ -176,8 +187,9 @@ fn run_single(prepared: &Prepared<'_>, options: Options) -> Result<(), Failure> 
 
     let storage = if prepared.args.in_memory { None } else { Some(directory.storage()) };
     let details = prepared.greeting_details(&directory.audit_log());
+    let version = options.feature_gates.version();
     let greet = |address, kubeconfig: &Path| {
-        greeting::print(&greeting::greeting(address, kubeconfig, &details, storage.as_deref()));
+        greeting::print(&greeting::greeting(version, address, kubeconfig, &details, storage.as_deref()));
     };
 
     runtime::block_on_multi_thread(async {

@@ -17,6 +17,8 @@ pub(crate) struct FlagValues {
     /// In command-line order; the last value wins, except for lists.
     values: BTreeMap<&'static str, Vec<String>>,
     defaults: BTreeMap<&'static str, &'static str>,
+    /// Value of the environment variable that gives `--emulated-version` its default.
+    pub(crate) version_variable: Option<String>,
 }
 
 /// Reason why the getters may unwrap parse results.

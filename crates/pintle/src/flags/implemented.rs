@@ -75,6 +75,24 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
          v1 for the core group, api/all, api/ga, api/beta or api/alpha",
     ),
     (
+        "emulated-version",
+        "Kubernetes version of the server, such as 1.35 or kube=1.35; without it, \
+         PINTLE_KUBERNETES_VERSION or else 1.36",
+    ),
+    (
+        "min-compatibility-version",
+        "Oldest Kubernetes version that must be able to use the stored objects and expressions; by \
+         default the one before --emulated-version",
+    ),
+    (
+        "emulation-forward-compatible",
+        "For each beta or stable API that is served, also serve its successors from later Kubernetes versions",
+    ),
+    (
+        "runtime-config-emulation-forward-compatible",
+        "Serve the APIs that --runtime-config names, even if they are from later Kubernetes versions",
+    ),
+    (
         "min-request-timeout",
         "Minimum number of seconds that a watch stays open if its client sets no timeout",
     ),

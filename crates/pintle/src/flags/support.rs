@@ -48,11 +48,6 @@ pub(crate) struct PendingFeature {
 /// Features that are not implemented yet.
 const PENDING: &[PendingFeature] = &[
     PendingFeature {
-        name: "emulation of older versions",
-        flags: &["emulat*", "min-compatibility-version", "runtime-config-emulation-*"],
-        instead: "the server has the APIs and feature gates of its own version",
-    },
-    PendingFeature {
         name: "rejection of requests during the start",
         flags: &["send-retry-*"],
         instead: "let the load balancer wait for /readyz",

@@ -3,13 +3,15 @@
 use super::OptionErrors;
 use crate::flags::FlagValues;
 use pintle_config::{FeatureGates, GateFlag};
+use pintle_meta::EffectiveVersion;
 
-/// Component of kube-apiserver's gates. A gate without a prefix belongs to it.
-const COMPONENT: &str = "kube";
+/// Component of kube-apiserver's gates and versions. One without a prefix belongs to it.
+pub(super) const COMPONENT: &str = "kube";
 
 /// The gates that the server runs with.
 pub(super) fn read(
     flags: &FlagValues,
+    version: EffectiveVersion,
     errors: &mut OptionErrors,
     warnings: &mut Vec<String>,
 ) -> FeatureGates {
@@ -24,7 +26,7 @@ pub(super) fn read(
         }
     }
 
-    let resolved = flag.resolve();
+    let resolved = flag.resolve(version);
     for error in resolved.errors {
         errors.add(format!("--feature-gates: {error}"));
     }

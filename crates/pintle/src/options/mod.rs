@@ -12,6 +12,7 @@ mod deletion;
 mod egress;
 mod encryption;
 mod feature_gates;
+pub(crate) mod kubernetes_version;
 mod log;
 mod membership;
 mod metric_selection;

@@ -2,8 +2,8 @@
 
 use super::{
     OptionErrors, Options, admission, audit, authentication, authorization, deletion, egress, encryption,
-    feature_gates, log, membership, metric_selection, network, runtime_config, serving, storage, tls,
-    tracing_config,
+    feature_gates, kubernetes_version, log, membership, metric_selection, network, runtime_config, serving,
+    storage, tls, tracing_config,
 };
 use crate::flags::{FlagValues, support};
 use pintle_config::ControllersConfig;
@@ -18,6 +18,7 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
     let mut errors = OptionErrors(Vec::new());
     let mut warnings = support::warnings(flags);
 
+    let version = kubernetes_version::read(flags, &mut warnings);
     let ip = flags.ip("bind-address").unwrap_or([0, 0, 0, 0].into());
     let bind_address = SocketAddr::new(ip, errors.take(network::port(flags)));
     let tls = tls::read(flags, &mut errors, &mut warnings);
@@ -36,7 +37,7 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
         authorization,
         audit: audit::read(flags, &mut errors, &mut warnings),
         admission,
-        runtime_config: runtime_config::read(flags, &mut errors, &mut warnings),
+        runtime_config: runtime_config::read(flags, version.emulation, &mut errors, &mut warnings),
         aggregated_cluster_roles: flags.bool("aggregated-cluster-roles"),
         default_service_accounts: flags.bool("default-service-accounts"),
         route_to_endpoints: flags.bool("enable-aggregator-routing"),
@@ -45,7 +46,7 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
         service_cidrs: errors.take(network::service_ranges(flags.text("service-cluster-ip-range"))),
         service_node_ports: errors.take(network::node_ports(flags)),
         allow_privileged: flags.bool("allow-privileged"),
-        feature_gates: feature_gates::read(flags, &mut errors, &mut warnings),
+        feature_gates: feature_gates::read(flags, version, &mut errors, &mut warnings),
         request_timeout: errors.take(duration(flags, "request-timeout")),
         min_request_timeout: Duration::from_secs(errors.take(count(flags, "min-request-timeout")).into()),
         connections: network::connections(flags, &mut errors),

@@ -1,4 +1,5 @@
-//! `--runtime-config`: API versions and resources that are turned on or off.
+//! `--runtime-config`: API versions and resources that are turned on or off; and the two flags that let it turn on
+//! those of later Kubernetes versions.
 //!
 //! A resource that is off is only hidden from clients. Its stored objects keep their effect, and the server
 //! still writes its own namespaces, Leases, endpoints, ServiceCIDRs, IPAddresses and APIServices. Default
@@ -9,16 +10,23 @@ use super::OptionErrors;
 use crate::flags::FlagValues;
 use pintle_command::go_syntax;
 use pintle_config::{RuntimeConfig, RuntimeConfigKeyError};
+use pintle_meta::KubernetesVersion;
+
+const SERVES_SUCCESSORS: &str = "emulation-forward-compatible";
+const SERVES_NAMED: &str = "runtime-config-emulation-forward-compatible";
 
 /// Reads the flag. A key that kube-apiserver rejects is an error only if it turns something off, and the API that it
 /// was meant for may still be served.
 pub(super) fn read(
     flags: &FlagValues,
+    version: KubernetesVersion,
     errors: &mut OptionErrors,
     warnings: &mut Vec<String>,
 ) -> RuntimeConfig {
     let switches = flags.switches("runtime-config");
     let mut config = RuntimeConfig::default();
+    config.serves_successors = flags.bool(SERVES_SUCCESSORS);
+    config.serves_named = flags.bool(SERVES_NAMED);
     let mut invalid = Vec::new();
 
     for (key, text) in &switches {
@@ -54,6 +62,18 @@ pub(super) fn read(
             errors.add(format!("--runtime-config: {key} can not be turned off: {error}"));
         }
     }
+
+    for key in config.keys_of_other_releases(version) {
+        warnings.push(format!(
+            "--runtime-config: {key} has no effect: Kubernetes {version} does not have this API; for one \
+             of a later version, set --{SERVES_NAMED}"
+        ));
+    }
+    for flag in [SERVES_SUCCESSORS, SERVES_NAMED] {
+        if flags.bool(flag) && version == KubernetesVersion::NEWEST {
+            warnings.push(format!("--{flag} has no effect: this server knows no version after {version}"));
+        }
+    }
     config
 }
 
@@ -73,7 +93,7 @@ mod tests {
         let mut errors = OptionErrors::default();
         let mut warnings = Vec::new();
 
-        let config = read(&flags, &mut errors, &mut warnings);
+        let config = read(&flags, KubernetesVersion::DEFAULT, &mut errors, &mut warnings);
         Outcome { config, errors: errors.0, warnings }
     }
 

@@ -51,7 +51,7 @@ pub(crate) struct Options {
     pub(crate) service_node_ports: (u16, u16),
     /// Whether privileged containers are allowed.
     pub(crate) allow_privileged: bool,
-    /// Feature gates.
+    /// Kubernetes version and feature gates.
     pub(crate) feature_gates: pintle_config::FeatureGates,
     /// Timeout of requests that are not long-running.
     pub(crate) request_timeout: Duration,

@@ -1,7 +1,7 @@
 //! Versions of the cluster's components, judged by the version skew policy of Kubernetes.
 
 use super::report::{Area, Report};
-use crate::version::KUBERNETES_VERSION;
+use pintle_meta::KubernetesVersion;
 
 /// Number of minor versions by which a kubelet may be older than the API server.
 const KUBELET_SKEW: u32 = 3;
@@ -29,7 +29,8 @@ pub(super) fn check_apiserver(minor: Option<u32>, report: &mut Report) {
         return;
     };
 
-    let message = format!("kube-apiserver is 1.{minor}, and Pintle is {KUBERNETES_VERSION}");
+    let message =
+        format!("kube-apiserver is 1.{minor}, and Pintle is {}", KubernetesVersion::DEFAULT.release());
     if minor > own {
         report.error(Area::Manifest, message, "the move would be a downgrade; use a newer Pintle");
     } else if minor + 1 < own {
@@ -58,7 +59,7 @@ pub(super) fn kubelet_problem(version: &str) -> Option<String> {
 }
 
 fn own_minor_version() -> u32 {
-    minor_version(KUBERNETES_VERSION).expect("the version of this program is valid")
+    KubernetesVersion::DEFAULT.minor().into()
 }
 
 /// 36 for `v1.36.2`, `1.36.2` and `1.36`.

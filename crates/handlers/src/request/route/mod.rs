@@ -77,8 +77,8 @@ fn report_deprecation(endpoint: &ResourceEndpoint, request: &Authorized, warning
 
     let annotations = &request.received.annotations;
     annotations.add("k8s.io/deprecated", || "true");
-    if let Some(release) = &endpoint.version().removed_release {
-        annotations.add("k8s.io/removed-release", || release.as_str());
+    if let Some(release) = endpoint.version().lifecycle.removed {
+        annotations.add("k8s.io/removed-release", || release.to_string());
     }
 }
 

@@ -3,14 +3,11 @@
 use crate::request::respond::Route;
 use crate::server::Server;
 use pintle_auth::Authorized;
-use pintle_config::KUBERNETES_VERSION;
 use pintle_meta::value::to_pretty_json;
 use pintle_meta::{Status, Value};
 use pintle_transport::{Response, response};
 use std::sync::Arc;
 
-/// Minor version of the Kubernetes API that is served.
-pub(super) const MINOR: &str = "36";
 /// Clients expect a value; these are those of the Kubernetes release.
 pub(super) const GO_VERSION: &str = "go1.26.0";
 const COMPILER: &str = "gc";
@@ -26,7 +23,7 @@ pub fn build_info(server: &Server) -> [(&'static str, String); 9] {
         ("git_version", git_version(server)),
         ("go_version", GO_VERSION.to_owned()),
         ("major", "1".to_owned()),
-        ("minor", MINOR.to_owned()),
+        ("minor", server.config.feature_gates.version().minor().to_string()),
         ("platform", platform()),
     ]
 }
@@ -42,10 +39,11 @@ pub fn build_info(server: &Server) -> [(&'static str, String); 9] {
 ///   the values of an official release it would succeed, but only for one build of kubectl, and bug reports
 ///   would name the wrong program.
 fn git_version(server: &Server) -> String {
+    let release = server.config.feature_gates.version().release();
     if server.config.serving.plain_git_version {
-        return KUBERNETES_VERSION.to_owned();
+        return release;
     }
-    format!("{KUBERNETES_VERSION}+pintle")
+    format!("{release}+pintle")
 }
 
 fn platform() -> String {
@@ -66,13 +64,16 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
     super::only_get(head)?;
     Route { consumes: Some(JSON), produces: JSON }.check(head)?;
 
+    // Unlike upstream's emulation, `minor` is the chosen version, because kubeadm, kubectl and Helm act on it.
+    let gates = server.config.feature_gates;
+    let minor = gates.version().minor().to_string();
     let document = Value::from([
         ("major", "1".into()),
-        ("minor", MINOR.into()),
+        ("minor", minor.as_str().into()),
         ("emulationMajor", "1".into()),
-        ("emulationMinor", MINOR.into()),
+        ("emulationMinor", minor.as_str().into()),
         ("minCompatibilityMajor", "1".into()),
-        ("minCompatibilityMinor", "35".into()),
+        ("minCompatibilityMinor", gates.min_compatibility_version().minor().to_string().into()),
         ("gitVersion", git_version(&server).into()),
         ("gitCommit", server.config.build.commit.into()),
         ("gitTreeState", server.config.build.tree_state.into()),

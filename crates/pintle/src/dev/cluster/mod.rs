@@ -24,6 +24,7 @@ use pintle_command::failure::Failure;
 use pintle_command::pki::Renewal;
 use pintle_command::runtime;
 use pintle_command::signals::Signals;
+use pintle_meta::KubernetesVersion;
 use plan::{ClusterSize, Plan};
 use process::{Event, ProcessSpec, last_lines, supervise};
 use std::fs::File;
@@ -48,7 +49,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 ///
 /// # Errors
 /// The error that prevented the start.
-pub(super) fn run(prepared: &Prepared<'_>, (members, apiservers): (usize, usize)) -> Result<(), Failure> {
+pub(super) fn run(
+    prepared: &Prepared<'_>,
+    (members, apiservers): (usize, usize),
+    version: KubernetesVersion,
+) -> Result<(), Failure> {
     let Prepared { args, directory, .. } = prepared;
     let home = directory.cluster();
     let size = ClusterSize { members, has_second_storage: args.second_storage, apiservers, port: args.port };
@@ -60,7 +65,7 @@ pub(super) fn run(prepared: &Prepared<'_>, (members, apiservers): (usize, usize)
         let mut signals = Signals::new()?;
         let mut processes = Processes::default();
         let outcome = tokio::select! {
-            outcome = setup.run(prepared, &mut processes) => outcome,
+            outcome = setup.run(prepared, version, &mut processes) => outcome,
             () = signals.next() => Ok(()),
         };
         processes.stop(&mut signals).await;
@@ -92,7 +97,12 @@ impl Setup<'_> {
     ///
     /// # Errors
     /// The error that prevented the start.
-    async fn run(&self, prepared: &Prepared<'_>, processes: &mut Processes) -> Result<(), Failure> {
+    async fn run(
+        &self,
+        prepared: &Prepared<'_>,
+        version: KubernetesVersion,
+        processes: &mut Processes,
+    ) -> Result<(), Failure> {
         let members = commands::storage(&self.home, &self.plan, &self.storage, self.args.v)?;
         let apiservers = commands::apiservers(prepared, &self.home, &self.plan, &self.storage)?;
         let first_apiserver = members.len();
@@ -101,7 +111,7 @@ impl Setup<'_> {
         let (sender, events) = mpsc::channel(EVENTS);
         let mut terminal = Terminal {
             logs: members.iter().chain(&apiservers).map(|spec| spec.log.clone()).collect(),
-            table: Table { rows: self.rows(&members, &apiservers) },
+            table: Table { rows: self.rows(&members, &apiservers), version },
             events,
         };
 

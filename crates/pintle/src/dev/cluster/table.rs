@@ -1,7 +1,7 @@
 //! Table of all processes, with example commands.
 
 use crate::dev::greeting::{BUILD_NOTICE, quoted};
-use crate::version;
+use pintle_meta::KubernetesVersion;
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
@@ -10,6 +10,8 @@ use std::path::{Path, PathBuf};
 pub(super) struct Table {
     /// One row per process.
     pub(super) rows: Vec<Row>,
+    /// Kubernetes version of the API servers.
+    pub(super) version: KubernetesVersion,
 }
 
 /// One process.
@@ -61,7 +63,7 @@ Objects are stored in {home}. Press Ctrl-C to stop all processes.
 {notice}",
             notice = BUILD_NOTICE,
             kubeconfig = quoted(&kubeconfig.display().to_string()),
-            version = version::KUBERNETES_VERSION,
+            version = self.version.release(),
             servers = count(self.rows.len() - members, "API server"),
             tier = count(members, "storage member"),
             table = self.lines(),
@@ -104,7 +106,8 @@ mod tests {
             directory: directory.map(PathBuf::from),
         };
         let rows = vec![row("storage-1", 101, Some("/d/cluster/storage-1")), row("apiserver-1", 6443, None)];
-        let text = Table { rows }.greeting(Path::new("/d/kubeconfig"), "", Path::new("/d/cluster"), "--x");
+        let table = Table { rows, version: KubernetesVersion::DEFAULT };
+        let text = table.greeting(Path::new("/d/kubeconfig"), "", Path::new("/d/cluster"), "--x");
         assert_eq!(text.lines().next(), Some("export KUBECONFIG=/d/kubeconfig"));
         for expected in [
             "is served by 1 API server on 1 storage member,",

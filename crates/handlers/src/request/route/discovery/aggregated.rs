@@ -6,6 +6,7 @@ use crate::request::respond::{self, Negotiated};
 use aws_lc_rs::digest;
 use http::request::Parts;
 use http::{HeaderValue, header};
+use pintle_config::{FeatureGates, Gate};
 use pintle_meta::value::to_json;
 use pintle_meta::{GroupVersionKind, Map, Value};
 use pintle_resources::ServedVersion;
@@ -13,26 +14,30 @@ use pintle_schema::Resource;
 use pintle_schema::resource::{Scope, Subresource};
 use pintle_transport::{Response, response};
 
-/// Media type parameters of aggregated discovery in `Accept` and `Content-Type`.
-const PARAMETERS: &str = ";g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
+/// Form in which a client accepts aggregated discovery.
+pub(super) struct Accepted {
+    negotiated: Negotiated,
+    /// Version of apidiscovery.k8s.io. Both have the same fields.
+    version: &'static str,
+}
 
-/// Returns the encoding in which the client accepts aggregated discovery; `None` if it does not accept it.
-/// Only v2 is served: Kubernetes removed v2beta1.
-pub(super) fn wanted(head: &Parts) -> Option<Negotiated> {
-    respond::negotiate_kind(
-        head,
-        &GroupVersionKind::new("apidiscovery.k8s.io", "v2", "APIGroupDiscoveryList"),
-    )
+/// `None` if the client does not accept aggregated discovery.
+///
+/// Upstream: discovery/aggregated.IsAggregatedDiscoveryGVK
+pub(super) fn wanted(head: &Parts, gates: FeatureGates) -> Option<Accepted> {
+    let has_beta = !gates.is_enabled(Gate::AggregatedDiscoveryRemoveBetaType);
+    let versions: &[&'static str] = if has_beta { &["v2", "v2beta1"] } else { &["v2"] };
+
+    versions.iter().find_map(|&version| {
+        let kind = GroupVersionKind::new("apidiscovery.k8s.io", version, "APIGroupDiscoveryList");
+        Some(Accepted { negotiated: respond::negotiate_kind(head, &kind)?, version })
+    })
 }
 
 /// Returns the document of `/api` (core group) or `/apis` (all other groups); 304 if the ETag matches.
-pub(super) fn respond(
-    groups: &[ListedGroup<'_>],
-    core: bool,
-    negotiated: &Negotiated,
-    head: &Parts,
-) -> Response {
-    let document = document(groups, core);
+pub(super) fn respond(groups: &[ListedGroup<'_>], core: bool, accepted: &Accepted, head: &Parts) -> Response {
+    let Accepted { negotiated, version } = accepted;
+    let document = document(groups, core, version);
     let tag = etag(&to_json(&document));
     let is_match =
         head.headers.get(header::IF_NONE_MATCH).is_some_and(|value| value.as_bytes() == tag.as_bytes());
@@ -40,7 +45,8 @@ pub(super) fn respond(
     let mut response =
         if is_match { response::empty(304) } else { respond::document(200, negotiated, &document) };
 
-    let content_type = format!("{}{PARAMETERS}", negotiated.format.content_type());
+    let media_type = negotiated.format.content_type();
+    let content_type = format!("{media_type};g=apidiscovery.k8s.io;v={version};as=APIGroupDiscoveryList");
     let headers = response.headers_mut();
     let mut set = |name, text: &str| {
         if let Ok(value) = HeaderValue::from_str(text) {
@@ -58,11 +64,11 @@ pub(super) fn respond(
 }
 
 /// Builds the document of the core group, or of all other groups.
-pub(super) fn document(groups: &[ListedGroup<'_>], core: bool) -> Value {
+pub(super) fn document(groups: &[ListedGroup<'_>], core: bool, version: &str) -> Value {
     let groups = groups.iter().filter(|group| group.name.is_empty() == core);
     Value::from([
         ("kind", "APIGroupDiscoveryList".into()),
-        ("apiVersion", "apidiscovery.k8s.io/v2".into()),
+        ("apiVersion", format!("apidiscovery.k8s.io/{version}").into()),
         ("metadata", Value::map()),
         ("items", groups.map(group).collect()),
     ])

@@ -52,10 +52,10 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
         },
         DiscoveryPath::Groups => {
             if !path.ends_with('/')
-                && let Some(negotiated) = aggregated::wanted(head)
+                && let Some(accepted) = aggregated::wanted(head, server.config.feature_gates)
             {
                 let groups = listing::in_aggregated_order(listed(), &api_services);
-                return Ok(aggregated::respond(&groups, false, &negotiated, head));
+                return Ok(aggregated::respond(&groups, false, &accepted, head));
             }
             document_response(head, &legacy::groups(&listed()))
         }
@@ -63,8 +63,8 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
             only_get(head)?;
             DISCOVERY.check(head)?;
 
-            if let Some(negotiated) = aggregated::wanted(head) {
-                return Ok(aggregated::respond(&listed(), true, &negotiated, head));
+            if let Some(accepted) = aggregated::wanted(head, server.config.feature_gates) {
+                return Ok(aggregated::respond(&listed(), true, &accepted, head));
             }
             let address = server.config.external_address(server.network.address.port());
             document_response(head, &legacy::core(&served, &address))

@@ -35,8 +35,8 @@ fn build(served: &ServedResources, name: &str) -> Option<Value> {
     let parts: Vec<&str> = name.split("__").collect();
 
     Some(match parts[..] {
-        ["aggregated_api"] => aggregated::document(&listed, true),
-        ["aggregated_apis"] => aggregated::document(&listed, false),
+        ["aggregated_api"] => aggregated::document(&listed, true, "v2"),
+        ["aggregated_apis"] => aggregated::document(&listed, false, "v2"),
         ["legacy_api"] => legacy::core(served, "127.0.0.1:6443"),
         ["legacy_apis"] => legacy::groups(&listed),
         ["api", version] => legacy::resources("", served.group("")?.version(version)?),

@@ -4,14 +4,14 @@
 
 mod negotiate;
 
-use super::version::{GO_VERSION, MINOR};
+use super::version::GO_VERSION;
 use super::{measure, not_found};
 use crate::request::respond::{self, Negotiated};
 use crate::server::Server;
 use http::{HeaderValue, header};
 use negotiate::{GROUP, Representation, negotiate};
 use pintle_auth::Authorized;
-use pintle_config::{Gate, KUBERNETES_VERSION};
+use pintle_config::Gate;
 use pintle_meta::time::Time;
 use pintle_meta::{Map, Status, Value};
 use pintle_transport::{Response, response};
@@ -126,8 +126,8 @@ fn status_text(server: &Server) -> String {
         format!("Started: {}", unix_date(start_time(server))),
         format!("Up: {} hr {:02} min {:02} sec", uptime / 3600, uptime / 60 % 60, uptime % 60),
         format!("Go version: {GO_VERSION}"),
-        format!("Binary version: {}", binary_version()),
-        format!("Emulation version: 1.{MINOR}"),
+        format!("Binary version: {}", binary_version(server)),
+        format!("Emulation version: {}", server.config.feature_gates.version()),
         format!("Paths: {}", debugging_paths(server).join(" ")),
     ];
     format!("\n{}\n", lines.join("\n"))
@@ -137,8 +137,8 @@ fn status_fields(server: &Server, document: &mut Map) {
     document.insert("startTime", Time::from_unix(seconds(start_time(server))).to_value());
     document.insert("uptimeSeconds", seconds(server.lifecycle.started.elapsed()));
     document.insert("goVersion", GO_VERSION);
-    document.insert("binaryVersion", binary_version());
-    document.insert("emulationVersion", format!("1.{MINOR}"));
+    document.insert("binaryVersion", binary_version(server));
+    document.insert("emulationVersion", server.config.feature_gates.version().to_string());
     document.insert("paths", debugging_paths(server).into_iter().map(Value::from).collect::<Value>());
 }
 
@@ -161,8 +161,8 @@ fn debugging_paths(server: &Server) -> Vec<&'static str> {
     all
 }
 
-fn binary_version() -> &'static str {
-    KUBERNETES_VERSION.trim_start_matches('v')
+fn binary_version(server: &Server) -> String {
+    server.config.feature_gates.version().release().trim_start_matches('v').to_owned()
 }
 
 /// Since the Unix epoch.
