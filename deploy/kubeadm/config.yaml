@@ -1,6 +1,7 @@
 # Configuration for `kubeadm init --config`. It has the flags, because patches can't add single flags to a manifest.
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
+# The tag in patches/kube-apiserver0+strategic.yaml must have the same minor version.
 kubernetesVersion: v1.36.2
 apiServer:
   extraArgs:

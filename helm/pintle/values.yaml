@@ -9,6 +9,10 @@ image:
   digest: ""
   pullPolicy: IfNotPresent
 
+# Kubernetes version of the new cluster, in quotes: "1.34". Default: 1.36, also after an upgrade of the chart. Change it by
+# one minor version at a time (docs/install/kubernetes-versions.md).
+kubernetesVersion: ""
+
 # Secrets with the credentials of the registry: [{name: registry}].
 imagePullSecrets: []
 

@@ -2,7 +2,7 @@
 spec:
   containers:
   - name: kube-apiserver
-    # kubeadm reads the version of the cluster from the tag.
+    # The tag selects the Kubernetes version, and kubeadm reads the version of the cluster from it.
     image: pintle:v1.36.2_pintle.0.2.0
     livenessProbe:
       httpGet:

@@ -2,8 +2,8 @@
 
 use super::{TOOLS, build_packages, can_package, is_root};
 use crate::support::run;
-use pintle_meta::Value;
 use pintle_meta::value::parse;
+use pintle_meta::{KubernetesVersion, Value};
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::{Directory, pintle};
@@ -41,9 +41,23 @@ async fn program_runs_with_the_files_of_the_image_only() {
     let manifests = index.items_at(&["manifests"]);
     let [apiserver, etcd] = super::kubeadm_tags().await;
     let names = manifests.iter().map(|entry| entry.text_at(&["annotations", "io.containerd.image.name"]));
-    let tags = [env!("CARGO_PKG_VERSION"), &apiserver, &etcd];
-    assert_eq!(names.collect::<Vec<_>>(), tags.map(|tag| format!("docker.io/library/pintle:{tag}")));
-    assert!(manifests.iter().all(|entry| entry.get("digest") == manifests[0].get("digest")));
+    let mut tags = vec![env!("CARGO_PKG_VERSION").to_owned(), etcd];
+    let of_version =
+        |version: KubernetesVersion| format!("{}_pintle.{}", version.release(), env!("CARGO_PKG_VERSION"));
+    tags.extend(KubernetesVersion::served().map(of_version));
+    assert!(tags.contains(&apiserver), "{apiserver}");
+    let expected = tags.iter().map(|tag| format!("docker.io/library/pintle:{tag}"));
+    assert_eq!(names.collect::<Vec<_>>(), expected.collect::<Vec<_>>());
+    assert_eq!(manifests[0].get("digest"), manifests[1].get("digest"));
+
+    for (entry, version) in manifests[2..].iter().zip(KubernetesVersion::served()) {
+        let manifest = json(&blob(&layout, entry).await);
+        let config = json(&blob(&layout, &manifest["config"]).await);
+        let variable = config.texts_at(&["config", "Env"]).last().unwrap();
+
+        let printed = run("env", &[variable, pintle().to_str().unwrap(), "apiserver", "--version"]).await;
+        assert_eq!(printed.assert_success(), format!("Kubernetes {}\n", version.release()));
+    }
 
     let manifest = json(&blob(&layout, &manifests[0]).await);
     let config = json(&blob(&layout, manifest.get("config").unwrap()).await);

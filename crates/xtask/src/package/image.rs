@@ -7,8 +7,8 @@ use super::file_tree::FileTree;
 use super::release::Release;
 use crate::failure::Failure;
 use crate::file::{read, sha256};
-use pintle_meta::Value;
 use pintle_meta::value::to_json;
+use pintle_meta::{KubernetesVersion, Value};
 use std::path::Path;
 
 /// User and group of the servers: the number that other minimal images use for `nonroot`.
@@ -20,6 +20,13 @@ const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
 const CONFIG: &str = "application/vnd.oci.image.config.v1+json";
 const LAYER: &str = "application/vnd.oci.image.layer.v1.tar+gzip";
 
+/// Names of one image. All images have the same layer.
+struct Tags {
+    names: Vec<String>,
+    /// Kubernetes version that the image selects, unless a flag does.
+    selects: Option<KubernetesVersion>,
+}
+
 /// Files of the OCI image layout.
 ///
 /// # Errors
@@ -27,54 +34,64 @@ const LAYER: &str = "application/vnd.oci.image.layer.v1.tar+gzip";
 pub(super) fn layout(release: &Release, name: &str, authorities: Authorities) -> Result<FileTree, Failure> {
     let layer = root(release, authorities)?.tar("", release.time);
     let packed = gzip(&layer);
-    let config = to_json(&config(release, &sha256(&layer)));
-    let tags = tags(release)?;
+    let layer_checksum = sha256(&layer);
+    let layer_descriptor = Value::from(descriptor(LAYER, &packed));
+    let layer_path = path(&packed);
 
-    let manifest = to_json(&Value::from([
-        ("schemaVersion", Value::Int(2)),
-        ("mediaType", MANIFEST.into()),
-        ("config", Value::from(descriptor(CONFIG, &config))),
-        ("layers", Value::from_iter([Value::from(descriptor(LAYER, &packed))])),
-    ]));
+    let mut layout = FileTree::default();
+    let mut index_entries = Vec::new();
+    let mut docker_entries = Vec::new();
+    for Tags { names: tags, selects } in tags(release)? {
+        let config = to_json(&config(release, &layer_checksum, selects));
+        let manifest = to_json(&Value::from([
+            ("schemaVersion", Value::Int(2)),
+            ("mediaType", MANIFEST.into()),
+            ("config", Value::from(descriptor(CONFIG, &config))),
+            ("layers", Value::from_iter([layer_descriptor.clone()])),
+        ]));
+
+        index_entries.extend(tags.iter().map(|tag| index_entry(release, &manifest, name, tag)));
+        docker_entries.push(Value::from([
+            ("Config", path(&config).into()),
+            ("RepoTags", tags.iter().map(|tag| Value::from(format!("{name}:{tag}"))).collect()),
+            ("Layers", Value::from_iter([Value::from(layer_path.as_str())])),
+        ]));
+        for blob in [config, manifest] {
+            layout.file(&path(&blob), 0o644, blob);
+        }
+    }
+
     let index = Value::from([
         ("schemaVersion", Value::Int(2)),
         ("mediaType", "application/vnd.oci.image.index.v1+json".into()),
-        ("manifests", tags.iter().map(|tag| index_entry(release, &manifest, name, tag)).collect()),
+        ("manifests", Value::from_iter(index_entries)),
     ]);
-
-    // Not part of the image layout: `docker load` needs it unless Docker uses containerd's image store.
-    let docker = Value::from_iter([Value::from([
-        ("Config", path(&config).into()),
-        ("RepoTags", tags.iter().map(|tag| Value::from(format!("{name}:{tag}"))).collect()),
-        ("Layers", Value::from_iter([Value::from(path(&packed))])),
-    ])]);
-
-    let mut layout = FileTree::default();
     layout.file("oci-layout", 0o644, r#"{"imageLayoutVersion":"1.0.0"}"#);
     layout.file("index.json", 0o644, to_json(&index));
-    layout.file("manifest.json", 0o644, to_json(&docker));
-    for blob in [config, manifest, packed] {
-        layout.file(&path(&blob), 0o644, blob);
-    }
+    // Not part of the image layout: `docker load` needs it unless Docker uses containerd's image store.
+    layout.file("manifest.json", 0o644, to_json(&Value::from_iter(docker_entries)));
+    layout.file(&layer_path, 0o644, packed);
     Ok(layout)
 }
 
-/// The version of the release, and the tags in the patches for kubeadm. kubeadm takes the tags of its Pods for
-/// the versions of kube-apiserver and etcd.
-fn tags(release: &Release) -> Result<Vec<String>, Failure> {
-    let mut tags = vec![release.version.to_owned()];
-    for component in ["kube-apiserver", "etcd"] {
-        let path = format!("deploy/kubeadm/patches/{component}0+strategic.yaml");
-        let patch = read(Path::new(&path))?;
-        let patch = String::from_utf8_lossy(&patch);
+/// The version of the release, and the tags for kubeadm, which takes the tags of its Pods for the versions of etcd and
+/// kube-apiserver. So each Kubernetes version has a tag that selects it.
+fn tags(release: &Release) -> Result<Vec<Tags>, Failure> {
+    const ETCD_PATCH: &str = "deploy/kubeadm/patches/etcd0+strategic.yaml";
+    let patch = read(Path::new(ETCD_PATCH))?;
+    let patch = String::from_utf8_lossy(&patch);
 
-        let image = patch.lines().find_map(|line| line.trim().strip_prefix("image: "));
-        let Some((_, tag)) = image.and_then(|image| image.rsplit_once(':')) else {
-            return Err(Failure::Found(format!("{path} names no image with a tag")));
-        };
-        tags.push(tag.to_owned());
+    let image = patch.lines().find_map(|line| line.trim().strip_prefix("image: "));
+    let Some((_, etcd_tag)) = image.and_then(|image| image.rsplit_once(':')) else {
+        return Err(Failure::Found(format!("{ETCD_PATCH} names no image with a tag")));
+    };
+
+    let mut all = vec![Tags { names: vec![release.version.to_owned(), etcd_tag.to_owned()], selects: None }];
+    for version in KubernetesVersion::served() {
+        let name = format!("{}_pintle.{}", version.release(), release.version);
+        all.push(Tags { names: vec![name], selects: Some(version) });
     }
-    Ok(tags)
+    Ok(all)
 }
 
 /// Entry of `index.json`, which has one for each tag.
@@ -119,7 +136,13 @@ fn root(release: &Release, authorities: Authorities) -> Result<FileTree, Failure
     Ok(root)
 }
 
-fn config(release: &Release, layer: &str) -> Value {
+fn config(release: &Release, layer: &str, selects: Option<KubernetesVersion>) -> Value {
+    // kubeadm replaces the command of the image, but keeps its variables.
+    let mut variables = vec![Value::from("PATH=/usr/bin")];
+    if let Some(version) = selects {
+        variables.push(format!("{}={version}", KubernetesVersion::VARIABLE).into());
+    }
+
     let list = |words: &[&str]| words.iter().map(|word| Value::from(*word)).collect::<Value>();
     let labels = [
         ("org.opencontainers.image.title", "pintle".into()),
@@ -128,7 +151,7 @@ fn config(release: &Release, layer: &str) -> Value {
     ];
     let settings = [
         ("User", format!("{USER}:{USER}").into()),
-        ("Env", list(&["PATH=/usr/bin"])),
+        ("Env", Value::from_iter(variables)),
         ("Entrypoint", list(&["/usr/bin/pintle"])),
         ("WorkingDir", "/var/lib/pintle".into()),
         ("Labels", Value::from(labels)),

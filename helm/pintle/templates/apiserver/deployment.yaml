@@ -57,6 +57,9 @@
 {{- $_ := set $flags "encryption-provider-config" "/etc/pintle/encryption/config" }}
 {{- $_ := set $flags "encryption-provider-config-automatic-reload" true }}
 {{- end }}
+{{- with .Values.kubernetesVersion }}
+{{- $_ := set $flags "emulated-version" . }}
+{{- end }}
 {{- if include "pintle.usesIPv6" . }}
 {{- $_ := set $flags "bind-address" "::" }}
 {{- end }}
