@@ -23,6 +23,7 @@ mod flow_control;
 mod headers;
 mod kinds;
 mod kubelet;
+mod kubernetes_versions;
 mod lifecycle;
 mod lists;
 mod membership;

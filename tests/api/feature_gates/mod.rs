@@ -1,4 +1,5 @@
-//! `--feature-gates`. The text files have requests, and the responses of a kube-apiserver 1.36 with the same gates:
+//! `--feature-gates`. The text files have requests, and the responses of a kube-apiserver with the same gates. It is
+//! 1.36, unless the file names another version:
 //!
 //! ```text
 //! # Gate                            the server has this gate switched; the requests below show it
@@ -21,18 +22,23 @@ async fn gates_can_be_enabled_and_stored_values_survive_a_restart_without_them()
     let data = Directory::new();
     let storage = format!("--embedded-storage={}", data.path().display());
 
-    replay(include_str!("enabled.txt"), true, &storage).await;
-    replay(include_str!("stored.txt"), false, &storage).await;
+    replay(include_str!("enabled.txt"), true, &[&storage]).await;
+    replay(include_str!("stored.txt"), false, &[&storage]).await;
 }
 
 #[tokio::test]
 async fn gates_that_are_on_by_default_can_be_disabled() {
-    replay(include_str!("disabled.txt"), false, MEMORY).await;
+    replay(include_str!("disabled.txt"), false, &[MEMORY]).await;
 }
 
 #[tokio::test]
 async fn gates_can_be_disabled_without_those_that_they_depend_on() {
-    replay(include_str!("disabled_alone.txt"), false, MEMORY).await;
+    replay(include_str!("disabled_alone.txt"), false, &[MEMORY]).await;
+}
+
+#[tokio::test]
+async fn earlier_version_has_its_defaults_and_can_disable_gates_that_are_locked_later() {
+    replay(include_str!("as_1_34.txt"), false, &[MEMORY, "--emulated-version=1.34"]).await;
 }
 
 #[tokio::test]
@@ -108,9 +114,9 @@ async fn initial_events_have_no_end(server: &Apiserver) {
 }
 
 /// Sends the requests of a file to a new server, and reports all responses that differ.
-async fn replay(file: &str, is_enabled: bool, storage: &str) {
+async fn replay(file: &str, is_enabled: bool, flags: &[&str]) {
     let files = Directory::new();
-    let server = start(file, is_enabled, storage, &files).await;
+    let server = start(file, is_enabled, flags, &files).await;
     let mut connection = server.connect(Protocol::H2).await;
     let mut variables: Vec<(String, String)> = Vec::new();
     let mut differences = Vec::new();
@@ -135,23 +141,22 @@ async fn replay(file: &str, is_enabled: bool, storage: &str) {
     server.stop().await;
 }
 
-async fn start(file: &str, is_enabled: bool, storage: &str, files: &Directory) -> Apiserver {
+async fn start(file: &str, is_enabled: bool, flags: &[&str], files: &Directory) -> Apiserver {
     let gates = file.lines().filter_map(|line| line.strip_prefix("# ")).filter(|name| !name.contains(' '));
     let gates: Vec<String> = gates.map(|name| format!("{name}={is_enabled}")).collect();
     let key = files.write("tokens.key", &private_key());
 
-    Apiserver::ready(&[
+    let common: [&str; 8] = [
         &format!("--feature-gates={}", gates.join(",")),
         "--runtime-config=api/all=true",
-        storage,
         "--authorization-mode=Node,RBAC",
         "--enable-admission-plugins=NodeRestriction",
         "--disable-admission-plugins=ServiceAccount",
         "--service-account-issuer=https://kubernetes.test",
         &format!("--service-account-key-file={}", key.display()),
         &format!("--service-account-signing-key-file={}", key.display()),
-    ])
-    .await
+    ];
+    Apiserver::ready(&[&common[..], flags].concat()).await
 }
 
 fn variable(line: &str, response: &Value) -> (String, String) {

@@ -1,0 +1,118 @@
+//! `--emulated-version`: what a server reports, serves and checks. `feature_gates/as_1_34.txt` has its gates.
+
+use pintle_catalog::storage_version_hash;
+use pintle_meta::{GroupVersionKind, Value};
+use pintle_testkit::eventually;
+use pintle_tests::{Apiserver, Cluster, Directory, Protocol, TOKEN, request};
+use serde_json::json;
+
+const CLASSES: &str = "/apis/resource.k8s.io/v1/deviceclasses";
+const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+
+#[tokio::test]
+async fn server_reports_the_chosen_version() {
+    let flags = ["--emulated-version=kube=1.34", "--feature-gates=ComponentStatusz=true"];
+    let server = Apiserver::in_memory(&flags).await;
+
+    let version = server.get("/version").await.json();
+    let fields = ["minor", "emulationMinor", "minCompatibilityMinor", "gitVersion"];
+    assert_eq!(fields.map(|field| version.text_at(&[field])), ["34", "34", "33", "v1.34.3+pintle"]);
+
+    let openapi = server.get("/openapi/v3/apis/batch/v1").await.json();
+    assert_eq!(openapi.text_at(&["info", "version"]), "1.34");
+    assert!(server.get("/statusz").await.text().contains("Emulation version: 1.34"));
+
+    let metrics = server.get("/metrics").await;
+    for part in [r#"minor="34""#, r#"kubernetes_feature_enabled{name="ImageVolume",stage="BETA"} 0"#] {
+        assert!(metrics.text().contains(part), "{part}");
+    }
+    assert!(!metrics.text().contains("GenericWorkload"), "the gate came with 1.35");
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn version_that_can_not_be_served_starts_with_a_warning() {
+    let server = Apiserver::in_memory(&["--emulated-version=1.31"]).await;
+
+    assert_eq!(server.get("/version").await.json().text_at(&["minor"]), "36");
+    assert!(server.log().contains("--emulated-version has no effect"), "{}", server.log());
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn discovery_has_the_resources_and_storage_versions_of_the_version() {
+    let flags = ["--emulated-version=1.34", "--feature-gates=AggregatedDiscoveryRemoveBetaType=false"];
+    let mut cluster = Cluster::in_memory(&flags).await;
+
+    let admission = cluster.ok("GET", "/apis/admissionregistration.k8s.io/v1", "").await;
+    assert!(listed(&admission, "validatingadmissionpolicies").is_some());
+    assert!(listed(&admission, "mutatingadmissionpolicies").is_none());
+
+    let devices = cluster.ok("GET", "/apis/resource.k8s.io/v1", "").await;
+    let hash = storage_version_hash(&GroupVersionKind::new("resource.k8s.io", "v1beta2", "DeviceClass"));
+    assert_eq!(listed(&devices, "deviceclasses").unwrap().text_at(&["storageVersionHash"]), hash);
+
+    let beta = "application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList";
+    let reply = cluster.client.get("/apis", &[("authorization", TOKEN), ("accept", beta)]).await;
+    assert_eq!(reply.json().text_at(&["apiVersion"]), "apidiscovery.k8s.io/v2beta1");
+}
+
+#[tokio::test]
+async fn way_back_keeps_objects_and_their_expressions() {
+    let data = Directory::new();
+    let storage = format!("--embedded-storage={}", data.path().display());
+    let class = |name: &str| {
+        let selectors = json!([{"cel": {"expression": "[2, 1].sort()[0] == 1"}}]);
+        json!({"metadata": {"name": name}, "spec": {"selectors": selectors}}).to_string()
+    };
+
+    let newer = Apiserver::ready(&[&storage, "--emulated-version=1.35"]).await;
+    assert_eq!(send(&newer, "POST", CLASSES, class("a")).await, 201);
+    newer.stop().await;
+
+    let older = Apiserver::ready(&[&storage, "--emulated-version=1.34"]).await;
+    assert_eq!(send(&older, "PUT", &format!("{CLASSES}/a"), class("a")).await, 200);
+    assert_eq!(send(&older, "POST", CLASSES, class("b")).await, 422);
+    older.stop().await;
+}
+
+#[tokio::test]
+async fn latest_pod_security_and_formats_are_those_of_the_version() {
+    let labels = json!({"pod-security.kubernetes.io/enforce": "baseline"});
+    let namespace = json!({"metadata": {"name": "baseline", "labels": labels}});
+    // Since 1.35, `baseline` allows this in a user namespace.
+    let container = json!({"name": "c", "image": "i", "securityContext": {"procMount": "Unmasked"}});
+    let pod = json!({"metadata": {"name": "p"}, "spec": {"hostUsers": false, "containers": [container]}});
+    // The format came with 1.34, so it is checked once the way back to 1.33 is closed.
+    let schema =
+        json!({"type": "object", "properties": {"id": {"type": "string", "format": "k8s-short-name"}}});
+    let crd = json!({"metadata": {"name": "tabs.example.com"}, "spec": {
+        "group": "example.com", "scope": "Cluster", "names": {"plural": "tabs", "kind": "Tab"},
+        "versions": [{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": schema}}]
+    }});
+    let tab = json!({"apiVersion": "example.com/v1", "kind": "Tab", "metadata": {"name": "a"}, "id": "A.B"});
+
+    for (version, of_pod, of_tab) in [("1.34", 403, 201), ("1.35", 201, 422)] {
+        let flag = format!("--emulated-version={version}");
+        let server = Apiserver::in_memory(&[&flag, "--disable-admission-plugins=ServiceAccount"]).await;
+
+        assert_eq!(send(&server, "POST", "/api/v1/namespaces", namespace.to_string()).await, 201);
+        assert_eq!(send(&server, "POST", "/api/v1/namespaces/baseline/pods", pod.to_string()).await, of_pod);
+
+        assert_eq!(send(&server, "POST", CRDS, crd.to_string()).await, 201);
+        eventually!(server.get("/apis/example.com/v1/tabs").await.status == 200).await;
+        assert_eq!(send(&server, "POST", "/apis/example.com/v1/tabs", tab.to_string()).await, of_tab);
+        server.stop().await;
+    }
+}
+
+fn listed<'a>(discovery: &'a Value, plural: &str) -> Option<&'a Value> {
+    discovery.items_at(&["resources"]).iter().find(|resource| resource.text_at(&["name"]) == plural)
+}
+
+/// Status code of a request of the administrator.
+async fn send(server: &Apiserver, method: &str, path: &str, body: String) -> u16 {
+    let headers = [("authorization", TOKEN), ("content-type", "application/json")];
+    let mut connection = server.connect(Protocol::H2).await;
+    connection.send(request(method, path, &headers, body)).await.unwrap().status
+}
