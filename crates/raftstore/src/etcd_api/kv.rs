@@ -4,21 +4,43 @@ use super::Service;
 use super::interceptor::wants_leader;
 use crate::call_memory::CallMemory;
 use crate::node::NodeError;
+use futures_util::stream::{BoxStream, StreamExt};
 use pintle_flowcontrol::memory::Part;
 use pintle_wire::etcdserverpb::kv_server::Kv;
 use pintle_wire::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse,
-    RangeRequest, RangeResponse, TxnRequest, TxnResponse,
+    RangeRequest, RangeResponse, RangeStreamResponse, TxnRequest, TxnResponse,
 };
 use prost::Message;
 use tonic::{Request, Response, Status, async_trait};
 
+/// Copies of a chunk that a stream keeps at once: as read, and encoded.
+const CHUNK_COPIES: usize = 2;
+
 #[async_trait]
 impl Kv for Service {
+    type RangeStreamStream = BoxStream<'static, Result<RangeStreamResponse, Status>>;
+
     async fn range(&self, request: Request<RangeRequest>) -> Result<Response<RangeResponse>, Status> {
         let wants_leader = wants_leader(request.metadata());
         let response = self.read_range(request.get_ref(), wants_leader, request.extensions().get()).await?;
         Ok(Response::new(response))
+    }
+
+    async fn range_stream(
+        &self,
+        request: Request<RangeRequest>,
+    ) -> Result<Response<Self::RangeStreamStream>, Status> {
+        // As in etcd, a learner serves this stream not even if it is serializable.
+        if self.node.is_learner() {
+            return Err(NodeError::NotServing.into());
+        }
+        self.check_read(request.get_ref(), wants_leader(request.metadata()))?;
+
+        let memory = request.extensions().get::<CallMemory>().cloned();
+        let chunks = self.node.range_stream(request.into_inner()).await?;
+        let responses = chunks.map(move |chunk| charged_chunk(chunk?, memory.as_ref()));
+        Ok(Response::new(responses.boxed()))
     }
 
     async fn put(&self, request: Request<PutRequest>) -> Result<Response<PutResponse>, Status> {
@@ -56,13 +78,7 @@ impl Service {
         wants_leader: bool,
         memory: Option<&CallMemory>,
     ) -> Result<RangeResponse, Status> {
-        // A serializable read may be stale, so a learner or a member that lags can serve it.
-        if request.serializable {
-            self.check_leader(wants_leader)?;
-        } else {
-            self.check_admission(wants_leader)?;
-        }
-
+        self.check_read(request, wants_leader)?;
         let response = self.node.range(request).await?;
 
         // Only now is its size known. A read has no effect, so it can still be rejected.
@@ -71,4 +87,21 @@ impl Service {
         }
         Ok(response)
     }
+
+    /// Admits a range request. A serializable read may be stale, so a learner or a member that lags can serve it.
+    fn check_read(&self, request: &RangeRequest, wants_leader: bool) -> Result<(), Status> {
+        if request.serializable {
+            self.check_leader(wants_leader)
+        } else {
+            self.check_admission(wants_leader)
+        }
+    }
+}
+
+/// Message with a chunk. A stream reserves memory for its largest chunk, and ends with an error if there is none.
+fn charged_chunk(chunk: RangeResponse, memory: Option<&CallMemory>) -> Result<RangeStreamResponse, Status> {
+    if let Some(memory) = memory {
+        memory.reserve(Part::Response, CHUNK_COPIES * chunk.encoded_len()).map_err(NodeError::from)?;
+    }
+    Ok(RangeStreamResponse { range_response: Some(chunk) })
 }

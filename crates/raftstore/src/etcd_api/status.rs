@@ -18,6 +18,7 @@ fn code(error: &NodeError) -> Code {
         | NodeError::LeaseProvided
         | NodeError::InvalidSortOption
         | NodeError::BadUrls => Code::InvalidArgument,
+        NodeError::UnsupportedByRangeStream(_) => Code::Unimplemented,
         NodeError::Unhealthy => Code::Unavailable,
         NodeError::MemberNotFound => Code::NotFound,
         NodeError::MemberNotLearner

@@ -89,6 +89,8 @@ pub struct IndexedKey<'a> {
     pub key: PackedKey<'a>,
     /// Its version at that revision.
     pub version: Version,
+    /// Length of the encoded record of that version, with its key and value, in bytes.
+    pub record_bytes: u32,
     /// The value of that version, if the index has it.
     pub value: Option<&'a Bytes>,
 }
@@ -97,15 +99,12 @@ impl<'a> IndexedKey<'a> {
     /// The key at `revision`, or now; `None` when it does not exist then.
     fn read(key: PackedKey<'a>, entry: &'a IndexEntry, revision: Option<u64>) -> Option<IndexedKey<'a>> {
         let versions = entry.versions();
-        let version = match revision {
-            None => *versions.live()?,
-            Some(revision) => *versions.live_at(revision)?,
-        };
+        let (version, record_bytes) = versions.live_with_size(revision)?;
 
         let is_newest = version.at == versions.latest().at;
         let value = if is_newest { entry.value() } else { None };
 
-        Some(IndexedKey { key, version, value })
+        Some(IndexedKey { key, version, record_bytes, value })
     }
 }
 

@@ -80,6 +80,15 @@ impl KeyVersions {
         self.at(revision).filter(|version| !version.is_deletion())
     }
 
+    /// The version at `revision`, or the newest, with the length of its record; `None` if the key did not exist then.
+    pub(super) fn live_with_size(&self, revision: Option<u64>) -> Option<(Version, u32)> {
+        let sized = match revision {
+            None => &self.latest,
+            Some(revision) => self.find(revision)?.1,
+        };
+        if sized.version.is_deletion() { None } else { Some((sized.version, sized.bytes)) }
+    }
+
     /// Adds a version with a record of `bytes`.
     ///
     /// # Panics
@@ -135,7 +144,7 @@ impl KeyVersions {
     /// visible, because a watch may start there.
     fn compacted_count(&self, revision: u64) -> usize {
         let Some((position, current)) = self.find(revision) else { return 0 };
-        if current.is_seen_at(revision) { position } else { position + 1 }
+        if current.version.is_seen_at(revision) { position } else { position + 1 }
     }
 
     /// The version that a change at `revision` replaced.
@@ -144,18 +153,18 @@ impl KeyVersions {
     }
 
     fn at(&self, revision: u64) -> Option<&Version> {
-        self.find(revision).map(|(_, version)| version)
+        self.find(revision).map(|(_, sized)| &sized.version)
     }
 
     /// The newest version at or below `revision`, and the number of versions before it.
-    fn find(&self, revision: u64) -> Option<(usize, &Version)> {
+    fn find(&self, revision: u64) -> Option<(usize, &SizedVersion)> {
         let older = self.older();
         if self.latest.revision() <= revision {
-            return Some((older.len(), self.latest()));
+            return Some((older.len(), &self.latest));
         }
 
         let position = older.partition_point(|sized| sized.revision() <= revision).checked_sub(1)?;
-        Some((position, &older[position].version))
+        Some((position, &older[position]))
     }
 
     fn sized(&self) -> impl Iterator<Item = &SizedVersion> {

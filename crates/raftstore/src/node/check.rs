@@ -5,7 +5,9 @@ mod changes;
 
 use super::NodeError;
 use crate::executor;
-use crate::state_machine::{CLUSTER_VERSION_MAX, NESTED_TXNS_MAX, operations};
+use crate::state_machine::{
+    CLUSTER_VERSION_MAX, NESTED_TXNS_MAX, has_revision_filters, is_ordered_by_key, operations,
+};
 use bytes::Bytes;
 use changes::check_changed_once;
 use pintle_storage::{Error, Lease, Reason};
@@ -30,6 +32,22 @@ pub(super) fn check_range_request(request: &RangeRequest) -> Result<(), NodeErro
     if SortOrder::try_from(request.sort_order).is_err() || SortTarget::try_from(request.sort_target).is_err()
     {
         return Err(NodeError::InvalidSortOption);
+    }
+    Ok(())
+}
+
+/// Like [`check_range_request`], and rejects the options that a stream does not support.
+///
+/// Upstream: v3rpc.checkRangeStreamRequest
+pub(super) fn check_range_stream_request(request: &RangeRequest) -> Result<(), NodeError> {
+    check_range_request(request)?;
+
+    // etcd accepts another sort target without a sort order. It then sorts each chunk alone, and may repeat keys.
+    if !is_ordered_by_key(request) {
+        return Err(NodeError::UnsupportedByRangeStream("custom sort orders"));
+    }
+    if has_revision_filters(request) {
+        return Err(NodeError::UnsupportedByRangeStream("revision filters"));
     }
     Ok(())
 }

@@ -29,6 +29,9 @@ pub enum NodeError {
     /// The sort target or order is unknown.
     #[error("etcdserver: invalid sort option")]
     InvalidSortOption,
+    /// Only a range that is not streamed has these options.
+    #[error("RangeStream does not support {0}")]
+    UnsupportedByRangeStream(&'static str),
     /// There is no member with this ID.
     #[error("etcdserver: member not found")]
     MemberNotFound,

@@ -5,7 +5,7 @@ use super::propose::AppliedCommand;
 use super::{Node, NodeError, Result, spans};
 use crate::executor;
 use crate::state_machine::CommandResponse;
-use crate::store::Store;
+use crate::store::{ReadError, Store};
 use pintle_storage::{Error, Reason};
 use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::etcdserverpb::response_op::Response;
@@ -27,24 +27,29 @@ impl Node {
     /// # Errors
     /// [`NodeError`].
     pub async fn range(&self, request: &RangeRequest) -> Result<RangeResponse> {
-        self.read_range(request).instrument(spans::range(request)).await
+        check_range_request(request)?;
+        self.read_range(request, Store::range).instrument(spans::range(request)).await
     }
 
-    async fn read_range(&self, request: &RangeRequest) -> Result<RangeResponse> {
-        check_range_request(request)?;
+    /// Serves a valid range request with `read`, once this member is as current as the request requires.
+    pub(super) async fn read_range(
+        &self,
+        request: &RangeRequest,
+        read: fn(&Store, &RangeRequest) -> std::result::Result<RangeResponse, ReadError>,
+    ) -> Result<RangeResponse> {
         if !request.serializable {
             self.linearize().instrument(spans::read_index()).await?;
         }
 
         let store = &self.inner.store;
-        let read = if store.is_large(request) {
+        let result = if store.is_large(request) {
             let request = request.clone();
-            self.read_large(move |store| store.range(&request)).await?
+            self.read_large(move |store| read(store, &request)).await?
         } else {
-            store.range(request)
+            read(store, request)
         };
 
-        let mut response = read.map_err(|error| NodeError::from_store_read(error, store.compacted()))?;
+        let mut response = result.map_err(|error| NodeError::from_store_read(error, store.compacted()))?;
         response.header = Some(self.header_at(header_revision(response.header.as_ref())));
         Ok(response)
     }

@@ -36,6 +36,7 @@ mod peer_url;
 mod propose;
 mod purge;
 mod quorum;
+mod range_stream;
 mod read;
 mod reconfigure;
 mod removed_member;

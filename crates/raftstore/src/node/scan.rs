@@ -34,7 +34,8 @@ impl Node {
         Ok(parts.boxed())
     }
 
-    fn read_error(&self, error: ReadError) -> NodeError {
+    /// Converts the error of a read from the store.
+    pub(super) fn read_error(&self, error: ReadError) -> NodeError {
         NodeError::from_store_read(error, self.inner.store.compacted())
     }
 }

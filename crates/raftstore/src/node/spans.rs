@@ -20,6 +20,19 @@ pub(super) fn range(request: &RangeRequest) -> Span {
     )
 }
 
+/// It ends with the first chunk.
+pub(super) fn range_stream(request: &RangeRequest) -> Span {
+    info_span!(
+        target: STAGE,
+        "range_streaming",
+        range_begin = text(&request.key),
+        range_end = text(&request.range_end),
+        rev = request.revision,
+        limit = request.limit,
+        count_only = request.count_only,
+    )
+}
+
 pub(super) fn put(request: &PutRequest) -> Span {
     info_span!(target: STAGE, "put", key = text(&request.key))
 }

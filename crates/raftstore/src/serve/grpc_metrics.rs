@@ -122,6 +122,7 @@ mod tests {
         };
 
         assert_eq!(kind("etcdserverpb.KV", "Range"), "unary");
+        assert_eq!(kind("etcdserverpb.KV", "RangeStream"), "server_stream");
         assert_eq!(kind("etcdserverpb.Watch", "Watch"), "bidi_stream");
         assert_eq!(kind("etcdserverpb.Maintenance", "Snapshot"), "server_stream");
         assert_eq!(kind("grpc.health.v1.Health", "Check"), "unary");

@@ -17,8 +17,8 @@ mod txn;
 
 pub use command::{NESTED_TXNS_MAX, decode, operations};
 pub use leases::{GrantedLease, Lease, Leases};
-pub(crate) use range::key_value;
-pub use range::{Selection, select};
+pub use range::{Selection, select, select_chunk};
+pub(crate) use range::{has_revision_filters, is_ordered_by_key, key_value};
 pub use txn::{ReadTxn, select_read_txn};
 
 use crate::disk::DiskError;

@@ -8,6 +8,9 @@ use pintle_wire::etcdserverpb::range_request::{SortOrder, SortTarget};
 use pintle_wire::etcdserverpb::{RangeRequest, RangeResponse, ResponseHeader};
 use pintle_wire::mvccpb::KeyValue;
 
+/// Maximum size of a chunk with more than one key, in bytes. gRPC clients accept messages of 4 MiB by default.
+const CHUNK_BYTES: usize = 1 << 20;
+
 /// Keys that match a range request.
 #[derive(Debug)]
 pub struct Selection {
@@ -44,22 +47,45 @@ struct ByValue {
 /// Selects the keys of a range request whose revision can be read. The response reports `current_revision`.
 pub fn select(state: &State, request: &RangeRequest, current_revision: u64) -> Selection {
     let span = Span::of(&request.key, &request.range_end);
-    // Changes of a command that is being applied are newer than `current_revision`.
-    let revision =
-        u64::try_from(request.revision).ok().filter(|revision| *revision > 0).unwrap_or(current_revision);
-    let versions = state.index.range(&span, Some(revision));
+    let versions = state.index.range(&span, Some(read_revision(request, current_revision)));
 
     let empty = Selection { current_revision, count: 0, more: false, keys: Vec::new(), by_value: None };
     if request.count_only {
         return Selection { count: versions.count(), ..empty };
     }
 
-    let limit = usize::try_from(request.limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
-    if is_plain(request) {
-        select_plain(request, versions, limit, empty)
+    if is_ordered_by_key(request) && !has_revision_filters(request) {
+        select_plain(request, versions, limit(request), empty)
     } else {
-        select_sorted(request, versions, limit, empty)
+        select_sorted(request, versions, limit(request), empty)
     }
+}
+
+/// Like [`select`] for a request in key order and without revision filters, but only as many keys as fit into one
+/// chunk, and at least one. If that cuts the result short, `more` is set, and only the keys of the chunk are counted.
+pub fn select_chunk(state: &State, request: &RangeRequest, current_revision: u64) -> Selection {
+    if request.count_only {
+        return select(state, request, current_revision);
+    }
+
+    let span = Span::of(&request.key, &request.range_end);
+    let mut versions = state.index.range(&span, Some(read_revision(request, current_revision)));
+    let mut keys = Vec::new();
+    let mut bytes = 0;
+
+    for found in versions.by_ref().take(limit(request)) {
+        let selected = SelectedKey::new(found, !request.keys_only);
+        let content = if request.keys_only { selected.key.len() } else { found.record_bytes as usize };
+        bytes += size_of::<KeyValue>() + content;
+
+        if bytes > CHUNK_BYTES && !keys.is_empty() {
+            return Selection { current_revision, count: keys.len(), more: true, keys, by_value: None };
+        }
+        keys.push(selected);
+    }
+
+    let beyond = versions.count();
+    Selection { current_revision, count: keys.len() + beyond, more: beyond > 0, keys, by_value: None }
 }
 
 impl Selection {
@@ -146,12 +172,23 @@ fn sort<T, K: Ord + ?Sized>(items: &mut [T], descending: bool, by: impl Fn(&T) -
     items.sort_by(|left, right| if descending { by(right).cmp(by(left)) } else { by(left).cmp(by(right)) });
 }
 
-fn is_plain(request: &RangeRequest) -> bool {
-    let by_key = request.sort_target() == SortTarget::Key && request.sort_order() != SortOrder::Descend;
-    by_key && !has_revision_filters(request)
+/// Revision at which the keys are read. Changes of a command that is being applied are newer than `current_revision`.
+fn read_revision(request: &RangeRequest, current_revision: u64) -> u64 {
+    u64::try_from(request.revision).ok().filter(|revision| *revision > 0).unwrap_or(current_revision)
 }
 
-fn has_revision_filters(request: &RangeRequest) -> bool {
+/// Maximum number of keys in the result.
+fn limit(request: &RangeRequest) -> usize {
+    usize::try_from(request.limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX)
+}
+
+/// Whether the result is in ascending key order. Another sort target sorts even without a sort order.
+pub(crate) fn is_ordered_by_key(request: &RangeRequest) -> bool {
+    request.sort_target() == SortTarget::Key && request.sort_order() != SortOrder::Descend
+}
+
+/// Whether the request has a bound for mod revisions or create revisions.
+pub(crate) fn has_revision_filters(request: &RangeRequest) -> bool {
     let bounds = [
         request.min_mod_revision,
         request.max_mod_revision,

@@ -5,7 +5,7 @@ use super::shared::Shared;
 use super::{HashKv, ReadError, Store};
 use crate::key_index::{ChangeId, Checkpoint, Damaged, LeaseRecord, Record, SizedChange, Span};
 use crate::records::{Records, missing_record, mix};
-use crate::state_machine::{ReadTxn, Selection, select, select_read_txn};
+use crate::state_machine::{ReadTxn, Selection, State, select, select_chunk, select_read_txn};
 use bytes::Bytes;
 use pintle_wire::etcdserverpb::{RangeRequest, RangeResponse, TxnRequest, TxnResponse};
 use std::sync::Arc;
@@ -29,7 +29,18 @@ impl Store {
     /// [`ReadError`].
     pub fn range(&self, request: &RangeRequest) -> Result<RangeResponse, ReadError> {
         self.retry_read(|| {
-            let (selection, records) = self.select(request)?;
+            let (selection, records) = self.select(request, select)?;
+            Ok(finish(selection, &records)?)
+        })
+    }
+
+    /// Like [`range`](Store::range), but only the first chunk of the result, as [`select_chunk`] defines it.
+    ///
+    /// # Errors
+    /// [`ReadError`].
+    pub fn range_chunk(&self, request: &RangeRequest) -> Result<RangeResponse, ReadError> {
+        self.retry_read(|| {
+            let (selection, records) = self.select(request, select_chunk)?;
             Ok(finish(selection, &records)?)
         })
     }
@@ -89,11 +100,15 @@ impl Store {
         Ok((read_txn, Arc::clone(&inner.records)))
     }
 
-    fn select(&self, request: &RangeRequest) -> Result<(Selection, Arc<Records>), ReadError> {
+    fn select(
+        &self,
+        request: &RangeRequest,
+        select_keys: impl FnOnce(&State, &RangeRequest, u64) -> Selection,
+    ) -> Result<(Selection, Arc<Records>), ReadError> {
         let inner = self.shared.state.read();
         self.check_running()?;
         inner.state.check_readable(request.revision)?;
-        Ok((select(&inner.state, request, inner.state.revision), Arc::clone(&inner.records)))
+        Ok((select_keys(&inner.state, request, inner.state.revision), Arc::clone(&inner.records)))
     }
 
     /// Hash of all keys at `revision`, or at the current revision if that is 0. Members that are compacted at the same

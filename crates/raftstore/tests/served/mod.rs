@@ -15,6 +15,7 @@ mod leases;
 mod members;
 mod peer_access;
 mod pki;
+mod range_streams;
 mod reconfigure;
 mod requests;
 mod snapshots;

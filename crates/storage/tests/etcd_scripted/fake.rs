@@ -298,6 +298,8 @@ fn unscripted<A>() -> Result<Response<A>, Status> {
 
 #[tonic::async_trait]
 impl Kv for Member {
+    type RangeStreamStream = ReceiverStream<Result<wire::RangeStreamResponse, Status>>;
+
     async fn range(
         &self,
         request: Request<wire::RangeRequest>,
@@ -313,6 +315,13 @@ impl Kv for Member {
         self.script.txns.fetch_add(1, Ordering::SeqCst);
         let script = Arc::clone(&self.script.txn.lock());
         respond(script(request.into_inner())).await
+    }
+
+    async fn range_stream(
+        &self,
+        _: Request<wire::RangeRequest>,
+    ) -> Result<Response<Self::RangeStreamStream>, Status> {
+        unscripted()
     }
 
     async fn put(&self, _: Request<wire::PutRequest>) -> Result<Response<wire::PutResponse>, Status> {

@@ -1,0 +1,85 @@
+//! Ranges in chunks, in key order and at one revision. A chunk is read when the client has taken the one before.
+//! In between, a stream holds no lock, pin or permit, so a slow client delays nobody, and a compaction may end it.
+
+use super::check::check_range_stream_request;
+use super::{Node, Result, spans};
+use crate::store::Store;
+use futures_util::stream::{self, BoxStream, StreamExt};
+use pintle_wire::etcdserverpb::{RangeRequest, RangeResponse, ResponseHeader};
+use tracing::Instrument;
+
+impl Node {
+    /// Reads the result of [`range`](Node::range) in chunks. Only the last has the header, `more` and `count`, and
+    /// only the last may be empty.
+    ///
+    /// Upstream: etcdserver.EtcdServer.RangeStream, etcdserver.EtcdServer.rangeStream
+    ///
+    /// # Errors
+    /// [`NodeError`](super::NodeError), immediately or as the last item of the stream.
+    pub async fn range_stream(
+        &self,
+        request: RangeRequest,
+    ) -> Result<BoxStream<'static, Result<RangeResponse>>> {
+        check_range_stream_request(&request)?;
+
+        let span = spans::range_stream(&request);
+        let first = self.read_range(&request, Store::range_chunk).instrument(span).await?;
+        let (first, cursor) = Cursor::new(self.clone(), request, first.header).advance(first);
+
+        let rest = stream::try_unfold(cursor, |cursor| async move {
+            match cursor {
+                Some(cursor) => cursor.read_next().await.map(Some),
+                None => Ok(None),
+            }
+        });
+        Ok(stream::iter([Ok(first)]).chain(rest).boxed())
+    }
+}
+
+/// Position of a stream between two chunks.
+struct Cursor {
+    node: Node,
+    /// Request for the keys that are not sent yet, at the revision of the stream.
+    rest: RangeRequest,
+    /// Header of the first read, which the last chunk gets.
+    header: Option<ResponseHeader>,
+    /// Number of keys that are counted so far.
+    count: i64,
+}
+
+impl Cursor {
+    fn new(node: Node, mut request: RangeRequest, header: Option<ResponseHeader>) -> Cursor {
+        if request.revision <= 0 {
+            request.revision = header.map_or(0, |header| header.revision);
+        }
+        Cursor { node, rest: request, header, count: 0 }
+    }
+
+    async fn read_next(self) -> Result<(RangeResponse, Option<Cursor>)> {
+        let rest = self.rest.clone();
+        // Not as a large read: its permit would stay taken while the stream waits for the client.
+        let read = self.node.run_blocking(move |store| store.range_chunk(&rest)).await?;
+        let chunk = read.map_err(|error| self.node.read_error(error))?;
+        Ok(self.advance(chunk))
+    }
+
+    /// Returns the chunk as the client gets it, and the position after it unless it is the last.
+    fn advance(mut self, chunk: RangeResponse) -> (RangeResponse, Option<Cursor>) {
+        let RangeResponse { kvs, more, count, .. } = chunk;
+        self.count += count;
+
+        let mut is_last = !more;
+        if self.rest.limit > 0 {
+            self.rest.limit -= kvs.len() as i64;
+            is_last |= self.rest.limit == 0;
+        }
+
+        match kvs.last() {
+            Some(last) if !is_last => {
+                self.rest.key = [&last.key[..], b"\0"].concat().into();
+                (RangeResponse { kvs, ..RangeResponse::default() }, Some(self))
+            }
+            _ => (RangeResponse { header: self.header, kvs, more, count: self.count }, None),
+        }
+    }
+}
