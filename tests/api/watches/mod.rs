@@ -6,6 +6,7 @@
 #![allow(clippy::print_stdout, reason = "tests print a summary")]
 
 mod client;
+mod compression;
 mod fleet;
 mod guarantees;
 mod history;

@@ -14,6 +14,7 @@ mod selection_predicate;
 mod watch;
 mod watch_body;
 mod watch_events;
+mod watch_gzip;
 mod watch_memory;
 mod watch_metrics;
 mod watch_selection;

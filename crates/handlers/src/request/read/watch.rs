@@ -5,15 +5,17 @@ use super::list_options::{self, ListOptions};
 use super::selection_predicate::SelectionPredicate;
 use super::watch_body::WatchBody;
 use super::watch_events::WatchEvents;
+use super::watch_gzip::GzipWatchBody;
 use super::watch_memory::WatchMemory;
 use super::watch_metrics::WatchMetrics;
 use super::watch_selection;
-use crate::request::respond::{Format, Negotiated, ResponseEncoder, SchedulesItself};
+use crate::request::respond::{self, Format, Negotiated, ResponseEncoder, SchedulesItself};
 use crate::server::Server;
 use bytes::Bytes;
 use http::request::Parts;
 use http::{HeaderValue, header};
 use pintle_auth::{Authorized, TOKEN_PROTOCOL};
+use pintle_config::Gate;
 use pintle_meta::{Reason, ResourceVersion, Status};
 use pintle_resources::{ResourceEndpoint, cache_status};
 use pintle_storage::Revision;
@@ -66,6 +68,7 @@ pub(super) async fn watch(
         _ => view.watch(watch).await,
     };
 
+    let mut is_compressed = false;
     let events = match watcher {
         // The CRD changed before the watch began, which would have ended it.
         Ok(_) if is_outdated(&server, &endpoint) => whole(Bytes::new()),
@@ -80,7 +83,10 @@ pub(super) async fn watch(
             let usage = &request.received.usage;
             let flow = usage.flow.get().expect("flow control comes before routing");
             let memory = WatchMemory::new(&request.received.head);
-            Body::streamed(WatchBody { events, memory, cpu: server.flows.cpu.body(flow, usage, true) })
+            let body = WatchBody { events, memory, cpu: server.flows.cpu.body(flow, usage, true) };
+
+            is_compressed = body.events.is_listing() && may_compress(&server, &request.received.head);
+            if is_compressed { Body::streamed(GzipWatchBody::new(body)) } else { Body::streamed(body) }
         }
         Err(CacheError::NotReady) => return Err(cache_status(CacheError::NotReady)),
         // As in kube-apiserver, errors after validation are events of a successful response.
@@ -92,7 +98,21 @@ pub(super) async fn watch(
         let events = events.counted_in(&request.received.usage);
         return over_websocket(&server, &request.received.head, format, events);
     }
-    Ok(streamed(format.stream_type(), events))
+
+    let mut response = streamed(format.stream_type(), events);
+    if is_compressed {
+        respond::set_gzip_headers(response.headers_mut());
+    }
+    Ok(response)
+}
+
+/// Whether the server and the client allow gzip for a streaming list.
+///
+/// Upstream: responsewriters.ContentEncodingSupported
+fn may_compress(server: &Server, head: &Parts) -> bool {
+    server.config.feature_gates.is_enabled(Gate::WatchListCompression)
+        && respond::accepts_gzip(&head.headers)
+        && !websocket::is_wanted(&head.headers)
 }
 
 /// Whether the CRD has changed since the request was routed.

@@ -19,7 +19,8 @@ pub(super) struct WatchBody {
 }
 
 impl WatchBody {
-    fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
+    /// Polls for the next event; `None` at the end.
+    pub(super) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
         let WatchBody { events, cpu, memory } = self;
         if cpu.may_send_shared() {
             match events.poll_shared(cx) {

@@ -35,8 +35,8 @@ pub(super) struct WatchEvents {
     converting: Option<BoxFuture<'static, Result<Option<WatchEvent>, Status>>>,
     /// What can happen between events.
     interrupts: Box<Interrupts>,
-    /// Send a bookmark after the initial events: the client requested both.
-    marks_initial_events_end: bool,
+    /// Whether the bookmark after the initial events is still to be sent. The client has to request both.
+    is_listing: bool,
     bookmarks: bool,
     /// Events since the watch last waited or yielded.
     streak: u8,
@@ -82,7 +82,7 @@ impl WatchEvents {
             selection: None,
             converting: None,
             interrupts: Box::new(interrupts),
-            marks_initial_events_end: options.bookmarks && options.initial_events == Some(true),
+            is_listing: options.bookmarks && options.initial_events == Some(true),
             bookmarks: options.bookmarks,
             streak: 0,
             is_first: true,
@@ -98,6 +98,13 @@ impl WatchEvents {
     /// Sends only the events that `selection` selects.
     pub(super) fn selected_by(self, selection: Option<Arc<ConvertingSelection>>) -> WatchEvents {
         WatchEvents { selection, ..self }
+    }
+
+    /// Whether this is a streaming list whose initial events have not ended.
+    ///
+    /// See upstream: handlers.isListWatchRequest
+    pub(super) fn is_listing(&self) -> bool {
+        self.is_listing
     }
 
     /// Polls for an event that another watch has encoded. `None` means that there is work for
@@ -210,7 +217,8 @@ impl WatchEvents {
     fn deliver(&mut self, delivery: Delivery) -> Option<Bytes> {
         let encoded = match delivery {
             Delivery::Event(event) => return Some(self.event(&event)),
-            Delivery::InitialEventsEnd(revision) if self.marks_initial_events_end => {
+            Delivery::InitialEventsEnd(revision) if self.is_listing => {
+                self.is_listing = false;
                 self.metrics.listed();
                 self.encoder.bookmark(revision, true, self.is_first)
             }

@@ -2,6 +2,7 @@
 //! idle, and the size of an event is known only when it is encoded. It waits for room before each encoding.
 
 use crate::request::receive::{memory_of, reserve_for_message};
+use bytes::Bytes;
 use http::request::Parts;
 use pintle_flowcontrol::memory::RequestMemory;
 use pintle_meta::Status;
@@ -41,6 +42,18 @@ impl WatchMemory {
             self.retry = None;
         }
         Poll::Ready(())
+    }
+
+    /// Returns the same event. If it has more than `length` bytes, it counts as unsent until it is dropped. For a body
+    /// that sends such an event in parts, of which the connection charges only one at a time.
+    pub(super) fn charged_if_larger(&self, event: Bytes, length: usize) -> Bytes {
+        match &self.request {
+            Some(request) if event.len() > length => {
+                let is_shared = !event.is_unique();
+                request.unsent(event, is_shared)
+            }
+            _ => event,
+        }
     }
 
     /// Charges an event that goes to a WebSocket. An HTTP connection charges its events itself.

@@ -17,7 +17,7 @@ const LARGE: u64 = 128 * 1024;
 const PIECE: usize = 32 * 1024;
 /// The fastest level that builds its own Huffman codes, as Go's level 1 does. With the fixed codes of zlib-rs's
 /// level 1, lists are a third larger.
-const LEVEL: Compression = Compression::new(2);
+pub(super) const LEVEL: Compression = Compression::new(2);
 
 /// Compresses the response if it is known to be large and `request_headers` accept gzip.
 pub(crate) fn compressed(request_headers: &HeaderMap, mut response: Response) -> Response {
@@ -29,16 +29,20 @@ pub(crate) fn compressed(request_headers: &HeaderMap, mut response: Response) ->
         return response;
     }
 
-    let headers = response.headers_mut();
+    set_gzip_headers(response.headers_mut());
+    response.map(|body| Body::streamed(Gzip::new(body)))
+}
+
+/// Marks a response as compressed.
+pub(crate) fn set_gzip_headers(headers: &mut HeaderMap) {
     headers.remove(header::CONTENT_LENGTH);
     headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
     headers.append(header::VARY, HeaderValue::from_static("Accept-Encoding"));
-    response.map(|body| Body::streamed(Gzip::new(body)))
 }
 
 /// Whether the first `Accept-Encoding` header has a plain `gzip`. Weights are not supported, as in
 /// kube-apiserver.
-fn accepts_gzip(request_headers: &HeaderMap) -> bool {
+pub(crate) fn accepts_gzip(request_headers: &HeaderMap) -> bool {
     let accepted = request_headers.get(header::ACCEPT_ENCODING).and_then(|value| value.to_str().ok());
     accepted.is_some_and(|accepted| accepted.split(',').any(|coding| coding.trim() == "gzip"))
 }
