@@ -3,6 +3,7 @@
 
 mod breaker;
 mod configuration_files;
+mod excluded_resources;
 mod manifests;
 mod plugins;
 mod policies;

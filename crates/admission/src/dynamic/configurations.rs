@@ -8,6 +8,7 @@ use super::{GROUP, MUTATING, ManifestNames, PhaseNames, VALIDATING};
 use crate::metrics::AdmissionPhase;
 use crate::{AdmissionRequest, Attributes, Operation};
 use parking_lot::RwLock;
+use pintle_catalog::validation::is_excluded_resource;
 use pintle_meta::{GroupResource, Str};
 use pintle_resources::ServedResources;
 use pintle_schema::Resource;
@@ -161,10 +162,9 @@ impl Configurations {
 
     fn policies_for(&self, request: &AdmissionRequest<'_>) -> Vec<PolicyCandidate> {
         let Attributes { resource, operation, .. } = &request.attributes;
-        // Upstream: exclusion.Excluded
-        let is_review = matches!(resource.group.as_str(), "authentication.k8s.io" | "authorization.k8s.io")
-            && request.endpoint.storage_prefix().is_none();
-        if is_review || (self.is_mutating && matches!(operation, Operation::Delete { .. })) {
+        if is_excluded_resource(resource)
+            || (self.is_mutating && matches!(operation, Operation::Delete { .. }))
+        {
             return Vec::new();
         }
 

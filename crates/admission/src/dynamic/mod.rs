@@ -8,8 +8,9 @@
 //! A request that no rule matches costs one lookup.
 //!
 //! Writes of policies and bindings pass only manifests. Writes of webhook configurations also pass the
-//! policies of the API. Reviews, such as TokenReview, pass only webhooks. In each plugin, manifests run
-//! before the objects of the API, in the order of their names.
+//! policies of the API. Reviews, such as TokenReview, pass only webhooks, and not even those with
+//! `ExcludeAdmissionWebhookVirtualResources`. In each plugin, manifests run before the objects of the API, in
+//! the order of their names.
 //!
 //! Defaults are set after each mutating patch, but not after the strategy has prepared the object: the
 //! validating phase sees a Job without the labels of its template. Unknown fields that a patch adds to a
@@ -47,6 +48,7 @@ use context::AdmissionContext;
 use futures_util::FutureExt;
 use manifests::ManifestDirectory;
 use pintle_auth::Authorization;
+use pintle_catalog::validation::is_excluded_resource;
 use pintle_config::{ConfigurationKind, FeatureGates, Gate};
 use pintle_meta::{Object, Status, Value};
 use pintle_resources::{CachedResource, ClusterServices, ServedResources};
@@ -156,7 +158,7 @@ impl DynamicAdmission {
         })?;
 
         Ok(DynamicAdmission {
-            source: Source::new(phase, names, cache, policies.is_some(), clients, directories),
+            source: Source::new(phase, names, gates, cache, policies.is_some(), clients, directories),
             cluster: Cluster {
                 cache: Arc::clone(cache),
                 namespaces: CachedResource::new(cache, "", "namespaces"),
@@ -176,6 +178,14 @@ impl DynamicAdmission {
         request: &AdmissionRequest<'_>,
     ) -> Result<Option<Arc<Candidates>>, Status> {
         let attributes = &request.attributes;
+        // Before the configurations are read: reviews must not depend on them.
+        // Upstream: generic.Webhook.isExcludedFromAllHooks
+        if attributes.gates.is_enabled(Gate::ExcludeAdmissionWebhookVirtualResources)
+            && is_excluded_resource(&attributes.resource)
+        {
+            return Ok(None);
+        }
+
         // A dead webhook must not stop the server's start, and no policy may prevent its own repair.
         // Manifests are repaired in their files, so they apply to both.
         if attributes.is_loopback || configurations::is_policy(&attributes.resource) {

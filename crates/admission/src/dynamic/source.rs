@@ -10,11 +10,13 @@ use super::{GROUP, PhaseNames, compile_errors};
 use crate::metrics::AdmissionPhase;
 use metrics::gauge;
 use parking_lot::{Mutex, RwLock};
+use pintle_catalog::validation::excluded_resources_named_by_rule;
+use pintle_config::{FeatureGates, Gate};
 use pintle_meta::{Object, Status, Str, Value};
 use pintle_resources::CachedResource;
 use pintle_storage::Revision;
 use pintle_watchcache::{Freshness, WatchCache};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -22,6 +24,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 #[derive(Debug)]
 pub(super) struct Source {
     phase: AdmissionPhase,
+    gates: FeatureGates,
     /// Policies, bindings and webhook configurations.
     resources: [CachedResource; 3],
     has_policies: bool,
@@ -77,6 +80,7 @@ impl Source {
     pub(super) fn new(
         phase: AdmissionPhase,
         names: &PhaseNames,
+        gates: FeatureGates,
         cache: &WatchCache,
         has_policies: bool,
         clients: Option<Clients>,
@@ -85,6 +89,7 @@ impl Source {
         let plurals = [names.policies, names.bindings, names.webhooks];
         let source = Source {
             phase,
+            gates,
             resources: plurals.map(|plural| CachedResource::new(cache, GROUP, plural)),
             has_policies,
             clients,
@@ -146,13 +151,22 @@ impl Source {
             webhooks: ByName::new(),
         };
         if let Some(clients) = &self.clients {
-            let read = |configuration: &Value| Webhook::all_of(configuration, self.phase, clients);
+            let read = |configuration: &Value| self.compile_webhooks(configuration, clients);
             compiled.webhooks = compile_static(webhooks, directories, read);
         }
 
         let configurations = compiled.configurations(self.phase).into_static();
         *self.manifests.write() = Arc::new(configurations);
         self.manifests_generation.fetch_add(1, Ordering::Release);
+    }
+
+    /// Compiles a webhook configuration that is new or has changed.
+    fn compile_webhooks(&self, configuration: &Value, clients: &Clients) -> Vec<Arc<Webhook>> {
+        if self.gates.is_enabled(Gate::ExcludeAdmissionWebhookVirtualResources) {
+            let [_, _, webhooks] = &self.resources;
+            log_excluded_resources(webhooks, configuration);
+        }
+        Webhook::all_of(configuration, self.phase, clients)
     }
 
     fn inputs(&self) -> Inputs {
@@ -188,7 +202,7 @@ impl Source {
             compiled.bindings = compile(bindings, binding_written, &compiled.bindings, Binding::new).await?;
         }
         if let Some(clients) = &self.clients {
-            let read = |configuration: &Value| Webhook::all_of(configuration, self.phase, clients);
+            let read = |configuration: &Value| self.compile_webhooks(configuration, clients);
             let current = compile(webhooks, webhook_written, &compiled.webhooks, read).await?;
             report_errors(webhooks, &compiled.webhooks, &current, |configuration| {
                 compile_errors::of_webhooks(configuration.iter().map(|webhook| &webhook.conditions))
@@ -290,4 +304,24 @@ fn report_errors<T>(
     }
 
     gauge!("pintle_admission_compilation_errors", "resource" => resource.to_string()).set(count);
+}
+
+/// Logs the resources that the rules of a webhook configuration name in vain.
+///
+/// Upstream: configuration.logExcludedWebhookResources
+fn log_excluded_resources(resource: &CachedResource, configuration: &Value) {
+    let rules = configuration.items_at(&["webhooks"]).iter().flat_map(|webhook| webhook.items_at(&["rules"]));
+    let excluded: BTreeSet<String> =
+        rules.flat_map(excluded_resources_named_by_rule).map(|named| named.to_string()).collect();
+    if excluded.is_empty() {
+        return;
+    }
+
+    let resource = &resource.resource().names.plural;
+    let name = configuration.name();
+    tracing::warn!(
+        %resource, name, ?excluded,
+        "webhook configuration names resources that are excluded from admission webhooks; its rules have no \
+         effect on them"
+    );
 }

@@ -1,12 +1,14 @@
 //! Validation of admissionregistration.k8s.io.
 
 mod conditions;
+mod excluded_resources;
 mod matching;
 mod policy;
 mod policy_binding;
 mod reserved_name;
 mod webhook_configuration;
 
+pub use excluded_resources::{excluded_resources_named_by_rule, is_excluded_resource};
 pub use reserved_name::STATIC_SUFFIX;
 
 use pintle_schema::Validation;

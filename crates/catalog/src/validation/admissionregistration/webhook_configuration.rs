@@ -1,7 +1,9 @@
 //! ValidatingWebhookConfiguration and MutatingWebhookConfiguration.
 
+use super::excluded_resources::warn_of_excluded_rules;
 use super::matching::{MATCH_POLICIES, validate_rule_with_operations};
 use super::{FAILURE_POLICIES, REINVOCATION_POLICIES, conditions, optional_enum};
+use crate::feature_gates::Gate;
 use crate::validation::expressions::compatibility;
 use crate::validation::webhook;
 use pintle_cel::Compatibility;
@@ -98,6 +100,11 @@ fn validate_webhook_configuration(
         if !options.allow_duplicate_names && !name.is_empty() && !seen.add(name) {
             errors.push(hook.get("name").duplicate());
         }
+    }
+
+    // Not in `Validation::warnings`, which knows no gates.
+    if errors.is_empty() && ctx.gates.is_enabled(Gate::ExcludeAdmissionWebhookVirtualResources) {
+        warn_of_excluded_rules(&webhooks, errors);
     }
 }
 
