@@ -18,6 +18,12 @@ pub fn issue(directory: &Path, hosts: &[&str]) {
     }
 }
 
+/// Like [`issue`], for the Service with this name in the namespace `default`.
+pub(crate) fn issue_for_service(directory: &Path, name: &str) {
+    let host = format!("{name}.default.svc");
+    authority(directory).issue(Subject::hosts(&[host.as_str()])).write(directory, name);
+}
+
 /// Server side of TLS, with the certificate that [`issue`] has written for this host.
 pub fn acceptor(directory: &Path, host: &str) -> TlsAcceptor {
     let certificate = CertificateDer::from_pem_file(directory.join(format!("{host}.crt"))).unwrap();

@@ -1,6 +1,6 @@
 //! HTTP server that stands for a webhook: it records what it gets, and responds as the test plans.
 
-use crate::certificates::{acceptor, issue};
+use crate::certificates::{acceptor, issue, issue_for_service};
 use bytes::Bytes;
 use http::{Request, Response, StatusCode};
 use http_body_util::{BodyExt, Full};
@@ -55,6 +55,12 @@ impl WebhookServer {
     /// Like `start`, with TLS. `ca.crt` in this directory verifies the certificate.
     pub async fn start_with_tls(first: Planned, directory: &Path) -> WebhookServer {
         issue(directory, &["webhook"]);
+        WebhookServer::start_by(first, Some(acceptor(directory, "webhook"))).await
+    }
+
+    /// Like `start_with_tls`, with a certificate for the Service `webhook` in the namespace `default`.
+    pub async fn start_as_service(first: Planned, directory: &Path) -> WebhookServer {
+        issue_for_service(directory, "webhook");
         WebhookServer::start_by(first, Some(acceptor(directory, "webhook"))).await
     }
 

@@ -29,7 +29,7 @@ impl Cluster {
         let cache = WatchCache::start(Arc::<Memory>::clone(&storage), Config::default(), &tasks, stop);
         cache.wait_ready().await;
 
-        let services = ClusterServices::new(&cache, false, &Default::default());
+        let services = ClusterServices::new(&cache, false, &Default::default(), FeatureGates::default());
         let config = AdmissionConfig::default();
         let admission = Admission::new(&config, FeatureGates::default(), &cache, &Arc::default(), &services);
         let admission = Arc::new(admission.unwrap());

@@ -34,7 +34,7 @@ pub fn test_server(
     let cache = WatchCache::start(storage.clone(), cache_config, tasks, halt);
 
     let authorization = Arc::new(Authorization::default());
-    let services = ClusterServices::new(&cache, false, &config.egress);
+    let services = ClusterServices::new(&cache, false, &config.egress, config.feature_gates);
     let admission =
         Admission::new(&config.admission, config.feature_gates, &cache, &authorization, &services);
     let aggregation = Aggregation::new(&config.aggregation, &services);

@@ -4,6 +4,7 @@
 mod breaker;
 mod configuration_files;
 mod excluded_resources;
+mod load_balancing;
 mod manifests;
 mod plugins;
 mod policies;

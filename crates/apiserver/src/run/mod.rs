@@ -195,7 +195,8 @@ async fn start_and_serve(
     )?;
     let authorization = Arc::new(authorizers.authorization);
 
-    let services = ClusterServices::new(&cache, config.route_to_endpoints, &config.egress);
+    let services =
+        ClusterServices::new(&cache, config.route_to_endpoints, &config.egress, config.feature_gates);
     services.set_loopback(address, authenticators.loopback_token);
     let admission =
         Admission::new(&config.admission, config.feature_gates, &cache, &authorization, &services)?;

@@ -11,7 +11,7 @@ use base64::prelude::BASE64_STANDARD;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, TryFutureExt};
 use http::Uri;
-use pintle_config::{EgressSelector, Network};
+use pintle_config::{EgressSelector, FeatureGates, Gate, Network};
 use pintle_meta::url::Url;
 use pintle_meta::{Status, Str, Value};
 use pintle_sources::Sources;
@@ -30,6 +30,8 @@ pub struct ClusterServices {
     slices: CachedResource,
     /// Whether connections go to an endpoint, because this host can't reach ClusterIPs.
     routes_to_endpoints: bool,
+    /// Whether the address is chosen for each call of a webhook, and not only for each connection.
+    balances_webhook_calls: bool,
     pub(crate) egress: EgressSelector,
     loopback: OnceLock<Loopback>,
 }
@@ -71,6 +73,10 @@ impl Resolver for ServiceResolver {
 
     fn resolve_all(&self) -> BoxFuture<'_, Result<Vec<(String, u16)>, String>> {
         self.services.addresses(&self.target).map_err(|error| error.to_string()).boxed()
+    }
+
+    fn is_per_request(&self) -> bool {
+        self.services.balances_webhook_calls
     }
 }
 
@@ -116,11 +122,13 @@ impl ClusterServices {
         cache: &WatchCache,
         routes_to_endpoints: bool,
         egress: &EgressSelector,
+        gates: FeatureGates,
     ) -> Arc<ClusterServices> {
         Arc::new(ClusterServices {
             services: CachedResource::new(cache, "", "services"),
             slices: CachedResource::new(cache, "discovery.k8s.io", "endpointslices"),
             routes_to_endpoints,
+            balances_webhook_calls: gates.is_enabled(Gate::WebhookRoundTripLoadBalancing),
             egress: egress.clone(),
             loopback: OnceLock::new(),
         })

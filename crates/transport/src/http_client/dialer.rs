@@ -41,19 +41,30 @@ pub struct Dialer {
     dial_timeout: Duration,
     allowed: AllowedAddresses,
     resolver: Option<Arc<dyn Resolver>>,
+    /// Server of all its connections, if the resolver has chosen one for a request.
+    endpoint: Option<Endpoint>,
     proxies: Arc<Proxies>,
     egress: Egress,
     offers_http2: bool,
     stream_limit: StreamLimit,
 }
 
-/// Chooses the server for each new connection, in place of the host and port of the URL.
+/// Host and port that a [`Resolver`] has chosen.
+pub(super) type Endpoint = (String, u16);
+
+/// Chooses the server for each new connection or request, in place of the host and port of the URL.
 pub trait Resolver: std::fmt::Debug + Send + Sync {
     /// Host and port to connect to, or why there is none.
     fn resolve(&self) -> BoxFuture<'_, Result<(String, u16), String>>;
 
     /// All that [`resolve`](Self::resolve) may choose: at least one.
     fn resolve_all(&self) -> BoxFuture<'_, Result<Vec<(String, u16)>, String>>;
+
+    /// Whether it chooses for each request whose body is not streamed. If not, a request takes any idle connection,
+    /// whichever server that leads to.
+    fn is_per_request(&self) -> bool {
+        false
+    }
 }
 
 /// `host:port`, with brackets around an IPv6 address.
@@ -104,6 +115,7 @@ impl Dialer {
             dial_timeout,
             allowed,
             resolver: None,
+            endpoint: None,
             proxies: Proxies::of_environment(),
             egress: Egress::Direct,
             offers_http2: false,
@@ -128,6 +140,11 @@ impl Dialer {
             limit.remove();
         }
         (Dialer { stream_limit: limit.clone(), ..self.clone() }, limit)
+    }
+
+    /// Connects to `endpoint`, if there is one, without asking the resolver.
+    pub(super) fn with_endpoint(self, endpoint: Option<Endpoint>) -> Dialer {
+        Dialer { endpoint, ..self }
     }
 
     /// Uses these proxies instead of those of the environment.
@@ -174,15 +191,29 @@ impl Dialer {
         }
     }
 
+    /// Chooses the server for one request; `None` if any connection for `url` will do.
+    ///
+    /// Upstream: webhook.resolvingRoundTripper.RoundTrip
+    ///
+    /// # Errors
+    /// Why the resolver has no server.
+    pub(super) async fn endpoint_of_request(&self, url: &Uri) -> Result<Option<Endpoint>, String> {
+        match self.resolver_for(url) {
+            Some(resolver) if resolver.is_per_request() => resolver.resolve().await.map(Some),
+            _ => Ok(None),
+        }
+    }
+
     /// Opens a connection for the requests to the server of a URL.
     async fn dial(self, url: Uri) -> io::Result<TokioIo<Stream>> {
         let (host, port) = host_and_port(&url);
         let host_port = authority(&host, &port.to_string());
 
         let open = async {
-            let address = match self.resolver_for(&url) {
-                Some(resolver) => resolver.resolve().await.map_err(io::Error::other)?,
-                None => (host, port),
+            let address = match (&self.endpoint, self.resolver_for(&url)) {
+                (Some(endpoint), _) => endpoint.clone(),
+                (None, Some(resolver)) => resolver.resolve().await.map_err(io::Error::other)?,
+                (None, None) => (host, port),
             };
 
             let stream = self.open(&url, address).await?;
@@ -208,7 +239,7 @@ impl Dialer {
     }
 
     fn resolver_for(&self, url: &Uri) -> Option<&dyn Resolver> {
-        if self.proxies.choose(url).is_some() { None } else { self.resolver.as_deref() }
+        self.resolver.as_deref().filter(|_| self.proxies.choose(url).is_none())
     }
 
     async fn open(&self, url: &Uri, (host, port): (String, u16)) -> io::Result<Stream> {

@@ -27,7 +27,7 @@ pub use redirect::clean_path;
 use crate::server::Body;
 use crate::server::response::whole;
 use bytes::Bytes;
-use dialer::Reused;
+use dialer::{Endpoint, Reused};
 use error::{cause, io_kind};
 use http::header::UPGRADE;
 use http::{Extensions, Request, Response};
@@ -85,11 +85,11 @@ impl HttpClient {
         // Upstream: proxy.UpgradeAwareHandler.DialForUpgrade, which ignores the proxy variables
         let response = if request.headers().contains_key(UPGRADE) {
             let direct = self.dialer.clone().with_proxies(Arc::default());
-            HttpClient::new(direct, self.options).attempt(request).await
+            HttpClient::new(direct, self.options).attempt(request, None).await
         } else if request.body().is_end_stream() {
             return self.send_whole(&request.map(|_| Bytes::new())).await;
         } else {
-            self.attempt(request).await
+            self.attempt(request, None).await
         };
         response.map_err(SendError::from)
     }
@@ -103,17 +103,22 @@ impl HttpClient {
     async fn send_whole(&self, request: &Request<Bytes>) -> Result<Response<Incoming>, SendError> {
         let mut retries = 0;
         loop {
-            match self.attempt(request.clone().map(whole)).await {
+            let endpoint = self.dialer.endpoint_of_request(request.uri()).await.map_err(SendError::Other)?;
+            match self.attempt(request.clone().map(whole), endpoint).await {
                 Err(error) if retries < RETRIES_MAX && may_retry(request, &error) => retries += 1,
                 response => return response.map_err(SendError::from),
             }
         }
     }
 
-    async fn attempt(&self, mut request: Request<Body>) -> Result<Response<Incoming>, legacy::Error> {
+    async fn attempt(
+        &self,
+        mut request: Request<Body>,
+        endpoint: Option<Endpoint>,
+    ) -> Result<Response<Incoming>, legacy::Error> {
         self.dialer.authenticate_to_proxy(&mut request);
         let tls_generation = self.dialer.tls.generation().await;
-        let (responding, reservation) = self.start(request, tls_generation);
+        let (responding, reservation) = self.start(request, endpoint, tls_generation);
         let mut response = responding.await?;
 
         // The stream is in use until the body is read, and `fetch` keeps the head for that long.
@@ -128,12 +133,17 @@ impl HttpClient {
     /// with it.
     ///
     /// Upstream: transport.dynamicClientCert.loadClientCert
-    fn start(&self, request: Request<Body>, tls_generation: u64) -> (legacy::ResponseFuture, Reservation) {
+    fn start(
+        &self,
+        request: Request<Body>,
+        endpoint: Option<Endpoint>,
+        tls_generation: u64,
+    ) -> (legacy::ResponseFuture, Reservation) {
         let mut pool = self.pool.lock();
         pool.take_if(|pool| pool.tls_generation < tls_generation);
         let pool = pool.get_or_insert_with(|| Pool::new(tls_generation));
 
-        let (client, reservation) = pool.reserve(&self.dialer, |dialer| self.new_client(dialer));
+        let (client, reservation) = pool.reserve(&self.dialer, endpoint, |dialer| self.new_client(dialer));
         (client.request(request), reservation)
     }
 

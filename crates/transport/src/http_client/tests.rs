@@ -1,8 +1,10 @@
 //! The client and servers that end responses and connections in unusual ways.
 
 use super::*;
+use futures_util::future::BoxFuture;
 use pintle_tls::{ClientFiles, ClientTls, DefaultTrust};
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -165,4 +167,53 @@ async fn socks_proxy_resolves_the_name() {
     let (body, request) = tokio::join!(fetch(&client, "GET", "http://webhook.test/check".to_owned()), serve);
     assert_eq!(body.unwrap(), "ok");
     assert!(request.starts_with("GET /check "), "{request}");
+}
+
+/// Chooses its ports of the loopback address in turn.
+#[derive(Debug)]
+struct RoundRobin {
+    ports: [u16; 2],
+    calls: AtomicUsize,
+}
+
+impl Resolver for RoundRobin {
+    fn resolve(&self) -> BoxFuture<'_, Result<Endpoint, String>> {
+        let port = self.ports[self.calls.fetch_add(1, Ordering::Relaxed) % self.ports.len()];
+        Box::pin(std::future::ready(Ok(("127.0.0.1".to_owned(), port))))
+    }
+
+    fn resolve_all(&self) -> BoxFuture<'_, Result<Vec<Endpoint>, String>> {
+        let endpoints = self.ports.map(|port| ("127.0.0.1".to_owned(), port));
+        Box::pin(std::future::ready(Ok(endpoints.into())))
+    }
+
+    fn is_per_request(&self) -> bool {
+        true
+    }
+}
+
+#[tokio::test]
+async fn request_goes_to_its_endpoint_although_another_has_an_idle_connection() {
+    let (first, first_address) = listen().await;
+    let (second, second_address) = listen().await;
+    let ports = [first_address.port(), second_address.port()];
+    let resolver = RoundRobin { ports, calls: AtomicUsize::new(0) };
+    let dialer = client(Proxies::default()).dialer.with_resolver(Some(Arc::new(resolver)));
+    let client = HttpClient::new(dialer, HttpOptions::default());
+
+    let mut open_connections = Vec::new();
+    for listener in [first, second] {
+        let serve = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            let request = respond(&mut stream, OK).await;
+            open_connections.push(stream);
+            request
+        };
+
+        let fetched = fetch(&client, "GET", "http://hook.default.svc".to_owned());
+        let served = tokio::time::timeout(Duration::from_secs(30), async { tokio::join!(fetched, serve) });
+        let (body, request) = served.await.expect("the request reaches this endpoint");
+        assert_eq!(body.unwrap(), "ok");
+        assert!(request.contains("Host: hook.default.svc\r\n"), "{request}");
+    }
 }
