@@ -4,16 +4,13 @@
 
 mod trace;
 
-use super::connect::{self, backend_response, headers};
-use super::known_apis;
+use super::{front_proxy, known_apis};
 use crate::server::Server;
-use bytes::Bytes;
-use http::{HeaderMap, HeaderValue, StatusCode, header};
 use pintle_auth::Authorized;
 use pintle_catalog::custom::is_true;
 use pintle_meta::Status;
 use pintle_resources::{API_REGISTRATION_GROUP, CachedResource, Extension};
-use pintle_transport::{Response, response, websocket};
+use pintle_transport::{Response, response};
 use pintle_watchcache::Freshness;
 use std::sync::Arc;
 use std::time::Duration;
@@ -51,52 +48,22 @@ pub(super) fn extension_of(server: &Server, path: &str) -> Result<Option<Arc<Ext
 /// Sends the request to the extension server, and streams its response.
 ///
 /// # Errors
-/// 400 for a path that the extension server could resolve to another than the authorized one; those of a
-/// failed upgrade.
+/// Those of [`front_proxy::request`] and [`front_proxy::response`].
 pub(super) async fn proxy(
     server: Arc<Server>,
     extension: Arc<Extension>,
     request: Authorized,
 ) -> Result<Response, Status> {
-    let received = request.received;
-    let user = request.user;
-    if received.info.path.split('/').any(|segment| matches!(segment, "." | "..")) {
-        return Err(Status::bad_request("the path must not contain . or .."));
-    }
+    let stages = Arc::clone(&request.received.stages);
+    let (forwarded, client) = front_proxy::request(&server, *request.received)?;
     if !extension.is_available() && !is_available_now(&server, &extension).await {
-        trace::unavailable(received.stages.tracer(), &extension);
+        trace::unavailable(stages.tracer(), &extension);
         return Ok(response::text(503, "service unavailable\n"));
     }
 
-    let head = &received.head;
-    let is_upgrade = headers::asks_upgrade(&head.headers);
-    let client = if is_upgrade { Some(websocket::takeover(head)?) } else { None };
-    let body =
-        if is_upgrade { response::whole(Bytes::new()) } else { backend_response::streamed(received.body) };
-
-    let mut fields = headers::of_request(
-        &head.headers,
-        &server.access.authentication.front_proxy,
-        &received.client,
-        false,
-    );
-    fields.remove(header::HOST);
-    // An audit event here and one there then have the same ID.
-    if let Ok(id) = HeaderValue::from_str(&received.audit_id) {
-        fields.insert("audit-id", id);
-    }
-    if is_upgrade {
-        forward_upgrade(&head.headers, &mut fields);
-    }
-
-    let mut forwarded = http::Request::new(body);
-    *forwarded.method_mut() = head.method.clone();
-    *forwarded.uri_mut() = head.uri.clone();
-    *forwarded.headers_mut() = fields;
-
-    let step = trace::begin(received.stages.tracer(), &extension);
+    let step = trace::begin(stages.tracer(), &extension);
     let waiting = pintle_flowcontrol::wait_for_webhook();
-    let response = extension.send(&user, forwarded).await;
+    let response = extension.send(&request.user, forwarded).await;
     drop(waiting);
     let response = match response {
         Ok(response) => response,
@@ -107,29 +74,7 @@ pub(super) async fn proxy(
     };
     trace::responded(step, response.status());
 
-    let is_redirect = response.status().is_redirection() && response.headers().contains_key(header::LOCATION);
-    match client {
-        Some(client) => connect::join(&server, client, response),
-        None if response.status() == StatusCode::SWITCHING_PROTOCOLS => {
-            Ok(response::text(502, "the backend switched protocols without being asked\n"))
-        }
-        None if is_redirect && !server.config.aggregation.forwards_redirects => {
-            Ok(response::text(502, "the backend attempted to redirect this request, which is not permitted"))
-        }
-        None => {
-            let mut response = backend_response::proxied(response);
-            response.headers_mut().remove("audit-id");
-            Ok(response)
-        }
-    }
-}
-
-fn forward_upgrade(received: &HeaderMap, forwarded: &mut HeaderMap) {
-    if let Some(protocol) = received.get(header::UPGRADE) {
-        // Not the client's `Connection`: it could name the headers with the user, and have them removed.
-        forwarded.insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));
-        forwarded.insert(header::UPGRADE, protocol.clone());
-    }
+    front_proxy::response(&server, client, response)
 }
 
 /// Checks again if the APIService says that it is available: a client may have seen that, and our last check

@@ -11,6 +11,7 @@ mod debug_pprof;
 mod debug_trace;
 mod debug_webhooks;
 mod discovery;
+mod front_proxy;
 mod health;
 mod hidden_names;
 mod index;
