@@ -11,6 +11,7 @@
 mod endpoints;
 pub(super) mod expired_leases;
 mod identity_lease;
+mod key_changes;
 mod peer_endpoint;
 mod server_key;
 

@@ -111,6 +111,11 @@ impl ServerKey {
     }
 }
 
+/// The keys of all API servers below `prefix`, which is below the storage prefix.
+pub(super) fn all(server: &Server, prefix: &str) -> KeyRange {
+    KeyRange::prefix(format!("{}{prefix}/", server.config.storage_prefix))
+}
+
 /// Generation of a stored object. A value that is no Endpoints object is replaced.
 fn generation(server: &Server, kv: &KeyValue) -> i64 {
     match decode(server, kv) {

@@ -1,23 +1,14 @@
 //! Keys of all API servers of the cluster, those of kube-apiserver included.
 
-use super::super::{MASTER_LEASES, RETRY_DELAY, server_key};
-use futures_util::StreamExt;
+use super::super::key_changes::KeyChanges;
+use super::super::{MASTER_LEASES, server_key};
 use pintle_catalog::validation::is_endpoint_ip;
 use pintle_handlers::Server;
 use pintle_meta::{Status, Value};
 use pintle_resources::storage_status;
-use pintle_storage::{
-    Compare, Event, KeyRange, KeyValue, Op, RangeRequest, Storage, Txn, WatchRequest, WatchStream,
-    WatchUpdate,
-};
+use pintle_storage::{Compare, Event, KeyValue, Op, RangeRequest, Storage, Txn};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use tokio::time::sleep;
-
-/// Prefix of the keys. The address of the server follows.
-fn prefix(server: &Server) -> String {
-    format!("{}{MASTER_LEASES}/", server.config.storage_prefix)
-}
 
 /// The storage cluster that has the keys.
 pub(super) fn storage(server: &Server) -> &dyn Storage {
@@ -32,7 +23,7 @@ pub(super) fn storage(server: &Server) -> &dyn Storage {
 /// # Errors
 /// Those of storage.
 pub(super) async fn addresses(server: &Server) -> Result<Vec<String>, Status> {
-    let request = RangeRequest::new(KeyRange::prefix(prefix(server)));
+    let request = RangeRequest::new(server_key::all(server, MASTER_LEASES));
     let found = storage(server).range(request).await.map_err(|error| storage_status(&error))?;
 
     let mut addresses = BTreeSet::new();
@@ -70,46 +61,9 @@ async fn delete(storage: &dyn Storage, kv: &KeyValue) -> Result<(), Status> {
     Ok(())
 }
 
-/// Watch of the keys.
-pub(super) struct Changes {
-    keys: KeyRange,
-    watch: Option<WatchStream>,
-}
-
-impl Changes {
-    pub(super) fn new(server: &Server) -> Changes {
-        Changes { keys: KeyRange::prefix(prefix(server)), watch: None }
-    }
-
-    /// Waits until an API server comes or goes. Also returns when the watch was opened, because earlier
-    /// changes are unknown.
-    pub(super) async fn next(&mut self, storage: &dyn Storage) {
-        loop {
-            let Some(watch) = &mut self.watch else {
-                match storage.watch(WatchRequest::new(self.keys.clone())).await {
-                    Ok(opened) => {
-                        self.watch = Some(opened);
-                        return;
-                    }
-                    Err(error) => {
-                        tracing::debug!(%error, "watch of the API servers' keys failed; retrying");
-                        sleep(RETRY_DELAY).await;
-                        continue;
-                    }
-                }
-            };
-
-            match watch.next().await {
-                Some(Ok(WatchUpdate::Events(events))) if events.iter().any(comes_or_goes) => return,
-                Some(Ok(_)) => {}
-                ended => {
-                    tracing::debug!(?ended, "watch of the API servers' keys ended; reopening it");
-                    self.watch = None;
-                    sleep(RETRY_DELAY).await;
-                }
-            }
-        }
-    }
+/// Watch that reports when an API server comes or goes.
+pub(super) fn changes(server: &Server) -> KeyChanges {
+    KeyChanges::new(server_key::all(server, MASTER_LEASES), comes_or_goes)
 }
 
 /// Whether the event is more than a renewal.

@@ -9,10 +9,10 @@ mod master_count;
 mod objects;
 mod publish;
 
+use super::key_changes::KeyChanges;
 use super::server_key::ServerKey;
 use super::{MASTER_LEASES, RETRY_DELAY, Renewals, ready, stopping, with_timeout};
 use crate::background::work_queue::WorkQueue;
-use keys::Changes;
 use objects::{Addresses, Ports};
 use pintle_catalog::validation::is_endpoint_ip;
 use pintle_config::EndpointReconciler;
@@ -81,7 +81,7 @@ async fn run_with_keys(server: &Arc<Server>) {
 /// Updates the endpoints when API servers come and go.
 struct EndpointsController<'a> {
     server: &'a Arc<Server>,
-    changes: Changes,
+    changes: KeyChanges,
     /// The first update after the start also sets the port, which may have changed.
     ports: Ports,
     queue: WorkQueue,
@@ -92,7 +92,7 @@ impl EndpointsController<'_> {
     fn new(server: &Arc<Server>) -> EndpointsController<'_> {
         EndpointsController {
             server,
-            changes: Changes::new(server),
+            changes: keys::changes(server),
             ports: Ports::Replace,
             queue: WorkQueue::new("kubernetes_endpoints"),
             outage: Outage::default(),
