@@ -1,5 +1,5 @@
 //! What the stages of a request look up: the served resources and their stored objects, CRDs and their
-//! conversion, extension API servers, and the addresses of Services.
+//! conversion, extension API servers, peer API servers, and the addresses of Services.
 //!
 //! Nothing here decides about a request, or writes to storage.
 
@@ -8,6 +8,7 @@ mod cached_resource;
 mod cluster_services;
 mod conversion;
 mod crds;
+mod peers;
 mod served;
 mod storage_errors;
 mod synced_revision;
@@ -22,6 +23,7 @@ pub use cached_resource::{
 pub use cluster_services::{ClientConfigError, ClusterServices, ServiceError, ServicePort};
 pub use conversion::{ConversionTable, Conversions};
 pub use crds::{API_EXTENSIONS_GROUP, CRD_PLURAL, Crds, SyncedCrd, read_crd};
+pub use peers::{PeerClient, PeerError, PeerKey, Peers, ServedBy};
 pub use served::{
     CustomGroups, Document, Documents, Encodings, Group, ResourceEndpoint, ServedResources, ServedVersion,
 };

@@ -326,6 +326,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
     ModuleOrder {
         directory: "resources/src",
         levels: &[
+            &["peers"],
             &["aggregation", "conversion", "crds"],
             &["cluster_services"],
             &["served", "cached_resource", "synced_revision"],

@@ -91,6 +91,7 @@ async fn scrape_has_the_published_types_and_labels() {
 
     // These need a configuration file, audit policy, invalid stored label, timeout, or slow client.
     let conditional = [
+        "aggregator_discovery_nopeer_requests_total",
         "apiserver_audit_error_total",
         "apiserver_audit_level_total",
         "apiserver_authentication_config_controller_automatic_reload_last_timestamp_seconds",
@@ -122,7 +123,10 @@ async fn scrape_has_the_published_types_and_labels() {
         "apiserver_flowcontrol_current_inqueue_seats",
         "apiserver_flowcontrol_rejected_requests_total",
         "apiserver_flowcontrol_request_wait_duration_seconds",
+        "apiserver_peer_discovery_sync_errors_total",
+        "apiserver_peer_proxy_errors_total",
         "apiserver_request_terminations_total",
+        "apiserver_rerouted_request_total",
         "apiserver_storage_data_key_generation_duration_seconds",
         "apiserver_storage_transformation_duration_seconds",
         "apiserver_storage_transformation_operations_total",

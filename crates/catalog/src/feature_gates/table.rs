@@ -283,7 +283,7 @@ gates! {
     TopologyManagerPolicyOptions: Locked;
     TranslateStreamCloseWebsocketRequests: AlwaysOn;
     UnauthenticatedHTTP2DOSMitigation: Switchable;
-    UnknownVersionInteroperabilityProxy: Missing, needs APIServerIdentity;
+    UnknownVersionInteroperabilityProxy: Switchable, needs APIServerIdentity;
     UnlockWhileProcessingFIFO: Elsewhere;
     UserNamespacesHostNetworkSupport: Switchable, needs UserNamespacesSupport NodeDeclaredFeatures;
     UserNamespacesPodSecurityStandards: Missing;

@@ -3,6 +3,7 @@
 use aws_lc_rs::digest::{SHA256, digest};
 use data_encoding::BASE32_NOPAD;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 
 /// What an API server publishes of itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -13,6 +14,8 @@ pub struct MembershipConfig {
     pub endpoint_reconciler: EndpointReconciler,
     /// Address at which other API servers reach this one, if it is not the advertised one.
     pub peer_address: Option<SocketAddr>,
+    /// CA bundle that verifies other API servers. Without one, no request is proxied to them.
+    pub peer_ca: Option<PathBuf>,
     /// Node port of the Service `kubernetes`. Without one, its type is `ClusterIP`.
     pub service_node_port: Option<u16>,
 }

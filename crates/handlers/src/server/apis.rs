@@ -3,7 +3,7 @@
 use super::Server;
 use parking_lot::RwLock;
 use pintle_config::Config;
-use pintle_resources::{Aggregation, ClusterServices, Conversions, Crds, ServedResources};
+use pintle_resources::{Aggregation, ClusterServices, Conversions, Crds, Peers, ServedResources};
 use pintle_sources::Sources;
 use pintle_watchcache::WatchCache;
 use std::sync::Arc;
@@ -17,6 +17,8 @@ pub struct Apis {
     pub conversions: Conversions,
     /// Extension API servers.
     pub aggregation: Aggregation,
+    /// Other API servers on the same storage.
+    pub peers: Peers,
     served: RwLock<Arc<ServedResources>>,
     /// Announces changes of `served`. Its lock lets one writer at a time make the next state, while readers
     /// go on.
@@ -38,6 +40,7 @@ impl Apis {
             crds: Crds::new(cache),
             conversions: Conversions::new(services, cache.caches()),
             aggregation,
+            peers: Peers::new(config, &built_in),
             served: RwLock::new(Arc::new(built_in)),
             served_changes: watch::Sender::new(()),
         }

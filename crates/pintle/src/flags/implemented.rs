@@ -37,6 +37,10 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
         "Port at which other API servers reach this one; that of --secure-port if not set",
     ),
     (
+        "peer-ca-file",
+        "CA bundle that verifies other API servers; requests for resources that only they have are proxied",
+    ),
+    (
         "encryption-provider-config",
         "File with an EncryptionConfiguration: the resources that are encrypted in storage, and their keys",
     ),

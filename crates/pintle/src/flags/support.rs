@@ -67,11 +67,6 @@ const PENDING: &[PendingFeature] = &[
         flags: &["max-connection-bytes-per-sec"],
         instead: "exec, attach, port-forward and proxy streams are not throttled",
     },
-    PendingFeature {
-        name: "the peer proxy between API servers",
-        flags: &["peer-ca-file"],
-        instead: "each server only serves its own APIs, so give all the same --runtime-config",
-    },
 ];
 
 const ONE_WATCH_CACHE: &str = "the watch cache is always on and has no size for each resource; --watch-history-bytes sets that of its history";

@@ -25,6 +25,7 @@ pub(super) fn read(
         hostname: errors.take(hostname()),
         endpoint_reconciler: errors.take(endpoint_reconciler(flags)),
         peer_address: errors.take(peer_address(flags, warnings)),
+        peer_ca: flags.path("peer-ca-file"),
         service_node_port: node_port.filter(|port| *port != 0),
     }
 }
@@ -106,6 +107,7 @@ mod tests {
             "--apiserver-count=3",
             "--peer-advertise-ip=2001:db8::1",
             "--peer-advertise-port=443",
+            "--peer-ca-file=ca.crt",
             "--kubernetes-service-node-port=30443",
             "--event-ttl=90.5s",
             "--lease-reuse-duration-seconds=5",
@@ -113,6 +115,7 @@ mod tests {
         .unwrap();
         assert_eq!(membership.endpoint_reconciler, EndpointReconciler::MasterCount(3));
         assert_eq!(membership.peer_address, Some("[2001:db8::1]:443".parse().unwrap()));
+        assert_eq!(membership.peer_ca, Some("ca.crt".into()));
         assert_eq!(membership.service_node_port, Some(30443));
         let expected = ExpiryConfig { ttl: Duration::from_secs(90), lease_reuse: Duration::from_secs(5) };
         assert_eq!((expiry, warnings.len()), (expected, 0));

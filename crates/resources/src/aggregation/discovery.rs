@@ -137,7 +137,7 @@ fn document(body: &[u8], kind: &'static str) -> Result<Value, DiscoveryError> {
 }
 
 /// The resources of one version in an APIGroupDiscoveryList; none if it lacks that version.
-fn of_groups(list: &Value, group: &str, version: &str) -> Value {
+pub(crate) fn of_groups(list: &Value, group: &str, version: &str) -> Value {
     let groups = list.items_at(&["items"]).iter().filter(|item| item.name() == group);
     let mut versions = groups.flat_map(|group| group.items_at(&["versions"]));
     let found = versions.rfind(|item| item.text_at(&["version"]) == version);

@@ -22,7 +22,7 @@ use tokio::time::Instant;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// For the responses that this server reads itself. A redirect would take the user's name elsewhere.
-const FETCH_OPTIONS: FetchOptions =
+pub(crate) const FETCH_OPTIONS: FetchOptions =
     FetchOptions { redirects: Redirects::None, body_max: 32 * 1024 * 1024, compression: true };
 /// Characters that are escaped in the name of a header and in a segment of a path.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
@@ -267,7 +267,7 @@ fn new_client(
 
 /// HTTP/1.1, because an upgrade needs a connection of its own, and HTTP/2 would send everything for a
 /// ClusterIP to one endpoint.
-pub(super) fn client_tls(
+pub(crate) fn client_tls(
     config: &AggregationConfig,
     ca: Option<Pem>,
     is_insecure: bool,
@@ -283,7 +283,7 @@ pub(super) fn client_tls(
 }
 
 /// Upstream: transport.SetAuthProxyHeaders
-fn add_user_headers(user: &User, headers: &mut HeaderMap) -> Result<(), http::Error> {
+pub(crate) fn add_user_headers(user: &User, headers: &mut HeaderMap) -> Result<(), http::Error> {
     let value = |text: &str| HeaderValue::from_bytes(text.as_bytes());
 
     headers.insert("x-remote-user", value(&user.name)?);

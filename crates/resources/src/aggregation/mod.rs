@@ -12,8 +12,10 @@ mod openapi;
 mod openapi_conversion;
 
 pub use availability::Availability;
+pub(crate) use discovery::of_groups;
 pub use error::{ExtensionError, ExtensionTlsError};
 pub use extension::{Extension, ExtensionResource};
+pub(crate) use extension::{FETCH_OPTIONS, add_user_headers, client_tls};
 pub use informer::ExtensionEvent;
 pub use objects::{ExtensionClient, ExtensionList};
 

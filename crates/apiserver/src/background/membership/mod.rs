@@ -2,17 +2,19 @@
 //!
 //! ```text
 //! endpoints/        endpoints of the Service `kubernetes`, from the keys of all API servers
-//! peer_endpoint     address for other API servers
+//! peer_endpoint     resources and address for other API servers
+//! peers             resources and addresses of the other API servers
 //! identity_lease    Lease `kube-system/apiserver-...`
 //! expired_leases    deletes identity leases of servers that are gone
 //! ```
-//! All of them begin when the server is ready, and remove what they published when a shutdown begins.
+//! Addresses and the Lease are published when the server is ready, and removed when a shutdown begins.
 
 mod endpoints;
 pub(super) mod expired_leases;
 mod identity_lease;
 mod key_changes;
 mod peer_endpoint;
+pub(super) mod peers;
 mod server_key;
 
 use super::work_queue::WorkQueue;
@@ -33,14 +35,15 @@ const READY_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Starts the loops that publish something. They end by themselves, and the server waits for them.
 pub(super) fn start(server: &Arc<Server>) {
+    server.lifecycle.start_hooks.add(StartHook::PeerEndpoint);
+
     server.lifecycle.pre_shutdown_hooks.spawn(endpoints::run(Arc::clone(server)));
     let shared = Arc::clone(server);
     server.lifecycle.pre_shutdown_hooks.spawn(async move { peer_endpoint::run(&shared).await });
     let shared = Arc::clone(server);
     server.lifecycle.pre_shutdown_hooks.spawn(async move { identity_lease::run(&shared).await });
 
-    for hook in [StartHook::PeerEndpoint, StartHook::IdentityLease, StartHook::IdentityLeaseGarbageCollector]
-    {
+    for hook in [StartHook::IdentityLease, StartHook::IdentityLeaseGarbageCollector] {
         server.lifecycle.start_hooks.pass(hook);
     }
 }

@@ -1,42 +1,61 @@
-//! Address at which other API servers reach this one: the key `peerserverleases/ID`. kube-apiservers of
-//! another version send requests there that only this server can serve.
+//! Key by which other API servers know the resources of this one, and its address: `peerserverleases/ID_ADDRESS`.
+//! kube-apiserver finds the address by a label, whatever the name of the key, and ignores the resources.
+//!
+//! The resources are published before the server is ready, so that no peer responds with 404 for an object that
+//! was created here. The address follows when it is ready.
 //!
 //! Upstream: reconcilers.PeerEndpointLeaseController
 
 use super::server_key::ServerKey;
 use super::{PEER_LEASES, Renewals, ready, stopping, with_timeout};
-use pintle_handlers::Server;
+use pintle_handlers::{Server, StartHook};
 use pintle_meta::Value;
-use std::net::SocketAddr;
+use pintle_resources::PeerKey;
+use std::net::{IpAddr, SocketAddr};
 use tokio::time::sleep_until;
 
 /// Label with the ID of the server.
 ///
 /// Upstream: reconcilers.APIServerIdentityLabel
 const ID_LABEL: &str = "apiserverIdentity";
+/// Annotation with the built-in resources of the server.
+const RESOURCES_ANNOTATION: &str = "pintle.dev/resources";
 
 /// Renews the key until a shutdown begins, and then deletes it.
 pub(super) async fn run(server: &Server) {
-    if !ready(server).await {
-        return;
+    tokio::select! {
+        () = server.apis.peers.wait_loaded() => {}
+        () = stopping(server) => return,
     }
 
-    let id = server.config.membership.server_id();
-    let mut key = ServerKey::new(server, PEER_LEASES, &id, object(&id, address(server)));
+    let mut key = ServerKey::new(server, PEER_LEASES, &key_name(server), object(server, None));
     let mut renewals = Renewals::new("peer_endpoint", "the address for other API servers");
+    let mut has_address = false;
 
     loop {
         // Not cancelled by a shutdown: a write that is applied after the deletion would stay.
         let next = renewals.run(key.renew(server)).await;
+        // Also after a failure: a server must start on storage that is full.
+        server.lifecycle.start_hooks.pass(StartHook::PeerEndpoint);
+
         tokio::select! {
             () = stopping(server) => break,
             () = sleep_until(next) => {}
+            true = ready(server), if !has_address => {
+                key.set_object(object(server, Some(address(server))));
+                has_address = true;
+            }
         }
     }
 
     if let Err(status) = with_timeout(key.remove(server)).await {
         tracing::warn!(%status, "address for other API servers not deleted; it expires soon");
     }
+}
+
+/// Name of the key of this server. Servers on one host share their ID, but may have different resources.
+pub(super) fn key_name(server: &Server) -> String {
+    format!("{}_{}", server.config.membership.server_id(), address(server))
 }
 
 /// Address for other API servers.
@@ -46,7 +65,35 @@ pub(super) fn address(server: &Server) -> SocketAddr {
     server.config.membership.peer_address.unwrap_or_else(|| server.advertised_address())
 }
 
-fn object(id: &str, address: SocketAddr) -> Value {
+/// What the Endpoints object in the key of a server says.
+///
+/// Upstream: reconcilers.peerEndpointLeaseReconciler.GetLease
+pub(super) fn parse(object: &Value) -> PeerKey {
+    let resources = object.at(&["metadata", "annotations", RESOURCES_ANNOTATION]).and_then(Value::as_str);
+    PeerKey { address: address_in(object), resources: resources.map(str::to_owned) }
+}
+
+fn address_in(object: &Value) -> Option<SocketAddr> {
+    let subset = object.items_at(&["subsets"]).first()?;
+    let ip: IpAddr = subset.items_at(&["addresses"]).first()?.text_at(&["ip"]).parse().ok()?;
+    let port = subset.items_at(&["ports"]).first()?["port"].as_int()?;
+    Some(SocketAddr::new(ip, u16::try_from(port).ok()?))
+}
+
+fn object(server: &Server, address: Option<SocketAddr>) -> Value {
+    let labels = Value::from([(ID_LABEL, server.config.membership.server_id().into())]);
+    let annotations = Value::from([(RESOURCES_ANNOTATION, server.apis.peers.own_resources().into())]);
+    let metadata = Value::from([("labels", labels), ("annotations", annotations)]);
+
+    match address {
+        Some(address) => {
+            Value::from([("metadata", metadata), ("subsets", Value::from_iter([subset(address)]))])
+        }
+        None => Value::from([("metadata", metadata)]),
+    }
+}
+
+fn subset(address: SocketAddr) -> Value {
     let port = Value::from([
         ("name", "https".into()),
         ("port", i64::from(address.port()).into()),
@@ -54,8 +101,5 @@ fn object(id: &str, address: SocketAddr) -> Value {
     ]);
     let ip = Value::from([("ip", address.ip().to_string().into())]);
 
-    let list = |value: Value| [value].into_iter().collect::<Value>();
-    let metadata = Value::from([("labels", Value::from([(ID_LABEL, id.into())]))]);
-    let subset = Value::from([("addresses", list(ip)), ("ports", list(port))]);
-    Value::from([("metadata", metadata), ("subsets", list(subset))])
+    Value::from([("addresses", Value::from_iter([ip])), ("ports", Value::from_iter([port]))])
 }

@@ -44,6 +44,11 @@ impl ServerKey {
         }
     }
 
+    /// Sets the object of later renewals.
+    pub(super) fn set_object(&mut self, object: Value) {
+        self.object = object;
+    }
+
     /// Rewrites the key with a new storage lease and the next generation.
     ///
     /// Upstream: reconcilers.storageLeases.UpdateLease

@@ -8,6 +8,7 @@ use pintle_config::{Config, EndpointReconciler, StoredAs};
 use pintle_handlers::{StorageHealth, loopback, test_server};
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Object, Value};
+use pintle_resources::ServedBy;
 use pintle_storage::memory::Memory;
 use pintle_storage::{KeyRange, KeyValue, Op, RangeRequest, Storage, Txn};
 use serde_json::json;
@@ -42,6 +43,8 @@ impl TestServer {
         server.storage.cache.wait_ready().await;
         server.lifecycle.start_hooks.pass(StartHook::BootstrapObjects);
         server.storage.set_health(ClusterIndex::MAIN, StorageHealth { health: Ok(()), readiness: Ok(()) });
+
+        tasks.spawn(halt.clone().run_until_cancelled_owned(peers::run(Arc::clone(&server))));
 
         let mut loops = JoinSet::new();
         loops.spawn(endpoints::run(Arc::clone(&server)));
@@ -163,7 +166,8 @@ async fn keys_have_the_format_of_kube_apiserver() {
     assert!(second.lease.is_some() && second.lease != first.lease);
 
     let id = running.server.config.membership.server_id();
-    let peer = json(&read(&storage, &format!("/registry/peerserverleases/{id}")).await.unwrap());
+    let peer_key = format!("/registry/peerserverleases/{id}_192.0.2.1:6443");
+    let peer = json(&read(&storage, &peer_key).await.unwrap());
     assert_eq!(peer.labels().unwrap().get("apiserverIdentity").unwrap().as_str(), Some(id.as_str()));
     let subsets = String::from_utf8(to_json(&peer["subsets"])).unwrap();
     let expected =
@@ -172,7 +176,7 @@ async fn keys_have_the_format_of_kube_apiserver() {
 
     running.stop().await;
     assert_eq!(read(&storage, MASTER_KEY).await, None);
-    assert_eq!(read(&storage, &format!("/registry/peerserverleases/{id}")).await, None);
+    assert_eq!(read(&storage, &peer_key).await, None);
 }
 
 /// Compared with the value that kube-apiserver 1.36 writes for the same address.
@@ -187,6 +191,65 @@ async fn value_is_that_of_kube_apiserver() {
 
     let value = read(&storage, MASTER_KEY).await.unwrap();
     assert_eq!(BASE64_STANDARD.encode(value.bytes().unwrap()), VALUE);
+    running.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn resources_of_a_killed_peer_are_forgotten() {
+    let storage = storage().await;
+    let running = TestServer::start(&storage, 1, |_| {}).await;
+    let is_served = |name: &str| match running.server.apis.peers.served_by(|| name.to_owned()) {
+        ServedBy::Peers(_) => true,
+        ServedBy::Nobody => false,
+        ServedBy::Unknown => panic!("the keys are not read"),
+    };
+    let value = |annotations: serde_json::Value| {
+        json!({"kind": "Endpoints", "apiVersion": "v1", "metadata": {"annotations": annotations}}).to_string()
+    };
+
+    let lease = storage.lease_grant(Duration::from_secs(15), None).await.unwrap().id;
+    for (name, value) in [
+        ("newer", value(json!({"pintle.dev/resources": "apps/v2:deployments"}))),
+        ("kube-apiserver", value(json!({}))),
+        ("invalid", "?".to_owned()),
+    ] {
+        let key = format!("/registry/peerserverleases/{name}");
+        storage.txn(Txn::new().then(Op::put_leased(key, value, lease))).await.unwrap();
+    }
+    let restored = value(json!({"pintle.dev/resources": "apps/v3:deployments"}));
+    put(&storage, "/registry/peerserverleases/restored", &restored).await;
+
+    sleep(RETRY_DELAY).await;
+    assert!(is_served("apps/v2/deployments"));
+    assert!(!is_served("apps/v3/deployments"));
+
+    // The key has expired, but the peer may be about to start again.
+    sleep(SETTLE).await;
+    assert!(is_served("apps/v2/deployments"));
+
+    sleep(SETTLE).await;
+    assert!(!is_served("apps/v2/deployments"));
+    running.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn resources_are_published_before_the_server_is_ready_and_the_address_after() {
+    let storage = storage().await;
+    let running = TestServer::start(&storage, 1, |_| {}).await;
+    let hooks = &running.server.lifecycle.start_hooks;
+    hooks.add(StartHook::Informers);
+
+    let key = format!("/registry/peerserverleases/{}", peer_endpoint::key_name(&running.server));
+    sleep(RETRY_DELAY).await;
+    let starting = peer_endpoint::parse(&json(&read(&storage, &key).await.unwrap()));
+    assert!(hooks.has_passed(StartHook::PeerEndpoint));
+    assert_eq!(starting.resources.as_deref(), Some(running.server.apis.peers.own_resources()));
+    assert_eq!(starting.address, None);
+
+    hooks.pass(StartHook::Informers);
+    sleep(RETRY_DELAY).await;
+    let started = peer_endpoint::parse(&json(&read(&storage, &key).await.unwrap()));
+    assert_eq!(started.address, Some(running.server.advertised_address()));
     running.stop().await;
 }
 

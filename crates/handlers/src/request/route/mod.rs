@@ -21,6 +21,7 @@ mod measure;
 mod metrics;
 mod non_resource;
 mod openapi;
+mod peers;
 mod status_pages;
 pub(crate) mod top;
 mod ui;
@@ -64,7 +65,14 @@ pub(crate) async fn route(
     }
 
     let served = custom::served(&server, info).await?;
-    let Some((endpoint, verb)) = find(&served, &request, &warnings)? else { return Ok(not_found()) };
+    let (endpoint, verb) = match find(&served, &request, &warnings) {
+        Ok(Some(found)) => found,
+        Err(status) if status.code != 404 => return Err(status),
+        missing => match peers::of_resource(&server, &request)? {
+            Some(peer) => return Box::pin(peers::proxy(server, peer, request)).await,
+            None => return missing.map(|_| not_found()),
+        },
+    };
     measure::resource(&server, &request, &endpoint, verb);
     report_deprecation(&endpoint, &request, &warnings);
 

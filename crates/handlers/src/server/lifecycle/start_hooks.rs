@@ -16,7 +16,7 @@ pub enum StartHook {
     CrdInformerSynced,
     /// The system namespaces exist.
     SystemNamespaces,
-    /// The task runs that publishes this server's address to other API servers.
+    /// The other API servers are known, and this one has tried to publish its resources to them.
     PeerEndpoint,
     /// The ConfigMap `extension-apiserver-authentication` is written.
     ClusterAuthenticationInfo,

@@ -1,4 +1,4 @@
-//! Metrics of requests to other servers: extension API servers, webhooks and proxies.
+//! Metrics of requests to other servers: extension API servers, peers, webhooks and proxies.
 
 use super::MetricType::{Counter, Gauge, Histogram};
 use super::Stability::Alpha;
@@ -13,6 +13,12 @@ const CRD_CONVERSION_SECONDS: &[f64] = &[
 ];
 
 pub(super) const DESCRIPTORS: &[Descriptor] = &[
+    new(
+        "aggregator_discovery_nopeer_requests_total",
+        Counter,
+        Alpha,
+        "Requests for aggregated discovery without the resources of other API servers.",
+    ),
     new("aggregator_unavailable_apiservice", Gauge, Alpha, "Whether an APIService is unavailable.")
         .with_labels(&["name"]),
     new(
@@ -64,6 +70,27 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
         "Attempts to connect through a proxy of the egress selector.",
     )
     .with_labels(&["protocol", "transport"]),
+    new(
+        "apiserver_peer_discovery_sync_errors_total",
+        Counter,
+        Alpha,
+        "Failed attempts to find other API servers or their resources.",
+    )
+    .with_labels(&["type"]),
+    new(
+        "apiserver_peer_proxy_errors_total",
+        Counter,
+        Alpha,
+        "Requests for a resource of another API server that could not be proxied to it.",
+    )
+    .with_labels(&["group", "resource", "type", "version"]),
+    new(
+        "apiserver_rerouted_request_total",
+        Counter,
+        Alpha,
+        "Requests that were proxied to another API server, by response code.",
+    )
+    .with_labels(&["code", "group", "resource", "version"]),
     new(
         "rest_client_request_duration_seconds",
         Histogram(REST_CLIENT_SECONDS),

@@ -9,7 +9,7 @@ use http::{HeaderValue, header};
 use pintle_config::{FeatureGates, Gate};
 use pintle_meta::value::to_json;
 use pintle_meta::{GroupVersionKind, Map, Value};
-use pintle_resources::ServedVersion;
+use pintle_resources::{Peers, ServedVersion};
 use pintle_schema::Resource;
 use pintle_schema::resource::{Scope, Subresource};
 use pintle_transport::{Response, response};
@@ -34,10 +34,34 @@ pub(super) fn wanted(head: &Parts, gates: FeatureGates) -> Option<Accepted> {
     })
 }
 
-/// Returns the document of `/api` (core group) or `/apis` (all other groups); 304 if the ETag matches.
-pub(super) fn respond(groups: &[ListedGroup<'_>], core: bool, accepted: &Accepted, head: &Parts) -> Response {
+/// Whether the client asks only for the resources of this server.
+fn has_nopeer_profile(head: &Parts) -> bool {
+    let clauses = respond::accept_clauses(&head.headers);
+    let aggregated = clauses.iter().find(|clause| {
+        clause.parameter("as") == Some("APIGroupDiscoveryList") && clause.parameter("v") == Some("v2")
+    });
+    aggregated.is_some_and(|clause| clause.parameter("profile") == Some("nopeer"))
+}
+
+/// Returns the document of `/api` (core group) or `/apis` (all other groups, also those that are proxied to peers);
+/// 304 if the ETag matches.
+///
+/// Upstream: aggregated.WrappedHandler.ServeHTTP
+pub(super) fn respond(
+    groups: &[ListedGroup<'_>],
+    core: bool,
+    peers: &Peers,
+    accepted: &Accepted,
+    head: &Parts,
+) -> Response {
     let Accepted { negotiated, version } = accepted;
-    let document = document(groups, core, version);
+    let mut document = document(groups, core, version);
+    if has_nopeer_profile(head) {
+        metrics::counter!("aggregator_discovery_nopeer_requests_total").increment(1);
+    } else if !core {
+        peers.add_to_discovery(&mut document);
+    }
+
     let tag = etag(&to_json(&document));
     let is_match =
         head.headers.get(header::IF_NONE_MATCH).is_some_and(|value| value.as_bytes() == tag.as_bytes());

@@ -8,7 +8,7 @@ mod listing;
 mod tests;
 
 use super::known_apis::{self, KnownApis};
-use super::{not_found, only_get};
+use super::{not_found, only_get, peers};
 use crate::request::respond::{self, DISCOVERY};
 use crate::server::Server;
 use http::request::Parts;
@@ -40,6 +40,12 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
     let Some(parsed) = DiscoveryPath::of(path) else { return Ok(not_found()) };
 
     let apis = KnownApis::of(&server)?;
+    if let Some(name) = parsed.missing_in(&apis.served)
+        && let Some(peer) = peers::of(&server, &request, || name)?
+    {
+        return Box::pin(peers::proxy(server, peer, request)).await;
+    }
+
     let incomplete = apis.incomplete_versions();
     let KnownApis { served, api_services } = apis;
     let listed = || listing::groups(&served, &api_services, &incomplete);
@@ -55,7 +61,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
                 && let Some(accepted) = aggregated::wanted(head, server.config.feature_gates)
             {
                 let groups = listing::in_aggregated_order(listed(), &api_services);
-                return Ok(aggregated::respond(&groups, false, &accepted, head));
+                return Ok(aggregated::respond(&groups, false, &server.apis.peers, &accepted, head));
             }
             document_response(head, &legacy::groups(&listed()))
         }
@@ -64,7 +70,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
             DISCOVERY.check(head)?;
 
             if let Some(accepted) = aggregated::wanted(head, server.config.feature_gates) {
-                return Ok(aggregated::respond(&listed(), true, &accepted, head));
+                return Ok(aggregated::respond(&listed(), true, &server.apis.peers, &accepted, head));
             }
             let address = server.config.external_address(server.network.address.port());
             document_response(head, &legacy::core(&served, &address))
@@ -107,6 +113,18 @@ impl<'a> DiscoveryPath<'a> {
             ["api", version] => Some(DiscoveryPath::Resources("", version)),
             ["apis", group] => Some(DiscoveryPath::Group(group)),
             ["apis", group, version] => Some(DiscoveryPath::Resources(group, version)),
+            _ => None,
+        }
+    }
+
+    /// Name of the group or version in the path, if it is not among `served`.
+    fn missing_in(&self, served: &ServedResources) -> Option<String> {
+        match *self {
+            DiscoveryPath::Group(group) if served.group(group).is_none() => Some(group.to_owned()),
+            DiscoveryPath::Resources(group, version) => {
+                let is_served = served.group(group).is_some_and(|group| group.version(version).is_some());
+                if is_served { None } else { Some(format!("{group}/{version}")) }
+            }
             _ => None,
         }
     }
