@@ -48,6 +48,7 @@ certificates:
     kubeletClient: ""
     # -front-proxy-client: client certificate of the API servers for extension API servers, such as metrics-server, with the
     # common name front-proxy-client and a CA of its own. Keys: tls.crt, tls.key, ca.crt.
+    # The API servers also proxy requests to each other with it, during a change of the Kubernetes version.
     # With `source: secrets` it has no default name, and is used only if you set one.
     # If apiserver.extraArgs has requestheader-client-ca-file or proxy-client-cert-file, the chart sets no flag of the front proxy.
     frontProxyClient: ""
@@ -273,8 +274,8 @@ backup:
 # The lists have peers as in a NetworkPolicy: [{ipBlock: {cidr: 192.0.2.0/24}}].
 networkPolicy:
   enabled: false
-  # Who may connect to the API servers, besides the controller manager and the scheduler. Include the nodes of the new
-  # cluster and Prometheus. Default: everybody.
+  # Who may connect to the API servers, besides each other, the controller manager and the scheduler. Include the nodes
+  # of the new cluster and Prometheus. Default: everybody.
   apiserverFrom: []
   # Who may read the metrics of the other pods. Default: all pods. Empty: nobody.
   metricsFrom:

@@ -40,7 +40,7 @@ spec:
     - ports: [{port: https}]
       {{- with .Values.networkPolicy.apiserverFrom }}
       from:
-        {{- include "pintle.peers" (list $ "controller-manager" "scheduler") | trim | nindent 8 }}
+        {{- include "pintle.peers" (list $ "apiserver" "controller-manager" "scheduler") | trim | nindent 8 }}
         {{- toYaml . | nindent 8 }}
       {{- end }}
 

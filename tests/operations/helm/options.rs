@@ -77,13 +77,34 @@ async fn servers_listen_on_the_families_of_their_services() {
 }
 
 #[tokio::test]
+async fn peer_proxy_needs_the_certificate_of_the_front_proxy() {
+    if !cli::is_installed().await {
+        return;
+    }
+    let peer_flags = async |value: &str| -> Vec<String> {
+        let objects = template(&[value]).await;
+        let flags = container(&objects, APISERVER).texts_at(&["args"]);
+        flags.filter(|flag| flag.starts_with("--peer-")).map(str::to_owned).collect()
+    };
+    let address = ["--peer-advertise-ip=$(POD_IP)", "--peer-advertise-port=6443"];
+
+    // A load balancer could send a proxied request back to the server that lacks the resource.
+    let flags = peer_flags("--set=apiserver.advertiseAddress=192.0.2.7").await;
+    assert_eq!(flags, [address[0], address[1], "--peer-ca-file=/etc/pintle/tls/ca/ca.crt"]);
+    assert_eq!(peer_flags("--set=certificates.source=secrets").await, address);
+}
+
+#[tokio::test]
 async fn network_policies_allow_the_connections_of_the_release() {
     if !cli::is_installed().await {
         return;
     }
     let objects = template(&[ALL_VALUES, "--set-json=networkPolicy.metricsFrom=[]"]).await;
 
-    assert_eq!(allowed(&objects, "pintle-apiserver", "https"), ["controller-manager", "scheduler"]);
+    assert_eq!(
+        allowed(&objects, "pintle-apiserver", "https"),
+        ["apiserver", "controller-manager", "scheduler"]
+    );
     assert_eq!(
         allowed(&objects, "pintle-storage", "client"),
         ["apiserver", "backup", "events", "health-check", "storage"]

@@ -14,6 +14,8 @@
   "kubelet-client-certificate" (printf "%s/kubelet-client/tls.crt" $tls)
   "kubelet-client-key" (printf "%s/kubelet-client/tls.key" $tls)
   "kubelet-preferred-address-types" "InternalIP,ExternalIP,Hostname"
+  "peer-advertise-ip" "$(POD_IP)"
+  "peer-advertise-port" $apiserver.port
   "request-timeout" (printf "%ds" (int $apiserver.requestTimeoutSeconds))
   "secure-port" $apiserver.port
   "service-account-issuer" $apiserver.serviceAccountIssuer
@@ -35,6 +37,7 @@
 {{- if include "pintle.apiserver.usesFrontProxy" . }}
 {{- $_ := set $certificates "frontProxyClient" (list "tls.crt" "tls.key" "ca.crt") }}
 {{- $flags = merge $flags (dict
+  "peer-ca-file" (printf "%s/ca/ca.crt" $tls)
   "proxy-client-cert-file" (printf "%s/front-proxy-client/tls.crt" $tls)
   "proxy-client-key-file" (printf "%s/front-proxy-client/tls.key" $tls)
   "requestheader-allowed-names" "front-proxy-client"
