@@ -1,10 +1,11 @@
-//! API servers as members of a cluster: endpoints of the Service `kubernetes`, identity leases, and Events
-//! that expire.
+//! API servers as members of a cluster: endpoints of the Service `kubernetes`, identity leases, peers with
+//! other resources, and Events that expire.
 
 mod cluster;
 mod endpoints;
 mod events;
 mod identity;
+mod peers;
 mod pod;
 
 use pintle_testkit::eventually;
