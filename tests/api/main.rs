@@ -34,6 +34,7 @@ mod protobuf;
 mod runtime_config;
 mod services;
 mod serving;
+mod storage_migration;
 mod top;
 mod tracing;
 mod watches;
