@@ -47,7 +47,7 @@ fn verify(args: &Args, stages: &mut Stages) -> Outcome {
 
     // This stage builds all tests and programs that the following stages run.
     stages.run("lint", "fix the warnings of clippy; each `expect` needs a reason", program::build_all)?;
-    stages.run("catalog", "run `cargo catalog CHECKOUT` and commit what it writes", catalog::verify)?;
+    stages.run("catalog", "run `cargo catalog CHECKOUT...` and commit what it writes", catalog::verify)?;
     stages.run("wire", "run `cargo xtask wire` and commit what it writes", || generated::wire(true))?;
     stages.run("tests", "run the failed test alone: `cargo tests NAME`", || tests(args))?;
 

@@ -1,4 +1,4 @@
-//! `cargo catalog`: extracts the tables of this project from a checkout of Kubernetes and from its kube-apiserver.
+//! `cargo catalog`: extracts the tables of this project from checkouts of Kubernetes and from a kube-apiserver.
 //!
 //! ```text
 //! types.go, generated.proto --> types/ ------> data/types/, data/removed/types.facts, data/outdated.facts
@@ -16,6 +16,7 @@ mod gnostic;
 mod input;
 mod openapi;
 mod proto;
+mod releases;
 mod resources;
 mod server;
 #[cfg(test)]
@@ -37,7 +38,7 @@ use std::path::{Path, PathBuf};
 const DATA: &str = "crates/catalog/data";
 /// Table of the protobuf messages of OpenAPI documents.
 const GNOSTIC: &str = "crates/schema/data/gnostic.facts";
-/// Variable that names a checkout.
+/// Variable that names the checkouts, with colons between them.
 const CHECKOUT_VARIABLE: &str = "KUBERNETES_CHECKOUT";
 
 /// Texts by their path in the repository.
@@ -46,12 +47,14 @@ type Files = BTreeMap<PathBuf, String>;
 /// Flags of `cargo catalog`.
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// Top directory of a checkout of kubernetes/kubernetes
-    #[arg(value_name = "CHECKOUT", env = CHECKOUT_VARIABLE, required_unless_present = "check")]
-    checkout: Option<PathBuf>,
-    /// kube-apiserver of the same version, which is started for its flags and bootstrap objects; needs etcd,
-    /// kubectl and openssl
-    #[arg(long, value_name = "PROGRAM", requires = "checkout")]
+    /// Top directories of checkouts of kubernetes/kubernetes, one for each release in
+    /// crates/catalog/data/input/releases.facts, the newest first
+    #[arg(value_name = "CHECKOUT", env = CHECKOUT_VARIABLE, value_delimiter = ':')]
+    #[arg(required_unless_present = "check")]
+    checkouts: Vec<PathBuf>,
+    /// kube-apiserver of the oldest of these releases, which is started for its flags and bootstrap objects; needs
+    /// etcd, kubectl and openssl
+    #[arg(long, value_name = "PROGRAM", requires = "checkouts")]
     kube_apiserver: Option<PathBuf>,
     /// Write nothing, and fail if a generated file is outdated; without a checkout, only compare checksums
     #[arg(long)]
@@ -60,24 +63,25 @@ pub(crate) struct Args {
 
 /// Stage of `cargo verify`.
 pub(crate) fn verify() -> Outcome {
-    let checkout = std::env::var_os(CHECKOUT_VARIABLE).filter(|path| !path.is_empty());
-    run(&Args { checkout: checkout.map(PathBuf::from), kube_apiserver: None, check: true })
+    let paths = std::env::var_os(CHECKOUT_VARIABLE).unwrap_or_default();
+    let checkouts = std::env::split_paths(&paths).filter(|path| !path.as_os_str().is_empty()).collect();
+    run(&Args { checkouts, kube_apiserver: None, check: true })
 }
 
 /// Generates the tables, or checks that they are up to date.
 pub(crate) fn run(args: &Args) -> Outcome {
     let repository = Path::new("");
-    let Some(checkout) = &args.checkout else {
+    let checkouts = args.checkouts.iter().map(|path| Checkout::open(path)).collect::<Result<Vec<_>, _>>()?;
+    let Some(oldest) = checkouts.last() else {
         check_alone(repository)?;
         // CI has no checkout either, so this is no `Failure::Missing`.
-        println!("SKIPPED: the comparison with Kubernetes; set {CHECKOUT_VARIABLE} to a checkout");
+        println!("SKIPPED: the comparison with Kubernetes; set {CHECKOUT_VARIABLE} to its checkouts");
         return Ok(());
     };
 
-    let checkout = Checkout::open(checkout)?;
-    let mut files = from_source(&checkout, repository)?;
+    let mut files = from_source(&checkouts, repository)?;
     match &args.kube_apiserver {
-        Some(program) => files.extend(server::make(program, &checkout.version()?, repository)?),
+        Some(program) => files.extend(server::make(program, &oldest.version()?, repository)?),
         None => println!("left alone without --kube-apiserver: {}", server::FILES.join(", ")),
     }
 
@@ -95,22 +99,21 @@ fn check_alone(repository: &Path) -> Outcome {
     gates::check_table(repository)
 }
 
-/// Files that follow from the checkout and from `data/input/`.
-fn from_source(checkout: &Checkout, repository: &Path) -> Result<Files, Failure> {
+/// Files that follow from the checkouts, the newest first, and from `data/input/`.
+fn from_source(checkouts: &[Checkout], repository: &Path) -> Result<Files, Failure> {
     let data = Path::new(DATA);
-    let published = openapi::Published::read(checkout)?;
-    let packages = types::packages(checkout)?;
-    let resources = resources::discover(checkout, &packages)?;
+    let releases = releases::read(checkouts, repository)?;
+    let newest = releases[0].checkout;
 
-    let mut files = types::make(checkout, &packages, &resources, repository)?;
-    let resource_table = resources::make(checkout, &packages, &resources, &published, repository)?;
-    files.insert(data.join("resources.facts"), resource_table);
-    files.insert(data.join("openapi.facts"), published.facts());
-    files.insert(data.join(gates::FILE), gates::make(checkout)?);
-    files.insert(PathBuf::from(GNOSTIC), gnostic::make(checkout)?);
+    let mut files = types::make(&releases, repository)?;
+    files.insert(data.join("resources.facts"), resources::make(&releases, repository)?);
+    files.insert(data.join("openapi.facts"), openapi::make(&releases));
+    files.insert(data.join(gates::FILE), gates::make(newest)?);
+    files.insert(PathBuf::from(GNOSTIC), gnostic::make(newest)?);
 
-    let header =
-        format!("# Generated by `cargo catalog` from Kubernetes {}. Do not edit.\n", checkout.version()?);
+    let versions: Vec<&str> = releases.iter().map(|release| release.version.as_str()).collect();
+    let versions = versions.join(" and ");
+    let header = format!("# Generated by `cargo catalog` from Kubernetes {versions}. Do not edit.\n");
     for (_, text) in files.iter_mut().filter(|(path, _)| !path.ends_with(types::OUTDATED)) {
         text.insert_str(0, &header);
     }

@@ -1,12 +1,39 @@
 //! Properties that the OpenAPI document of a checkout has: kinds of shared types, unions, and subresources that are
 //! not documents.
 
+use super::releases::Release;
 use super::resources::{Resource, Version};
 use super::{capitalized, group_version, is_stable, read_json};
 use crate::failure::Failure;
 use crate::go::Checkout;
 use pintle_meta::value::Value;
+use std::collections::BTreeSet;
 use std::fmt::Write;
+
+/// Generates the table: shared types and unions of the newest release, and the group versions of all releases that
+/// register the shared types.
+pub(super) fn make(releases: &[Release<'_>]) -> String {
+    let mut text = String::new();
+    for (name, definition) in releases[0].published.definitions() {
+        if kinds_of(definition).len() > 1 {
+            let _ = writeln!(text, "everywhere {name}");
+        }
+        if name.rsplit('.').nth(1).is_some_and(is_stable) {
+            for union in definition.items_at(&["x-kubernetes-unions"]) {
+                let _ = writeln!(text, "union {name} {}", union_words(union));
+            }
+        }
+    }
+
+    let definitions = releases.iter().flat_map(|release| release.published.definitions());
+    let shared = definitions.map(|(_, definition)| kinds_of(definition)).filter(|kinds| kinds.len() > 1);
+    let known: BTreeSet<(&str, &str)> =
+        shared.flatten().map(|kind| (kind.text_at(&["group"]), kind.text_at(&["version"]))).collect();
+    for (group, version) in known {
+        let _ = writeln!(text, "known {}", group_version(group, version));
+    }
+    text
+}
 
 /// OpenAPI v2 document of a server with all API versions.
 pub(super) struct Published(Value);
@@ -43,29 +70,14 @@ impl Published {
         self.0.text_at(&["paths", &item, "delete", "responses", "200", "schema", "$ref"]).ends_with(".Status")
     }
 
-    /// Table of shared types with the group versions that register them, and of the unions of stable versions.
-    pub(super) fn facts(&self) -> String {
-        let mut text = String::new();
-        let mut known: &[Value] = &[];
-        for (name, definition) in self.0["definitions"].as_map().into_iter().flat_map(|map| map.iter()) {
-            let kinds = definition.items_at(&["x-kubernetes-group-version-kind"]);
-            if kinds.len() > 1 {
-                let _ = writeln!(text, "everywhere {name}");
-                known = kinds;
-            }
-            if name.rsplit('.').nth(1).is_some_and(is_stable) {
-                for union in definition.items_at(&["x-kubernetes-unions"]) {
-                    let _ = writeln!(text, "union {name} {}", union_words(union));
-                }
-            }
-        }
-
-        for kind in known {
-            let api_version = group_version(kind.text_at(&["group"]), kind.text_at(&["version"]));
-            let _ = writeln!(text, "known {api_version}");
-        }
-        text
+    fn definitions(&self) -> impl Iterator<Item = (&str, &Value)> {
+        let all = self.0["definitions"].as_map().into_iter().flat_map(|map| map.iter());
+        all.map(|(name, definition)| (name.as_str(), definition))
     }
+}
+
+fn kinds_of(definition: &Value) -> &[Value] {
+    definition.items_at(&["x-kubernetes-group-version-kind"])
 }
 
 /// Path of a single object.

@@ -11,13 +11,36 @@ const PRINTERS: &str = "pkg/printers/internalversion/printers.go";
 const FURTHER_FIELDS: &str = "// Further fields.";
 
 fn generate(tree: &Tree) -> Result<Files, Failure> {
-    from_source(&tree.checkout(), tree.path())
+    from_source(&[tree.checkout()], tree.path())
 }
 
 /// A file of the data directory, without its header.
 fn table(tree: &Tree, name: &str) -> String {
-    let text = &generate(tree).unwrap()[&Path::new(DATA).join(name)];
+    body(&generate(tree).unwrap(), name)
+}
+
+fn body(files: &Files, name: &str) -> String {
+    let text = &files[&Path::new(DATA).join(name)];
     text.lines().filter(|line| !line.starts_with('#')).map(|line| format!("{line}\n")).collect()
+}
+
+/// Checkout of the release after that of [`Tree::new`], in a repository that follows both.
+fn next_release() -> Tree {
+    let tree = Tree::new();
+    tree.edit("staging/src/k8s.io/component-base/version/base.go", "1.2", "1.3");
+    tree.write(input::RELEASES, "releases 1.3 1.2\n");
+    tree
+}
+
+fn generate_both(newer: &Tree, older: &Tree) -> Result<Files, Failure> {
+    from_source(&[newer.checkout(), older.checkout()], newer.path())
+}
+
+/// Lets a checkout serve kites in v1beta1 too.
+fn serve_beta(tree: &Tree) {
+    tree.edit("api/discovery/apis.json", r#""v1"}"#, r#""v1"}, {"version": "v1beta1"}"#);
+    let kites = r#"{"resources": [{"name": "kites", "kind": "Kite", "verbs": ["get"]}]}"#;
+    tree.write("api/discovery/apis__toys.example.org__v1beta1.json", kites);
 }
 
 #[test]
@@ -93,6 +116,65 @@ fn added_field_reaches_the_catalog() {
 }
 
 #[test]
+fn removed_field_keeps_its_place_and_its_type() {
+    let older = Tree::new();
+    let newer = next_release();
+    newer.edit(TYPES, "Tails []Tail", "// Tails []Tail");
+    newer.edit(TYPES, FURTHER_FIELDS, r#"Lit bool `json:"lit" protobuf:"varint,4,opt,name=lit"`"#);
+
+    let before = table(&older, "types/toys.v1.facts");
+    let expected = before.replace("struct Line\n", "  lit bool 4 req\nstruct Line\n");
+    assert_eq!(body(&generate_both(&newer, &older).unwrap(), "types/toys.v1.facts"), expected);
+}
+
+#[test]
+fn field_with_another_encoding_in_an_older_release_is_an_error() {
+    for (old, new) in [("Meters int32", "Meters int64"), (r#"json:"meters""#, r#"json:"yards""#)] {
+        let newer = next_release();
+        newer.edit(TYPES, old, new);
+
+        let error = generate_both(&newer, &Tree::new()).unwrap_err().to_string();
+        assert!(error.contains("toys.v1.Line has `meters int32 1 req` in 1.2"), "{new}: {error}");
+    }
+}
+
+#[test]
+fn version_that_only_an_older_release_serves_stays() {
+    let older = Tree::new();
+    serve_beta(&older);
+    let files = generate_both(&next_release(), &older).unwrap();
+
+    let beta = "  version v1beta1 off Kite get\n    fields metadata.name,metadata.namespace\n";
+    assert_eq!(body(&files, "resources.facts"), table(&Tree::new(), "resources.facts") + beta);
+    assert!(body(&files, "types/toys.v1beta1.facts").ends_with("  colors map:bytes 1 req\n"));
+    assert_eq!(body(&files, "outdated.facts"), "");
+}
+
+#[test]
+fn removed_resource_stays() {
+    let newer = next_release();
+    newer.write("api/discovery/apis__toys.example.org__v1.json", r#"{"resources": []}"#);
+    let older = Tree::new();
+    let files = generate_both(&newer, &older).unwrap();
+
+    for name in ["resources.facts", "types/toys.v1.facts", "removed/types.facts"] {
+        assert_eq!(body(&files, name), table(&older, name), "{name}");
+    }
+}
+
+#[test]
+fn unimplemented_version_is_neither_served_nor_read_from_storage() {
+    let tree = Tree::new();
+    serve_beta(&tree);
+    tree.write(input::RELEASES, "releases 1.2\nunimplemented toys.example.org/v1beta1\n");
+    let files = generate(&tree).unwrap();
+
+    assert_eq!(body(&files, "resources.facts"), table(&Tree::new(), "resources.facts"));
+    assert_eq!(body(&files, "outdated.facts"), "toys.example.org/v1beta1 Kite\n");
+    assert!(files.values().all(|text| !text.contains("colors")));
+}
+
+#[test]
 fn default_is_one_word() {
     let tree = Tree::new();
     tree.edit(TYPES, "ref(Diamond)", r#"{"of": "two words"}"#);
@@ -114,6 +196,9 @@ fn unknown_input_is_an_error_with_file_and_line() {
         (PRINTERS, r#"Name: "Tails""#, r#"Name: "Bows""#, "add `column Bows|CELL`"),
         (PRINTERS, "_ = h.TableHandler(columns, printKite)", "register(h)", "expected columns"),
         ("pkg/controlplane/instance.go", "toysv1.", "toysv1beta1.", "only stable versions"),
+        (input::RELEASES, "1.2", "1.2 1.1", "name a checkout of each of these releases"),
+        (input::RELEASES, "releases 1.2", "unimplemented toys.example.org/v1", "an alpha or beta version"),
+        (input::RELEASES, "releases", "unimplemented toys/v9alpha1\nreleases", "no release serves"),
         (input::RESOURCES, "generation=1:spec", "generation=1:spec shiny", "unknown word \"shiny\""),
         (input::RESOURCES, "len:.spec", "sum:.spec", "expected `column"),
         (input::RESOURCES, "org kites", "org yoyos", "upstream has no such resource"),

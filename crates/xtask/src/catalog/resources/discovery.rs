@@ -17,6 +17,8 @@ pub(in crate::catalog) struct Discovery {
     pub(super) groups: Vec<(String, Vec<String>)>,
     /// Sorted by group and plural.
     pub(in crate::catalog) resources: Vec<Resource>,
+    /// API versions, as `GROUP/VERSION`, that upstream serves and that are missing here.
+    left_out: Vec<String>,
 }
 
 pub(in crate::catalog) struct Resource {
@@ -76,6 +78,11 @@ pub(super) fn group_word(group: &str) -> &str {
 }
 
 impl Discovery {
+    /// Whether upstream serves this `GROUP/VERSION`, and the input says that it is not implemented.
+    pub(in crate::catalog) fn has_left_out(&self, api_version: &str) -> bool {
+        self.left_out.iter().any(|known| known == api_version)
+    }
+
     /// Kinds of all resources and subresources, and those that they are stored as.
     pub(in crate::catalog) fn kinds(&self) -> Vec<Kind> {
         let mut kinds = Vec::new();
@@ -90,17 +97,27 @@ impl Discovery {
     }
 }
 
-/// Reads the documents.
+/// Reads the documents, except those of the API versions `unimplemented`.
 pub(in crate::catalog) fn discover(
     checkout: &Checkout,
     packages: &[ApiPackage],
+    unimplemented: &[&str],
 ) -> Result<Discovery, Failure> {
     let directory = checkout.root().join("api/discovery");
     let mut groups = vec![(String::new(), vec!["v1".to_owned()])];
+    let mut left_out = Vec::new();
     for group in read_json(&directory.join("apis.json"))?.items_at(&["groups"]) {
-        let versions =
-            group.items_at(&["versions"]).iter().map(|entry| entry.text_at(&["version"]).to_owned());
-        groups.push((group.text_at(&["name"]).to_owned(), versions.collect()));
+        let name = group.text_at(&["name"]);
+        let mut versions = Vec::new();
+        for version in group.items_at(&["versions"]).iter().map(|entry| entry.text_at(&["version"])) {
+            let api_version = group_version(name, version);
+            if unimplemented.contains(&api_version.as_str()) {
+                left_out.push(api_version);
+            } else {
+                versions.push(version.to_owned());
+            }
+        }
+        groups.push((name.to_owned(), versions));
     }
 
     let mut resources: Vec<Resource> = Vec::new();
@@ -138,7 +155,7 @@ pub(in crate::catalog) fn discover(
         }
     }
     resources.sort_by_key(Resource::name);
-    Ok(Discovery { groups, resources })
+    Ok(Discovery { groups, resources, left_out })
 }
 
 fn subresource(entry: &Value, plural: &str, group: &str, version: &str) -> Option<Subresource> {

@@ -9,6 +9,7 @@ mod registry;
 use super::input::{self, Line};
 use super::is_stable;
 use super::openapi::Published;
+use super::releases::Release;
 use super::types::ApiPackage;
 use crate::Outcome;
 use crate::failure::Failure;
@@ -20,6 +21,7 @@ use edited::{Edited, Entry};
 use registry::Store;
 use std::collections::BTreeMap;
 use std::fmt::Write;
+use std::mem;
 use std::path::Path;
 
 /// Field labels of a stored resource that has no others.
@@ -27,54 +29,55 @@ const DEFAULT_FIELDS: &str = "metadata.name,metadata.namespace";
 /// Package with the lists of API versions that are on by default.
 const CONTROL_PLANE: &str = "k8s.io/kubernetes/pkg/controlplane";
 
-/// Generates the table. The error lists all that the edited input lacks, or has too much.
-pub(super) fn make(
-    checkout: &Checkout,
-    packages: &[ApiPackage],
-    discovery: &Discovery,
-    published: &Published,
-    repository: &Path,
-) -> Result<String, Failure> {
-    check_only_stable_versions_are_on(checkout)?;
+/// Generates the table. A resource is as the newest release with it has it; older releases add their API versions.
+/// The error lists all that the edited input lacks, or has too much.
+pub(super) fn make(releases: &[Release<'_>], repository: &Path) -> Result<String, Failure> {
     let Edited { common_columns, resources: mut entries } = Edited::read(repository)?;
-    let stores = registry::stores(checkout)?;
-    let printers = Printers::read(checkout)?;
-    let mut writer = Writer {
-        checkout,
-        packages,
-        published,
-        printers,
-        common_columns,
-        text: String::new(),
-        problems: Vec::new(),
-    };
+    let mut blocks: BTreeMap<String, Block> = BTreeMap::new();
+    let mut problems = Vec::new();
 
+    for release in releases {
+        check_only_stable_versions_are_on(release.checkout)?;
+        let stores = registry::stores(release.checkout)?;
+        let mut writer = Writer::new(release, &common_columns)?;
+
+        for resource in &release.discovery.resources {
+            let name = resource.name();
+            if let Some(entry) = entries.remove(&name) {
+                blocks.insert(name.clone(), Block { entry, versions: Vec::new(), text: String::new() });
+            }
+
+            let Some(block) = blocks.get_mut(&name) else {
+                let reason = format!("add `resource {name}`, with the lines that it needs");
+                problems.push(Failure::file(&repository.join(input::RESOURCES), reason));
+                continue;
+            };
+            problems.extend(writer.add_to(block, resource, stores.get(&resource.kind)).err());
+        }
+        problems.append(&mut writer.problems);
+    }
+
+    problems.extend(entries.values().map(|entry| entry.heading.error("upstream has no such resource")));
+    let unused_lifecycles = blocks.values().flat_map(|block| block.entry.lifecycles.values());
+    problems.extend(unused_lifecycles.map(|line| line.error("upstream has no such version")));
+    Failure::all(problems)?;
+
+    let mut text = group_lines(&releases[0].discovery);
+    text.extend(blocks.into_values().map(|block| block.text));
+    Ok(text)
+}
+
+/// A line for each group with stable versions.
+fn group_lines(discovery: &Discovery) -> String {
+    let mut text = String::new();
     for (group, versions) in &discovery.groups {
         let stable: Vec<&str> =
             versions.iter().map(String::as_str).filter(|version| is_stable(version)).collect();
         if !stable.is_empty() {
-            let _ = writeln!(writer.text, "group {} {}", group_word(group), stable.join(" "));
+            let _ = writeln!(text, "group {} {}", group_word(group), stable.join(" "));
         }
     }
-
-    for resource in &discovery.resources {
-        let store = stores.get(&resource.kind);
-        let outcome = match entries.remove(&resource.name()) {
-            Some(entry) => writer.resource(resource, store, entry),
-            None => {
-                let reason = format!("add `resource {}`, with the lines that it needs", resource.name());
-                Err(Failure::file(&repository.join(input::RESOURCES), reason))
-            }
-        };
-        if let Err(problem) = outcome {
-            writer.problems.push(problem);
-        }
-    }
-
-    let unknown = entries.values().map(|entry| entry.heading.error("upstream has no such resource"));
-    writer.problems.extend(unknown);
-    Failure::all(writer.problems)?;
-    Ok(writer.text)
+    text
 }
 
 /// The table has stable versions on and all others off, as upstream's policy is.
@@ -92,18 +95,59 @@ fn check_only_stable_versions_are_on(checkout: &Checkout) -> Outcome {
     Ok(())
 }
 
+/// Lines of one resource.
+struct Block {
+    entry: Entry,
+    /// API versions that `text` has.
+    versions: Vec<String>,
+    text: String,
+}
+
+/// Writer of what one release adds to the blocks.
 struct Writer<'a> {
     checkout: &'a Checkout,
     packages: &'a [ApiPackage],
     published: &'a Published,
     printers: Printers,
-    common_columns: BTreeMap<String, Line>,
+    common_columns: &'a BTreeMap<String, Line>,
+    /// New lines of the current block.
     text: String,
     problems: Vec<Failure>,
 }
 
-impl Writer<'_> {
-    fn resource(&mut self, resource: &Resource, store: Option<&Store>, mut entry: Entry) -> Outcome {
+impl<'a> Writer<'a> {
+    fn new(release: &'a Release<'_>, common_columns: &'a BTreeMap<String, Line>) -> Result<Self, Failure> {
+        Ok(Writer {
+            checkout: release.checkout,
+            packages: &release.packages,
+            published: &release.published,
+            printers: Printers::read(release.checkout)?,
+            common_columns,
+            text: String::new(),
+            problems: Vec::new(),
+        })
+    }
+
+    /// Adds the API versions that `block` lacks, and before the first one the lines of the resource itself.
+    fn add_to(&mut self, block: &mut Block, resource: &Resource, store: Option<&Store>) -> Outcome {
+        let is_first = block.versions.is_empty();
+        let missing: Vec<&Version> =
+            resource.versions.iter().filter(|version| !block.versions.contains(&version.name)).collect();
+        block.versions.extend(missing.iter().map(|version| version.name.clone()));
+
+        if is_first {
+            self.resource(resource, store, &mut block.entry)?;
+        }
+        for version in missing {
+            let lifecycle = block.entry.lifecycles.remove(&version.name);
+            self.version(resource, version, store, &block.entry, lifecycle.as_ref())?;
+        }
+
+        block.text.push_str(&mem::take(&mut self.text));
+        Ok(())
+    }
+
+    fn resource(&mut self, resource: &Resource, store: Option<&Store>, entry: &mut Entry) -> Outcome {
         let scope = if resource.is_namespaced { "namespaced" } else { "cluster" };
         let Resource { singular, kind, .. } = resource;
         let _ = writeln!(self.text, "resource {} {singular} {kind} {scope}", resource.name());
@@ -118,7 +162,7 @@ impl Writer<'_> {
                 let index = entry.index.as_ref().map(|members| format!(" {members}")).unwrap_or_default();
                 let prefix = store.prefix(self.checkout, resource)?;
                 let _ = writeln!(self.text, "  store {prefix} {kind}{index}");
-                self.strategy(resource, store, &entry)?;
+                self.strategy(resource, store, entry)?;
                 entry.fields.get_or_insert_with(|| DEFAULT_FIELDS.to_owned());
             }
             (None, None) if entry.strategy.is_empty() => {}
@@ -133,14 +177,7 @@ impl Writer<'_> {
             }
         }
 
-        self.columns(resource, store, &mut entry)?;
-        for version in &resource.versions {
-            let lifecycle = entry.lifecycles.remove(&version.name);
-            self.version(resource, version, store, &entry, lifecycle.as_ref())?;
-        }
-        self.problems
-            .extend(entry.lifecycles.values().map(|line| line.error("upstream has no such version")));
-        Ok(())
+        self.columns(resource, store, entry)
     }
 
     fn strategy(&mut self, resource: &Resource, store: &Store, entry: &Entry) -> Outcome {

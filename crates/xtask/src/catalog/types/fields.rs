@@ -88,6 +88,15 @@ fn has_own_json(checkout: &Checkout, ty: &Declaration) -> Result<bool, Failure> 
     Ok(checkout.package(&ty.source.package)?.method(&ty.name, "MarshalJSON").is_some())
 }
 
+/// First line of a struct.
+pub(super) fn heading(owner: &Declaration) -> Result<String, Failure> {
+    match marker_values(owner.markers(), "structType").as_slice() {
+        [] | ["granular"] => Ok(format!("struct {}", owner.name)),
+        ["atomic"] => Ok(format!("struct {} atomic", owner.name)),
+        other => Err(owner.error(format!("unknown +structType={}", other.join(",")))),
+    }
+}
+
 /// Writer of the lines of structs.
 pub(super) struct Writer<'a> {
     checkout: &'a Checkout,
@@ -119,14 +128,9 @@ impl<'a> Writer<'a> {
         Failure::all(unused.map(|(line, _)| line.error("no struct has this field with omitempty")).collect())
     }
 
-    /// Heading and fields of a struct.
-    pub(super) fn lines(&mut self, owner: &Declaration) -> Result<String, Failure> {
-        let mut text = match marker_values(owner.markers(), "structType").as_slice() {
-            [] | ["granular"] => format!("struct {}\n", owner.name),
-            ["atomic"] => format!("struct {} atomic\n", owner.name),
-            other => return Err(owner.error(format!("unknown +structType={}", other.join(",")))),
-        };
-
+    /// Lines of the fields of a struct, without indentation.
+    pub(super) fn lines(&mut self, owner: &Declaration) -> Result<Vec<String>, Failure> {
+        let mut lines = Vec::new();
         let mut numbers = HashSet::new();
         for member in members(self.checkout, owner)? {
             let number = self.number_of(owner, &member)?;
@@ -139,13 +143,13 @@ impl<'a> Writer<'a> {
             match (&member.inline, number) {
                 (Some(inline), Some(number)) => {
                     let target = reference(inline, &owner.source.package);
-                    text.push_str(&format!("  inline {} {number} {target}\n", member.go_path));
+                    lines.push(format!("inline {} {number} {target}", member.go_path));
                 }
                 (Some(_), None) => {}
-                (None, _) => text.push_str(&format!("  {}\n", self.words(owner, &member, number)?.join(" "))),
+                (None, _) => lines.push(self.words(owner, &member, number)?.join(" ")),
             }
         }
-        Ok(text)
+        Ok(lines)
     }
 
     /// Promoted fields have no number of their own, but one in the embedded struct.

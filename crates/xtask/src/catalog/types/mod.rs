@@ -6,18 +6,22 @@ mod fields;
 mod names;
 mod packages;
 mod printed;
+mod table;
 
 use super::input::{self, Line};
+use super::releases::Release;
 use super::resources::Discovery;
-use super::{DATA, Files, group_version};
+use super::{DATA, Files};
 use crate::failure::Failure;
 use crate::go::{Checkout, Declaration, Type};
 use fields::Writer;
 use names::{definition_name, file_name, openapi_package};
 pub(super) use packages::{ApiPackage, packages};
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write;
 use std::path::Path;
 use std::rc::Rc;
+use table::{StructLines, Table};
 
 /// Name of the table of kinds that are only decoded. Its format has no comments.
 pub(super) const OUTDATED: &str = "outdated.facts";
@@ -25,59 +29,91 @@ pub(super) const OUTDATED: &str = "outdated.facts";
 /// Structs by their name in OpenAPI.
 type Structs = BTreeMap<String, Rc<Declaration>>;
 
-/// Generates the tables.
-pub(super) fn make(
-    checkout: &Checkout,
-    packages: &[ApiPackage],
-    discovery: &Discovery,
-    repository: &Path,
-) -> Result<Files, Failure> {
+/// Generates the tables, with the structs and fields of all releases.
+pub(super) fn make(releases: &[Release<'_>], repository: &Path) -> Result<Files, Failure> {
+    let mut all = Table::new();
+    for release in releases {
+        table::add_older(&mut all, table_of(release, repository)?, &release.version)?;
+    }
+
+    let mut files = Files::new();
+    for lines in all.values() {
+        let path = if lines.is_in_use {
+            format!("types/{}.facts", file_name(&lines.package))
+        } else {
+            "removed/types.facts".to_owned()
+        };
+        append(files.entry(Path::new(DATA).join(path)).or_default(), lines);
+    }
+
+    files.insert(Path::new(DATA).join(OUTDATED), outdated(releases, &all));
+    Ok(files)
+}
+
+/// Structs that a release serves, or decodes from storage.
+fn table_of(release: &Release<'_>, repository: &Path) -> Result<Table, Failure> {
+    let Release { packages, discovery, .. } = release;
+    let checkout = release.checkout;
+
     let edited = Edited::read(checkout, repository)?;
     let in_use = reachable(checkout, [edited.types, served_kinds(packages, discovery)?].concat())?;
     let mut structs = reachable(checkout, stored_kinds(packages, discovery))?;
     structs.extend(in_use.clone());
 
     let mut writer = Writer::new(checkout, packages, edited.distinct_from_nil)?;
-    let mut files = Files::new();
-    for (name, declaration) in &structs {
-        let package = &declaration.source.package;
-        let is_in_use = in_use.contains_key(name);
-        let path = if is_in_use {
-            format!("types/{}.facts", file_name(package))
-        } else {
-            "removed/types.facts".to_owned()
-        };
-
-        let text = files.entry(Path::new(DATA).join(path)).or_default();
-        let heading = format!("package {}\n", openapi_package(package));
-        if !text.contains(&heading) {
-            text.push_str(&heading);
-        }
-        text.push_str(&writer.lines(declaration)?);
-
+    let mut table = Table::new();
+    for (name, declaration) in structs {
+        let is_in_use = in_use.contains_key(&name);
         // Objects of removed versions are converted before anything validates them.
-        if is_in_use && let Some(names) = printed::names(checkout, declaration)? {
-            text.push_str(&format!("  printed {names}\n"));
-        }
-    }
-    writer.finish()?;
+        let printed = if is_in_use { printed::names(checkout, &declaration)? } else { None };
 
-    files.insert(Path::new(DATA).join(OUTDATED), outdated(packages, &in_use));
-    Ok(files)
+        let lines = StructLines {
+            package: declaration.source.package.clone(),
+            is_in_use,
+            heading: fields::heading(&declaration)?,
+            members: writer.lines(&declaration)?,
+            printed,
+        };
+        table.insert(name, lines);
+    }
+
+    writer.finish()?;
+    Ok(table)
 }
 
-/// Table of the kinds that can be decoded although they are no longer served: one line per group and version.
-fn outdated(packages: &[ApiPackage], in_use: &Structs) -> String {
-    let mut lines = BTreeSet::new();
-    for package in packages {
-        let unused = package.kinds.values().filter(|kind| !in_use.contains_key(&definition_name(kind)));
-        let unused: Vec<&str> = unused.map(|kind| kind.name.as_str()).collect();
-        if !unused.is_empty() {
-            let api_version = group_version(&package.group, &package.version);
-            lines.insert(format!("{api_version} {}\n", unused.join(" ")));
+/// Appends a struct to the text of its file.
+fn append(text: &mut String, lines: &StructLines) {
+    let package = format!("package {}\n", openapi_package(&lines.package));
+    if !text.contains(&package) {
+        text.push_str(&package);
+    }
+
+    let _ = writeln!(text, "{}", lines.heading);
+    for member in &lines.members {
+        let _ = writeln!(text, "  {member}");
+    }
+    if let Some(names) = &lines.printed {
+        let _ = writeln!(text, "  printed {names}");
+    }
+}
+
+/// Table of the kinds that can be decoded although they are not served: one line per group and version.
+fn outdated(releases: &[Release<'_>], table: &Table) -> String {
+    let mut unused: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
+    for package in releases.iter().flat_map(|release| &release.packages) {
+        for (name, kind) in &package.kinds {
+            if !table.get(&definition_name(kind)).is_some_and(|lines| lines.is_in_use) {
+                unused.entry(package.api_version()).or_default().insert(name.as_str());
+            }
         }
     }
-    lines.into_iter().collect()
+
+    let mut text = String::new();
+    for (api_version, kinds) in unused {
+        let kinds: Vec<&str> = kinds.into_iter().collect();
+        let _ = writeln!(text, "{api_version} {}", kinds.join(" "));
+    }
+    text
 }
 
 /// Content of [`input::TYPES`].
@@ -130,11 +166,15 @@ fn served_kinds(packages: &[ApiPackage], discovery: &Discovery) -> Result<Vec<Rc
     Ok(found)
 }
 
-/// Kinds of the stored resources, in all versions and groups that kube-apiserver decodes.
+/// Kinds of the stored resources, in all versions and groups that kube-apiserver decodes, except unimplemented ones:
+/// read without a conversion, their objects would lose fields.
 fn stored_kinds(packages: &[ApiPackage], discovery: &Discovery) -> Vec<Rc<Declaration>> {
-    let stored = discovery.resources.iter().filter(|resource| resource.stored_as.is_some());
-    let versions = |kind| packages.iter().filter_map(move |package| package.kinds.get(kind)).cloned();
-    stored.map(|resource| resource.kind.as_str()).flat_map(versions).collect()
+    let mut kinds = Vec::new();
+    for package in packages.iter().filter(|package| !discovery.has_left_out(&package.api_version())) {
+        let stored = discovery.resources.iter().filter(|resource| resource.stored_as.is_some());
+        kinds.extend(stored.filter_map(|resource| package.kinds.get(&resource.kind)).cloned());
+    }
+    kinds
 }
 
 /// The structs in `pending`, and all that they refer to.

@@ -1,5 +1,6 @@
 //! Go packages of the API versions that kube-apiserver decodes.
 
+use crate::catalog::group_version;
 use crate::failure::Failure;
 use crate::go::{Checkout, Declaration};
 use std::collections::BTreeMap;
@@ -23,6 +24,13 @@ pub(in crate::catalog) struct ApiPackage {
     pub(in crate::catalog) version: String,
     /// Structs that embed TypeMeta, by name.
     pub(in crate::catalog) kinds: BTreeMap<String, Rc<Declaration>>,
+}
+
+impl ApiPackage {
+    /// `v1`, or `apps/v1`.
+    pub(super) fn api_version(&self) -> String {
+        group_version(&self.group, &self.version)
+    }
 }
 
 /// All versions of all groups.
