@@ -175,6 +175,20 @@ fn unimplemented_version_is_neither_served_nor_read_from_storage() {
 }
 
 #[test]
+fn columns_may_be_in_a_package_below_the_store() {
+    let tree = Tree::new();
+    let import = r#"import own "k8s.io/kubernetes/pkg/registry/toys/kite/storage/table""#;
+    tree.edit(STORAGE, "func New()", &format!("{import}\n\nfunc New()"));
+    tree.edit(STORAGE, "tables(printers.AddHandlers)", "own.New()");
+    let columns = r#"var columns = []metav1.TableColumnDefinition{{Name: "Tails", Type: "string"}}"#;
+    tree.write("pkg/registry/toys/kite/storage/table/table.go", &format!("package table\n\n{columns}\n"));
+
+    assert!(
+        table(&tree, "resources.facts").contains("resets=status\n  column Tails|string||0|len:.spec.tails\n")
+    );
+}
+
+#[test]
 fn default_is_one_word() {
     let tree = Tree::new();
     tree.edit(TYPES, "ref(Diamond)", r#"{"of": "two words"}"#);

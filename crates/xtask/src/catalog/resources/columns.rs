@@ -68,14 +68,21 @@ impl Printers {
         let shared = self.0.get(kind).cloned();
         let Some(store) = store else { return Ok(shared.unwrap_or_default()) };
 
-        for function in store.package.declarations.iter() {
-            let own = columns_in(checkout, &function.source, &function.tokens)?;
-            if !own.is_empty() {
-                return Ok(own);
+        // The convertor is in the package of the store, or in one below it.
+        let convertor = store.member("TableConvertor").unwrap_or_default();
+        let import = convertor.first().and_then(|name| store.function.source.imports.get(name.text.as_str()));
+        let below = import.filter(|path| path.starts_with(&store.package.path));
+
+        for path in [&store.package.path].into_iter().chain(below) {
+            let package = checkout.package(path)?;
+            for function in &package.declarations {
+                let own = columns_in(checkout, &function.source, &function.tokens)?;
+                if !own.is_empty() {
+                    return Ok(own);
+                }
             }
         }
 
-        let convertor = store.member("TableConvertor").unwrap_or_default();
         if tokens::contains(convertor, "NewDefaultTableConvertor") {
             return Ok(Vec::new());
         }
