@@ -3,8 +3,12 @@
 use std::fmt;
 
 /// Versions that a server can be, the oldest first, each with the patch number that it reports.
-const SERVED: &[(KubernetesVersion, u8)] =
-    &[(KubernetesVersion::new(34), 3), (KubernetesVersion::new(35), 0), (KubernetesVersion::new(36), 2)];
+const SERVED: &[(KubernetesVersion, u8)] = &[
+    (KubernetesVersion::new(34), 3),
+    (KubernetesVersion::new(35), 0),
+    (KubernetesVersion::new(36), 2),
+    (KubernetesVersion::new(37), 0),
+];
 
 /// Minor version of Kubernetes, such as 1.36. Tables also name versions that no server can be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -85,6 +89,16 @@ impl KubernetesVersion {
         let patch = SERVED.iter().find(|(version, _)| *version == self).map_or(0, |(_, patch)| *patch);
         format!("v{self}.{patch}")
     }
+
+    /// A line of a table without its conditions; `None` if this version lacks it. A line that not all versions have
+    /// ends with `since=1.37`, `before=1.38`, or both in this order.
+    pub fn select_line(self, line: &str) -> Option<&str> {
+        let (line, before) = split_condition(line, "before=");
+        let (line, since) = split_condition(line, "since=");
+
+        let is_within = since.is_none_or(|first| first <= self) && before.is_none_or(|end| self < end);
+        if is_within { Some(line) } else { None }
+    }
 }
 
 impl fmt::Display for KubernetesVersion {
@@ -106,6 +120,15 @@ impl Default for EffectiveVersion {
     }
 }
 
+/// Removes the last word of `line` if it is `key` and a version.
+fn split_condition<'a>(line: &'a str, key: &str) -> (&'a str, Option<KubernetesVersion>) {
+    let (rest, word) = line.rsplit_once(' ').unwrap_or_default();
+    match word.strip_prefix(key).and_then(KubernetesVersion::parse) {
+        Some(version) => (rest, Some(version)),
+        None => (line, None),
+    }
+}
+
 fn served_list() -> String {
     KubernetesVersion::served().map(|version| version.to_string()).collect::<Vec<_>>().join(", ")
 }
@@ -122,6 +145,15 @@ mod tests {
         for text in ["", "1.", "34", "2.34", "1.34.3", "1.+34", "1.340", "latest"] {
             assert_eq!(KubernetesVersion::parse(text), None, "{text}");
         }
+    }
+
+    #[test]
+    fn line_is_selected_from_its_first_version_until_its_end() {
+        let select = |minor, line: &'static str| KubernetesVersion::new(minor).select_line(line);
+
+        let bounded = [36, 37, 38].map(|minor| select(minor, "  a b since=1.37 before=1.38"));
+        assert_eq!(bounded, [None, Some("  a b"), None]);
+        assert_eq!(select(38, "a stored-before=1.37"), Some("a stored-before=1.37"));
     }
 
     #[test]

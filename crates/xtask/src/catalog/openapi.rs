@@ -1,6 +1,7 @@
 //! Properties that the OpenAPI document of a checkout has: kinds of shared types, unions, and subresources that are
 //! not documents.
 
+use super::merged::Merged;
 use super::releases::Release;
 use super::resources::{Resource, Version};
 use super::{capitalized, group_version, is_stable, read_json};
@@ -10,11 +11,19 @@ use pintle_meta::value::Value;
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
-/// Generates the table: shared types and unions of the newest release, and the group versions of all releases that
-/// register the shared types.
+/// Generates the table.
 pub(super) fn make(releases: &[Release<'_>]) -> String {
+    let mut merged = Merged::default();
+    for release in releases {
+        merged.add(&facts(&release.published), release.version);
+    }
+    merged.to_string()
+}
+
+/// Shared types, unions, and the group versions that register the shared types.
+fn facts(published: &Published) -> String {
     let mut text = String::new();
-    for (name, definition) in releases[0].published.definitions() {
+    for (name, definition) in published.definitions() {
         if kinds_of(definition).len() > 1 {
             let _ = writeln!(text, "everywhere {name}");
         }
@@ -25,8 +34,8 @@ pub(super) fn make(releases: &[Release<'_>]) -> String {
         }
     }
 
-    let definitions = releases.iter().flat_map(|release| release.published.definitions());
-    let shared = definitions.map(|(_, definition)| kinds_of(definition)).filter(|kinds| kinds.len() > 1);
+    let shared =
+        published.definitions().map(|(_, definition)| kinds_of(definition)).filter(|kinds| kinds.len() > 1);
     let known: BTreeSet<(&str, &str)> =
         shared.flatten().map(|kind| (kind.text_at(&["group"]), kind.text_at(&["version"]))).collect();
     for (group, version) in known {

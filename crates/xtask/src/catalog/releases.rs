@@ -1,5 +1,5 @@
-//! The releases of Kubernetes that the tables cover, each with its own checkout. The newest decides. Older ones add
-//! what it has removed, so that a server can still act as them, and read what they stored.
+//! The releases of Kubernetes that the tables cover, each with its own checkout. Each is read alone, and
+//! `merged.rs` joins their lines.
 
 use super::input::{self, Line};
 use super::is_stable;
@@ -8,13 +8,13 @@ use super::resources::{self, Discovery};
 use super::types::{self, ApiPackage};
 use crate::failure::Failure;
 use crate::go::Checkout;
+use pintle_meta::KubernetesVersion;
 use std::path::Path;
 
 /// What several tables need of one checkout.
 pub(super) struct Release<'a> {
     pub(super) checkout: &'a Checkout,
-    /// Minor version, such as `1.36`.
-    pub(super) version: String,
+    pub(super) version: KubernetesVersion,
     pub(super) published: Published,
     pub(super) packages: Vec<ApiPackage>,
     pub(super) discovery: Discovery,
@@ -35,6 +35,8 @@ pub(super) fn read<'a>(checkouts: &'a [Checkout], repository: &Path) -> Result<V
     let unimplemented: Vec<&str> = edited.unimplemented.iter().map(|line| line.split().1).collect();
     let mut releases = Vec::new();
     for (checkout, version) in checkouts.iter().zip(versions) {
+        let version = KubernetesVersion::parse(&version);
+        let version = version.ok_or_else(|| edited.releases.error("expected releases such as 1.36"))?;
         let published = Published::read(checkout)?;
         let packages = types::packages(checkout)?;
         let discovery = resources::discover(checkout, &packages, &unimplemented)?;

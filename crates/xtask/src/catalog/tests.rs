@@ -116,15 +116,28 @@ fn added_field_reaches_the_catalog() {
 }
 
 #[test]
-fn removed_field_keeps_its_place_and_its_type() {
+fn field_that_not_all_releases_have_names_them() {
     let older = Tree::new();
     let newer = next_release();
     newer.edit(TYPES, "Tails []Tail", "// Tails []Tail");
     newer.edit(TYPES, FURTHER_FIELDS, r#"Lit bool `json:"lit" protobuf:"varint,4,opt,name=lit"`"#);
 
     let before = table(&older, "types/toys.v1.facts");
-    let expected = before.replace("struct Line\n", "  lit bool 4 req\nstruct Line\n");
+    let expected = before.replace("struct Line\n", "  lit bool 4 req since=1.3\nstruct Line\n");
+    let expected = expected.replace("patch=merge:id\n", "patch=merge:id before=1.3\n");
     assert_eq!(body(&generate_both(&newer, &older).unwrap(), "types/toys.v1.facts"), expected);
+}
+
+#[test]
+fn line_of_the_input_may_hold_for_some_releases() {
+    let newer = next_release();
+    let lines = "  fields spec.shape since=1.3\n  strategy generation";
+    newer.edit(input::RESOURCES, "  strategy generation", lines);
+
+    let resources = body(&generate_both(&newer, &Tree::new()).unwrap(), "resources.facts");
+    let expected =
+        "    fields metadata.name,metadata.namespace before=1.3\n    fields spec.shape since=1.3\n";
+    assert!(resources.contains(expected), "{resources}");
 }
 
 #[test]

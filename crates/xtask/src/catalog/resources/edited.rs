@@ -35,10 +35,14 @@ pub(super) struct Entry {
 }
 
 impl Edited {
-    pub(super) fn read(repository: &Path) -> Result<Edited, Failure> {
+    /// Reads the lines that hold for a release.
+    pub(super) fn read(repository: &Path, release: KubernetesVersion) -> Result<Edited, Failure> {
         let mut edited = Edited::default();
         let mut current = String::new();
-        for line in input::lines(&repository.join(input::RESOURCES))? {
+        for mut line in input::lines(&repository.join(input::RESOURCES))? {
+            let Some(text) = release.select_line(&line.text).map(str::to_owned) else { continue };
+            line.text = text;
+
             let is_repeated = match (line.split(), edited.resources.get_mut(&current)) {
                 (("resource", name), _) => {
                     current = name.to_owned();

@@ -8,6 +8,7 @@ mod registry;
 
 use super::input::{self, Line};
 use super::is_stable;
+use super::merged::Merged;
 use super::openapi::Published;
 use super::releases::Release;
 use super::types::ApiPackage;
@@ -18,6 +19,7 @@ use columns::Printers;
 use discovery::group_word;
 pub(super) use discovery::{Discovery, Resource, Version, discover};
 use edited::{Edited, Entry};
+use pintle_meta::KubernetesVersion;
 use registry::Store;
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -29,42 +31,58 @@ const DEFAULT_FIELDS: &str = "metadata.name,metadata.namespace";
 /// Package with the lists of API versions that are on by default.
 const CONTROL_PLANE: &str = "k8s.io/kubernetes/pkg/controlplane";
 
-/// Generates the table. A resource is as the newest release with it has it; older releases add their API versions.
-/// The error lists all that the edited input lacks, or has too much.
+/// Generates the table, with the resources and API versions of all releases. The error lists all that the edited input
+/// lacks, or has too much.
 pub(super) fn make(releases: &[Release<'_>], repository: &Path) -> Result<String, Failure> {
-    let Edited { common_columns, resources: mut entries } = Edited::read(repository)?;
+    let mut groups = Merged::default();
     let mut blocks: BTreeMap<String, Block> = BTreeMap::new();
     let mut problems = Vec::new();
 
     for release in releases {
         check_only_stable_versions_are_on(release.checkout)?;
+        let Edited { common_columns, resources: mut entries } = Edited::read(repository, release.version)?;
         let stores = registry::stores(release.checkout)?;
         let mut writer = Writer::new(release, &common_columns)?;
 
+        groups.add(&group_lines(&release.discovery), release.version);
         for resource in &release.discovery.resources {
             let name = resource.name();
-            if let Some(entry) = entries.remove(&name) {
-                blocks.insert(name.clone(), Block { entry, versions: Vec::new(), text: String::new() });
-            }
-
-            let Some(block) = blocks.get_mut(&name) else {
+            let Some(entry) = entries.get_mut(&name) else {
                 let reason = format!("add `resource {name}`, with the lines that it needs");
                 problems.push(Failure::file(&repository.join(input::RESOURCES), reason));
                 continue;
             };
-            problems.extend(writer.add_to(block, resource, stores.get(&resource.kind)).err());
+
+            let block = blocks.entry(name).or_default();
+            problems.extend(writer.add_to(block, resource, stores.get(&resource.kind), entry).err());
         }
         problems.append(&mut writer.problems);
     }
 
-    problems.extend(entries.values().map(|entry| entry.heading.error("upstream has no such resource")));
-    let unused_lifecycles = blocks.values().flat_map(|block| block.entry.lifecycles.values());
-    problems.extend(unused_lifecycles.map(|line| line.error("upstream has no such version")));
+    problems.extend(unused_lines(&Edited::read(repository, releases[0].version)?, &blocks));
     Failure::all(problems)?;
 
-    let mut text = group_lines(&releases[0].discovery);
-    text.extend(blocks.into_values().map(|block| block.text));
+    let mut text = groups.to_string();
+    for block in blocks.values() {
+        text.push_str(&block.head.to_string());
+        text.extend(block.versions.iter().map(|(_, lines)| lines.to_string()));
+    }
     Ok(text)
+}
+
+/// An error for each line of the input about a resource or an API version that no release has.
+fn unused_lines(edited: &Edited, blocks: &BTreeMap<String, Block>) -> Vec<Failure> {
+    let mut problems = Vec::new();
+    for (name, entry) in &edited.resources {
+        let Some(block) = blocks.get(name) else {
+            problems.push(entry.heading.error("upstream has no such resource"));
+            continue;
+        };
+
+        let unused = entry.lifecycles.iter().filter(|(version, _)| block.position(version).is_none());
+        problems.extend(unused.map(|(_, line)| line.error("upstream has no such version")));
+    }
+    problems
 }
 
 /// A line for each group with stable versions.
@@ -96,15 +114,30 @@ fn check_only_stable_versions_are_on(checkout: &Checkout) -> Outcome {
 }
 
 /// Lines of one resource.
+#[derive(Default)]
 struct Block {
-    entry: Entry,
-    /// API versions that `text` has.
-    versions: Vec<String>,
-    text: String,
+    head: Merged,
+    /// API versions with their lines. Those of newer releases come first.
+    versions: Vec<(String, Merged)>,
+}
+
+impl Block {
+    fn position(&self, version: &str) -> Option<usize> {
+        self.versions.iter().position(|(name, _)| name == version)
+    }
+
+    fn version_mut(&mut self, version: &str) -> &mut Merged {
+        let index = self.position(version).unwrap_or(self.versions.len());
+        if index == self.versions.len() {
+            self.versions.push((version.to_owned(), Merged::default()));
+        }
+        &mut self.versions[index].1
+    }
 }
 
 /// Writer of what one release adds to the blocks.
 struct Writer<'a> {
+    release: KubernetesVersion,
     checkout: &'a Checkout,
     packages: &'a [ApiPackage],
     published: &'a Published,
@@ -118,6 +151,7 @@ struct Writer<'a> {
 impl<'a> Writer<'a> {
     fn new(release: &'a Release<'_>, common_columns: &'a BTreeMap<String, Line>) -> Result<Self, Failure> {
         Ok(Writer {
+            release: release.version,
             checkout: release.checkout,
             packages: &release.packages,
             published: &release.published,
@@ -128,22 +162,21 @@ impl<'a> Writer<'a> {
         })
     }
 
-    /// Adds the API versions that `block` lacks, and before the first one the lines of the resource itself.
-    fn add_to(&mut self, block: &mut Block, resource: &Resource, store: Option<&Store>) -> Outcome {
-        let is_first = block.versions.is_empty();
-        let missing: Vec<&Version> =
-            resource.versions.iter().filter(|version| !block.versions.contains(&version.name)).collect();
-        block.versions.extend(missing.iter().map(|version| version.name.clone()));
+    /// Adds the lines of a resource and of its API versions.
+    fn add_to(
+        &mut self,
+        block: &mut Block,
+        resource: &Resource,
+        store: Option<&Store>,
+        entry: &mut Entry,
+    ) -> Outcome {
+        self.resource(resource, store, entry)?;
+        block.head.add(&mem::take(&mut self.text), self.release);
 
-        if is_first {
-            self.resource(resource, store, &mut block.entry)?;
+        for version in &resource.versions {
+            self.version(resource, version, store, entry)?;
+            block.version_mut(&version.name).add(&mem::take(&mut self.text), self.release);
         }
-        for version in missing {
-            let lifecycle = block.entry.lifecycles.remove(&version.name);
-            self.version(resource, version, store, &block.entry, lifecycle.as_ref())?;
-        }
-
-        block.text.push_str(&mem::take(&mut self.text));
         Ok(())
     }
 
@@ -248,12 +281,11 @@ impl<'a> Writer<'a> {
         version: &Version,
         store: Option<&Store>,
         entry: &Entry,
-        lifecycle: Option<&Line>,
     ) -> Outcome {
         let served = if is_stable(&version.name) { "on" } else { "off" };
         let _ =
             writeln!(self.text, "  version {} {served} {} {}", version.name, resource.kind, version.verbs);
-        self.lifecycle(resource, version, lifecycle)?;
+        self.lifecycle(resource, version, entry.lifecycles.get(&version.name))?;
         if let Some(fields) = &entry.fields {
             let _ = writeln!(self.text, "    fields {fields}");
         }

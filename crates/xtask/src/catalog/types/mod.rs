@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::path::Path;
 use std::rc::Rc;
-use table::{StructLines, Table};
+use table::{MergedStruct, StructLines, Table};
 
 /// Name of the table of kinds that are only decoded. Its format has no comments.
 pub(super) const OUTDATED: &str = "outdated.facts";
@@ -33,17 +33,17 @@ type Structs = BTreeMap<String, Rc<Declaration>>;
 pub(super) fn make(releases: &[Release<'_>], repository: &Path) -> Result<Files, Failure> {
     let mut all = Table::new();
     for release in releases {
-        table::add_older(&mut all, table_of(release, repository)?, &release.version)?;
+        table::add(&mut all, structs_of(release, repository)?, release.version)?;
     }
 
     let mut files = Files::new();
-    for lines in all.values() {
-        let path = if lines.is_in_use {
-            format!("types/{}.facts", file_name(&lines.package))
+    for merged in all.values() {
+        let path = if merged.is_in_use {
+            format!("types/{}.facts", file_name(&merged.package))
         } else {
             "removed/types.facts".to_owned()
         };
-        append(files.entry(Path::new(DATA).join(path)).or_default(), lines);
+        append(files.entry(Path::new(DATA).join(path)).or_default(), merged);
     }
 
     files.insert(Path::new(DATA).join(OUTDATED), outdated(releases, &all));
@@ -51,7 +51,7 @@ pub(super) fn make(releases: &[Release<'_>], repository: &Path) -> Result<Files,
 }
 
 /// Structs that a release serves, or decodes from storage.
-fn table_of(release: &Release<'_>, repository: &Path) -> Result<Table, Failure> {
+fn structs_of(release: &Release<'_>, repository: &Path) -> Result<BTreeMap<String, StructLines>, Failure> {
     let Release { packages, discovery, .. } = release;
     let checkout = release.checkout;
 
@@ -61,7 +61,7 @@ fn table_of(release: &Release<'_>, repository: &Path) -> Result<Table, Failure> 
     structs.extend(in_use.clone());
 
     let mut writer = Writer::new(checkout, packages, edited.distinct_from_nil)?;
-    let mut table = Table::new();
+    let mut table = BTreeMap::new();
     for (name, declaration) in structs {
         let is_in_use = in_use.contains_key(&name);
         // Objects of removed versions are converted before anything validates them.
@@ -82,19 +82,12 @@ fn table_of(release: &Release<'_>, repository: &Path) -> Result<Table, Failure> 
 }
 
 /// Appends a struct to the text of its file.
-fn append(text: &mut String, lines: &StructLines) {
-    let package = format!("package {}\n", openapi_package(&lines.package));
+fn append(text: &mut String, merged: &MergedStruct) {
+    let package = format!("package {}\n", openapi_package(&merged.package));
     if !text.contains(&package) {
         text.push_str(&package);
     }
-
-    let _ = writeln!(text, "{}", lines.heading);
-    for member in &lines.members {
-        let _ = writeln!(text, "  {member}");
-    }
-    if let Some(names) = &lines.printed {
-        let _ = writeln!(text, "  printed {names}");
-    }
+    text.push_str(&merged.lines.to_string());
 }
 
 /// Table of the kinds that can be decoded although they are not served: one line per group and version.
@@ -102,7 +95,7 @@ fn outdated(releases: &[Release<'_>], table: &Table) -> String {
     let mut unused: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
     for package in releases.iter().flat_map(|release| &release.packages) {
         for (name, kind) in &package.kinds {
-            if !table.get(&definition_name(kind)).is_some_and(|lines| lines.is_in_use) {
+            if !table.get(&definition_name(kind)).is_some_and(|merged| merged.is_in_use) {
                 unused.entry(package.api_version()).or_default().insert(name.as_str());
             }
         }

@@ -1,18 +1,19 @@
-//! Lines of the structs of one release, and their union with those of an older release.
+//! Lines of the structs of all releases.
 
 use crate::Outcome;
+use crate::catalog::merged::Merged;
 use crate::failure::Failure;
+use pintle_meta::KubernetesVersion;
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 
 /// Structs by their name in OpenAPI.
-pub(super) type Table = BTreeMap<String, StructLines>;
+pub(super) type Table = BTreeMap<String, MergedStruct>;
 
-/// One struct of the tables.
+/// One struct in one release.
 pub(super) struct StructLines {
     /// Import path.
     pub(super) package: String,
-    /// Whether a release serves it, and does not only decode it from storage.
+    /// Whether the release serves it, and does not only decode it from storage.
     pub(super) is_in_use: bool,
     /// Line `struct NAME`.
     pub(super) heading: String,
@@ -22,49 +23,61 @@ pub(super) struct StructLines {
     pub(super) printed: Option<String>,
 }
 
-/// Adds the structs and fields that only `older`, the table of the release `version`, has.
-pub(super) fn add_older(table: &mut Table, older: Table, version: &str) -> Outcome {
+/// One struct in the releases that have it.
+#[derive(Default)]
+pub(super) struct MergedStruct {
+    /// Import path.
+    pub(super) package: String,
+    /// Whether one of them serves it.
+    pub(super) is_in_use: bool,
+    pub(super) lines: Merged,
+    /// Members of all of them.
+    members: Vec<String>,
+}
+
+/// Adds the structs of a release that is older than those in `table`.
+pub(super) fn add(
+    table: &mut Table,
+    structs: BTreeMap<String, StructLines>,
+    release: KubernetesVersion,
+) -> Outcome {
     let mut problems = Vec::new();
-    for (name, older) in older {
-        match table.entry(name) {
-            Entry::Vacant(entry) => {
-                entry.insert(older);
-            }
+    for (name, older) in structs {
+        let merged = table.entry(name.clone()).or_default();
+        if older.is_in_use && !merged.is_in_use {
             // Clients see it only in the older release.
-            Entry::Occupied(mut entry) if older.is_in_use && !entry.get().is_in_use => {
-                entry.insert(older);
-            }
-            Entry::Occupied(mut entry) => {
-                if let Err(member) = add_members(&mut entry.get_mut().members, &older.members) {
-                    let name = entry.key();
-                    let reason = "a later release has its name or number with another type or number";
-                    problems.push(Failure::Found(format!("{name} has `{member}` in {version}; {reason}")));
-                }
-            }
+            *merged = MergedStruct { is_in_use: true, ..MergedStruct::default() };
         }
+
+        // Servers of two releases would misread what the other one has stored.
+        if let Some(member) = older.members.iter().find(|member| contradicts(&merged.members, member)) {
+            let reason = "a later release has its name or number with another type or number";
+            problems.push(Failure::Found(format!("{name} has `{member}` in {release}; {reason}")));
+        }
+
+        merged.lines.add(&older.text(), release);
+        merged.package = older.package;
+        merged.members.extend(older.members);
     }
     Failure::all(problems)
 }
 
-/// Inserts each missing member behind the one that it followed. The error is a member that `members` contradicts.
-fn add_members<'a>(members: &mut Vec<String>, older: &'a [String]) -> Result<(), &'a str> {
-    let mut next = 0;
-    for line in older {
-        let member = Member::of(line);
-        let known = members.iter().position(|known| Member::of(known).collides_with(&member));
-        match known {
-            Some(index) if Member::of(&members[index]) == member => next = index + 1,
-            Some(_) => return Err(line),
-            None => {
-                members.insert(next, line.clone());
-                next += 1;
-            }
-        }
+impl StructLines {
+    fn text(&self) -> String {
+        let mut lines = vec![self.heading.clone()];
+        lines.extend(self.members.iter().map(|member| format!("  {member}")));
+        lines.extend(self.printed.iter().map(|names| format!("  printed {names}")));
+        lines.join("\n")
     }
-    Ok(())
 }
 
-/// Words of a member that decide how it is encoded. For its flags, the newest release decides.
+/// Whether one of `members` has the name or the number of the member in `line`, and another encoding.
+fn contradicts(members: &[String], line: &str) -> bool {
+    let member = Member::of(line);
+    members.iter().map(|known| Member::of(known)).any(|known| known.collides_with(&member) && known != member)
+}
+
+/// Words of a member that decide how it is encoded.
 #[derive(PartialEq)]
 struct Member<'a> {
     name: &'a str,
