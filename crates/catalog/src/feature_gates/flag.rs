@@ -120,7 +120,10 @@ impl ResolvedGates {
         let support = if is_locked { Support::Locked } else { gate.definition().support };
 
         let ignored_because = match support {
-            Support::Switchable | Support::Elsewhere | Support::Without(_) => {
+            Support::MissingSince(first) if version >= first && is_enabled => {
+                format!("the feature is not implemented as Kubernetes {version} has it")
+            }
+            Support::Switchable | Support::MissingSince(_) | Support::Elsewhere | Support::Without(_) => {
                 self.gates = self.gates.with(gate, is_enabled);
                 if is_enabled && let Support::Without(part) = support {
                     self.warnings.push(format!("{name}=true has only a part of its effect: {part}"));

@@ -19,7 +19,7 @@ pub use rbac::bootstrap;
 pub use table::Gate;
 
 use history::{History, Stage};
-use pintle_meta::EffectiveVersion;
+use pintle_meta::{EffectiveVersion, KubernetesVersion};
 use pintle_schema::FeatureGate;
 use std::sync::LazyLock;
 
@@ -38,6 +38,8 @@ enum Support {
     Without(&'static str),
     /// The feature is not implemented, whatever its default is.
     Missing,
+    /// `Switchable` in earlier versions. This one has reshaped the feature, and from it on the gate is `Missing`.
+    MissingSince(KubernetesVersion),
     /// The feature can not be disabled.
     AlwaysOn,
     /// The gate selects a detail of kube-apiserver's implementation that this server does not share.
@@ -84,6 +86,7 @@ impl Gate {
         match self.definition().support {
             Support::AlwaysOn => true,
             Support::Missing | Support::Internal => false,
+            Support::MissingSince(first) => version.emulation < first && self.upstream_default_in(version),
             Support::Switchable | Support::Locked | Support::Elsewhere | Support::Without(_) => {
                 self.upstream_default_in(version)
             }

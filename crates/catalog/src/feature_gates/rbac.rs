@@ -195,5 +195,12 @@ mod tests {
 
         let exists = |minor| role_as(minor, "system:controller:device-taint-eviction-controller").is_some();
         assert_eq!([35, 36].map(exists), [false, true]);
+
+        let leases = policy_rule(&["get,list,watch", "coordination.k8s.io", "leases"]);
+        let reads_leases = |minor| rule(minor, "system:controller:node-controller", 4) == leases;
+        assert_eq!([36, 37].map(reads_leases), [false, true]);
+
+        let migrator = rule(37, "system:controller:storage-version-migrator-controller", 0);
+        assert_eq!(migrator, policy_rule(&["list,patch", "*", "*"]));
     }
 }

@@ -29,6 +29,7 @@ fn row(gate: Gate) -> String {
         Support::Elsewhere => "for other components",
         Support::Without(part) => &format!("partly implemented: {part}"),
         Support::Missing => "not implemented",
+        Support::MissingSince(first) => &format!("can be switched; not implemented since {first}"),
         Support::AlwaysOn => "always on",
         Support::Internal => "no effect",
     };

@@ -8,8 +8,10 @@
 //! compares the results of two validations.
 
 use super::Definition;
-use super::Support::{AlwaysOn, Elsewhere, Internal, Locked, Missing, Switchable, Without};
+use super::Support::{AlwaysOn, Elsewhere, Internal, Locked, Missing, MissingSince, Switchable, Without};
+use pintle_meta::KubernetesVersion;
 
+const V1_37: KubernetesVersion = KubernetesVersion::new(37);
 const NO_ELECTION: &str =
     "Leases keep `strategy` and `preferredHolder`, but this server elects no LeaseCandidate";
 
@@ -54,8 +56,10 @@ gates! {
     APIResponseCompression: Switchable;
     APIServerIdentity: AlwaysOn;
     APIServerTracing: Locked;
+    APIServerWebhookAuthenticationToken: Missing;
     APIServingWithRoutine: Internal;
     AtomicFIFO: Elsewhere;
+    AtomicWriteVolumeUserFields: Missing;
     AuthorizeNodeWithSelectors: Locked;
     AuthorizePodWebsocketUpgradeCreatePermission: Switchable;
     AuthorizeWithSelectors: Locked;
@@ -74,8 +78,10 @@ gates! {
     ComponentFlagz: Switchable;
     ComponentSLIs: Locked;
     ComponentStatusz: Switchable;
+    CompositePodGroup: Missing, needs GenericWorkload TopologyAwareWorkloadScheduling;
     ConcurrentWatchObjectDecode: Internal;
     ConsistentListFromCache: Locked;
+    ConsistentListFromCacheSkipTimeoutFallback: Missing;
     ConstrainedImpersonation: Switchable;
     ContainerCheckpoint: Elsewhere;
     ContainerRestartRules: Switchable;
@@ -99,6 +105,7 @@ gates! {
     DeclarativeValidation: Switchable;
     DeclarativeValidationBeta: Switchable;
     DeclarativeValidationTakeover: Internal;
+    DefaultPodSysctls: Elsewhere;
     DeploymentReplicaSetTerminatingReplicas: Switchable;
     DetectCacheInconsistency: Internal;
     DisableAllocatorDualWrite: AlwaysOn;
@@ -106,34 +113,48 @@ gates! {
     DisableNodeKubeProxyVersion: Elsewhere;
     DRAAdminAccess: Switchable, needs DynamicResourceAllocation;
     DRAConsumableCapacity: Switchable, needs DynamicResourceAllocation;
+    DRADerivedAttributes: Missing;
     DRADeviceBindingConditions: Switchable, needs DynamicResourceAllocation DRAResourceClaimDeviceStatus;
+    DRADeviceCompatibilityGroups: Missing, needs DRAPartitionableDevices;
     DRADeviceTaintRules: Switchable, needs DRADeviceTaints;
     DRADeviceTaints: Switchable, needs DynamicResourceAllocation;
     DRAExtendedResource: Switchable, needs DynamicResourceAllocation;
+    DRAFractionalCapacityRange: Switchable, needs DRAConsumableCapacity;
     DRAListTypeAttributes: Switchable;
     DRANodeAllocatableResources: Switchable;
+    DRAOptionalNodeOperations: Missing;
     DRAPartitionableDevices: Switchable, needs DynamicResourceAllocation;
+    DRAPartitionableDevicesType: Missing, needs DRAPartitionableDevices DRAResourcePoolStatus;
     DRAPrioritizedList: Switchable, needs DynamicResourceAllocation;
     DRAResourceClaimDeviceStatus: Switchable;
     DRAResourceClaimGranularStatusAuthorization: Switchable, needs DRAResourceClaimDeviceStatus;
     DRAResourcePoolStatus: Switchable;
     DRASchedulerFilterTimeout: Elsewhere, needs DynamicResourceAllocation;
-    DRAWorkloadResourceClaims: Switchable, needs GenericWorkload;
+    DRAWorkloadResourceClaims: MissingSince(V1_37), needs GenericWorkload;
     DynamicResourceAllocation: Switchable;
+    EmptyDirVolumeMode: Missing;
     EnvFiles: Switchable;
+    EtcdRangeStream: Internal;
     EventedPLEG: Elsewhere;
+    EvictionRequestAPI: Missing;
+    ExcludeAdmissionWebhookVirtualResources: Switchable;
     ExecProbeTimeout: Elsewhere;
     ExtendWebSocketsToKubelet: Switchable, needs NodeDeclaredFeatures;
     ExternalServiceAccountTokenSigner: AlwaysOn;
     GangScheduling: Elsewhere, needs GenericWorkload;
-    GenericWorkload: Switchable;
+    GenericWorkload: MissingSince(V1_37);
     GitRepoVolumeDriver: Elsewhere;
     GracefulNodeShutdown: Elsewhere;
     GracefulNodeShutdownBasedOnPodPriority: Elsewhere, needs GracefulNodeShutdown;
+    GRPCContainerProbeTLS: Missing;
+    H2CContainerProbe: Missing;
     HonorPVReclaimPolicy: Locked;
     HostnameOverride: Switchable;
     HPAConfigurableTolerance: Switchable;
+    HPAGeneration: Switchable;
+    HPAOptimizedSelectorStore: Elsewhere;
     HPAScaleToZero: Switchable;
+    HugepageAwareEviction: Elsewhere;
     ImageMaximumGCAge: Elsewhere;
     ImageVolume: Switchable;
     ImageVolumeWithDigest: Switchable, needs ImageVolume;
@@ -146,12 +167,16 @@ gates! {
     InPlacePodVerticalScalingExclusiveCPUs: Elsewhere, needs InPlacePodVerticalScaling;
     InPlacePodVerticalScalingExclusiveMemory: Elsewhere, needs InPlacePodVerticalScaling;
     InPlacePodVerticalScalingInitContainers: Switchable, needs NodeDeclaredFeatures;
+    InPlacePodVerticalScalingMemoryBackedVolumes: Missing;
+    InPlacePodVerticalScalingSchedulerPreemption: Missing;
+    InterPodAffinityHostnameFastPath: Elsewhere;
     InTreePluginPortworxUnregister: Elsewhere;
     JobBackoffLimitPerIndex: Locked;
     JobManagedBy: Switchable;
     JobPodReplacementPolicy: Locked;
     JobSuccessPolicy: Locked;
     KMSv1: Missing;
+    KubeletAllocatedPodsEndpoint: Elsewhere;
     KubeletCgroupDriverFromCRI: Locked;
     KubeletCrashLoopBackOffMax: Elsewhere;
     KubeletEnsureSecretPulledImages: Elsewhere;
@@ -165,6 +190,8 @@ gates! {
     KubeletSeparateDiskGC: Elsewhere;
     KubeletServiceAccountTokenForCredentialProviders: Switchable;
     KubeletTracing: Locked;
+    KubeProxyIPVS: Elsewhere;
+    KubeProxyNFTablesLocalhostNodePorts: Elsewhere;
     ListFromCacheSnapshot: AlwaysOn;
     LoadBalancerIPMode: Locked;
     LocalStorageCapacityIsolationFSQuotaMonitoring: Elsewhere;
@@ -185,9 +212,12 @@ gates! {
     MutableSchedulingDirectivesForSuspendedJobs: Switchable;
     MutatingAdmissionPolicy: Switchable;
     NativeHistograms: Missing;
+    NFTablesNetlink: Elsewhere;
     NFTablesProxyMode: Locked;
+    NodeControllerLeaseCircuitBreaker: Elsewhere, needs AtomicFIFO;
     NodeDeclaredFeatures: Switchable;
     NodeInclusionPolicyInPodTopologySpread: Locked;
+    NodeLifecycleConditions: Elsewhere;
     NodeLogQuery: Elsewhere;
     NodeSwap: Locked;
     NominatedNodeNameForExpectation: Elsewhere;
@@ -199,9 +229,12 @@ gates! {
     PodAndContainerStatsFromCRI: Elsewhere;
     PodCertificateRequest: Switchable;
     PodDeletionCost: Switchable;
+    PodGroupPreemptionPolicy: Missing, needs GenericWorkload;
     PodIndexLabel: Locked;
     PodLevelResourceManagers: Elsewhere, needs PodLevelResources;
     PodLevelResources: Switchable;
+    PodLevelResourcesFixDefaulting: Switchable, needs PodLevelResources;
+    PodLevelResourcesFixKubeletQOSClass: Switchable, needs PodLevelResources;
     PodLifecycleSleepAction: Locked;
     PodLifecycleSleepActionAllowZero: Locked;
     PodLogsQuerySplitStreams: Switchable;
@@ -235,6 +268,7 @@ gates! {
     SchedulerAsyncAPICalls: Elsewhere;
     SchedulerAsyncPreemption: Elsewhere;
     SchedulerPopFromBackoffQ: Elsewhere;
+    SchedulerPreQueueingHints: Elsewhere;
     SchedulerQueueingHints: Locked;
     SELinuxChangePolicy: Switchable;
     SELinuxMount: Switchable;
@@ -253,10 +287,12 @@ gates! {
     SizeBasedListCostEstimate: Internal;
     SizeMemoryBackedVolumes: Locked;
     StaleControllerConsistencyDaemonSet: Elsewhere, needs AtomicFIFO;
+    StaleControllerConsistencyHPA: Elsewhere, needs AtomicFIFO;
     StaleControllerConsistencyJob: Elsewhere, needs AtomicFIFO;
     StaleControllerConsistencyReplicaSet: Elsewhere, needs AtomicFIFO;
     StaleControllerConsistencyStatefulSet: Elsewhere, needs AtomicFIFO;
     StatefulSetAutoDeletePVC: Locked;
+    StatefulSetRecreateStrategy: Missing;
     StatefulSetSemanticRevisionComparison: Elsewhere;
     StorageCapacityScoring: Elsewhere;
     StorageNamespaceIndex: Internal;
@@ -277,7 +313,7 @@ gates! {
     TaintTolerationComparisonOperators: Switchable;
     TokenRequestServiceAccountUIDValidation: Switchable;
     TopologyAwareHints: Locked;
-    TopologyAwareWorkloadScheduling: Switchable, needs GenericWorkload;
+    TopologyAwareWorkloadScheduling: MissingSince(V1_37), needs GenericWorkload;
     TopologyManagerPolicyAlphaOptions: Elsewhere;
     TopologyManagerPolicyBetaOptions: Elsewhere;
     TopologyManagerPolicyOptions: Locked;
@@ -289,16 +325,19 @@ gates! {
     UserNamespacesPodSecurityStandards: Missing;
     UserNamespacesSupport: Switchable;
     VolumeAttributesClass: Switchable;
+    VolumeBindMountOptions: Missing;
     VolumeLimitScaling: Switchable;
     WatchCacheInitializationPostStartHook: AlwaysOn;
     WatchFromStorageWithoutResourceVersion: Locked;
     WatchList: Switchable;
     WatchListClient: Elsewhere;
+    WatchListCompression: Switchable;
+    WebhookRoundTripLoadBalancing: Switchable;
     WindowsCPUAndMemoryAffinity: Elsewhere;
     WindowsGracefulNodeShutdown: Elsewhere, needs GracefulNodeShutdown;
     WindowsHostNetwork: Elsewhere;
     WinDSR: Locked;
     WinOverlay: Locked;
     WorkloadAwarePreemption: Switchable, needs GangScheduling;
-    WorkloadWithJob: Switchable, needs GenericWorkload;
+    WorkloadWithJob: MissingSince(V1_37), needs GenericWorkload;
 }

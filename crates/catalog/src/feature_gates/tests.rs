@@ -159,6 +159,18 @@ fn version_knows_neither_later_nor_removed_gates() {
 }
 
 #[test]
+fn gate_whose_api_a_version_has_replaced_stays_off_with_a_warning() {
+    let settings = [("GenericWorkload", true)];
+    assert!(resolve_as(36, &settings).gates.is_enabled(Gate::GenericWorkload));
+
+    let resolved = resolve_as(37, &settings);
+    let warning =
+        "GenericWorkload=true has no effect: the feature is not implemented as Kubernetes 1.37 has it";
+    assert_eq!(resolved.warnings, [warning]);
+    assert!(!resolved.gates.is_enabled(Gate::GenericWorkload));
+}
+
+#[test]
 fn stage_switches_use_the_stages_of_the_version() {
     let gates = resolve_as(34, &[("AllAlpha", true)]).gates;
     assert!(gates.is_enabled(Gate::StrictIPCIDRValidation) && !gates.is_enabled(Gate::GenericWorkload));
