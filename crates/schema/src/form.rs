@@ -5,11 +5,11 @@
 //! kube-apiserver, an object has the defaults of the version in which it is stored, and no others.
 
 use crate::decode::{self, DecodeError, set_field};
-use crate::defaults;
 use crate::protobuf::wire::ReverseWriter;
 use crate::protobuf::{self, Envelope, EnvelopeError, MAGIC, ProtobufError, TooDeep};
 use crate::resource::{RemovedVersion, Resource, Storage, Version};
 use crate::types::{Checks, Field, Omit, Struct, Type};
+use crate::{defaults, unknown_members};
 use bytes::Bytes;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{GroupVersionKind, Map, Object, ObjectMut, Str, Value};
@@ -393,8 +393,10 @@ pub fn stored_bytes(storage: &Storage, object: &Value, form: StoredAs) -> Result
 /// # Errors
 /// [`StoredError`] if `before` is not an object of the resource.
 pub fn keep_unknown(storage: &Storage, before: &[u8], updated: Bytes) -> Result<Bytes, StoredError> {
-    if !before.starts_with(MAGIC) || !updated.starts_with(MAGIC) {
-        return Ok(updated);
+    match (before.starts_with(MAGIC), updated.starts_with(MAGIC)) {
+        (true, true) => {}
+        (false, false) if !storage.keeps_empty => return keep_unknown_members(storage, before, updated),
+        _ => return Ok(updated),
     }
 
     let before = Envelope::read(before)?;
@@ -410,6 +412,19 @@ pub fn keep_unknown(storage: &Storage, before: &[u8], updated: Bytes) -> Result<
         protobuf::put_with_unknown(&storage.schema, before.raw, after.raw, out);
     });
     Ok(kept?)
+}
+
+/// [`keep_unknown`] for an object that could be stored as protobuf, and is stored as JSON.
+fn keep_unknown_members(storage: &Storage, before: &[u8], updated: Bytes) -> Result<Bytes, StoredError> {
+    if !begins_with_storage_kind(storage, before) || decode::json(before, &storage.schema)?.strict.is_empty()
+    {
+        return Ok(updated);
+    }
+
+    let read = |bytes: &[u8]| parse(bytes).map_err(|error| DecodeError::Syntax(error.to_string()));
+    let mut object = read(&updated)?;
+    unknown_members::copy(&storage.schema, &read(before)?, &mut object);
+    Ok(stored_bytes(storage, &object, StoredAs::Json)?)
 }
 
 /// Canonical form of an object after an edit by the server, which never breaks types.

@@ -25,6 +25,7 @@ pub mod strategy;
 pub mod structural;
 pub mod table;
 pub mod types;
+mod unknown_members;
 pub mod validation;
 pub mod validation_rules;
 pub mod yaml;
