@@ -1,7 +1,8 @@
 //! `--emulated-version`: what a server reports, serves and checks. `feature_gates/as_1_34.txt` has its gates.
 
-use pintle_catalog::storage_version_hash;
-use pintle_meta::{GroupVersionKind, Value};
+use pintle_catalog::{document_type, storage_version_hash};
+use pintle_meta::{GroupVersionKind, KubernetesVersion, Value};
+use pintle_schema::protobuf::Envelope;
 use pintle_testkit::eventually;
 use pintle_tests::{Apiserver, Cluster, Directory, Protocol, TOKEN, request};
 use serde_json::json;
@@ -74,6 +75,57 @@ async fn way_back_keeps_objects_and_their_expressions() {
     assert_eq!(send(&older, "PUT", &format!("{CLASSES}/a"), class("a")).await, 200);
     assert_eq!(send(&older, "POST", CLASSES, class("b")).await, 422);
     older.stop().await;
+}
+
+#[tokio::test]
+async fn newest_version_serves_its_apis_and_no_removed_ones() {
+    let mut cluster = Cluster::in_memory(&["--emulated-version=1.37", "--runtime-config=api/all=true"]).await;
+
+    for (api_version, plural) in [
+        ("certificates.k8s.io/v1", "clustertrustbundles"),
+        ("certificates.k8s.io/v1", "podcertificaterequests"),
+        ("resource.k8s.io/v1", "devicetaintrules"),
+        ("storage.k8s.io/v1", "csinodes/status"),
+        ("storagemigration.k8s.io/v1", "storageversionmigrations"),
+    ] {
+        let discovery = cluster.ok("GET", &format!("/apis/{api_version}"), "").await;
+        assert!(listed(&discovery, plural).is_some(), "{plural}");
+    }
+
+    for removed in ["certificates.k8s.io/v1alpha1", "networking.k8s.io/v1beta1", "storage.k8s.io/v1beta1"] {
+        assert_eq!(cluster.server.get(&format!("/apis/{removed}")).await.status, 404, "{removed}");
+    }
+    cluster.ok("GET", "/apis/apiregistration.k8s.io/v1/apiservices/v1.storagemigration.k8s.io", "").await;
+}
+
+#[tokio::test]
+async fn older_version_hides_and_keeps_a_field_of_the_newer() {
+    const NODE: &str = "/api/v1/nodes/a";
+    let data = Directory::new();
+    let storage = format!("--embedded-storage={}", data.path().display());
+    let node = json!({"metadata": {"name": "a"}, "status": {"nodeInfo": {"runningInUserNamespace": true}}});
+    let field = |node: Value| node["status"]["nodeInfo"]["runningInUserNamespace"].as_bool();
+
+    let newer = Apiserver::ready(&[&storage, "--emulated-version=1.37"]).await;
+    assert_eq!(send(&newer, "POST", "/api/v1/nodes", node.to_string()).await, 201);
+    newer.stop().await;
+
+    let older = Apiserver::ready(&[&storage]).await;
+    assert_eq!(field(older.get(NODE).await.json()), None);
+    let strict = format!("{NODE}/status?fieldValidation=Strict");
+    assert_eq!(send(&older, "PUT", &strict, node.to_string()).await, 400);
+    let changed = json!({"metadata": {"name": "a"}, "status": {"nodeInfo": {"bootID": "b"}}});
+    assert_eq!(send(&older, "PUT", &strict, changed.to_string()).await, 200);
+    older.stop().await;
+
+    let newer = Apiserver::ready(&[&storage, "--emulated-version=1.37"]).await;
+    let headers = [("authorization", TOKEN), ("accept", "application/vnd.kubernetes.protobuf")];
+    let reply = newer.connect(Protocol::H2).await.get(NODE, &headers).await;
+    let schema = document_type("v1", "Node", KubernetesVersion::new(37)).unwrap();
+    let read = Envelope::read(&reply.body).unwrap().document(&schema).unwrap();
+    assert_eq!(read.text_at(&["status", "nodeInfo", "bootID"]), "b");
+    assert_eq!(field(read), Some(true));
+    newer.stop().await;
 }
 
 #[tokio::test]

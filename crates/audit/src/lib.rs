@@ -28,6 +28,7 @@ use backend::Backends;
 use pintle_config::{AuditConfig, EgressSelector};
 use pintle_context::Received;
 use pintle_identity::User;
+use pintle_meta::KubernetesVersion;
 use pintle_sources::Sources;
 use policy::{Level, Policy};
 use std::sync::Arc;
@@ -41,6 +42,7 @@ struct Auditor {
     policy: Policy,
     backends: Arc<Backends>,
     sources: Sources,
+    version: KubernetesVersion,
 }
 
 /// Numbers of events since the start.
@@ -74,6 +76,7 @@ impl Audit {
         config: &AuditConfig,
         egress: &EgressSelector,
         sources: Sources,
+        version: KubernetesVersion,
     ) -> Result<Audit, AuditError> {
         let Some(file) = &config.policy_file else { return Ok(Audit(None)) };
         let policy = Policy::load(file)?;
@@ -82,7 +85,7 @@ impl Audit {
         }
 
         let backends = Arc::new(Backends::start(config, egress, sources)?);
-        Ok(Audit(Some(Auditor { policy, backends, sources })))
+        Ok(Audit(Some(Auditor { policy, backends, sources, version })))
     }
 
     /// Whether any request may be audited.
@@ -118,7 +121,7 @@ impl Audit {
         };
 
         let backends = Arc::clone(&auditor.backends);
-        Some(Box::new(AuditRecord::new(backends, auditor.sources, detail, request, user)))
+        Some(Box::new(AuditRecord::new(backends, auditor.sources, auditor.version, detail, request, user)))
     }
 
     /// Level that the policy gives a request; `None` if audit logging is disabled.

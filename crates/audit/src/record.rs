@@ -15,7 +15,7 @@ use super::response_object::{Encoding, bytes_of, is_whole};
 use bytes::Bytes;
 use pintle_context::{AuditAnnotations, AuditContext};
 use pintle_identity::User;
-use pintle_meta::{Reason, Status};
+use pintle_meta::{KubernetesVersion, Reason, Status};
 use pintle_sources::Sources;
 use pintle_transport::{Body, Response, UpgradedConnection};
 use std::sync::Arc;
@@ -31,6 +31,8 @@ pub struct AuditRecord {
     reservation: Reservation,
     deadline: Option<Instant>,
     pub(super) sources: Sources,
+    /// Version of the server, whose types responses have.
+    pub(super) version: KubernetesVersion,
     detail: AuditDetail,
     is_long_running: bool,
     /// Whether the request changes nothing.
@@ -51,6 +53,7 @@ impl AuditRecord {
     pub(super) fn new(
         backends: Arc<Backends>,
         sources: Sources,
+        version: KubernetesVersion,
         detail: AuditDetail,
         request: &AuditedRequest<'_>,
         user: Option<&User>,
@@ -63,6 +66,7 @@ impl AuditRecord {
             deadline: request.deadline,
             backends,
             sources,
+            version,
             detail,
             is_long_running: request.info.is_long_running(),
             is_read: request.info.is_read(),
@@ -186,7 +190,7 @@ impl AuditRecord {
 
         let encoding = Encoding::of(response)?;
         let document = bytes_of(response)?;
-        encoding.to_json(&document, self.detail.omits_managed_fields)
+        encoding.to_json(&document, self.detail.omits_managed_fields, self.version)
     }
 
     /// Emits an event, and waits for the backends as their modes ask.

@@ -65,7 +65,7 @@ impl Document {
             whole.extend_from_slice(piece);
         }
 
-        let object = self.encoding.to_json(&whole.freeze(), record.omits_managed_fields());
+        let object = self.encoding.to_json(&whole.freeze(), record.omits_managed_fields(), record.version);
         if let Some(response) = &mut record.response {
             response.object = object;
         }

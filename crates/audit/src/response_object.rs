@@ -11,7 +11,7 @@ use http_body_util::BodyExt;
 use pintle_catalog::document_type;
 use pintle_context::remove_managed_fields;
 use pintle_meta::value::{parse, to_json};
-use pintle_meta::{Object, Value};
+use pintle_meta::{KubernetesVersion, Object, Value};
 use pintle_schema::protobuf::Envelope;
 use pintle_schema::{decode, yaml};
 use pintle_transport::response::whole;
@@ -47,12 +47,17 @@ impl Encoding {
     }
 
     /// Document in this encoding as compact JSON; `None` if it has no kind, such as that of `/version`.
-    pub(super) fn to_json(self, document: &Bytes, omits_managed_fields: bool) -> Option<Bytes> {
+    pub(super) fn to_json(
+        self,
+        document: &Bytes,
+        omits_managed_fields: bool,
+        version: KubernetesVersion,
+    ) -> Option<Bytes> {
         if self == Encoding::Json && !omits_managed_fields && document.starts_with(COMPACT_PREFIX) {
             return Some(document.slice_ref(document.trim_ascii_end()));
         }
 
-        let mut document = self.decode(document)?;
+        let mut document = self.decode(document, version)?;
         if document.kind().is_empty() {
             return None;
         }
@@ -63,19 +68,19 @@ impl Encoding {
         Some(to_json(&document).into())
     }
 
-    fn decode(self, document: &[u8]) -> Option<Value> {
+    fn decode(self, document: &[u8], version: KubernetesVersion) -> Option<Value> {
         match self {
             Encoding::Json => parse(document).ok(),
             Encoding::Yaml => {
                 let parsed = yaml::parse(document).ok()?.value;
                 // In YAML, fields are sorted by name.
-                let in_order = document_type(parsed.api_version(), parsed.kind())
+                let in_order = document_type(parsed.api_version(), parsed.kind(), version)
                     .and_then(|ty| decode::value(parsed.clone(), &ty).ok());
                 Some(in_order.map_or(parsed, |decoded| decoded.value))
             }
             Encoding::Protobuf => {
                 let envelope = Envelope::read(document).ok()?;
-                let ty = document_type(&envelope.api_version, &envelope.kind)?;
+                let ty = document_type(&envelope.api_version, &envelope.kind, version)?;
                 envelope.document(&ty).ok()
             }
         }
@@ -102,12 +107,13 @@ mod tests {
     use super::*;
     use pintle_schema::protobuf;
 
+    const VERSION: KubernetesVersion = KubernetesVersion::DEFAULT;
     const LIST: &str = r#"{"kind":"ConfigMapList","apiVersion":"v1","metadata":{"resourceVersion":"7"},"items":[{"metadata":{"name":"a","managedFields":[{"manager":"m"}]},"data":{"k":"v"}}]}"#;
 
     #[test]
     fn compact_json_is_shared() {
         let body = Bytes::from(format!("{LIST}\n"));
-        let json = Encoding::Json.to_json(&body, false).unwrap();
+        let json = Encoding::Json.to_json(&body, false, VERSION).unwrap();
         assert_eq!(json.as_ptr(), body.as_ptr());
         assert_eq!(&json[..], LIST.as_bytes());
     }
@@ -115,24 +121,24 @@ mod tests {
     #[test]
     fn documents_in_all_encodings_are_recorded_as_json() {
         let list = parse(LIST.as_bytes()).unwrap();
-        let ty = document_type("v1", "ConfigMapList").unwrap();
+        let ty = document_type("v1", "ConfigMapList", VERSION).unwrap();
 
         for (encoding, body) in [
             (Encoding::Json, pintle_meta::value::to_pretty_json(&list).into()),
             (Encoding::Yaml, yaml::emit(&list).into()),
             (Encoding::Protobuf, protobuf::encode_with_envelope(&ty, &list).unwrap()),
         ] {
-            assert_eq!(encoding.to_json(&body, false).unwrap(), LIST, "{encoding:?}");
+            assert_eq!(encoding.to_json(&body, false, VERSION).unwrap(), LIST, "{encoding:?}");
 
             let bare = LIST.replace(r#","managedFields":[{"manager":"m"}]"#, "");
-            assert_eq!(encoding.to_json(&body, true).unwrap(), bare, "{encoding:?}");
+            assert_eq!(encoding.to_json(&body, true, VERSION).unwrap(), bare, "{encoding:?}");
         }
     }
 
     #[test]
     fn documents_without_kind_are_not_recorded() {
         for body in [r#"{"major":"1"}"#, r#"{"type":"ERROR","object":{"kind":"Status"}}"#, "[]", "ok"] {
-            assert_eq!(Encoding::Json.to_json(&Bytes::from(body), false), None, "{body}");
+            assert_eq!(Encoding::Json.to_json(&Bytes::from(body), false, VERSION), None, "{body}");
         }
     }
 

@@ -29,7 +29,10 @@ impl Log {
 
         let log = log_config(directory.join("audit.log"), mode);
         let config = AuditConfig { policy_file: Some(policy_file), log: Some(log), webhook: None };
-        Log { audit: Audit::start(&config, &Default::default(), Sources).unwrap(), directory }
+        Log {
+            audit: Audit::start(&config, &Default::default(), Sources, KubernetesVersion::DEFAULT).unwrap(),
+            directory,
+        }
     }
 
     /// All events, after a shutdown.

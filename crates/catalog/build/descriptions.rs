@@ -7,6 +7,13 @@ use std::fmt::Write;
 use std::path::Path;
 use std::{fs, io};
 
+/// Packages that have types in a later release than the published one, each with the package that they come from.
+const PROMOTED: [(&str, &str); 3] = [
+    ("io.k8s.api.certificates.v1.", "io.k8s.api.certificates.v1beta1."),
+    ("io.k8s.api.resource.v1.", "io.k8s.api.resource.v1beta2."),
+    ("io.k8s.api.storagemigration.v1.", "io.k8s.api.storagemigration.v1beta1."),
+];
+
 /// Texts without duplicates.
 #[derive(Default)]
 struct TextPool {
@@ -26,6 +33,14 @@ struct Documented {
 pub(crate) fn write(published: &BTreeMap<String, Schema>, own: &Path, out: &Path) -> io::Result<()> {
     let mut definitions: BTreeMap<String, Documented> =
         published.iter().map(|(name, schema)| (name.clone(), descriptions_of(schema))).collect();
+    for (name, schema) in published {
+        for (stable, beta) in PROMOTED {
+            if let Some(ty) = name.strip_prefix(beta) {
+                definitions.entry(format!("{stable}{ty}")).or_insert_with(|| descriptions_of(schema));
+            }
+        }
+    }
+
     for line in fs::read_to_string(own)?.lines() {
         let mut words = line.splitn(3, ' ');
         if let (Some(definition), Some(field), Some(text)) = (words.next(), words.next(), words.next()) {

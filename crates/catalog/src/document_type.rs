@@ -1,13 +1,13 @@
 //! Types of documents by the `apiVersion` and `kind` in them.
 
-use crate::catalog;
-use pintle_meta::GroupVersion;
+use crate::{catalog, catalog_of};
+use pintle_meta::{GroupVersion, KubernetesVersion};
 use pintle_schema::Struct;
 use std::sync::{Arc, LazyLock};
 
-/// Type of a document. The types of Status, tables, partial metadata and discovery belong to every group. Documents of
-/// core discovery have no `apiVersion`.
-pub fn document_type(api_version: &str, kind: &str) -> Option<Arc<Struct>> {
+/// Type of a document in a server of this version. The types of Status, tables, partial metadata and discovery belong
+/// to every group. Documents of core discovery have no `apiVersion`.
+pub fn document_type(api_version: &str, kind: &str, version: KubernetesVersion) -> Option<Arc<Struct>> {
     let group_version = match api_version {
         "" | "meta.k8s.io/v1" => GroupVersion::new("", "v1"),
         "meta.k8s.io/v1beta1" if kind == "PartialObjectMetadataList" => {
@@ -16,7 +16,7 @@ pub fn document_type(api_version: &str, kind: &str) -> Option<Arc<Struct>> {
         "meta.k8s.io/v1beta1" => GroupVersion::new("", "v1"),
         other => GroupVersion::parse(other).ok()?,
     };
-    catalog().kind(&group_version.with_kind(kind)).cloned()
+    catalog_of(version).kind(&group_version.with_kind(kind)).cloned()
 }
 
 /// In v1beta1, the two fields of PartialObjectMetadataList have each other's numbers.

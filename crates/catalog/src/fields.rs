@@ -7,7 +7,7 @@ use pintle_schema::object_meta::restore_meta;
 use pintle_schema::types::Type;
 use pintle_schema::{Struct, decode};
 
-/// Type with this OpenAPI name.
+/// Type with this OpenAPI name, with the fields of the default Kubernetes version.
 ///
 /// # Panics
 /// If there is no such type. The names are in the code, and tested.

@@ -2,8 +2,8 @@
 //!
 //! It is parsed when an OpenAPI document is built and dropped afterwards, so that it uses no memory in between.
 
-use crate::{Catalog, catalog};
-use pintle_meta::{GroupVersion, GroupVersionKind, Map, Str, Value};
+use crate::{Catalog, catalog_of};
+use pintle_meta::{GroupVersion, GroupVersionKind, KubernetesVersion, Map, Str, Value};
 use pintle_schema::Struct;
 use pintle_schema::openapi::Types;
 use std::collections::HashMap;
@@ -15,6 +15,8 @@ const TEXT: &str = include_str!(concat!(env!("OUT_DIR"), "/descriptions.text"));
 const INDEX: &str = include_str!(concat!(env!("OUT_DIR"), "/descriptions.index"));
 /// `everywhere DEFINITION`, `known GROUP/VERSION`, `union DEFINITION DISCRIMINATOR|- FIELD=VALUE...`
 const FACTS: &str = include_str!("../data/openapi.facts");
+/// Input of the generator, with the lines `unimplemented GROUP/VERSION`.
+const RELEASES: &str = include_str!("../data/input/releases.facts");
 /// Unions of versions that are off by default, which the published documents lack. In the form of [`FACTS`].
 const PRERELEASE_UNIONS: [&str; 2] = [
     "io.k8s.api.scheduling.v1alpha2.PodGroupSchedulingPolicy - basic=Basic gang=Gang",
@@ -32,6 +34,7 @@ pub(crate) static CREATION_DESCRIPTION: LazyLock<Str> =
 /// Built-in types with their OpenAPI data.
 #[derive(Debug)]
 pub struct OpenApiTypes {
+    catalog: &'static Catalog,
     descriptions: Descriptions,
     kinds: HashMap<Str, Vec<GroupVersionKind>>,
     unions: HashMap<&'static str, Vec<Value>>,
@@ -52,21 +55,30 @@ struct Documented {
 }
 
 impl Catalog {
-    /// Whether kube-apiserver knows this API version, even if it can serve no resource in it.
+    /// Whether kube-apiserver knows this API version in one of the served Kubernetes versions, even if it can serve no
+    /// resource in it.
     pub fn is_registered(&self, version: &GroupVersion) -> bool {
-        lines("known ").any(|known| group_version(known) == *version)
+        let mut known = KubernetesVersion::served().flat_map(|release| lines("known ", release));
+        known.any(|known| group_version(known) == *version)
+    }
+
+    /// Whether kube-apiserver can serve resources in this API version that this server lacks.
+    pub fn is_unimplemented(&self, version: &GroupVersion) -> bool {
+        let mut unimplemented = RELEASES.lines().filter_map(|line| line.strip_prefix("unimplemented "));
+        unimplemented.any(|name| group_version(name) == *version)
     }
 }
 
-/// OpenAPI data of the built-in types. Takes a few milliseconds.
-pub fn openapi_types() -> OpenApiTypes {
+/// OpenAPI data of the built-in types in a server of this version. Takes a few milliseconds.
+pub fn openapi_types(version: KubernetesVersion) -> OpenApiTypes {
+    let catalog = catalog_of(version);
     let mut kinds: HashMap<Str, Vec<GroupVersionKind>> = HashMap::new();
-    for (kind, ty) in &catalog().kinds {
+    for (kind, ty) in &catalog.kinds {
         kinds.entry(ty.openapi_name.clone()).or_default().push(kind.clone());
     }
 
-    let known: Vec<GroupVersion> = lines("known ").map(group_version).collect();
-    for definition in lines("everywhere ") {
+    let known: Vec<GroupVersion> = lines("known ", version).map(group_version).collect();
+    for definition in lines("everywhere ", version) {
         let kind = definition.rsplit('.').next().unwrap_or_default();
         let all = known.iter().map(|group_version| group_version.with_kind(kind)).collect();
         kinds.insert(Str::from(definition), all);
@@ -74,12 +86,12 @@ pub fn openapi_types() -> OpenApiTypes {
     kinds.values_mut().for_each(|kinds| kinds.sort());
 
     let mut unions: HashMap<&'static str, Vec<Value>> = HashMap::new();
-    for line in lines("union ").chain(PRERELEASE_UNIONS) {
+    for line in lines("union ", version).chain(PRERELEASE_UNIONS) {
         let (definition, words) = line.split_once(' ').expect("a definition and its union");
         unions.entry(definition).or_default().push(union(words));
     }
 
-    OpenApiTypes { descriptions: descriptions(), kinds, unions, enum_values: enum_values() }
+    OpenApiTypes { catalog, descriptions: descriptions(), kinds, unions, enum_values: enum_values() }
 }
 
 fn enum_values() -> HashMap<&'static str, HashMap<&'static str, &'static str>> {
@@ -136,11 +148,11 @@ impl Descriptions {
 
 impl Types for OpenApiTypes {
     fn definition(&self, name: &str) -> Option<&Arc<Struct>> {
-        catalog().definition(name)
+        self.catalog.definition(name)
     }
 
     fn kind(&self, kind: &GroupVersionKind) -> Option<&Arc<Struct>> {
-        catalog().kind(kind)
+        self.catalog.kind(kind)
     }
 
     fn kinds_of(&self, definition: &str) -> Vec<GroupVersionKind> {
@@ -175,8 +187,8 @@ fn fallback_definition(definition: &str, field: &str) -> &'static str {
     }
 }
 
-fn lines(word: &'static str) -> impl Iterator<Item = &'static str> {
-    FACTS.lines().filter_map(move |line| line.strip_prefix(word))
+fn lines(word: &'static str, version: KubernetesVersion) -> impl Iterator<Item = &'static str> {
+    FACTS.lines().filter_map(move |line| version.select_line(line)?.strip_prefix(word))
 }
 
 fn group_version(text: &str) -> GroupVersion {
@@ -215,7 +227,7 @@ mod tests {
 
     #[test]
     fn types_of_alpha_versions_have_their_unions() {
-        let types = openapi_types();
+        let types = openapi_types(KubernetesVersion::DEFAULT);
         for name in ["PodGroupSchedulingPolicy", "PodGroupTemplateReference"] {
             let definition = format!("io.k8s.api.scheduling.v1alpha2.{name}");
             assert!(types.definition(&definition).is_some() && types.unions(&definition).is_some(), "{name}");

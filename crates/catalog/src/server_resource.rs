@@ -2,21 +2,24 @@
 //! its Kubernetes version and its feature gates. `--runtime-config` then selects the served versions.
 
 use crate::feature_gates::{FeatureGates, Gate};
-use crate::{strategy, validation};
+use crate::{catalog_of, strategy, validation};
 use pintle_meta::EffectiveVersion;
 use pintle_schema::Resource;
-use pintle_schema::resource::Version;
+use pintle_schema::resource::{Generation, Version};
 use std::sync::Arc;
 
 /// Subresources that exist only with a gate, each after the plural of its resource.
 const GATED_SUBRESOURCES: [(&str, &str, Gate); 1] = [("pods", "resize", Gate::InPlacePodVerticalScaling)];
 
-/// Copy of a resource of the catalog for a server with these gates.
-pub fn server_resource(original: &Resource, gates: FeatureGates) -> Resource {
+/// Copy of a built-in resource for a server with these gates. `named` may be from the catalog of any version.
+pub fn server_resource(named: &Resource, gates: FeatureGates) -> Resource {
+    let original = catalog_of(gates.version()).resource(&named.group, &named.names.plural);
+    let original = original.expect("all catalogs have the same resources");
+
     let mut resource = Resource {
         strategy: strategy::with_gates(original, gates),
         validation: validation::with_gates(original, gates),
-        ..original.clone()
+        ..Resource::clone(original)
     };
 
     if let Some(storage) = &mut resource.storage
@@ -24,6 +27,10 @@ pub fn server_resource(original: &Resource, gates: FeatureGates) -> Resource {
     {
         storage.kind = version.kind.clone();
         storage.schema = Arc::clone(&version.schema);
+    }
+
+    if original.names.plural == "horizontalpodautoscalers" && !gates.is_enabled(Gate::HPAGeneration) {
+        resource.flags.generation = Generation::Unmanaged;
     }
 
     for version in &mut resource.versions {
@@ -84,7 +91,7 @@ mod tests {
         let gates = default_gates(EffectiveVersion::of(KubernetesVersion::NEWEST));
         let stored = |resource: &Resource| resource.storage.as_ref().map(|storage| storage.kind.clone());
 
-        for original in catalog().resources() {
+        for original in catalog_of(KubernetesVersion::NEWEST).resources() {
             assert_eq!(stored(&server_resource(original, gates)), stored(original));
         }
     }
@@ -100,7 +107,11 @@ mod tests {
             ("ipaddresses", 34, 33, "v1"),
             ("mutatingadmissionpolicies", 34, 33, "v1beta1"),
             ("mutatingadmissionpolicies", 36, 36, "v1beta1"),
+            ("mutatingadmissionpolicies", 37, 36, "v1"),
             ("devicetaintrules", 36, 35, "v1alpha3"),
+            ("devicetaintrules", 37, 36, "v1beta2"),
+            ("clustertrustbundles", 37, 36, "v1beta1"),
+            ("clustertrustbundles", 37, 37, "v1"),
             ("customresourcedefinitions", 34, 33, "v1beta1"),
         ] {
             let storage = resource(plural, emulation, min_compatibility).storage.unwrap();

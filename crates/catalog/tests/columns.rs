@@ -1,8 +1,10 @@
 //! Compares the table columns of each resource with kube-apiserver's printers.
 
-use pintle_catalog::catalog;
-use pintle_schema::resource::{Cell, Column};
+use pintle_catalog::{catalog, catalog_of};
+use pintle_meta::KubernetesVersion;
+use pintle_schema::resource::{Cell, Column, Resource};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 #[test]
 fn columns_match_kube_apiserver() {
@@ -49,7 +51,7 @@ fn columns_match_kube_apiserver() {
 fn all_columns_have_descriptions() {
     let mut missing = Vec::new();
 
-    for version in catalog().resources().iter().flat_map(|resource| &resource.versions) {
+    for version in of_all_releases().flat_map(|resource| &resource.versions) {
         let of_subresources = version.subresources.iter().flat_map(|subresource| &subresource.columns);
         for column in version.columns.iter().chain(of_subresources) {
             if column.description.is_empty() {
@@ -64,7 +66,7 @@ fn all_columns_have_descriptions() {
 #[test]
 fn cell_paths_exist_in_schema() {
     let mut problems = Vec::new();
-    for resource in catalog().resources() {
+    for resource in of_all_releases() {
         for version in &resource.versions {
             for column in &version.columns {
                 let (Cell::Path(path)
@@ -84,6 +86,10 @@ fn cell_paths_exist_in_schema() {
     }
 
     assert!(problems.is_empty(), "{}", problems.join("\n"));
+}
+
+fn of_all_releases() -> impl Iterator<Item = &'static Arc<Resource>> {
+    KubernetesVersion::served().flat_map(|version| catalog_of(version).resources())
 }
 
 /// Columns of each kind as `name|type|format|priority|source`; `*` stands for kinds without their own.

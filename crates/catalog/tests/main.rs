@@ -12,6 +12,7 @@ mod properties;
 mod protobuf;
 mod protobuf_edges;
 mod protobuf_unknown;
+mod releases;
 mod serve;
 mod shown;
 mod spelling;

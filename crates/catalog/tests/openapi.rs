@@ -3,7 +3,7 @@
 
 use pintle_catalog::{catalog, openapi_types};
 use pintle_meta::value::{parse, to_json};
-use pintle_meta::{Str, Value};
+use pintle_meta::{KubernetesVersion, Str, Value};
 use pintle_schema::openapi::proto::{self, Form};
 use pintle_schema::openapi::{Api, v2_document, v3_document, v3_names};
 use pintle_schema::yaml;
@@ -12,7 +12,7 @@ use std::path::Path;
 #[test]
 fn v3_documents_match_published_ones() {
     let Some(directory) = pintle_skip::external_data("kubernetes/openapi-v3") else { return };
-    let types = openapi_types();
+    let types = openapi_types(KubernetesVersion::DEFAULT);
     let api = Api { resources: catalog().resources(), types: &types, version: "1.36" };
     let names = v3_names(&api);
 
@@ -43,7 +43,7 @@ fn v3_documents_match_published_ones() {
 #[test]
 fn v2_document_matches_published_one() {
     let Some(file) = pintle_skip::external_data("kubernetes/openapi-v2.json") else { return };
-    let types = openapi_types();
+    let types = openapi_types(KubernetesVersion::DEFAULT);
     let api = Api { resources: catalog().resources(), types: &types, version: "1.36" };
     let expected = parse(&std::fs::read(file).unwrap()).unwrap();
     let actual = v2_document(&api);
@@ -56,7 +56,7 @@ fn v2_document_matches_published_one() {
 
 #[test]
 fn protobuf_documents_equal_json() {
-    let types = openapi_types();
+    let types = openapi_types(KubernetesVersion::DEFAULT);
     let api = Api { resources: catalog().resources(), types: &types, version: "1.36" };
 
     let mut problems = Vec::new();
@@ -156,7 +156,7 @@ fn text(value: &Value) -> String {
 #[test]
 fn descriptions_of_enums_explain_the_values_that_published_ones_explain() {
     let Some(file) = pintle_skip::external_data("kubernetes/openapi-v2.json") else { return };
-    let types = openapi_types();
+    let types = openapi_types(KubernetesVersion::DEFAULT);
     let actual = v2_document(&Api { resources: catalog().resources(), types: &types, version: "1.36" });
     let expected = parse(&std::fs::read(file).unwrap()).unwrap();
 

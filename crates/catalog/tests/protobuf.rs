@@ -3,13 +3,14 @@
 #![allow(clippy::unwrap_used, reason = "a test without its facts fails")]
 #![allow(clippy::print_stderr, reason = "shows how many objects were compared")]
 
-use pintle_catalog::catalog;
+use pintle_catalog::{catalog, catalog_of};
 use pintle_meta::value::{parse, to_json};
-use pintle_meta::{Object, Value, base64};
+use pintle_meta::{KubernetesVersion, Object, Value, base64};
 use pintle_samples::recordings;
 use pintle_schema::protobuf::{self, Envelope};
 use pintle_schema::{Resource, Struct, decode, form};
 use pintle_testkit::random::Rng;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// Recorded objects that are decoded correctly but encoded differently.
@@ -189,13 +190,25 @@ fn read(schema: &Struct, bytes: &[u8]) -> Result<Value, String> {
 }
 
 fn fixtures() -> Vec<Fixture> {
+    let mut all = fixtures_in(recordings::fixtures(), KubernetesVersion::DEFAULT);
+    all.extend(fixtures_in(
+        pintle_skip::external_data("kubernetes/roundtrip-1.37"),
+        KubernetesVersion::new(37),
+    ));
+    all
+}
+
+fn fixtures_in(directory: Option<PathBuf>, version: KubernetesVersion) -> Vec<Fixture> {
+    let Some(directory) = directory else { return Vec::new() };
+    let paths = directory.read_dir().unwrap().map(|entry| entry.unwrap().path());
+
     let mut found = Vec::new();
-    for path in recordings::fixture_files("json").unwrap_or_default() {
+    for path in paths.filter(|path| path.extension().is_some_and(|extension| extension == "json")) {
         let json = std::fs::read(&path).unwrap();
-        let kind = parse(&json).unwrap().group_version_kind().unwrap();
-        let Some(schema) = catalog().kind(&kind).cloned() else { continue };
+        let kind = parse(&json).unwrap().group_version_kind();
+        let Some(schema) = kind.and_then(|kind| catalog_of(version).kind(&kind)).cloned() else { continue };
         let protobuf = std::fs::read(path.with_extension("pb")).unwrap();
-        let name = path.file_stem().unwrap().to_string_lossy().into_owned();
+        let name = format!("{} of {version}", path.file_stem().unwrap().to_string_lossy());
         found.push(Fixture { name, schema, json, protobuf });
     }
     found

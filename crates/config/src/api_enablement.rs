@@ -4,7 +4,7 @@
 //! Upstream: resourceconfig.MergeAPIResourceConfigs, storage.ResourceConfig
 
 use crate::{FeatureGates, Gate};
-use pintle_catalog::catalog;
+use pintle_catalog::{catalog, catalog_of};
 use pintle_meta::{GroupVersion, KubernetesVersion};
 use pintle_schema::Resource;
 use std::collections::BTreeMap;
@@ -38,6 +38,9 @@ pub enum RuntimeConfigKeyError {
     /// kube-apiserver does not know the group or the version.
     #[error("there is no built-in API version {0}")]
     UnknownVersion(String),
+    /// It turns on a version that only kube-apiserver serves.
+    #[error("the API version {0} is not implemented")]
+    Unimplemented(String),
     /// It names a kind instead of a resource.
     #[error("a resource is named by its plural in lower case")]
     NotLowerCase,
@@ -57,7 +60,7 @@ impl RuntimeConfig {
             ALL | GA | BETA | ALPHA => key,
             _ if RuntimeConfig::is_alias_of_core(key) => CORE,
             _ => {
-                check_key(key)?;
+                check_key(key, is_enabled)?;
                 key
             }
         };
@@ -103,8 +106,7 @@ impl RuntimeConfig {
     /// flag enables it, and the gate that it needs is on.
     pub fn serves(&self, gates: FeatureGates, group: &str, version: &str, plural: &str) -> bool {
         let has_gate = RuntimeConfig::required_gate(group, plural).is_none_or(|gate| gates.is_enabled(gate));
-        let mut resources = catalog().resources().iter();
-        let resource = resources.find(|resource| resource.group == group && resource.names.plural == plural);
+        let resource = catalog_of(gates.version()).resource(group, plural);
 
         has_gate
             && resource.is_some_and(|resource| self.selected(resource, gates.version()).contains(&version))
@@ -138,7 +140,7 @@ impl RuntimeConfig {
     pub fn keys_of_other_releases(&self, release: KubernetesVersion) -> Vec<&str> {
         let is_of_other_release = |key: &&str| {
             let mut is_known = false;
-            for resource in catalog().resources() {
+            for resource in catalog_of(release).resources() {
                 for version in &resource.versions {
                     let of_version = format!("{}/{}", resource.group, version.name);
                     if *key != of_version && *key != format!("{of_version}/{}", resource.names.plural) {
@@ -185,7 +187,7 @@ fn stage(version: &str) -> &'static str {
 }
 
 /// Checks `GROUP/VERSION` or `GROUP/VERSION/RESOURCE`.
-fn check_key(key: &str) -> Result<(), RuntimeConfigKeyError> {
+fn check_key(key: &str, is_enabled: bool) -> Result<(), RuntimeConfigKeyError> {
     let parts: Vec<&str> = key.split('/').collect();
     let (group, version, plural) = match parts[..] {
         [group, version] => (group, version, None),
@@ -197,15 +199,17 @@ fn check_key(key: &str) -> Result<(), RuntimeConfigKeyError> {
     if !catalog().is_registered(&group_version) {
         return Err(RuntimeConfigKeyError::UnknownVersion(group_version.to_string()));
     }
+    if is_enabled && catalog().is_unimplemented(&group_version) {
+        return Err(RuntimeConfigKeyError::Unimplemented(group_version.to_string()));
+    }
 
     let Some(plural) = plural else { return Ok(()) };
     if plural.chars().any(char::is_uppercase) {
         return Err(RuntimeConfigKeyError::NotLowerCase);
     }
 
-    let exists = catalog().resources().iter().any(|resource| {
-        resource.group == group && resource.names.plural == plural && resource.version(version).is_some()
-    });
+    let exists =
+        catalog().resource(group, plural).is_some_and(|resource| resource.version(version).is_some());
     if exists { Ok(()) } else { Err(RuntimeConfigKeyError::UnknownResource(plural.to_owned())) }
 }
 
@@ -328,6 +332,15 @@ mod tests {
             let mut config = RuntimeConfig::default();
             assert_eq!(config.set(key, false), Err(error), "{key}");
             assert_eq!(config, RuntimeConfig::default());
+        }
+    }
+
+    #[test]
+    fn unimplemented_version_can_only_be_turned_off() {
+        for key in ["lifecycle.k8s.io/v1alpha1", "scheduling.k8s.io/v1alpha3", "scheduling.k8s.io/v1beta1"] {
+            let error = RuntimeConfigKeyError::Unimplemented(key.to_owned());
+            assert_eq!(RuntimeConfig::default().set(key, true), Err(error));
+            assert_eq!(RuntimeConfig::default().set(key, false), Ok(()));
         }
     }
 

@@ -27,7 +27,7 @@ async fn with_the_gate_reviews_skip_webhooks_and_rules_for_them_get_a_warning() 
 
     for (is_excluded, status) in [(true, 201), (false, 403)] {
         let gate = format!("--feature-gates=ExcludeAdmissionWebhookVirtualResources={is_excluded}");
-        let mut cluster = start(&[gate.as_str()]).await;
+        let mut cluster = start(&["--emulated-version=1.37", gate.as_str()]).await;
 
         for phase in ["mutating", "validating"] {
             let path = format!("{ADMISSION}/{phase}webhookconfigurations");

@@ -8,7 +8,7 @@ use serde_json::json;
 
 #[tokio::test]
 async fn call_follows_the_service_although_a_connection_is_open() {
-    let mut cluster = start(&["--feature-gates=WebhookRoundTripLoadBalancing=true"]).await;
+    let mut cluster = start(&["--emulated-version=1.37"]).await;
     let directory = Directory::new();
     let server = WebhookServer::start_as_service(Planned::Computed(allow), directory.path()).await;
 

@@ -2,8 +2,8 @@
 
 use crate::fixtures::collection_path;
 use pintle_catalog::catalog;
-use pintle_meta::Value;
 use pintle_meta::value::to_json;
+use pintle_meta::{KubernetesVersion, Value};
 use pintle_samples::recordings;
 use pintle_schema::resource::{Resource, Version};
 use pintle_tests::Cluster;
@@ -79,7 +79,7 @@ async fn every_version_of_every_kind_keeps_them_apart() {
     let mut without_example = Vec::new();
     for resource in catalog().resources() {
         let versions: Vec<&Version> =
-            resource.versions.iter().filter(|version| version.subresource("status").is_some()).collect();
+            existing_versions(resource).filter(|version| version.subresource("status").is_some()).collect();
         if versions.is_empty() {
             continue;
         }
@@ -143,6 +143,11 @@ async fn check_object_write(cluster: &mut Cluster, path: &str, fixture: &Json) {
     assert_eq!(after["status"], before["status"], "{path}");
 }
 
+/// Versions that a server without `--emulated-version` can serve.
+fn existing_versions(resource: &Resource) -> impl Iterator<Item = &Version> {
+    resource.versions.iter().filter(|version| version.lifecycle.exists_in(KubernetesVersion::DEFAULT))
+}
+
 /// A valid object, and its version.
 fn example<'a>(examples: &[Value], resource: &'a Resource) -> Option<(&'a Version, Json)> {
     let spec = match resource.names.plural.as_str() {
@@ -162,7 +167,7 @@ fn example<'a>(examples: &[Value], resource: &'a Resource) -> Option<(&'a Versio
             return Some((version, serde_json::from_slice(&to_json(&entry["object"])).unwrap()));
         }
     };
-    Some((&resource.versions[0], json!({"metadata": {"name": "a.b"}, "spec": spec})))
+    Some((existing_versions(resource).next()?, json!({"metadata": {"name": "a.b"}, "spec": spec})))
 }
 
 /// An object with all fields set.

@@ -107,6 +107,21 @@ async fn resource_of_a_peer_gets_503_without_the_proxy() {
 }
 
 #[tokio::test]
+async fn resource_of_a_later_kubernetes_version_gets_503() {
+    const RULES: &str = "/apis/resource.k8s.io/v1/devicetaintrules";
+    let installation = Installation::start().await;
+    let older = installation.server(&[]).await;
+    assert_eq!(older.server.get(RULES).await.status, 404);
+
+    let newer = installation.server(&["--emulated-version=1.37"]).await;
+    assert_eq!(newer.server.get(RULES).await.status, 200);
+    older.server.until(RULES, 503).await;
+
+    newer.server.stop().await;
+    older.server.stop().await;
+}
+
+#[tokio::test]
 async fn resource_of_a_peer_is_proxied() {
     let installation = Installation::start().await;
     let mut newer = installation.server(&[]).await;

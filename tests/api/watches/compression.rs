@@ -10,7 +10,8 @@ use pintle_tests::{Apiserver, Connection, Protocol, TOKEN, request};
 use serde_json::json;
 use std::io::Read;
 
-const GATE: &str = "--feature-gates=WatchListCompression=true";
+/// Its gate is on by default.
+const VERSION: &str = "--emulated-version=1.37";
 const STREAMING_LIST: &str =
     "watch=true&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true";
 /// Length of the text in a ConfigMap: more than is compressed or framed at once.
@@ -71,7 +72,7 @@ fn name(event: &Value) -> &str {
 #[tokio::test]
 async fn initial_events_are_compressed_and_later_ones_arrive_at_once() {
     for protocol in [Protocol::H1, Protocol::H2] {
-        let server = Apiserver::in_memory(&[GATE]).await;
+        let server = Apiserver::in_memory(&[VERSION]).await;
         let mut expected = vec![("a".to_owned(), LARGE), ("b".to_owned(), 1), ("c".to_owned(), LARGE)];
         for (name, length) in &expected {
             create(&server, name, *length).await;
@@ -97,7 +98,7 @@ async fn initial_events_are_compressed_and_later_ones_arrive_at_once() {
 
 #[tokio::test]
 async fn watch_that_times_out_ends_its_gzip() {
-    let server = Apiserver::in_memory(&[GATE]).await;
+    let server = Apiserver::in_memory(&[VERSION]).await;
     create(&server, "a", LARGE).await;
 
     let query = format!("{STREAMING_LIST}&timeoutSeconds=1");
@@ -111,8 +112,8 @@ async fn watch_that_times_out_ends_its_gzip() {
 
 #[tokio::test]
 async fn compression_needs_the_gate_a_streaming_list_and_a_client_that_accepts_it() {
-    let with_gate = Apiserver::in_memory(&[GATE]).await;
-    let without_gate = Apiserver::in_memory(&["--feature-gates=WatchListCompression=false"]).await;
+    let with_gate = Apiserver::in_memory(&[VERSION]).await;
+    let without_gate = Apiserver::in_memory(&[VERSION, "--feature-gates=WatchListCompression=false"]).await;
 
     for (server, query, encodings) in [
         (&without_gate, STREAMING_LIST, "gzip"),

@@ -313,8 +313,13 @@ impl VersionedAttributes {
     }
 
     fn schema(&self) -> &Struct {
-        let built_in = pintle_catalog::catalog().kind(self.endpoint.document_kind());
-        built_in.unwrap_or(self.endpoint.document_schema())
+        let schema = self.endpoint.document_schema();
+        if !self.endpoint.resource.is_custom() {
+            return schema;
+        }
+
+        // The Scale of a custom resource is a built-in kind.
+        pintle_catalog::catalog().kind(self.endpoint.document_kind()).unwrap_or(schema)
     }
 }
 

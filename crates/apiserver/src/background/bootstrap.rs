@@ -352,7 +352,7 @@ fn wanted_objects(server: &Server) -> Vec<BootstrapObject> {
     }
 
     let served = server.served();
-    wanted.extend(api_services::of_prerelease_versions());
+    wanted.extend(api_services::of_other_versions());
     wanted.retain(|object| object.is_wanted(&served));
 
     wanted.extend(settings::objects(&server.config, server.sources.now()));

@@ -170,7 +170,7 @@ async fn start_and_serve(
         server_tls(&config.tls, &config.serving, config.authentication.front_proxy.client_ca.as_deref())?;
     let kubelets = Kubelets::load(&config.kubelets, &config.egress)?;
     let configured = ConfiguredAuthorizers::read(&mut config.authorization, config.feature_gates)?;
-    let audit = Audit::start(&config.audit, &config.egress, Sources)?;
+    let audit = Audit::start(&config.audit, &config.egress, Sources, config.feature_gates.version())?;
 
     let source = source.bind(&config)?;
     let address = source.address();

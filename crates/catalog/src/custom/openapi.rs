@@ -2,7 +2,7 @@
 
 use crate::{OpenApiTypes, openapi_types};
 use pintle_meta::value::to_json;
-use pintle_meta::{GroupVersionKind, Str, Value};
+use pintle_meta::{GroupVersionKind, KubernetesVersion, Str, Value};
 use pintle_schema::openapi::{CustomKind, Types};
 use pintle_schema::resource::Version;
 use pintle_schema::structural::Structural;
@@ -36,7 +36,8 @@ impl<'a> WithCustom<'a> {
             }
         }
 
-        WithCustom { built_in: openapi_types(), objects, lists }
+        // Custom resources refer only to metadata, Scale and options, which all versions have alike.
+        WithCustom { built_in: openapi_types(KubernetesVersion::DEFAULT), objects, lists }
     }
 
     fn kind(&self, resource: &'a Resource, version: &'a Version) -> CustomKind<'_> {

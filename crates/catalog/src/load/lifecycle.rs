@@ -8,24 +8,24 @@ use pintle_meta::KubernetesVersion;
 use pintle_schema::resource::Version;
 use std::fmt::Write;
 
-/// Sets what the words say. A version that the default release lacks is not served by default.
-pub(super) fn set(version: &mut Version, words: &str) {
+/// Sets what the words say. A version that `release` lacks is not served by default.
+pub(super) fn set(version: &mut Version, words: &str, release: KubernetesVersion) {
     let lifecycle = &mut version.lifecycle;
     let mut replacement = None;
     for word in words.split(' ') {
         let (key, value) = word.split_once('=').expect("a word of a lifecycle has a value");
-        let release = || Some(KubernetesVersion::parse(value).expect("the value is a version"));
+        let named = || Some(KubernetesVersion::parse(value).expect("the value is a version"));
         match key {
-            "introduced" => lifecycle.introduced = release(),
-            "deprecated" => lifecycle.deprecated = release(),
-            "removed" => lifecycle.removed = release(),
-            "stored-before" => lifecycle.stored_before = release(),
+            "introduced" => lifecycle.introduced = named(),
+            "deprecated" => lifecycle.deprecated = named(),
+            "removed" => lifecycle.removed = named(),
+            "stored-before" => lifecycle.stored_before = named(),
             "replacement" => replacement = value.rsplit_once('/'),
             other => panic!("unknown word {other:?} of a lifecycle"),
         }
     }
 
-    version.served &= version.lifecycle.exists_in(KubernetesVersion::DEFAULT);
+    version.served &= version.lifecycle.exists_in(release);
     version.deprecated = warning(version, replacement);
 }
 

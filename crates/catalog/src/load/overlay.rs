@@ -7,8 +7,8 @@
 //! ```
 //! Lines that begin with `#` are comments.
 
-use pintle_meta::Value;
 use pintle_meta::value::parse;
+use pintle_meta::{KubernetesVersion, Value};
 use std::collections::{HashMap, HashSet};
 
 /// Facts by `PACKAGE.STRUCT.JSONNAME`. Each one is removed when its field uses it.
@@ -20,12 +20,13 @@ pub(super) struct Overlay {
 }
 
 impl Overlay {
-    /// Parses the facts of all packages.
-    pub(super) fn read(text: &str) -> Overlay {
+    /// Parses the facts of all packages, as this release has them.
+    pub(super) fn read(text: &str, release: KubernetesVersion) -> Overlay {
         let mut package = "";
         let mut overlay = Overlay::default();
 
-        for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        let lines = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
+        for line in lines.filter_map(|line| release.select_line(line)) {
             let (word, rest) = line.split_once(' ').expect("a line has a field and its default");
             match word {
                 "package" => package = rest,

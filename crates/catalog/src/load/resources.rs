@@ -11,13 +11,14 @@
 //!     fields LABEL[->FIELD],...
 //!     sub NAME GROUP/VERSION/KIND VERB,... [resets=MEMBER,...] [connect[=subpath] | text=GROUP/VERSION/KIND]
 //! ```
+//! A line may end with the conditions of [`KubernetesVersion::select_line`].
 
 use super::column_descriptions::ColumnDescriptions;
 use super::flags::names;
 use super::lifecycle;
 use super::types::Definitions;
 use crate::{strategy, validation};
-use pintle_meta::{GroupVersionKind, Str};
+use pintle_meta::{GroupVersionKind, KubernetesVersion, Str};
 use pintle_schema::resource::{
     Access, Cell, Column, Generation, Lifecycle, NameRule, Names, Propagation, ScalePaths, Scope,
     SelectableField, Storage, StrategyFlags, Subresource, Verb, Verbs, Version, View,
@@ -28,13 +29,17 @@ use std::sync::Arc;
 /// Groups and their versions.
 type Groups = Vec<(Str, Vec<Str>)>;
 
-/// Groups in order, and all resources.
-pub(crate) fn read(text: &str, definitions: &Definitions) -> (Groups, Vec<Arc<Resource>>) {
+/// Groups in order, and all resources, as this release has them.
+pub(crate) fn read(
+    text: &str,
+    definitions: &Definitions,
+    release: KubernetesVersion,
+) -> (Groups, Vec<Arc<Resource>>) {
     let descriptions = ColumnDescriptions::read();
     let mut groups = Vec::new();
     let mut resources = Vec::new();
 
-    let mut lines = text.lines().peekable();
+    let mut lines = text.lines().filter_map(|line| release.select_line(line)).peekable();
     while let Some(line) = lines.next() {
         if let Some(rest) = line.strip_prefix("group ") {
             let mut words = rest.split(' ');
@@ -44,7 +49,7 @@ pub(crate) fn read(text: &str, definitions: &Definitions) -> (Groups, Vec<Arc<Re
             while let Some(line) = lines.next_if(|line| line.starts_with("  ")) {
                 body.push(line);
             }
-            resources.push(Arc::new(resource(rest, &body, definitions, &descriptions)));
+            resources.push(Arc::new(resource(rest, &body, definitions, &descriptions, release)));
         }
     }
 
@@ -56,6 +61,7 @@ fn resource(
     body: &[&str],
     definitions: &Definitions,
     descriptions: &ColumnDescriptions,
+    release: KubernetesVersion,
 ) -> Resource {
     let words: Vec<&str> = heading.split(' ').collect();
     let [group_word, plural, singular, kind, scope] = words[..] else {
@@ -95,7 +101,7 @@ fn resource(
             "graceful" => resource.flags.graceful_deletion = true,
             "column" => columns.push(column(rest)),
             "version" => resource.versions.push(version(rest, &group, definitions)),
-            "lifecycle" => lifecycle::set(last(&mut resource.versions), rest),
+            "lifecycle" => lifecycle::set(last(&mut resource.versions), rest, release),
             "fields" => {
                 last(&mut resource.versions).selectable_fields = rest.split(',').map(selectable).collect()
             }

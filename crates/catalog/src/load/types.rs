@@ -8,12 +8,13 @@
 //!   printed GONAME[=ZERO],...      names in errors, if they differ from the fields above
 //! ```
 //! TYPE is a scalar, a special name, `@STRUCT`, `[]TYPE`, `[]*TYPE` or `map:TYPE`; flags are in `flags`. The
-//! overlay adds what published schemas do not contain; its format is in `overlay`.
+//! overlay adds what published schemas do not contain; its format is in `overlay`. In both, a line may
+//! end with the conditions of [`KubernetesVersion::select_line`].
 
 use super::flags;
 use super::overlay::Overlay;
 use pintle_meta::value::parse;
-use pintle_meta::{GroupVersion, GroupVersionKind, Str, Value};
+use pintle_meta::{GroupVersion, GroupVersionKind, KubernetesVersion, Str, Value};
 use pintle_schema::types::{
     Field, Inline, IntType, ListMarker, ListType, MapMarker, MapType, Omit, Special, Struct, Type,
 };
@@ -39,12 +40,14 @@ struct Lines<'a> {
     name: &'a str,
     atomic: bool,
     members: Vec<&'a str>,
+    /// Members that it has only in other Kubernetes versions.
+    other_members: Vec<&'a str>,
 }
 
 impl Definitions {
-    /// Parses the data of all packages and the overlay.
-    pub(crate) fn read(text: &str, overlay: &str) -> Definitions {
-        Definitions::read_with(HashMap::new(), text, overlay)
+    /// Parses the data of all packages and the overlay, as this release has them.
+    pub(crate) fn read(text: &str, overlay: &str, release: KubernetesVersion) -> Definitions {
+        Definitions::read_with(HashMap::new(), text, overlay, release)
     }
 
     /// [`Definitions::read`] for types that refer to those in `structs`. `kinds` has only the new ones.
@@ -52,9 +55,10 @@ impl Definitions {
         mut structs: HashMap<Str, Arc<Struct>>,
         text: &str,
         overlay: &str,
+        release: KubernetesVersion,
     ) -> Definitions {
-        let mut overlay = Overlay::read(overlay);
-        let mut struct_lines = split(text);
+        let mut overlay = Overlay::read(overlay, release);
+        let mut struct_lines = split(text, release);
         // First, because claim templates copy its fields.
         struct_lines.sort_by_key(|lines| lines.name != "ObjectMeta");
 
@@ -62,7 +66,11 @@ impl Definitions {
         structs.extend(struct_lines.iter().map(|lines| {
             let openapi_name = Str::from(format!("{}.{}", lines.package, lines.name));
             let go_type = format!("{}.{}", go_package(lines.package), lines.name);
-            (openapi_name.clone(), Arc::new(Struct::new(lines.name, go_type, openapi_name, lines.atomic)))
+
+            let mut ty = Struct::new(lines.name, go_type, openapi_name.clone(), lines.atomic);
+            let other_names = lines.other_members.iter().filter_map(|member| member.split(' ').next());
+            ty.fields_of_other_versions = other_names.map(Str::from).collect();
+            (openapi_name, Arc::new(ty))
         }));
 
         let mut kinds = HashMap::new();
@@ -80,18 +88,30 @@ impl Definitions {
     }
 }
 
-fn split(text: &str) -> Vec<Lines<'_>> {
+fn split(text: &str, release: KubernetesVersion) -> Vec<Lines<'_>> {
     let mut package = "";
-    let mut struct_lines = Vec::new();
-    for line in text.lines() {
+    let mut struct_lines: Vec<Lines<'_>> = Vec::new();
+    for whole in text.lines() {
+        let Some(line) = release.select_line(whole) else {
+            if let Some(lines) = struct_lines.last_mut() {
+                lines.other_members.extend(whole.strip_prefix("  "));
+            }
+            continue;
+        };
+
         if let Some(member) = line.strip_prefix("  ") {
-            let lines: &mut Lines<'_> = struct_lines.last_mut().expect("members follow a struct");
-            lines.members.push(member);
+            struct_lines.last_mut().expect("members follow a struct").members.push(member);
         } else if let Some(name) = line.strip_prefix("package ") {
             package = name;
         } else if let Some(name) = line.strip_prefix("struct ") {
             let (name, atomic) = name.strip_suffix(" atomic").map_or((name, false), |name| (name, true));
-            struct_lines.push(Lines { package, name, atomic, members: Vec::new() });
+            struct_lines.push(Lines {
+                package,
+                name,
+                atomic,
+                members: Vec::new(),
+                other_members: Vec::new(),
+            });
         }
     }
     struct_lines

@@ -55,7 +55,7 @@ const PENDING: &[PendingFeature] = &[
     PendingFeature {
         name: "serving of log files",
         flags: &["enable-logs-handler"],
-        instead: "kube-apiserver deprecates /logs, which exposes /var/log of its host",
+        instead: "in kube-apiserver, /logs exposes /var/log of its host",
     },
     PendingFeature {
         name: "coordinated leader election",

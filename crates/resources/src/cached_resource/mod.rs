@@ -44,7 +44,7 @@ pub fn indexed_field(storage: &Storage, name: &str) -> IndexedField {
     IndexedField { name: name.into(), json, protobuf }
 }
 
-/// Built-in resource, and its objects in the watch cache.
+/// Built-in resource, and its objects in the watch cache. They have the fields of the default Kubernetes version.
 #[derive(Debug)]
 pub struct CachedResource {
     resource: Arc<Resource>,
@@ -56,9 +56,7 @@ pub struct CachedResource {
 impl CachedResource {
     /// The resource with this group and plural, which must be built in and stored.
     pub fn new(cache: &WatchCache, group: &str, plural: &str) -> CachedResource {
-        let is_wanted =
-            |resource: &&Arc<Resource>| resource.group == group && resource.names.plural == plural;
-        let resource = catalog().resources().iter().find(is_wanted).expect("the resource is built in");
+        let resource = catalog().resource(group, plural).expect("the resource is built in");
         let storage = resource.storage.as_ref().expect("the resource is stored");
 
         CachedResource {

@@ -2,7 +2,7 @@
 //! Kubernetes version has and its flags turn on.
 
 use super::{Group, ResourceEndpoint};
-use pintle_catalog::{catalog, server_resource};
+use pintle_catalog::{Catalog, catalog_of, server_resource};
 use pintle_config::{FeatureGates, RuntimeConfig};
 use pintle_meta::Str;
 use pintle_schema::Resource;
@@ -22,10 +22,11 @@ pub(super) struct BuiltIn {
 
 impl BuiltIn {
     pub(super) fn new(runtime_config: &RuntimeConfig, gates: FeatureGates) -> BuiltIn {
+        let catalog = catalog_of(gates.version());
         let mut resources = Vec::new();
         let mut disabled = Vec::new();
 
-        for original in catalog().resources() {
+        for original in catalog.resources() {
             let default = server_resource(original, gates);
             let configured = with_served_versions(default.clone(), runtime_config, gates);
 
@@ -38,7 +39,7 @@ impl BuiltIn {
             }
         }
 
-        BuiltIn { groups: groups(&resources), resources: resources.into(), disabled }
+        BuiltIn { groups: groups(catalog, &resources), resources: resources.into(), disabled }
     }
 
     /// Stable resource that is turned off in all versions.
@@ -74,8 +75,8 @@ fn log_missing_gate(resource: &Resource, runtime_config: &RuntimeConfig, gates: 
 
 /// Groups of `resources`. Those that are not served by default come last, by name, which is the order of
 /// their priorities.
-fn groups(resources: &[Arc<Resource>]) -> Vec<Arc<Group>> {
-    let mut names: Vec<&Str> = catalog().groups().iter().map(|(name, _)| name).collect();
+fn groups(catalog: &Catalog, resources: &[Arc<Resource>]) -> Vec<Arc<Group>> {
+    let mut names: Vec<&Str> = catalog.groups().iter().map(|(name, _)| name).collect();
     for resource in resources {
         if !names.contains(&&resource.group) {
             names.push(&resource.group);

@@ -31,6 +31,7 @@ pub struct Documents {
     extensions: Arc<BTreeMap<String, ExtensionDocuments>>,
     /// Kubernetes version in the `info` of the documents.
     release: Str,
+    version: KubernetesVersion,
     made: SystemTime,
 }
 
@@ -70,7 +71,7 @@ impl Documents {
         now: SystemTime,
     ) -> Documents {
         let release = Str::from(version.to_string());
-        let types = openapi_types();
+        let types = openapi_types(version);
         let names = v3_names(&Api { resources: &resources, types: &types, version: &release });
         let built_in = Arc::new(names.into_iter().map(|name| (name, OnceLock::new())).collect());
 
@@ -82,6 +83,7 @@ impl Documents {
             custom: BTreeMap::new(),
             extensions: Arc::default(),
             release,
+            version,
             made: now,
         }
     }
@@ -124,6 +126,7 @@ impl Documents {
             custom,
             extensions,
             release: self.release.clone(),
+            version: self.version,
             made,
         }
     }
@@ -160,8 +163,11 @@ impl Documents {
     /// OpenAPI v2 document of all resources. The first call generates it, which is slow.
     pub fn v2(&self) -> &Document {
         self.v2.get_or_init(|| {
-            let built_in =
-                Api { resources: &self.resources, types: &openapi_types(), version: &self.release };
+            let built_in = Api {
+                resources: &self.resources,
+                types: &openapi_types(self.version),
+                version: &self.release,
+            };
             let mut document = v2_document(&built_in);
 
             // In a document of their own, so that `deployments.apps.api.k8s.io` can't replace the definition
@@ -204,7 +210,7 @@ impl Documents {
             return Some(document);
         }
 
-        let types = openapi_types();
+        let types = openapi_types(self.version);
         let api = Api { resources: &self.resources, types: &types, version: &self.release };
         let document = v3_document(&api, name)?;
         Some(cell.get_or_init(|| Document::v3(&document)))

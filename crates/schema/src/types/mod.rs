@@ -122,6 +122,8 @@ pub struct Struct {
     pub go_type: Str,
     /// Definition name in OpenAPI: `io.k8s.api.core.v1.PodSpec`.
     pub openapi_name: Str,
+    /// JSON names of the fields that it has only in other Kubernetes versions. Validation reads them as not set.
+    pub fields_of_other_versions: Vec<Str>,
     printed: OnceLock<Vec<(Str, Option<Value>)>>,
 }
 
@@ -263,6 +265,7 @@ impl Struct {
             go_name: go_name.into(),
             go_type: go_type.into(),
             openapi_name: openapi_name.into(),
+            fields_of_other_versions: Vec::new(),
             atomic,
             open: None,
             additional: None,

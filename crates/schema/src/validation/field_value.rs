@@ -54,7 +54,7 @@ impl<'a> FieldValue<'a> {
     /// The member `name` of a struct; dots lead through several (`spec.selector`).
     ///
     /// # Panics
-    /// In debug builds, if the schema has no such field: a misspelt path would validate nothing.
+    /// In debug builds, if no Kubernetes version has such a field: a misspelt path would validate nothing.
     pub fn get(&'a self, name: &'a str) -> FieldValue<'a> {
         debug_assert!(self.has_field(name), "{:?} has no field {name:?}", self.path());
         self.try_get(name)
@@ -77,7 +77,9 @@ impl<'a> FieldValue<'a> {
         for name in names.split('.') {
             match shape {
                 Some(Shape::Struct(ty)) if !ty.fields().is_empty() && !ty.is_open() => {
-                    let Some((_, field)) = ty.field(name) else { return false };
+                    let Some((_, field)) = ty.field(name) else {
+                        return ty.fields_of_other_versions.iter().any(|other| other.as_str() == name);
+                    };
                     shape = Some(Shape::of(&field.ty));
                 }
                 Some(Shape::Other(Type::Map(_) | Type::Special(_)) | Shape::Struct(_)) | None => return true,

@@ -58,12 +58,12 @@ const PRIORITIES: [Priorities; 9] = [
     Priorities {
         group: "storagemigration.k8s.io",
         group_priority: 15800,
-        version_priorities: &[("v1beta1", 9)],
+        version_priorities: &[("v1", 15), ("v1beta1", 9)],
     },
 ];
 
-/// APIServices of all alpha and beta versions.
-pub(super) fn of_prerelease_versions() -> Vec<BootstrapObject> {
+/// APIServices of the versions that the default Kubernetes version does not serve by default.
+pub(super) fn of_other_versions() -> Vec<BootstrapObject> {
     let mut all = Vec::new();
     for Priorities { group, group_priority, version_priorities } in PRIORITIES {
         for &(version, version_priority) in version_priorities {
@@ -174,12 +174,14 @@ mod tests {
     #[test]
     fn each_version_that_is_off_by_default_has_an_api_service() {
         let versions = catalog().resources().iter().flat_map(|resource| &resource.versions);
-        let off = versions.filter(|version| !version.served);
-        let wanted: BTreeSet<String> =
-            off.map(|version| format!("{}.{}", version.name, version.kind.group)).collect();
+        let names = |is_served: bool| -> BTreeSet<String> {
+            let selected = versions.clone().filter(|version| version.served == is_served);
+            selected.map(|version| format!("{}.{}", version.name, version.kind.group)).collect()
+        };
+        let wanted = &names(false) - &names(true);
 
         let names: BTreeSet<String> =
-            of_prerelease_versions().iter().map(|service| service.object.name().to_owned()).collect();
+            of_other_versions().iter().map(|service| service.object.name().to_owned()).collect();
         assert_eq!(names, wanted);
     }
 

@@ -29,7 +29,8 @@ pub(crate) fn removed_versions(kind: &str) -> &'static [RemovedVersion] {
 fn load() -> HashMap<Str, Vec<RemovedVersion>> {
     let types = include_str!("../../../data/removed/types.facts");
     let overlay = include_str!("../../../data/removed/overlay.facts");
-    let mut kinds = Definitions::read_with(catalog().definitions.clone(), types, overlay).kinds;
+    let structs = catalog().definitions.clone();
+    let mut kinds = Definitions::read_with(structs, types, overlay, catalog().release).kinds;
 
     // The events of the core group share their keys with those of events.k8s.io, but do not have this
     // version.

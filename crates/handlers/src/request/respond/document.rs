@@ -6,23 +6,33 @@ use bytes::Bytes;
 use http::{HeaderName, HeaderValue, header};
 use pintle_context::Warnings;
 use pintle_meta::value::{to_json, to_pretty_json};
-use pintle_meta::{Status, Value};
+use pintle_meta::{KubernetesVersion, Status, Value};
 use pintle_transport::{Response, response};
 
 /// Header with the ID of a request in audit events.
 pub(crate) const AUDIT_ID: HeaderName = HeaderName::from_static("audit-id");
 
-/// Response with a document in the negotiated format, or with the Status of the encoding error.
+/// [`object`] for a document whose type is the same in all Kubernetes versions, such as a Status.
 pub(crate) fn document(code: u16, negotiated: &Negotiated, document: &Value) -> Response {
-    match encode(negotiated, document) {
+    object(code, negotiated, document, KubernetesVersion::DEFAULT)
+}
+
+/// Response with a document in the negotiated format, or with the Status of the encoding error.
+pub(super) fn object(
+    code: u16,
+    negotiated: &Negotiated,
+    document: &Value,
+    version: KubernetesVersion,
+) -> Response {
+    match encode(negotiated, document, version) {
         Ok(encoded) => response::bytes(code, negotiated.format.content_type(), encoded),
         Err(status) => response::bytes(status.code, "application/json", to_pretty_json(&status.to_value())),
     }
 }
 
-fn encode(negotiated: &Negotiated, document: &Value) -> Result<Bytes, Status> {
+fn encode(negotiated: &Negotiated, document: &Value, version: KubernetesVersion) -> Result<Bytes, Status> {
     Ok(match negotiated.format {
-        Format::Protobuf => return enveloped(document),
+        Format::Protobuf => return enveloped(document, version),
         Format::Yaml => pintle_schema::yaml::emit(document).into(),
         Format::Json if negotiated.pretty => to_pretty_json(document).into(),
         Format::Json => {

@@ -2,25 +2,25 @@
 
 use bytes::Bytes;
 use pintle_catalog::document_type;
-use pintle_meta::{Object, Reason, Status, Value};
+use pintle_meta::{KubernetesVersion, Object, Reason, Status, Value};
 use pintle_schema::{Struct, protobuf};
 use std::sync::Arc;
 
-/// Encodes a document with its envelope. Upstream: runtime.Unknown
+/// Encodes a document with its envelope, as a server of this version does. Upstream: runtime.Unknown
 ///
 /// # Errors
 /// 406 for a kind without a protobuf encoding, 500 for a document that is nested too deeply.
-pub(crate) fn enveloped(document: &Value) -> Result<Bytes, Status> {
-    let schema = type_of(document).ok_or_else(|| no_protobuf(document.kind()))?;
+pub(crate) fn enveloped(document: &Value, version: KubernetesVersion) -> Result<Bytes, Status> {
+    let schema = type_of(document, version).ok_or_else(|| no_protobuf(document.kind()))?;
     protobuf::encode_with_envelope(&schema, document).map_err(|error| Status::internal(error.to_string()))
 }
 
 /// Type of a document with a protobuf encoding.
-fn type_of(document: &Value) -> Option<Arc<Struct>> {
+fn type_of(document: &Value, version: KubernetesVersion) -> Option<Arc<Struct>> {
     if document.kind() == "Table" {
         return None;
     }
-    document_type(document.api_version(), document.kind())
+    document_type(document.api_version(), document.kind(), version)
 }
 
 fn no_protobuf(kind: &str) -> Status {
@@ -49,7 +49,7 @@ mod tests {
         expected.extend_from_slice(b"\"\rNotAcceptable0\x96\x03\x1a\0\"\0");
 
         assert_eq!(
-            enveloped(&status).unwrap().escape_ascii().to_string(),
+            enveloped(&status, KubernetesVersion::DEFAULT).unwrap().escape_ascii().to_string(),
             expected.escape_ascii().to_string()
         );
     }
@@ -59,7 +59,7 @@ mod tests {
         for (version, first) in [("v1", 0x0a), ("v1beta1", 0x0a)] {
             let object = pintle_schema::partial::object(&Value::map(), version, &[]);
             let list = pintle_schema::partial::list(vec![object], Value::map(), version);
-            let bytes = enveloped(&list).unwrap();
+            let bytes = enveloped(&list, KubernetesVersion::DEFAULT).unwrap();
             let envelope = Envelope::read(&bytes).unwrap();
 
             assert_eq!(envelope.api_version, format!("meta.k8s.io/{version}"));
@@ -72,6 +72,6 @@ mod tests {
     #[test]
     fn table_has_no_protobuf_encoding() {
         let table = Value::from([("kind", "Table".into()), ("apiVersion", "meta.k8s.io/v1".into())]);
-        assert_eq!(enveloped(&table).unwrap_err().code, 406);
+        assert_eq!(enveloped(&table, KubernetesVersion::DEFAULT).unwrap_err().code, 406);
     }
 }

@@ -1,7 +1,7 @@
 //! Updates of a PersistentVolume: its source is immutable, and without a feature gate its node affinity too.
 
 use super::sources::source_names;
-use crate::catalog;
+use crate::catalog_of;
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::node_labels::replacement;
 use pintle_meta::Value;
@@ -16,7 +16,7 @@ pub(super) fn validate_persistent_volume_update(
     gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
-    validate_source_unchanged(&object.get("spec"), &old.get("spec"), errors);
+    validate_source_unchanged(&object.get("spec"), &old.get("spec"), gates, errors);
 
     // kube-apiserver reports these two paths without `spec`.
     let volume_mode = object.get("spec.volumeMode");
@@ -48,7 +48,12 @@ pub(super) fn validate_persistent_volume_update(
 }
 
 /// The source is immutable.
-fn validate_source_unchanged(spec: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_source_unchanged(
+    spec: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
     const EXPAND: &str = "controllerExpandSecretRef";
     let is_same = |spec: &FieldValue<'_>| source_names().all(|name| spec.get(name).is_equal(&old.get(name)));
     if is_same(spec) {
@@ -62,7 +67,8 @@ fn validate_source_unchanged(spec: &FieldValue<'_>, old: &FieldValue<'_>, errors
         spec.take_at(&["csi", EXPAND]);
     }
 
-    let Some(ty) = catalog().definition("io.k8s.api.core.v1.PersistentVolumeSource") else { return };
+    let catalog = catalog_of(gates.version());
+    let Some(ty) = catalog.definition("io.k8s.api.core.v1.PersistentVolumeSource") else { return };
     let source = FieldValue::root(&spec, ty);
     let old_source = FieldValue::root(old.value(), ty);
     if source_names().all(|name| source.get(name).is_equal(&old_source.get(name))) {

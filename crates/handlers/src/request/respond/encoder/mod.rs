@@ -18,7 +18,7 @@ use crate::server::Server;
 use bytes::Bytes;
 use objects::Objects;
 use pintle_context::Query;
-use pintle_meta::{List, Map, Object, Status, Str, Value};
+use pintle_meta::{KubernetesVersion, List, Map, Object, Status, Str, Value};
 use pintle_resources::{ResourceEndpoint, undecodable_status};
 use pintle_schema::resource::View;
 use pintle_schema::table::{self, IncludeObject};
@@ -168,7 +168,7 @@ impl ResponseEncoder {
                 table::table(version, Some(columns), meta, vec![self.row(&object)])
             }
         };
-        Ok(document::document(code, &self.negotiated, &document))
+        Ok(document::object(code, &self.negotiated, &document, self.release()))
     }
 
     /// Response with a list.
@@ -261,7 +261,7 @@ impl ResponseEncoder {
         }
 
         let value = self.value(entry, revision)?;
-        let document = form.encode(&self.event_document(&value, first))?;
+        let document = form.encode(&self.event_document(&value, first), self.release())?;
         Ok(form.event(event_type(kind), &document))
     }
 
@@ -284,14 +284,19 @@ impl ResponseEncoder {
         }
 
         let form = self.event_form();
-        let document = form.encode(&self.event_document(&object, first))?;
+        let document = form.encode(&self.event_document(&object, first), self.release())?;
         Ok(form.event("BOOKMARK", &document))
     }
 
     /// Encodes the error event that ends a watch.
     pub(crate) fn error_event(&self, status: &Status) -> Bytes {
         let form = self.event_form();
-        form.event("ERROR", &form.encode(&status.to_value()).unwrap_or_default())
+        form.event("ERROR", &form.encode(&status.to_value(), self.release()).unwrap_or_default())
+    }
+
+    /// Kubernetes version of the server.
+    fn release(&self) -> KubernetesVersion {
+        self.server.config.feature_gates.version()
     }
 
     fn event_document(&self, object: &Value, first: bool) -> Value {

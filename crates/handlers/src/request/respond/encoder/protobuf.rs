@@ -29,7 +29,7 @@ impl ResponseEncoder {
         empty: &Value,
     ) -> Result<Response, Status> {
         // Tables have no protobuf encoding.
-        let Ok(empty_list) = respond::enveloped(empty) else {
+        let Ok(empty_list) = respond::enveloped(empty, self.release()) else {
             return Ok(respond::document(200, &self.negotiated, empty));
         };
         let empty_list = Envelope::read(&empty_list).map_err(internal)?;
@@ -113,7 +113,7 @@ impl ResponseEncoder {
             }
             (object, _) => {
                 let object = self.object_value(object)?;
-                respond::enveloped(&self.shaped(object)?)?
+                respond::enveloped(&self.shaped(object)?, self.release())?
             }
         };
 

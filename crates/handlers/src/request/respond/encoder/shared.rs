@@ -5,7 +5,7 @@ use super::{ResponseEncoder, json, protobuf};
 use crate::request::respond::{self, As, Format};
 use bytes::Bytes;
 use pintle_meta::value::to_json;
-use pintle_meta::{Status, Value};
+use pintle_meta::{KubernetesVersion, Status, Value};
 use pintle_schema::protobuf::MAGIC;
 use pintle_schema::serve::{ServedMessage, StoredObject, TypeMeta};
 use pintle_storage::Revision;
@@ -21,10 +21,10 @@ pub(super) enum SharedForm {
 }
 
 impl SharedForm {
-    pub(super) fn encode(self, document: &Value) -> Result<Bytes, Status> {
+    pub(super) fn encode(self, document: &Value, version: KubernetesVersion) -> Result<Bytes, Status> {
         match self {
             SharedForm::Json => Ok(Bytes::from(to_json(document))),
-            SharedForm::Protobuf => respond::enveloped(document),
+            SharedForm::Protobuf => respond::enveloped(document, version),
         }
     }
 
@@ -183,7 +183,7 @@ impl ResponseEncoder {
         entry: &Entry,
         revision: Revision,
     ) -> Result<Bytes, Status> {
-        let made = form.encode(&self.value(entry, revision)?)?;
+        let made = form.encode(&self.value(entry, revision)?, self.release())?;
         let can_be_copied = form == SharedForm::Json
             && self.stored(entry, revision).is_some_and(|stored| stored.compare_with_decoded(&made));
         if !can_be_copied && let Some(key) = self.key(form, entry, revision) {
