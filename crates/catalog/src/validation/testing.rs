@@ -1,11 +1,18 @@
 //! Helpers of validation tests: objects as clients send them, errors as clients get them.
 
 use crate::catalog;
+use crate::feature_gates::default_gates;
 use pintle_meta::value::parse;
-use pintle_meta::{FieldError, Object, ObjectMut, Value};
+use pintle_meta::{EffectiveVersion, FieldError, KubernetesVersion, Object, ObjectMut, Value};
 use pintle_schema::resource::{Resource, Scope, Storage, Version};
 use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext};
 use pintle_schema::{decode, form};
+
+/// Context of a server that acts as Kubernetes 1.`minor`, with its default gates.
+pub(crate) fn context_as(minor: u8) -> ValidationContext<'static> {
+    let gates = default_gates(EffectiveVersion::of(KubernetesVersion::new(minor)));
+    ValidationContext { gates, ..ValidationContext::default() }
+}
 
 /// Compares the errors of a create with `wanted`. `kind` is `apps/v1/Deployment` or `v1/Pod`; `object` is JSON without
 /// kind and apiVersion. Missing metadata is added.
@@ -34,8 +41,20 @@ pub(crate) fn create_errors(ctx: ValidationContext<'_>, kind: &str, object: &str
 /// Compares the errors of an update from `old` to `object` with `wanted`.
 #[track_caller]
 pub(crate) fn check_update(kind: &str, subresource: &str, old: &str, object: &str, wanted: &[&str]) {
-    let (resource, version) = find_resource(kind);
     let ctx = ValidationContext { subresource, ..ValidationContext::default() };
+    check_update_with(ctx, kind, old, object, wanted);
+}
+
+/// [`check_update`] with a validation context.
+#[track_caller]
+pub(crate) fn check_update_with(
+    ctx: ValidationContext<'_>,
+    kind: &str,
+    old: &str,
+    object: &str,
+    wanted: &[&str],
+) {
+    let (resource, version) = find_resource(kind);
     let prepare = |object: &str| decode_and_prepare(resource, version, object, &ctx);
     check_prepared_update(resource, ctx, &prepare(old), &prepare(object), (kind, wanted));
 }

@@ -5,19 +5,20 @@ use super::rolling_update;
 use super::selector::{validate_matches_template, validate_required_selector};
 use super::template::validate_restart_always;
 use super::warnings::template_warnings;
+use crate::feature_gates::Gate;
 use crate::validation::core::{claim_warnings, validate_persistent_volume_claim_spec};
 use crate::validation::pod::{self, PodOptions};
-use pintle_meta::{LabelSelector, Value, names};
+use pintle_meta::{KubernetesVersion, LabelSelector, Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, validate_annotations, validate_labels,
-    validate_object_meta, validate_object_meta_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_annotations, validate_immutable_field,
+    validate_labels, validate_object_meta, validate_object_meta_update,
 };
 use std::borrow::Cow;
 
 /// Fields that an update cannot change.
 const IMMUTABLE: [&str; 4] =
-    ["spec.selector", "spec.serviceName", "spec.podManagementPolicy", "spec.volumeClaimTemplates"];
+    ["spec.selector", "spec.volumeClaimTemplates", "spec.serviceName", "spec.podManagementPolicy"];
 
 /// apps StatefulSet.
 #[derive(Debug)]
@@ -54,7 +55,11 @@ impl Validation for StatefulSet {
         let options = PodOptions::new(ctx, Some(&old.get("spec.template.spec")));
         validate_stateful_set_spec(&object.get("spec"), OldSpec::Known(&old.get("spec")), &options, errors);
 
-        if IMMUTABLE.iter().any(|member| !object.get(member).is_equal(&old.get(member))) {
+        if ctx.gates.version() >= KubernetesVersion::new(37) {
+            for member in IMMUTABLE {
+                validate_immutable_field(&object.get(member), &old.get(member), errors);
+            }
+        } else if IMMUTABLE.iter().any(|member| !object.get(member).is_equal(&old.get(member))) {
             errors.push(object.get("spec").forbidden(
                 "updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', 'updateStrategy', 'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' are forbidden",
             ));
@@ -114,7 +119,14 @@ fn validate_stateful_set_spec(
         _ => errors.push(policy.invalid("must be 'OrderedReady' or 'Parallel'")),
     }
 
-    validate_update_strategy(&spec.get("updateStrategy"), errors);
+    let old_strategy = match old_spec {
+        OldSpec::Absent => "",
+        OldSpec::Known(old) => old.value().text_at(&["updateStrategy", "type"]),
+        OldSpec::Unknown => spec.value().text_at(&["updateStrategy", "type"]),
+    };
+    let allows_recreate =
+        options.gates.is_enabled(Gate::StatefulSetRecreateStrategy) || old_strategy == "Recreate";
+    validate_update_strategy(&spec.get("updateStrategy"), allows_recreate, errors);
     validate_retention_policy(&spec.get("persistentVolumeClaimRetentionPolicy"), errors);
 
     let is_new = matches!(old_spec, OldSpec::Absent);
@@ -140,17 +152,23 @@ fn validate_stateful_set_spec(
     validate_restart_always(&spec.get("template"), "StatefulSet", errors);
 }
 
-fn validate_update_strategy(strategy: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_update_strategy(strategy: &FieldValue<'_>, allows_recreate: bool, errors: &mut ErrorList) {
     let rolling_update = strategy.get("rollingUpdate");
     match strategy.get("type").text() {
         "" => errors.push(strategy.required("")),
-        "OnDelete" if rolling_update.is_set() => {
-            errors.push(rolling_update.invalid("only allowed for updateStrategy 'RollingUpdate'"));
+        "RollingUpdate" => {
+            if rolling_update.is_set() {
+                rolling_update::validate_rolling_update_stateful_set(&rolling_update, errors);
+            }
         }
-        "RollingUpdate" if rolling_update.is_set() => {
-            rolling_update::validate_rolling_update_stateful_set(&rolling_update, errors)
+        ty if ty == "OnDelete" || (ty == "Recreate" && allows_recreate) => {
+            if rolling_update.is_set() {
+                errors.push(rolling_update.invalid("only allowed for updateStrategy 'RollingUpdate'"));
+            }
         }
-        "OnDelete" | "RollingUpdate" => {}
+        _ if allows_recreate => {
+            errors.push(strategy.invalid("must be 'RollingUpdate', 'OnDelete', or 'Recreate'"))
+        }
         _ => errors.push(strategy.invalid("must be 'RollingUpdate' or 'OnDelete'")),
     }
 }
@@ -261,8 +279,11 @@ fn validate_stateful_set_status(status: &FieldValue<'_>, errors: &mut ErrorList)
 
 #[cfg(test)]
 mod tests {
+    use crate::feature_gates::Gate;
     use crate::validation::apps::tests::with_pods;
-    use crate::validation::testing::{check_create, check_update};
+    use crate::validation::testing::{
+        check_create, check_create_with, check_update, check_update_with, context_as,
+    };
 
     const KIND: &str = "apps/v1/StatefulSet";
 
@@ -326,5 +347,34 @@ mod tests {
             ],
         );
         check_update(KIND, "", &invalid, &invalid, &[]);
+    }
+
+    #[test]
+    fn each_immutable_field_has_its_error_since_1_37() {
+        check_update_with(
+            context_as(37),
+            KIND,
+            &with_pods(""),
+            &with_pods(r#","replicas":3,"podManagementPolicy":"Parallel","serviceName":"other""#),
+            &[
+                r#"spec.serviceName: Invalid value: "other": field is immutable"#,
+                r#"spec.podManagementPolicy: Invalid value: "Parallel": field is immutable"#,
+            ],
+        );
+    }
+
+    #[test]
+    fn recreate_needs_its_gate_or_an_old_object_with_it() {
+        let recreate = with_pods(r#","updateStrategy":{"type":"Recreate"}"#);
+        let error = "spec.updateStrategy: Invalid value: {\"Type\":\"Recreate\",\"RollingUpdate\":null}: \
+                     must be 'RollingUpdate' or 'OnDelete'";
+
+        let mut ctx = context_as(37);
+        check_create_with(ctx, KIND, &recreate, &[error]);
+        check_update_with(ctx, KIND, &with_pods(""), &recreate, &[error]);
+        check_update_with(ctx, KIND, &recreate, &recreate, &[]);
+
+        ctx.gates = ctx.gates.with(Gate::StatefulSetRecreateStrategy, true);
+        check_create_with(ctx, KIND, &recreate, &[]);
     }
 }
