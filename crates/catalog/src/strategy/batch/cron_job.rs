@@ -1,5 +1,6 @@
 //! CronJob: its pod template gets defaults, its job template does not.
 
+use super::job::drop_scheduling;
 use crate::cells::{age, is_set, text_or};
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
@@ -10,6 +11,7 @@ use pintle_schema::{FieldMask, Strategy, ValidationContext};
 const TEMPLATE: [&str; 4] = ["spec", "jobTemplate", "spec", "template"];
 /// Path of the pod spec.
 const POD_SPEC: [&str; 5] = ["spec", "jobTemplate", "spec", "template", "spec"];
+const SCHEDULING: &str = "spec.jobTemplate.spec.scheduling";
 const LAST_SCHEDULE: [&str; 2] = ["status", "lastScheduleTime"];
 
 /// batch CronJob.
@@ -28,10 +30,12 @@ impl Strategy for CronJob {
     }
 
     fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
+        drop_scheduling(object, None, SCHEDULING);
         drop_disabled(object, None, &POD_SPEC, ctx.gates);
     }
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_scheduling(object, Some(old), SCHEDULING);
         drop_disabled(object, Some(old), &POD_SPEC, ctx.gates);
     }
 

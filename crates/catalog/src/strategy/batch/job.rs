@@ -5,7 +5,7 @@ mod progress;
 use crate::cells::{count_at, is_set};
 use crate::feature_gates::Gate;
 use crate::fields::{definition, set_at};
-use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
+use crate::strategy::gated_fields::{GatedFields, drop_gated, gated, has, remove};
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
 use pintle_meta::field::go_quote;
@@ -17,6 +17,7 @@ use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
 const POD_SPEC: [&str; 3] = ["spec", "template", "spec"];
 const LABELS: [&str; 4] = ["spec", "template", "metadata", "labels"];
 const MATCH_LABELS: [&str; 3] = ["spec", "selector", "matchLabels"];
+const SCHEDULING: &str = "spec.scheduling";
 
 /// Label in the generated selector.
 const UID_LABEL: &str = "batch.kubernetes.io/controller-uid";
@@ -60,10 +61,12 @@ impl Strategy for Job {
         }
 
         drop_gated(&FIELDS, object, None, ctx.gates);
+        drop_scheduling(object, None, SCHEDULING);
         drop_disabled(object, None, &POD_SPEC, ctx.gates);
     }
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_scheduling(object, Some(old), SCHEDULING);
         drop_disabled(object, Some(old), &POD_SPEC, ctx.gates);
     }
 
@@ -93,6 +96,16 @@ impl Strategy for Job {
             names,
             images,
         ]
+    }
+}
+
+/// Drops the field `scheduling` at `path`, unless `old` has it. Its gate, WorkloadWithJob, makes no difference: before
+/// 1.37 the field does not exist, and in 1.37 it needs versions of scheduling.k8s.io that this server lacks.
+///
+/// Upstream: job.DropDisabledFields
+pub(super) fn drop_scheduling(object: &mut Value, old: Option<&Value>, path: &str) {
+    if has(object, path) && !old.is_some_and(|old| has(old, path)) {
+        remove(object, path);
     }
 }
 
@@ -238,5 +251,19 @@ mod tests {
         let job = parse(br#"{"status":{"succeeded":2}}"#).unwrap();
         assert_eq!(Job.selectable_field(&job, "status.successful").as_deref(), Some("2"));
         assert_eq!(Job.selectable_field(&Value::map(), "status.successful").as_deref(), Some("0"));
+    }
+
+    #[test]
+    fn scheduling_is_kept_only_if_the_old_job_has_it() {
+        let with = parse(br#"{"spec":{"scheduling":{"schedulingPolicy":{"basic":{}}}}}"#).unwrap();
+        let without = parse(br#"{"spec":{}}"#).unwrap();
+        let mut ctx = ValidationContext::default();
+        ctx.gates = ctx.gates.with(Gate::WorkloadWithJob, true);
+
+        for old in [&with, &without] {
+            let mut object = with.clone();
+            Job.prepare_for_update(&mut object, old, &ctx);
+            assert_eq!(&object, old);
+        }
     }
 }

@@ -11,10 +11,11 @@ mod template_change;
 
 pub(super) use spec::validate_job_spec;
 
+use crate::feature_gates::FeatureGates;
 use crate::validation::apps::selector::{validate_matches_template, validate_ratcheted_selector};
 use crate::validation::apps::warnings::{is_new_generation, name_warning, template_warnings};
 use crate::validation::pod::PodOptions;
-use pintle_meta::{FieldError, LabelSelector, Object, names};
+use pintle_meta::{FieldError, KubernetesVersion, LabelSelector, Object, names};
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
     validate_object_meta_update,
@@ -29,7 +30,7 @@ const MANY_PODS: i64 = 10_000;
 pub(super) struct Job;
 
 impl Validation for Job {
-    /// Upstream: batch.ValidateJob, batch.validateGeneratedSelector
+    /// Upstream: batch.ValidateJob, batch.ValidateJobCreate, batch.validateGeneratedSelector
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         // kube-apiserver copies the generated labels to the job after validation, so it reports no errors in them here.
         let has_generated_labels = selector::has_only_generated_labels(object);
@@ -57,29 +58,31 @@ impl Validation for Job {
             return;
         }
 
+        let spec = object.get("spec");
+        let old_spec = old.get("spec");
+        let options = PodOptions::new(ctx, Some(&old.get("spec.template.spec")));
+        let old_selector = old_spec.get("selector");
+
+        if ctx.gates.version() >= KubernetesVersion::new(37) {
+            validate_object_meta_update(object, old, errors);
+            validate_spec_with_selector(&spec, Some(&old_selector), &options, errors);
+            validate_spec_changes(object, old, ctx.gates, errors);
+            validate_indexed_pod_name(object, errors);
+            return;
+        }
+
         validate_object_meta(object, ctx, errors);
         selector::validate_generated_selector(object, selector::has_prefixed_labels(old), errors);
 
-        let spec = object.get("spec");
-        let old_spec = old.get("spec");
         let errors_before = errors.len();
-        let options = PodOptions::new(ctx, Some(&old.get("spec.template.spec")));
-        validate_spec_with_selector(&spec, Some(&old_spec.get("selector")), &options, errors);
+        validate_spec_with_selector(&spec, Some(&old_selector), &options, errors);
         let spec_errors = errors[errors_before..].to_vec();
         validate_indexed_pod_name(object, errors);
 
         validate_object_meta_update(object, old, errors);
-        // kube-apiserver validates the spec twice: as a new one, and as an update.
+        // Before 1.37, kube-apiserver validates the spec twice: as a new one, and as an update.
         errors.extend(spec_errors);
-
-        validate_completions(&spec, &old_spec, errors);
-        validate_immutable_field(&spec.get("selector"), &old_spec.get("selector"), errors);
-        template_change::validate_pod_template_update(object, old, ctx.gates, errors);
-        for member in
-            ["completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"]
-        {
-            validate_immutable_field(&spec.get(member), &old_spec.get(member), errors);
-        }
+        validate_spec_changes(object, old, ctx.gates, errors);
     }
 
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
@@ -114,7 +117,28 @@ fn validate_spec_with_selector(
     }
 }
 
+/// Fields of the spec that an update can't change, or only under conditions.
+fn validate_spec_changes(
+    object: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
+    let spec = object.get("spec");
+    let old_spec = old.get("spec");
+
+    validate_completions(&spec, &old_spec, errors);
+    validate_immutable_field(&spec.get("selector"), &old_spec.get("selector"), errors);
+    template_change::validate_pod_template_update(object, old, gates, errors);
+    for member in ["completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"]
+    {
+        validate_immutable_field(&spec.get(member), &old_spec.get(member), errors);
+    }
+}
+
 /// The names of an indexed job's pods, which end in their index, are DNS labels.
+///
+/// Upstream: batch.validateNameAllowsCompletions
 fn validate_indexed_pod_name(object: &FieldValue<'_>, errors: &mut ErrorList) {
     let spec = object.get("spec");
     let name = object.value().name();

@@ -1,6 +1,6 @@
 //! Tests of the validation of jobs.
 
-use crate::validation::testing::{check_create, check_update, update_errors};
+use crate::validation::testing::{check_create, check_update, check_update_with, context_as, update_errors};
 use pintle_testkit::json_text;
 
 const KIND: &str = "batch/v1/Job";
@@ -170,6 +170,15 @@ fn completions_and_parallelism_change_together() {
         &sized(5, 3),
         &["spec.completions: Invalid value: 5: can only be modified in tandem with spec.parallelism"],
     );
+}
+
+#[test]
+fn update_validates_the_spec_once_since_1_37() {
+    let invalid = job(r#""backoffLimit":-1,"#);
+    let error = "spec.backoffLimit: Invalid value: -1: must be greater than or equal to 0";
+
+    check_update_with(context_as(36), KIND, &job(""), &invalid, &[error, error]);
+    check_update_with(context_as(37), KIND, &job(""), &invalid, &[error]);
 }
 
 const STARTED: &str = r#""startTime":"2024-01-01T00:00:00Z""#;
