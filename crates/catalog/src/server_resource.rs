@@ -120,6 +120,13 @@ mod tests {
     }
 
     #[test]
+    fn autoscalers_have_a_generation_since_1_37() {
+        let generation = |minor: u8| resource("horizontalpodautoscalers", minor, minor - 1).flags.generation;
+        assert_eq!(generation(36), Generation::Unmanaged);
+        assert_ne!(generation(37), Generation::Unmanaged);
+    }
+
+    #[test]
     fn warning_begins_with_the_release_that_deprecates_the_version() {
         let warns = |minor: u8| {
             let classes = resource("deviceclasses", minor, minor - 1);

@@ -1,12 +1,13 @@
 //! Scale (autoscaling/v1): the replicas of an object, for all kinds that can be scaled.
 
 use crate::decode;
+use crate::feature_gates::FeatureGates;
 use crate::managed_fields::{FieldSet, ManagedFields, ManagedSet, PathElement};
 use crate::resource::{Resource, ScalePaths, Version, View};
 use crate::types::Struct;
 use crate::validation::object_meta;
 use pintle_meta::selector::LabelSelector;
-use pintle_meta::{FieldError, GroupVersionKind, Map, Object, Str, Value, names};
+use pintle_meta::{FieldError, GroupVersionKind, KubernetesVersion, Map, Object, Str, Value, names};
 
 /// Metadata fields that a Scale has.
 const METADATA_FIELDS: [&str; 5] = ["name", "namespace", "uid", "resourceVersion", "creationTimestamp"];
@@ -45,8 +46,12 @@ pub fn has_replicas(paths: &ScalePaths, object: &Value) -> bool {
 /// Errors of a Scale in a request.
 ///
 /// Upstream: autoscaling.ValidateScale
-pub fn validate(scale: &Value) -> Vec<FieldError> {
+pub fn validate(scale: &Value, gates: FeatureGates) -> Vec<FieldError> {
     let mut errors = object_meta::validate(scale, true, names::name_is_dns_subdomain);
+    if gates.version() >= KubernetesVersion::new(37) {
+        // The rest of a Scale's metadata is never stored.
+        errors.retain(|error| error.path.starts_with("metadata.managedFields"));
+    }
 
     let replicas = scale.at(&["spec", "replicas"]).and_then(Value::as_int).unwrap_or_default();
     if replicas < 0 {

@@ -5,8 +5,10 @@ use crate::cells::is_set;
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields;
 use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
-use pintle_meta::Value;
+use pintle_meta::{Object, Value};
 use pintle_schema::{FieldMask, Strategy, ValidationContext, decode};
+
+const V1: &str = "io.k8s.api.autoscaling.v1.HorizontalPodAutoscaler";
 
 const FIELDS: [GatedFields; 1] =
     [gated(Gate::HPAConfigurableTolerance, &["spec.behavior.scaleUp|scaleDown.tolerance"])];
@@ -50,6 +52,10 @@ impl Strategy for HorizontalPodAutoscaler {
     fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
         fields::keep_annotations(object, old, &annotations::OF_STATUS);
         drop_disabled(object, Some(old), ctx.gates);
+
+        if ctx.gates.is_enabled(Gate::HPAGeneration) && changes_spec_in_annotations(object, old) {
+            fields::set_at(fields::definition(V1), object, &["metadata", "generation"], old.generation() + 1);
+        }
     }
 
     fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
@@ -77,6 +83,12 @@ impl Strategy for HorizontalPodAutoscaler {
         }
         targets::cells(object)
     }
+}
+
+/// v1 has a part of the spec in annotations, where the comparison of specs for the generation does not see it.
+fn changes_spec_in_annotations(object: &Value, old: &Value) -> bool {
+    let differs = |name: &str| annotations::get(object, name) != annotations::get(old, name);
+    object.text_at(&["apiVersion"]).ends_with("/v1") && annotations::OF_SPEC.into_iter().any(differs)
 }
 
 /// v1 has the behavior in an annotation.
@@ -125,7 +137,7 @@ fn default_v1(object: &mut Value) {
 
 /// Restores the canonical form after a conversion.
 fn restore_v1(object: &mut Value) {
-    let ty = fields::definition("io.k8s.api.autoscaling.v1.HorizontalPodAutoscaler");
+    let ty = fields::definition(V1);
     if let Ok(restored) = decode::value(object.clone(), ty) {
         *object = restored.value;
     }

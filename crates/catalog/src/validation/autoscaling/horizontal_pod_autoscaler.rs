@@ -6,7 +6,8 @@ use super::reference::{VersionRule, api_version_error, validate_object_reference
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::apps::counts::non_negative_each;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_nonnegative_field, validate_object_meta,
+    validate_object_meta_update,
 };
 
 /// autoscaling HorizontalPodAutoscaler.
@@ -31,7 +32,11 @@ impl Validation for HorizontalPodAutoscaler {
     ) {
         validate_object_meta_update(object, old, errors);
         if ctx.subresource == "status" {
-            non_negative_each(&object.get("status"), &["currentReplicas", "desiredReplicas"], errors);
+            let status = object.get("status");
+            for condition in status.get("conditions").items() {
+                validate_nonnegative_field(&condition.try_get("observedGeneration"), errors);
+            }
+            non_negative_each(&status, &["currentReplicas", "desiredReplicas"], errors);
         } else {
             validate_autoscaler_spec(&object.get("spec"), Some(&old.get("spec")), ctx.gates, errors);
         }
@@ -217,5 +222,13 @@ mod tests {
                 "spec.behavior.scaleDown.policies[0].periodSeconds: Invalid value: 1801: must be less than or equal to 1800",
             ],
         );
+    }
+
+    #[test]
+    fn condition_has_no_negative_generation() {
+        let observed = r#"{"status":{"conditions":[{"type":"A","status":"True","observedGeneration":-1}]}}"#;
+        let error =
+            "status.conditions[0].observedGeneration: Invalid value: -1: must be greater than or equal to 0";
+        check_update(KIND, "status", &autoscaler(""), observed, &[error]);
     }
 }

@@ -82,7 +82,7 @@ pub(super) fn to_object(
 /// # Errors
 /// 422 for an invalid Scale, 409 for the UID of another object.
 fn check_built_in(ctx: &WriteContext, document: &Value, live: &LiveObject) -> Result<(), Status> {
-    let errors = scale::validate(document);
+    let errors = scale::validate(document, ctx.server.config.feature_gates);
     if !errors.is_empty() {
         let kind = ctx.endpoint.document_kind();
         return Err(Status::invalid(&kind.group, &kind.kind, &ctx.name, &errors));
