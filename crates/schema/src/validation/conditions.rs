@@ -43,7 +43,18 @@ fn validate_condition(condition: &FieldValue<'_>, errors: &mut ErrorList) {
         errors.push(last_transition_time.required(""));
     }
 
-    let reason = condition.get("reason");
+    validate_condition_reason(&condition.get("reason"), REASON_MAX, errors);
+
+    let message = condition.get("message");
+    if message.byte_len() > MESSAGE_MAX {
+        errors.push(message.too_long(MESSAGE_MAX));
+    }
+}
+
+/// Required reason of a condition, of at most `max` bytes.
+///
+/// Upstream: apimachinery/apis/meta/v1.IsValidConditionReason
+pub fn validate_condition_reason(reason: &FieldValue<'_>, max: usize, errors: &mut ErrorList) {
     if reason.text().is_empty() {
         errors.push(reason.required(""));
     } else if !is_reason(reason.text()) {
@@ -54,13 +65,8 @@ fn validate_condition(condition: &FieldValue<'_>, errors: &mut ErrorList) {
             &["my_name", "MY_NAME", "MyName", "ReasonA,ReasonB", "ReasonA:ReasonB"],
         )));
     }
-    if reason.byte_len() > REASON_MAX {
-        errors.push(reason.too_long(REASON_MAX));
-    }
-
-    let message = condition.get("message");
-    if message.byte_len() > MESSAGE_MAX {
-        errors.push(message.too_long(MESSAGE_MAX));
+    if reason.byte_len() > max {
+        errors.push(reason.too_long(max));
     }
 }
 

@@ -21,7 +21,7 @@ pub use common::{
     validate_object_meta_with_any_finalizer, validate_object_meta_with_generated_name,
     validate_positive_field,
 };
-pub use conditions::validate_conditions;
+pub use conditions::{validate_condition_reason, validate_conditions};
 pub use error_list::ErrorList;
 pub(crate) use error_list::error_size;
 pub use field_value::FieldValue;

@@ -1,6 +1,7 @@
 //! storage.k8s.io.
 
 mod csi_driver;
+mod csi_node;
 mod storage_class;
 mod volume_attachment;
 
@@ -12,6 +13,7 @@ use pintle_schema::Strategy;
 pub(super) fn of(kind: &str) -> Option<Box<dyn Strategy>> {
     match kind {
         "CSIDriver" => Some(Box::new(CsiDriver::default())),
+        "CSINode" => Some(Box::new(csi_node::CsiNode)),
         "StorageClass" => Some(Box::new(storage_class::StorageClass)),
         "VolumeAttachment" => Some(Box::new(volume_attachment::VolumeAttachment)),
         _ => None,

@@ -5,11 +5,25 @@ use crate::validation::pod::validate_csi_driver_name;
 use pintle_meta::{FieldError, Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, validate_nonnegative_field, validate_object_meta,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_condition_reason,
+    validate_nonnegative_field, validate_object_meta, validate_object_meta_update,
 };
 
 /// Bytes of a `nodeID`.
 const NODE_ID_MAX: usize = 256;
+/// Health conditions of one driver.
+const CONDITIONS_MAX: usize = 16;
+/// Bytes of the reason of a health condition.
+const REASON_MAX: usize = 256;
+/// Bytes of the message of a health condition.
+const MESSAGE_MAX: usize = 1024;
+
+const HEALTH_STATUSES: [&str; 2] = ["StorageDegraded", "StorageUnreachable"];
+/// Optional fields of a health condition, with their values.
+const MODES: [(&str, &[&str]); 2] = [
+    ("accessMode", &["ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod"]),
+    ("volumeMode", &["Filesystem", "Block"]),
+];
 
 /// storage.k8s.io CSINode.
 #[derive(Debug)]
@@ -28,7 +42,7 @@ impl Validation for CsiNode {
         }
     }
 
-    /// Upstream: storage.ValidateCSINodeUpdate
+    /// Upstream: storage.ValidateCSINodeUpdate, storage.ValidateCSINodeStatusUpdate
     fn validate_update(
         &self,
         object: &FieldValue<'_>,
@@ -36,6 +50,12 @@ impl Validation for CsiNode {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
+        if ctx.subresource == "status" {
+            validate_object_meta_update(object, old, errors);
+            validate_storage_health(&object.get("status.storageHealth"), errors);
+            return;
+        }
+
         self.validate(object, ctx, errors);
 
         let drivers = object.get("spec.drivers");
@@ -106,6 +126,46 @@ fn without_allocatable(driver: &Value) -> Value {
     driver
 }
 
+/// Upstream: storage.validateStorageHealth
+fn validate_storage_health(drivers: &FieldValue<'_>, errors: &mut ErrorList) {
+    let mut seen = Lookup::new();
+    for (driver, value) in drivers.items().zip(drivers.list()) {
+        let name = driver.get("name");
+        if !seen.add(driver_name(value)) {
+            errors.push(FieldError { path: driver.path(), ..name.duplicate() });
+        }
+        validate_csi_driver_name(&name, errors);
+
+        let conditions = driver.get("healthConditions");
+        if conditions.len() > CONDITIONS_MAX {
+            errors.push(conditions.too_many(CONDITIONS_MAX));
+        } else {
+            conditions.items().for_each(|condition| validate_storage_health_condition(&condition, errors));
+        }
+    }
+}
+
+/// Upstream: storage.validateStorageHealthCondition
+fn validate_storage_health_condition(condition: &FieldValue<'_>, errors: &mut ErrorList) {
+    let status = condition.get("status");
+    if !HEALTH_STATUSES.contains(&status.text()) {
+        errors.push(status.not_supported(&HEALTH_STATUSES));
+    }
+
+    validate_condition_reason(&condition.get("reason"), REASON_MAX, errors);
+    let message = condition.get("message");
+    if message.byte_len() > MESSAGE_MAX {
+        errors.push(message.too_long(MESSAGE_MAX));
+    }
+
+    for (member, supported) in MODES {
+        let mode = condition.get(member);
+        if mode.is_set() && !supported.contains(&mode.text()) {
+            errors.push(mode.not_supported(supported));
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use crate::validation::testing::{check_create, check_update};
@@ -143,6 +203,27 @@ mod tests {
             r#"{"spec":{"drivers":[{"name":"d","nodeID":"m"}]}}"#,
             &[
                 "spec.drivers: Invalid value: {\"Name\":\"d\",\"NodeID\":\"m\",\"TopologyKeys\":null,\"Allocatable\":null}: field is immutable",
+            ],
+        );
+    }
+
+    #[test]
+    fn status_has_valid_health_conditions_of_each_driver_once() {
+        let status = r#"{"status":{"storageHealth":[
+            {"name":"d","healthConditions":[{"status":"StorageDegraded","reason":"Slow","volumeMode":"Block"}]},
+            {"name":"d","healthConditions":[{"status":"Odd","volumeMode":"Odd"}]}]}}"#;
+        check_update(
+            KIND,
+            "status",
+            "{}",
+            status,
+            &[
+                "status.storageHealth[1]: Duplicate value: \"d\"",
+                "status.storageHealth[1].healthConditions[0].status: Unsupported value: \"Odd\": \
+                 supported values: \"StorageDegraded\", \"StorageUnreachable\"",
+                "status.storageHealth[1].healthConditions[0].reason: Required value",
+                "status.storageHealth[1].healthConditions[0].volumeMode: Unsupported value: \"Odd\": \
+                 supported values: \"Filesystem\", \"Block\"",
             ],
         );
     }
