@@ -184,6 +184,7 @@ fn ty() -> &'static Struct {
 mod tests {
     use super::*;
     use crate::cells::tests::check_default;
+    use crate::feature_gates::FeatureGates;
     use pintle_meta::value::{parse, to_json};
     use pintle_testkit::json_text;
 
@@ -257,8 +258,8 @@ mod tests {
     fn scheduling_is_kept_only_if_the_old_job_has_it() {
         let with = parse(br#"{"spec":{"scheduling":{"schedulingPolicy":{"basic":{}}}}}"#).unwrap();
         let without = parse(br#"{"spec":{}}"#).unwrap();
-        let mut ctx = ValidationContext::default();
-        ctx.gates = ctx.gates.with(Gate::WorkloadWithJob, true);
+        let gates = FeatureGates::default().with(Gate::WorkloadWithJob, true);
+        let ctx = ValidationContext { gates, ..ValidationContext::default() };
 
         for old in [&with, &without] {
             let mut object = with.clone();

@@ -1,6 +1,6 @@
 //! SubjectAccessReview and its variants.
 
-use pintle_meta::{Value, names};
+use pintle_meta::{FieldError, KubernetesVersion, Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext};
 
 /// Kind of an access review.
@@ -18,8 +18,9 @@ impl Validation for AccessReview {
     /// Upstream: authorization.ValidateSubjectAccessReview, authorization.ValidateSelfSubjectAccessReview
     ///
     /// Upstream: authorization.ValidateLocalSubjectAccessReview
-    fn validate(&self, object: &FieldValue<'_>, _: &ValidationContext<'_>, errors: &mut ErrorList) {
+    fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         let is_local = *self == AccessReview::LocalSubject;
+        validate_one_kind_of_attributes(&object.get("spec"), ctx, errors);
         self.validate_spec(&object.get("spec"), errors);
 
         let metadata = object.get("metadata");
@@ -50,16 +51,6 @@ impl Validation for AccessReview {
 impl AccessReview {
     /// Upstream: authorization.ValidateSubjectAccessReviewSpec, authorization.ValidateSelfSubjectAccessReviewSpec
     fn validate_spec(self, spec: &FieldValue<'_>, errors: &mut ErrorList) {
-        let resource = spec.get("resourceAttributes");
-        let non_resource = spec.get("nonResourceAttributes");
-        if resource.is_set() && non_resource.is_set() {
-            errors.push(non_resource.invalid("cannot be specified in combination with resourceAttributes"));
-        }
-        if !resource.is_set() && !non_resource.is_set() {
-            let detail = "exactly one of nonResourceAttributes or resourceAttributes must be specified";
-            errors.push(resource.with_value(&Value::Null).invalid(detail));
-        }
-
         if self != AccessReview::SelfSubject {
             let user = spec.get("user");
             let groups = spec.get("groups");
@@ -69,11 +60,34 @@ impl AccessReview {
             }
         }
 
+        let resource = spec.get("resourceAttributes");
         if resource.is_set() {
             validate_selector_attributes(&resource.get("fieldSelector"), validate_field_requirement, errors);
             validate_selector_attributes(&resource.get("labelSelector"), validate_label_requirement, errors);
         }
     }
+}
+
+fn validate_one_kind_of_attributes(
+    spec: &FieldValue<'_>,
+    ctx: &ValidationContext<'_>,
+    errors: &mut ErrorList,
+) {
+    const EXACTLY_ONE: &str = "exactly one of nonResourceAttributes or resourceAttributes must be specified";
+
+    let resource = spec.get("resourceAttributes");
+    let non_resource = spec.get("nonResourceAttributes");
+    if resource.is_set() != non_resource.is_set() {
+        return;
+    }
+
+    errors.push(if ctx.gates.version() >= KubernetesVersion::new(37) {
+        FieldError { path: spec.path(), ..non_resource.invalid(EXACTLY_ONE) }
+    } else if resource.is_set() {
+        non_resource.invalid("cannot be specified in combination with resourceAttributes")
+    } else {
+        resource.with_value(&Value::Null).invalid(EXACTLY_ONE)
+    });
 }
 
 /// Raw selector or requirements. Unknown operators are accepted, so that clients of later versions are authorized.

@@ -4,7 +4,7 @@ use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::legacy_cidr_errors;
 use crate::validation::selectors;
 use pintle_meta::net::Cidr;
-use pintle_meta::{Value, names};
+use pintle_meta::{KubernetesVersion, Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_label_selector, validate_object_meta,
@@ -95,7 +95,9 @@ fn validate_network_policy_spec(
 
     for (direction, peers) in DIRECTIONS {
         for rule in spec.get(direction).items() {
-            rule.get("ports").items().for_each(|port| validate_network_policy_port(&port, errors));
+            rule.get("ports")
+                .items()
+                .for_each(|port| validate_network_policy_port(&port, options.gates, errors));
             rule.get(peers).items().for_each(|peer| validate_network_policy_peer(&peer, options, errors));
         }
     }
@@ -111,7 +113,7 @@ fn validate_network_policy_spec(
 }
 
 /// Upstream: networking.ValidateNetworkPolicyPort
-fn validate_network_policy_port(policy_port: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_network_policy_port(policy_port: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
     let protocol = policy_port.get("protocol");
     let port = policy_port.get("port");
     let end_port = policy_port.get("endPort");
@@ -123,10 +125,13 @@ fn validate_network_policy_port(policy_port: &FieldValue<'_>, errors: &mut Error
         Value::Int(number) => {
             errors.extend(port.each_invalid(names::port_number(*number)));
             if end_port.is_set() && end_port.int() < *number {
-                // kube-apiserver shows `port` here, not `endPort`.
-                errors.push(
-                    end_port.with_value(port.value()).invalid("must be greater than or equal to `port`"),
-                );
+                // Before 1.37, kube-apiserver shows `port` here.
+                let shown = if gates.version() >= KubernetesVersion::new(37) {
+                    end_port.value()
+                } else {
+                    port.value()
+                };
+                errors.push(end_port.with_value(shown).invalid("must be greater than or equal to `port`"));
             }
             if end_port.is_set() {
                 errors.extend(end_port.each_invalid(names::port_number(end_port.int())));

@@ -1,6 +1,6 @@
 //! RoleBinding and ClusterRoleBinding.
 
-use pintle_meta::names;
+use pintle_meta::{KubernetesVersion, names};
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,
 };
@@ -56,7 +56,12 @@ impl Validation for Binding {
 
         let role_ref = object.get("roleRef");
         if role_ref.value() != old.get("roleRef").value() {
-            errors.push(role_ref.invalid("cannot change roleRef"));
+            let detail = if ctx.gates.version() >= KubernetesVersion::new(37) {
+                "field is immutable"
+            } else {
+                "cannot change roleRef"
+            };
+            errors.push(role_ref.invalid(detail));
         }
     }
 }
