@@ -23,6 +23,11 @@ impl Strategy for PodCertificateRequest {
         keep_metadata(definition(TYPE), object, old);
     }
 
+    /// v1 lacks `pkixPublicKey` and `proofOfPossession`, which older kubelets send.
+    fn loses_fields_in(&self, version: &str) -> bool {
+        version == "v1"
+    }
+
     /// The last terminal condition; validation allows only one.
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
         let is_terminal =

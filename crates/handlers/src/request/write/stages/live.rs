@@ -8,8 +8,8 @@
 use crate::request::write::context::{WriteContext, workload};
 use bytes::Bytes;
 use pintle_meta::{Status, Value};
-use pintle_resources::{cache_status, storage_status, undecodable_status};
-use pintle_schema::form;
+use pintle_resources::{cache_status, storage_status, stored_status, undecodable_status};
+use pintle_schema::{Struct, decode, form};
 use pintle_storage::{KeyRange, KeyValue, RangeRequest, Revision};
 use pintle_watchcache::{Error as CacheError, Freshness};
 
@@ -136,6 +136,39 @@ fn read_object(ctx: &WriteContext, key: &[u8], bytes: &[u8], revision: Revision)
         revision.get(),
     )
     .map_err(|error| undecodable_status(key, &error))
+}
+
+/// `live` in its storage version, read from its bytes; `None` if the version of the request loses no fields.
+///
+/// # Errors
+/// 500 if the bytes can't be decoded.
+pub(crate) fn with_lost_fields(ctx: &WriteContext, live: &LiveObject) -> Result<Option<Value>, Status> {
+    let resource = &ctx.endpoint.resource;
+    if !resource.strategy.loses_fields_in(&ctx.endpoint.version().name) {
+        return Ok(None);
+    }
+
+    let storage = ctx.storage()?;
+    let version = resource.version(&storage.kind.version);
+    let version = version.ok_or_else(|| Status::internal("the resource lacks its storage version"))?;
+    form::from_stored_with_hidden_fields(resource, storage, version, &live.stored, live.revision.get())
+        .map(Some)
+        .map_err(|error| stored_status(&error))
+}
+
+/// Takes the parts that the request can't write from `old`, the result of [`with_lost_fields`]. Preparation has restored
+/// them only as far as the version of the request has them. `schema` is the type of both objects.
+pub(crate) fn restore_unwritten(ctx: &WriteContext, schema: &Struct, object: &mut Value, old: &Value) {
+    let unwritten: &[&str] = match (&*ctx.info.verb, ctx.subresource()) {
+        ("delete" | "deletecollection", _) => &["spec", "status"],
+        (_, "status") => &["spec"],
+        _ => &["status"],
+    };
+    if let Value::Map(members) = object {
+        for &part in unwritten {
+            decode::set_field(schema, members, part, old[part].clone());
+        }
+    }
 }
 
 /// Outcome of [`refresh`].

@@ -1,7 +1,7 @@
 //! The object of a commit: in its storage version before the transaction, and as the client sees it afterwards.
 
 use crate::request::write::context::{WriteContext, trace};
-use crate::request::write::stages::live::LiveObject;
+use crate::request::write::stages::live::{self, LiveObject};
 use crate::request::write::stages::validating_admission::Admitted;
 use bytes::Bytes;
 use pintle_admission::QuotaCharge;
@@ -43,36 +43,13 @@ pub(crate) async fn to_stored(
         ctx.server.apis.conversions.to_storage(resource, ctx.endpoint.version(), object).await?;
     let mut object = form::to_stored(resource, storage, version, object);
     if let Some(live) = live
-        && resource.strategy.loses_fields_in(&version.name)
+        && let Some(old) = live::with_lost_fields(ctx, live)?
     {
-        restore_unwritten(ctx, &mut object, live)?;
+        live::restore_unwritten(ctx, &storage.schema, &mut object, &old);
     }
 
     let before = live.map(|live| live.stored.clone());
     Ok(Stored { charge: admitted.charge, ..Stored::encode(ctx, object, before)? })
-}
-
-/// Takes the parts that the request can't write from the stored bytes. Preparation has restored them only as far as the
-/// version of the request has them.
-fn restore_unwritten(ctx: &WriteContext, object: &mut Value, live: &LiveObject) -> Result<(), Status> {
-    let resource = &ctx.endpoint.resource;
-    let storage = ctx.storage()?;
-    let version = resource.version(&storage.kind.version);
-    let version = version.ok_or_else(|| Status::internal("the resource lacks its storage version"))?;
-    let old = form::from_stored_with_hidden_fields(resource, storage, version, &live.stored, 0)
-        .map_err(|error| stored_status(&error))?;
-
-    let unwritten: &[&str] = match (&*ctx.info.verb, ctx.subresource()) {
-        ("delete" | "deletecollection", _) => &["spec", "status"],
-        (_, "status") => &["spec"],
-        _ => &["status"],
-    };
-    if let Value::Map(members) = object {
-        for &part in unwritten {
-            decode::set_field(&storage.schema, members, part, old[part].clone());
-        }
-    }
-    Ok(())
 }
 
 impl Stored {

@@ -6,7 +6,7 @@ mod pod_certificates;
 mod policy_params;
 mod resource_claims;
 
-use super::live::LiveObject;
+use super::live::{self, LiveObject};
 use super::prepare::Prepared;
 use crate::request::write::context::WriteContext;
 use pintle_admission::run_expressions;
@@ -140,8 +140,14 @@ pub(crate) async fn update(
 
     let storage = ctx.storage()?;
     let metadata_errors = object_meta::common_errors(&object, Some(old), ctx.endpoint.is_namespaced());
-    let converted = Validated::new(ctx, storage, &object);
-    let old_converted = Validated::new(ctx, storage, old);
+    let mut converted = Validated::new(ctx, storage, &object);
+    let old_converted = match live::with_lost_fields(ctx, live)? {
+        Some(stored) => {
+            live::restore_unwritten(ctx, converted.schema, converted.object.to_mut(), &stored);
+            Validated { object: Cow::Owned(stored), schema: converted.schema }
+        }
+        None => Validated::new(ctx, storage, old),
+    };
     let has_valid_metadata = metadata_errors.is_empty();
 
     let validate = || {
