@@ -33,11 +33,14 @@ pub(crate) use removed_versions::removed_versions;
 use pintle_schema::{DefaultStrategy, FeatureGates, Resource, Strategy};
 use std::sync::Arc;
 
-/// Strategy of a built-in resource on a server with these gates. Defaults and reset fields are needed
-/// where there is no context, so the few strategies in which they depend on a gate hold the gates themselves.
+/// Strategy of a built-in resource on a server with these gates. Defaults, reset fields and cells are needed
+/// where there is no context, so the few strategies in which they depend on a gate or on the version hold the gates.
 pub(crate) fn with_gates(resource: &Resource, gates: FeatureGates) -> Arc<dyn Strategy> {
     match (resource.group.as_str(), resource.names.kind.as_str()) {
         ("", "Pod") => Arc::new(core::Pod { gates }),
+        ("apiextensions.k8s.io", "CustomResourceDefinition") => {
+            Arc::new(apiextensions::CustomResourceDefinition { gates })
+        }
         ("apps", "StatefulSet") => Arc::new(apps::StatefulSet { gates }),
         ("networking.k8s.io", "ServiceCIDR") => Arc::new(networking::ServiceCidr { gates }),
         ("storage.k8s.io", "CSIDriver") => Arc::new(storage::CsiDriver { gates }),

@@ -1,10 +1,11 @@
 //! CustomResourceDefinition.
 
 use super::convert;
-use crate::cells::flag_at;
+use crate::cells::{condition, flag_at, joined};
 use crate::custom::{CLEANUP_FINALIZER, set_condition};
+use crate::feature_gates::FeatureGates;
 use crate::fields;
-use pintle_meta::{Object, ObjectMut, Value};
+use pintle_meta::{KubernetesVersion, Object, ObjectMut, Value};
 use pintle_schema::{FieldMask, Strategy, ValidationContext};
 
 /// OpenAPI name of the status, which is the same in all versions.
@@ -12,8 +13,10 @@ const STATUS: &str =
     "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.CustomResourceDefinitionStatus";
 
 /// apiextensions.k8s.io CustomResourceDefinition.
-#[derive(Debug)]
-pub(super) struct CustomResourceDefinition;
+#[derive(Debug, Default)]
+pub(in crate::strategy) struct CustomResourceDefinition {
+    pub(in crate::strategy) gates: FeatureGates,
+}
 
 impl Strategy for CustomResourceDefinition {
     fn set_defaults(&self, version: &str, object: &mut Value) {
@@ -98,9 +101,36 @@ impl Strategy for CustomResourceDefinition {
         }
     }
 
+    /// Before 1.37 the kind has the default columns.
+    ///
+    /// Upstream: customresourcedefinition/tableconvertor.crdConvertor
+    fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
+        if self.gates.version() < KubernetesVersion::new(37) {
+            return Vec::new();
+        }
+
+        let short_names = joined(object.items_at(&["spec", "names", "shortNames"]), ",");
+        let established = condition(object, "Established").map(|condition| condition.text_at(&["status"]));
+        vec![served_versions(object).into(), short_names.into(), (established == Some("True")).into()]
+    }
+
     fn status_has_table(&self) -> bool {
         false
     }
+}
+
+/// Cell with the served versions, such as `v1(storage),v2`.
+fn served_versions(object: &Value) -> String {
+    let mut labels = Vec::new();
+    for version in object.items_at(&["spec", "versions"]) {
+        if flag_at(version, &["served"]) {
+            let suffix = if flag_at(version, &["storage"]) { "(storage)" } else { "" };
+            labels.push(format!("{}{suffix}", version.text_at(&["name"])));
+        }
+    }
+
+    labels.sort();
+    labels.join(",")
 }
 
 /// Adds the storage version to `status.storedVersions`.
@@ -146,7 +176,7 @@ mod tests {
     #[test]
     fn defaults_names_and_stored_versions() {
         check_default(
-            &CustomResourceDefinition,
+            &CustomResourceDefinition::default(),
             "v1",
             &[
                 (
@@ -176,14 +206,14 @@ mod tests {
         let mut object = parse(br#"{"metadata":{"finalizers":["a/b"],"deletionTimestamp":"then"}}"#).unwrap();
 
         for _ in 0..2 {
-            CustomResourceDefinition.mark_terminating(&mut object);
+            CustomResourceDefinition::default().mark_terminating(&mut object);
         }
 
         assert_eq!(object.finalizers().collect::<Vec<_>>(), ["a/b", CLEANUP_FINALIZER]);
         let conditions = object.items_at(&["status", "conditions"]);
         assert_eq!((conditions.len(), conditions[0].text_at(&["lastTransitionTime"])), (1, "then"));
-        assert!(CustomResourceDefinition.may_finish_deletion(&object));
-        assert!(!CustomResourceDefinition.may_finish_deletion(&Value::map()));
+        assert!(CustomResourceDefinition::default().may_finish_deletion(&object));
+        assert!(!CustomResourceDefinition::default().may_finish_deletion(&Value::map()));
     }
 
     #[test]
@@ -195,7 +225,7 @@ mod tests {
         let mut object = crd(r#"["v1"]"#);
         let old = object.clone();
 
-        CustomResourceDefinition.prepare_for_subresource_update(
+        CustomResourceDefinition::default().prepare_for_subresource_update(
             &mut object,
             &old,
             &ValidationContext::default(),
@@ -203,7 +233,11 @@ mod tests {
         assert_eq!(object, old);
 
         for _ in 0..2 {
-            CustomResourceDefinition.prepare_for_update(&mut object, &old, &ValidationContext::default());
+            CustomResourceDefinition::default().prepare_for_update(
+                &mut object,
+                &old,
+                &ValidationContext::default(),
+            );
             assert_eq!(object, crd(r#"["v1","v2"]"#));
         }
     }
@@ -211,7 +245,7 @@ mod tests {
     #[test]
     fn v1beta1_object_gets_versions() {
         check_default(
-            &CustomResourceDefinition,
+            &CustomResourceDefinition::default(),
             "v1beta1",
             &[(
                 r#"{"spec":{"names":{"kind":"T"},"version":"v1","conversion":{"strategy":"Webhook"}},

@@ -4,12 +4,14 @@ mod convert;
 mod custom_resource_definition;
 mod nested_schemas;
 
+pub(super) use custom_resource_definition::CustomResourceDefinition;
+
 use pintle_schema::Strategy;
 
 /// Strategy of a kind in this group; `None` for the default one.
 pub(super) fn of(kind: &str) -> Option<Box<dyn Strategy>> {
     match kind {
-        "CustomResourceDefinition" => Some(Box::new(custom_resource_definition::CustomResourceDefinition)),
+        "CustomResourceDefinition" => Some(Box::new(CustomResourceDefinition::default())),
         _ => None,
     }
 }
