@@ -160,6 +160,12 @@ pub trait Strategy: Debug + Send + Sync {
         0
     }
 
+    /// Rank of an object as the default of its kind, if the table of a list marks only one. That is the first object of
+    /// the highest rank; one without a rank is no default.
+    fn default_rank(&self) -> Option<fn(&Value) -> Option<i64>> {
+        None
+    }
+
     /// Whether the `status` subresource can be returned as a table. kube-apiserver has no table convertor for a few.
     fn status_has_table(&self) -> bool {
         true

@@ -44,6 +44,7 @@ pub(crate) fn with_gates(resource: &Resource, gates: FeatureGates) -> Arc<dyn St
         ("apps", "StatefulSet") => Arc::new(apps::StatefulSet { gates }),
         ("networking.k8s.io", "ServiceCIDR") => Arc::new(networking::ServiceCidr { gates }),
         ("storage.k8s.io", "CSIDriver") => Arc::new(storage::CsiDriver { gates }),
+        ("storage.k8s.io", "StorageClass") => Arc::new(storage::StorageClass { gates }),
         _ => Arc::clone(&resource.strategy),
     }
 }

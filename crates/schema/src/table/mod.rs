@@ -101,6 +101,15 @@ pub fn row(
     Value::from([("cells", cells), ("conditions", conditions), ("object", included)])
 }
 
+/// Marks a row as that of the default object, after the name in its first cell.
+pub fn mark_default(row: &mut Value) {
+    if let Some(Value::List(cells)) = row.entry_at(&["cells"])
+        && let Some(name) = cells.make_mut().first_mut()
+    {
+        *name = format!("{} (default)", name.as_str().unwrap_or_default()).into();
+    }
+}
+
 /// Row of a subresource's document of type `schema`, which has its own columns.
 pub fn view_row(
     columns: &[Column],

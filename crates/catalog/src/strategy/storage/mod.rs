@@ -6,6 +6,7 @@ mod storage_class;
 mod volume_attachment;
 
 pub(super) use csi_driver::CsiDriver;
+pub(super) use storage_class::StorageClass;
 
 use pintle_schema::Strategy;
 
@@ -14,7 +15,7 @@ pub(super) fn of(kind: &str) -> Option<Box<dyn Strategy>> {
     match kind {
         "CSIDriver" => Some(Box::new(CsiDriver::default())),
         "CSINode" => Some(Box::new(csi_node::CsiNode)),
-        "StorageClass" => Some(Box::new(storage_class::StorageClass)),
+        "StorageClass" => Some(Box::new(StorageClass::default())),
         "VolumeAttachment" => Some(Box::new(volume_attachment::VolumeAttachment)),
         _ => None,
     }

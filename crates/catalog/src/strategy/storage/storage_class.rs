@@ -1,7 +1,9 @@
 //! StorageClass.
 
 use crate::cells::{annotated, text_or};
-use pintle_meta::Value;
+use crate::feature_gates::FeatureGates;
+use pintle_meta::time::Time;
+use pintle_meta::{KubernetesVersion, Value};
 use pintle_schema::Strategy;
 
 /// Annotations of the default class.
@@ -9,13 +11,15 @@ const DEFAULT: [&str; 2] =
     ["storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class"];
 
 /// storage.k8s.io StorageClass.
-#[derive(Debug)]
-pub(super) struct StorageClass;
+#[derive(Debug, Default)]
+pub(in crate::strategy) struct StorageClass {
+    pub(in crate::strategy) gates: FeatureGates,
+}
 
 impl Strategy for StorageClass {
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
         let mut name = object.text_at(&["metadata", "name"]).to_owned();
-        if DEFAULT.iter().any(|annotation| annotated(object, annotation, "true")) {
+        if self.default_rank().is_none() && is_default(object) {
             name.push_str(" (default)");
         }
 
@@ -27,6 +31,24 @@ impl Strategy for StorageClass {
             allows_expansion.into(),
         ]
     }
+
+    /// Claims get the newest default class. Before 1.37 the rows of all default classes are marked.
+    ///
+    /// Upstream: internalversion.getEffectiveDefaultStorageClass
+    fn default_rank(&self) -> Option<fn(&Value) -> Option<i64>> {
+        if self.gates.version() >= KubernetesVersion::new(37) { Some(creation_time_of_default) } else { None }
+    }
+}
+
+fn is_default(class: &Value) -> bool {
+    DEFAULT.iter().any(|annotation| annotated(class, annotation, "true"))
+}
+
+fn creation_time_of_default(class: &Value) -> Option<i64> {
+    if !is_default(class) {
+        return None;
+    }
+    Time::parse(class.text_at(&["metadata", "creationTimestamp"])).ok().map(Time::unix)
 }
 
 #[cfg(test)]
@@ -37,7 +59,7 @@ mod tests {
     #[test]
     fn table_cells_match_kube_apiserver() {
         check(
-            &StorageClass,
+            &StorageClass::default(),
             &[
                 (r#"{"metadata":{"name":"a"}}"#, r#"["a","Delete","Immediate",false]"#),
                 (

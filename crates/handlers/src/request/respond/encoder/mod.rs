@@ -37,6 +37,8 @@ pub(crate) struct ResponseEncoder {
     negotiated: Negotiated,
     include: IncludeObject,
     group_version: Str,
+    /// Name of the object that the table of a list marks as the default.
+    default_name: Option<Str>,
 }
 
 /// One page of a list.
@@ -85,6 +87,7 @@ impl ResponseEncoder {
             negotiated,
             include,
             group_version: endpoint.version().kind.api_version(),
+            default_name: None,
         })
     }
 
@@ -188,10 +191,11 @@ impl ResponseEncoder {
         self.list_of(Objects::Made(objects.into_iter()), Value::Map(Map::new())).await
     }
 
-    async fn list_of(self, objects: Objects, meta: Value) -> Result<Response, Status> {
+    async fn list_of(mut self, objects: Objects, meta: Value) -> Result<Response, Status> {
         let empty = self.empty_list(meta)?;
         let objects = self.converted(objects).await?;
         let objects = self.in_order(objects).await?;
+        self.default_name = self.find_default(&objects).await?;
 
         match self.negotiated.format {
             Format::Protobuf => self.list_in_protobuf(objects, &empty).await,
@@ -346,7 +350,7 @@ impl ResponseEncoder {
             _ => "v1",
         };
 
-        match self.endpoint.own_columns() {
+        let mut row = match self.endpoint.own_columns() {
             Some(columns) => {
                 let schema = self.endpoint.document_schema();
                 table::view_row(columns, schema, object, self.include, version, now)
@@ -359,7 +363,12 @@ impl ResponseEncoder {
                 version,
                 now,
             ),
+        };
+
+        if self.default_name.as_ref().is_some_and(|name| name.as_str() == object.name()) {
+            table::mark_default(&mut row);
         }
+        row
     }
 }
 

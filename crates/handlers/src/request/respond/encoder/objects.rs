@@ -3,7 +3,7 @@
 use super::ResponseEncoder;
 use crate::request::respond::As;
 use pintle_flowcontrol::cpu::check_slice;
-use pintle_meta::{Status, Value};
+use pintle_meta::{Object as _, Status, Str, Value};
 use pintle_resources::cache_status;
 use pintle_watchcache::{Entry, ListReader};
 use std::sync::Arc;
@@ -106,6 +106,27 @@ impl ResponseEncoder {
         sorted.sort_by_key(|(order, _)| *order);
         let entries: Vec<_> = sorted.into_iter().map(|(_, entry)| entry).collect();
         Ok(Objects::Collected(entries.into_iter()))
+    }
+
+    /// Name of the object that the table marks as the default. `None` for most kinds, and if the list is no table.
+    pub(super) async fn find_default(&self, objects: &Objects) -> Result<Option<Str>, Status> {
+        let rank_of = match (&self.negotiated.shape, self.endpoint.resource.strategy.default_rank()) {
+            (As::Table(_), Some(rank_of)) => rank_of,
+            _ => return Ok(None),
+        };
+
+        let mut ahead = objects.clone();
+        let mut highest = None;
+        let mut name = None;
+        while let Some(object) = ahead.next().await? {
+            let object = self.object_value(object)?;
+            let rank = rank_of(&object);
+            if rank > highest {
+                highest = rank;
+                name = Some(Str::from(object.name()));
+            }
+        }
+        Ok(name)
     }
 
     /// The object in the endpoint's version.
