@@ -6,6 +6,7 @@
 //! $NAME = text                      replaces `$NAME` in later lines
 //! $NAME := /pointer                 the same, with a text of the last response
 //! [as USER] METHOD PATH [JSON]      a request of the administrator or of another user; PATCH is a merge patch
+//! TABLE PATH                        a GET of a table
 //!   CODE /pointer JSON              its status code, and one value of its response: null if there is none
 //! ```
 
@@ -29,6 +30,11 @@ async fn gates_can_be_enabled_and_stored_values_survive_a_restart_without_them()
 #[tokio::test]
 async fn gates_that_are_on_by_default_can_be_disabled() {
     replay(include_str!("disabled.txt"), false, &[MEMORY]).await;
+}
+
+#[tokio::test]
+async fn groups_have_the_rules_and_tables_of_1_37() {
+    replay(include_str!("as_1_37_groups.txt"), true, &[MEMORY, "--emulated-version=1.37"]).await;
 }
 
 #[tokio::test]
@@ -193,7 +199,12 @@ async fn send(connection: &mut Connection, line: &str) -> Exchange {
         rest = after;
     }
 
-    let (method, rest) = rest.split_once(' ').unwrap();
+    let (mut method, rest) = rest.split_once(' ').unwrap();
+    if method == "TABLE" {
+        method = "GET";
+        headers.push(("accept", "application/json;as=Table;v=v1;g=meta.k8s.io"));
+    }
+
     let (path, body) = rest.split_once(' ').unwrap_or((rest, ""));
     let content_type = if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
     headers.push(("content-type", content_type));
