@@ -210,7 +210,8 @@ mod tests {
     #[test]
     fn status_has_valid_health_conditions_of_each_driver_once() {
         let status = r#"{"status":{"storageHealth":[
-            {"name":"d","healthConditions":[{"status":"StorageDegraded","reason":"Slow","volumeMode":"Block"}]},
+            {"name":"d","healthConditions":[
+                {"status":"StorageDegraded","reason":"Slow","volumeMode":"Block"}]},
             {"name":"d","healthConditions":[{"status":"Odd","volumeMode":"Odd"}]}]}}"#;
         check_update(
             KIND,

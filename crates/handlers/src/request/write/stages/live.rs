@@ -156,8 +156,8 @@ pub(crate) fn with_lost_fields(ctx: &WriteContext, live: &LiveObject) -> Result<
         .map_err(|error| stored_status(&error))
 }
 
-/// Takes the parts that the request can't write from `old`, the result of [`with_lost_fields`]. Preparation has restored
-/// them only as far as the version of the request has them. `schema` is the type of both objects.
+/// Takes the parts that the request can't write from `old`, the result of [`with_lost_fields`]. Preparation has
+/// restored them only as far as the version of the request has them. `schema` is the type of both objects.
 pub(crate) fn restore_unwritten(ctx: &WriteContext, schema: &Struct, object: &mut Value, old: &Value) {
     let unwritten: &[&str] = match (&*ctx.info.verb, ctx.subresource()) {
         ("delete" | "deletecollection", _) => &["spec", "status"],
