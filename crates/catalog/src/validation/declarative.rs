@@ -2,13 +2,29 @@
 //!
 //! Upstream: k8s.io/apimachinery/pkg/api/validate
 
+mod beta;
+mod formats;
+mod kinds;
+mod rules;
+#[cfg(test)]
+mod tests;
+
+pub(super) use beta::with_beta_rules;
+pub(super) use formats::{driver_name_errors, validate_pool_name};
+pub(super) use rules::{Rule, validate_rules};
+
 use pintle_meta::{FieldError, Value};
 use pintle_schema::validation::{ErrorList, FieldValue};
+use std::collections::HashSet;
 
-/// Exactly one of `members` is set.
+/// Exactly one of `members` is set. An empty list is not.
 pub(super) fn validate_union(union: &FieldValue<'_>, members: &[&str], errors: &mut ErrorList) {
+    let is_set = |value: &Value| match value {
+        Value::List(items) => !items.is_empty(),
+        other => !other.is_null(),
+    };
     let set_members: Vec<&str> =
-        members.iter().filter(|member| union.get(member).is_set()).copied().collect();
+        members.iter().filter(|member| is_set(union.get(member).value())).copied().collect();
     let detail = |quantifier: &str| {
         let quoted: Vec<String> = members.iter().map(|member| format!("`{member}`")).collect();
         format!("must specify {quantifier}: {}", quoted.join(", "))
@@ -69,11 +85,14 @@ pub(super) fn validate_max_items(list: &FieldValue<'_>, max: usize, errors: &mut
     list.len() <= max
 }
 
-/// Items that differ in their field `key`. The list must be short.
-pub(super) fn unique(list: &FieldValue<'_>, key: &str, errors: &mut ErrorList) {
-    for (index, item) in list.items().enumerate() {
-        if list.list()[..index].iter().any(|earlier| earlier[key] == item.value()[key]) {
-            errors.push(FieldError::duplicate(item.path(), item.value()));
+/// Items that differ in the texts of their fields `keys`, which commas separate. A list of texts has the key "".
+pub(super) fn unique(list: &FieldValue<'_>, keys: &str, errors: &mut ErrorList) {
+    let mut seen = HashSet::new();
+    for (item, value) in list.items().zip(list.list()) {
+        let texts: Vec<Option<&str>> =
+            keys.split(',').map(|key| value.get(key).unwrap_or(value).as_str()).collect();
+        if !seen.insert(texts) {
+            errors.push(FieldError::duplicate(item.path(), value));
         }
     }
 }

@@ -82,5 +82,6 @@ pub fn of(group: &str, kind: &str) -> Box<dyn Validation> {
         "storagemigration.k8s.io" => storagemigration::of(kind),
         _ => None,
     };
-    validation.unwrap_or_else(|| Box::new(MetadataValidation))
+    let handwritten = validation.unwrap_or_else(|| Box::new(MetadataValidation));
+    declarative::with_beta_rules(group, kind, handwritten)
 }

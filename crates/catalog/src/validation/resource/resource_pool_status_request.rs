@@ -1,8 +1,8 @@
 //! ResourcePoolStatusRequest. Its spec is immutable, and its status is written once.
 
 use crate::validation::declarative::{
-    optional_name, required_name, unique, validate_immutable, validate_max_items, validate_maximum,
-    validate_minimum,
+    driver_name_errors, optional_name, required_name, unique, validate_immutable, validate_max_items,
+    validate_maximum, validate_minimum, validate_pool_name,
 };
 use pintle_meta::names;
 use pintle_schema::validation::{
@@ -104,40 +104,5 @@ fn validate_pool_status(pool: &FieldValue<'_>, errors: &mut ErrorList) {
     let error = pool.get("validationError");
     if error.byte_len() > ERROR_MAX {
         errors.push(error.too_long(ERROR_MAX));
-    }
-}
-
-/// DNS subdomain in any case.
-///
-/// See upstream: content.IsDNS1123SubdomainCaseless
-fn driver_name_errors(name: &str) -> Vec<String> {
-    let any_case = |message: String| {
-        message
-            .replace("a lowercase RFC 1123", "an RFC 1123")
-            .replace("lower case alphanumeric", "alphanumeric")
-            .replace("'example.com'", "'Example.com'")
-    };
-    names::dns1123_subdomain(&name.to_ascii_lowercase()).into_iter().map(any_case).collect()
-}
-
-/// DNS subdomains that slashes separate.
-///
-/// See upstream: validate.ResourcePoolName
-fn validate_pool_name(name: &FieldValue<'_>, errors: &mut ErrorList) {
-    if name.byte_len() > names::SUBDOMAIN_MAX {
-        errors.push(name.too_long(names::SUBDOMAIN_MAX));
-    }
-
-    for (index, segment) in name.text().split('/').enumerate() {
-        if errors.is_full() {
-            return;
-        }
-        if segment.is_empty() {
-            errors.push(name.invalid(format!("segment {index}: must not be empty")));
-            continue;
-        }
-        for message in names::dns1123_subdomain(segment) {
-            errors.push(name.with_value(&segment.into()).invalid(format!("segment {index}: {message}")));
-        }
     }
 }
