@@ -6,7 +6,7 @@ use crate::strategy::gated_fields::{GatedFields, gated};
 /// Fields of the spec of a claim, also in a template.
 ///
 /// Upstream: resourceclaimspec.DropDisabledFields
-pub(super) const SPEC_FIELDS: [GatedFields; 4] = [
+pub(super) const SPEC_FIELDS: [GatedFields; 5] = [
     gated(Gate::DRAAdminAccess, &["devices.requests.*.exactly?.adminAccess"]),
     gated(
         Gate::DRAConsumableCapacity,
@@ -14,6 +14,13 @@ pub(super) const SPEC_FIELDS: [GatedFields; 4] = [
             "devices.constraints.*.distinctAttribute",
             "devices.requests.*.exactly?.capacity",
             "devices.requests.*.firstAvailable.*.capacity",
+        ],
+    ),
+    gated(
+        Gate::DRADerivedAttributes,
+        &[
+            "devices.requests.*.exactly?.derivedAttributes",
+            "devices.requests.*.firstAvailable.*.derivedAttributes",
         ],
     ),
     gated(
@@ -28,7 +35,7 @@ const ALLOCATED_SHARES: &str = "status.allocation.devices.results.*.shareID|cons
 const REPORTED_SHARES: &str = "status.devices.*.shareID";
 
 /// Upstream: resourceclaim.dropDisabledStatusFields
-pub(super) const STATUS_FIELDS: [GatedFields; 4] = [
+pub(super) const STATUS_FIELDS: [GatedFields; 5] = [
     gated(Gate::DRAAdminAccess, &[ALLOCATED_ACCESS])
         .kept_by(&[ALLOCATED_ACCESS, "spec.devices.requests.*.exactly?.adminAccess"]),
     gated(Gate::DRAConsumableCapacity, &[ALLOCATED_SHARES, REPORTED_SHARES]).kept_by(&[
@@ -42,5 +49,6 @@ pub(super) const STATUS_FIELDS: [GatedFields; 4] = [
         Gate::DRADeviceBindingConditions,
         &["status.allocation.devices.results.*.bindingConditions|bindingFailureConditions"],
     ),
+    gated(Gate::DRAOptionalNodeOperations, &["status.allocation.devices.results.*.skipNodeOperations"]),
     gated(Gate::DRAResourceClaimDeviceStatus, &["status.devices"]),
 ];

@@ -4,8 +4,16 @@
 use pintle_meta::{Map, Value};
 
 /// Fields of a v1beta1 request that other versions have in `exactly`.
-const EXACTLY: [&str; 7] =
-    ["deviceClassName", "selectors", "allocationMode", "count", "adminAccess", "tolerations", "capacity"];
+const EXACTLY: [&str; 8] = [
+    "deviceClassName",
+    "selectors",
+    "allocationMode",
+    "count",
+    "adminAccess",
+    "tolerations",
+    "capacity",
+    "derivedAttributes",
+];
 
 /// Direction of a conversion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -157,6 +157,25 @@ mod tests {
     }
 
     #[test]
+    fn derived_attributes_are_dropped_unless_they_are_stored() {
+        let claim = |request: &str| {
+            parse(json_text!({"spec": {"devices": {"requests": [request]}}}).as_bytes()).unwrap()
+        };
+
+        for (sent, dropped) in [
+            (r#"{"derivedAttributes":[{}]}"#, "{}"),
+            (r#"{"exactly":{"derivedAttributes":[{}]}}"#, r#"{"exactly":{}}"#),
+            (r#"{"firstAvailable":[{"derivedAttributes":[{}]}]}"#, r#"{"firstAvailable":[{}]}"#),
+        ] {
+            for old in [sent, dropped] {
+                let mut updated = claim(sent);
+                ResourceClaim.prepare_for_update(&mut updated, &claim(old), &ValidationContext::default());
+                assert_eq!(updated, claim(old));
+            }
+        }
+    }
+
+    #[test]
     fn table_cells_match_kube_apiserver() {
         check(
             &ResourceClaim,

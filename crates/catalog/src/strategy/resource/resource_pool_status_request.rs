@@ -1,14 +1,37 @@
 //! ResourcePoolStatusRequest.
 
 use crate::cells::{age, count_at, is_set};
-use pintle_meta::Value;
-use pintle_schema::Strategy;
+use crate::feature_gates::Gate;
+use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
+use pintle_meta::{KubernetesVersion, Value};
+use pintle_schema::{Strategy, ValidationContext};
+
+/// Upstream: resourcepoolstatusrequest.dropDisabledDRAPartitionableDevicesTypeFields
+const SPEC_FIELDS: [GatedFields; 1] =
+    [gated(Gate::DRAPartitionableDevicesType, &["spec.defaultPartitionTypeAttribute"])];
+/// 1.37 accepts these whatever its gates are. Earlier versions have neither the fields nor this gate.
+const SUMMARIES: [GatedFields; 1] =
+    [gated(Gate::DRAPartitionableDevicesType, &["status.pools.*.partitionSummary|shareableSummary"])];
 
 /// resource.k8s.io ResourcePoolStatusRequest.
 #[derive(Debug)]
 pub(super) struct ResourcePoolStatusRequest;
 
 impl Strategy for ResourcePoolStatusRequest {
+    fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
+        drop_gated(&SPEC_FIELDS, object, None, ctx.gates);
+    }
+
+    fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_gated(&SPEC_FIELDS, object, Some(old), ctx.gates);
+    }
+
+    fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        if ctx.gates.version() < KubernetesVersion::new(37) {
+            drop_gated(&SUMMARIES, object, Some(old), ctx.gates);
+        }
+    }
+
     fn status_has_table(&self) -> bool {
         false
     }

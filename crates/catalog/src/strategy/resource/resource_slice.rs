@@ -6,13 +6,13 @@ use crate::cells::is_set;
 use crate::feature_gates::Gate;
 use crate::fields::{at_mut, bump_when_unequal, definition, items_mut};
 use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
-use pintle_meta::{GroupVersionKind, Value};
+use pintle_meta::{GroupVersionKind, KubernetesVersion, Value};
 use pintle_schema::{Strategy, ValidationContext};
 
 const DEVICES: [&str; 2] = ["spec", "devices"];
 
 /// Upstream: resourceslice.dropDisabledFields
-const FIELDS: [GatedFields; 6] = [
+const FIELDS: [GatedFields; 5] = [
     gated(
         Gate::DRAConsumableCapacity,
         &["spec.devices.*.basic?.allowMultipleAllocations", "spec.devices.*.basic?.capacity.*.requestPolicy"],
@@ -23,7 +23,6 @@ const FIELDS: [GatedFields; 6] = [
     ),
     gated(Gate::DRADeviceTaints, &["spec.devices.*.basic?.taints"]),
     gated(Gate::DRAListTypeAttributes, &["spec.devices.*.basic?.attributes.*.bools|ints|strings|versions"]),
-    gated(Gate::DRANodeAllocatableResources, &["spec.devices.*.basic?.nodeAllocatableResourceMappings"]),
     gated(
         Gate::DRAPartitionableDevices,
         &[
@@ -31,6 +30,18 @@ const FIELDS: [GatedFields; 6] = [
             "spec.devices.*.basic?.consumesCounters|nodeName|nodeSelector|allNodes",
         ],
     ),
+];
+
+const FIELDS_BEFORE_1_37: &[GatedFields] =
+    &[gated(Gate::DRANodeAllocatableResources, &["spec.devices.*.basic?.nodeAllocatableResourceMappings"])];
+const FIELDS_SINCE_1_37: &[GatedFields] = &[
+    gated(
+        Gate::DRADeviceCompatibilityGroups,
+        &["spec.devices.*.basic?.consumesCounters.*.compatibilityGroups"],
+    ),
+    gated(Gate::DRANodeAllocatableResources, &["spec.devices.*.basic?.nodeAllocatableResources"]),
+    gated(Gate::DRAOptionalNodeOperations, &["spec.skipNodeOperations"]),
+    gated(Gate::DRAPartitionableDevicesType, &["spec.partitionTypeAttribute"]),
 ];
 
 /// resource.k8s.io ResourceSlice.
@@ -43,12 +54,22 @@ impl Strategy for ResourceSlice {
     }
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
-        let drops_fields = FIELDS.iter().any(|fields| fields.drops_from(object, Some(old), ctx.gates));
+        let (known, unknown) = if ctx.gates.version() >= KubernetesVersion::new(37) {
+            (FIELDS_SINCE_1_37, FIELDS_BEFORE_1_37)
+        } else {
+            (FIELDS_BEFORE_1_37, FIELDS_SINCE_1_37)
+        };
+        // Fields of other versions count as no change, and the one gate that both have does not enable them.
+        drop_gated(unknown, object, Some(old), ctx.gates.with(Gate::DRANodeAllocatableResources, false));
+
+        let drops_fields =
+            FIELDS.iter().chain(known).any(|fields| fields.drops_from(object, Some(old), ctx.gates));
         if drops_fields && !old.is_null() {
             // The dropped fields count as a change too.
             bump_when_unequal(definition("io.k8s.api.resource.v1.ResourceSlice"), object, old, "spec");
         }
         drop_gated(&FIELDS, object, Some(old), ctx.gates);
+        drop_gated(known, object, Some(old), ctx.gates);
 
         let lacks_time = |taint: &Value| !is_set(taint, &["timeAdded"]);
         if any_device(object, |device| device.items_at(&["taints"]).iter().any(lacks_time)) {
@@ -98,6 +119,7 @@ mod tests {
     use pintle_testkit::json_text;
 
     const OF_NODE: &str = r#""nodeAllocatableResourceMappings":{"cpu":{}}"#;
+    const OF_1_37: &str = r#""nodeAllocatableResources":{"cpu":{}}"#;
     const LISTS: &str = r#""attributes":{"a":{"ints":[1]},"b":{"int":1}}"#;
     const NONE: &str = r#""attributes":{"a":{},"b":{"int":1}}"#;
     const UNDATED: &str = r#""taints":[{"key":"k"},{"key":"l","timeAdded":"1970-01-01T00:00:00Z"}]"#;
@@ -115,6 +137,8 @@ mod tests {
             for (sent, old, expected) in [
                 (OF_NODE, "", ""),
                 (OF_NODE, OF_NODE, OF_NODE),
+                (OF_1_37, "", ""),
+                (OF_1_37, OF_1_37, OF_1_37),
                 (LISTS, OF_NODE, NONE),
                 (LISTS, LISTS, LISTS),
                 (UNDATED, "", DATED),
