@@ -5,13 +5,22 @@ use super::names::{validate_label, validate_pool_name, validate_uid};
 use super::requests::{
     ITEMS_MAX, validate_device_configuration, validate_request_name_ref, validate_request_name_refs,
 };
+use super::taints::validate_device_toleration;
+use crate::feature_gates::FeatureGates;
+use crate::validation::declarative::{Rule, validate_rules};
 use crate::validation::pod::{validate_csi_driver_name, validate_node_selector};
-use pintle_meta::{Value, names};
+use pintle_meta::{KubernetesVersion, Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Binding conditions, and binding failure conditions.
 const BINDING_MAX: usize = 4;
+
+const ALL_OPERATIONS: &str = "*";
+const PREPARE: &str = "NodePrepareResources";
+const UNPREPARE: &str = "NodeUnprepareResources";
+const NODE_OPERATIONS: &[Rule] =
+    &[Rule::Unique(""), Rule::EachItem(&[Rule::Enum(&[ALL_OPERATIONS, PREPARE, UNPREPARE])])];
 
 /// New allocation for the requests in `devices`.
 ///
@@ -21,6 +30,7 @@ const BINDING_MAX: usize = 4;
 pub(super) fn validate_allocation_result(
     allocation: &FieldValue<'_>,
     devices: &Value,
+    gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
     validate_slice(&allocation.get("devices.results"), ITEMS_MAX, errors, |result, errors| {
@@ -29,9 +39,15 @@ pub(super) fn validate_allocation_result(
         validate_pool_name(&result.get("pool"), errors);
         validate_label(&result.get("device"), errors);
         validate_device_binding_parameters(result, errors);
+        if gates.version() >= KubernetesVersion::new(37) {
+            for toleration in result.get("tolerations").items() {
+                validate_device_toleration(&toleration, errors);
+            }
+        }
         if result.get("shareID").is_set() {
             validate_uid(&result.get("shareID"), errors);
         }
+        validate_skip_node_operations(&result.get("skipNodeOperations"), errors);
     });
 
     // Configuration of the claim and of its device class.
@@ -49,6 +65,19 @@ pub(super) fn validate_allocation_result(
     if allocation.get("nodeSelector").is_set() {
         validate_node_selector(&allocation.get("nodeSelector"), false, errors);
     }
+}
+
+/// Calls of the driver that the kubelet omits.
+///
+/// See upstream: resource.validateSkipNodeOperations
+pub(super) fn validate_skip_node_operations(operations: &FieldValue<'_>, errors: &mut ErrorList) {
+    let skips = |name: &str| operations.list().iter().any(|operation| operation.as_str() == Some(name));
+    if skips(PREPARE) && !skips(UNPREPARE) && !skips(ALL_OPERATIONS) {
+        errors.push(
+            operations.invalid(format!("{PREPARE} cannot be skipped unless {UNPREPARE} is also skipped")),
+        );
+    }
+    validate_rules(operations, None, NODE_OPERATIONS, errors);
 }
 
 /// Binding conditions and binding failure conditions: both or none.

@@ -1,6 +1,8 @@
 //! Device capacities, and the request policy of shared devices.
 
-use pintle_meta::{Quantity, Value};
+use crate::feature_gates::{FeatureGates, Gate};
+use pintle_meta::quantity::{Format, Scale};
+use pintle_meta::{KubernetesVersion, Quantity, Value};
 use pintle_schema::validation::{ErrorList, FieldValue, quantity};
 
 const VALUES_MAX: usize = 10;
@@ -12,6 +14,7 @@ const VALUES_MAX: usize = 10;
 pub(super) fn validate_device_capacity(
     capacity: &FieldValue<'_>,
     allow_multiple_allocations: bool,
+    gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
     let policy = capacity.get("requestPolicy");
@@ -37,8 +40,8 @@ pub(super) fn validate_device_capacity(
         (false, true) if !default.is_set() => {
             errors.push(default.required("required when validRange is defined"));
         }
-        (true, false) => validate_request_policy_values(&values, &default, &capacity_value, errors),
-        (false, true) => validate_request_policy_range(&range, &default, &capacity_value, errors),
+        (true, false) => validate_request_policy_values(&values, &default, &capacity_value, gates, errors),
+        (false, true) => validate_request_policy_range(&range, &default, &capacity_value, gates, errors),
         (false, false) => {}
     }
 }
@@ -48,6 +51,7 @@ fn validate_request_policy_values(
     values: &FieldValue<'_>,
     default: &FieldValue<'_>,
     capacity_value: &Quantity,
+    gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
     let amounts: Vec<Quantity> = values.items().map(|value| quantity(&value)).collect();
@@ -61,7 +65,7 @@ fn validate_request_policy_values(
     if are_too_many {
         errors.push(values.too_many(VALUES_MAX));
     } else {
-        validate_options(values, &amounts, capacity_value, errors);
+        validate_options(values, &amounts, capacity_value, gates, errors);
     }
 
     if are_too_many || !amounts.contains(&quantity(default)) {
@@ -74,6 +78,7 @@ fn validate_options(
     values: &FieldValue<'_>,
     amounts: &[Quantity],
     capacity_value: &Quantity,
+    gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
     for (value, amount) in values.items().zip(amounts) {
@@ -82,22 +87,28 @@ fn validate_options(
         }
     }
 
-    // kube-apiserver compares integers here.
+    // Without the gate, kube-apiserver compares integers here.
+    let is_exact = gates.is_enabled(Gate::DRAFractionalCapacityRange);
+    let key = |amount: &Quantity| {
+        if is_exact && is_fractional(amount) { amount.to_string() } else { amount.value().to_string() }
+    };
     for (index, amount) in amounts.iter().enumerate() {
-        if amounts[..index].iter().any(|earlier| earlier.value() == amount.value()) {
-            let duplicate = Value::from(amount.value().to_string());
-            errors.push(values.item(index).with_value(&duplicate).duplicate());
+        let is_same =
+            |other: &Quantity| if is_exact { other == amount } else { other.value() == amount.value() };
+        if amounts[..index].iter().any(is_same) {
+            errors.push(values.item(index).with_value(&Value::from(key(amount))).duplicate());
         }
     }
 }
 
 /// Values from `min` to `max` in steps.
 ///
-/// Upstream: resource.validateRequestPolicyRange, resource.validateRequestPolicyRangeStep
+/// Upstream: resource.validateRequestPolicyRange
 fn validate_request_policy_range(
     range: &FieldValue<'_>,
     default: &FieldValue<'_>,
     capacity_value: &Quantity,
+    gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
     let min = range.get("min");
@@ -108,13 +119,23 @@ fn validate_request_policy_range(
         return;
     }
 
-    let [min_value, max_value, default_value, step_value] = [&min, &max, default, &step].map(quantity);
+    // kube-apiserver reports the default as if it were in the range; before 1.37, at the bound that it exceeds.
+    let default_path = range.error_path("default");
+    let default = default_path.with_value(default.value());
+    let default_error = |bound: &FieldValue<'_>, detail: String| {
+        if gates.version() >= KubernetesVersion::new(37) {
+            default.invalid(detail)
+        } else {
+            bound.with_value(default.value()).invalid(detail)
+        }
+    };
+
+    let [min_value, max_value, default_value] = [&min, &max, &default].map(quantity);
     if min_value > *capacity_value {
         errors.push(min.invalid(format!("min is larger than capacity value: {capacity_value}")));
     }
     if default_value < min_value {
-        errors
-            .push(min.with_value(default.value()).invalid(format!("default is less than min: {min_value}")));
+        errors.push(default_error(&min, format!("default is less than min: {min_value}")));
     }
 
     if max.is_set() {
@@ -125,15 +146,35 @@ fn validate_request_policy_range(
             errors.push(max.invalid(format!("max is larger than capacity value: {capacity_value}")));
         }
         if default_value > max_value {
-            errors.push(
-                max.with_value(default.value()).invalid(format!("default is more than max: {max_value}")),
-            );
+            errors.push(default_error(&max, format!("default is more than max: {max_value}")));
         }
     }
 
+    validate_steps(&[default, min, max, step], capacity_value, gates, errors);
+}
+
+/// The default and the maximum are whole steps above the minimum. `fields` are default, min, max and step.
+///
+/// Upstream: resource.validateRequestPolicyRangeStep
+fn validate_steps(
+    fields: &[FieldValue<'_>; 4],
+    capacity_value: &Quantity,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
+    let use_milli = gates.is_enabled(Gate::DRAFractionalCapacityRange)
+        && fields.iter().any(|field| is_fractional(&quantity(field)));
+    if use_milli && !validate_each(fields, milli_error, errors) {
+        return;
+    }
+
+    let [default, min, max, step] = fields;
     if !step.is_set() {
         return;
     }
+
+    let min_value = quantity(min);
+    let step_value = quantity(step);
     if step_value.value() <= 0 {
         errors.push(step.invalid("must be greater than zero"));
         return;
@@ -147,11 +188,57 @@ fn validate_request_policy_range(
         );
     }
 
-    for bound in [default, &max].into_iter().filter(|field| field.is_set()) {
-        let amount = quantity(bound);
-        if amount.value().wrapping_sub(min_value.value()) % step_value.value() != 0 {
+    let needs_int64 = !use_milli && gates.version() >= KubernetesVersion::new(37);
+    if needs_int64 && !validate_each(fields, int64_error, errors) {
+        return;
+    }
+
+    let units = |amount: &Quantity| if use_milli { amount.milli_value() } else { amount.value() };
+    for bound in [default, max].into_iter().filter(|field| field.is_set()) {
+        if units(&quantity(bound)).wrapping_sub(units(&min_value)) % units(&step_value) != 0 {
             let detail = format!("value is not a multiple of a given step ({step_value}) from ({min_value})");
             errors.push(step.with_value(bound.value()).invalid(detail));
         }
     }
+}
+
+/// Returns whether `error_of` finds no error in any of the quantities.
+fn validate_each(
+    fields: &[FieldValue<'_>],
+    error_of: fn(&Quantity) -> Option<&'static str>,
+    errors: &mut ErrorList,
+) -> bool {
+    let mut are_valid = true;
+    for field in fields {
+        if let Some(detail) = error_of(&quantity(field)) {
+            errors.push(field.invalid(detail));
+            are_valid = false;
+        }
+    }
+    are_valid
+}
+
+fn milli_error(amount: &Quantity) -> Option<&'static str> {
+    match Quantity::parse(&format!("{}m", amount.milli_value())) {
+        Ok(milli) if milli == *amount => None,
+        _ => Some("value cannot be represented as a milli value"),
+    }
+}
+
+/// See upstream: resource.validateInt64Range
+fn int64_error(amount: &Quantity) -> Option<&'static str> {
+    if amount.sign() < 0 {
+        Some("must be greater than or equal to 0")
+    } else if *amount > Quantity::new(i64::MAX, Format::DecimalSi) {
+        Some("must not be larger than 9223372036854775807")
+    } else {
+        None
+    }
+}
+
+/// See upstream: resource.isFractionalQuantity
+fn is_fractional(amount: &Quantity) -> bool {
+    let mut whole = amount.clone();
+    whole.round_up(Scale::One);
+    whole != *amount
 }

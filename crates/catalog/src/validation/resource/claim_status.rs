@@ -4,6 +4,7 @@ use super::allocation::validate_allocation_result;
 use super::lists::{by_itself, validate_set};
 use super::names::{validate_label, validate_pool_name, validate_uid};
 use super::requests::validate_raw_extension;
+use crate::feature_gates::FeatureGates;
 use crate::validation::pod::validate_csi_driver_name;
 use pintle_meta::{FieldError, Object, Value, names};
 use pintle_schema::Lookup;
@@ -21,6 +22,7 @@ const ADDRESSES_MAX: usize = 16;
 pub(super) fn validate_claim_status_update(
     object: &FieldValue<'_>,
     old: &FieldValue<'_>,
+    gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
     let status = object.get("status");
@@ -44,7 +46,7 @@ pub(super) fn validate_claim_status_update(
     if allocation.is_set() && old_status.get("allocation").is_set() {
         validate_immutable_field(&allocation, &old_status.get("allocation"), errors);
     } else if allocation.is_set() {
-        validate_allocation_result(&allocation, object.get("spec.devices").value(), errors);
+        validate_allocation_result(&allocation, object.get("spec.devices").value(), gates, errors);
     }
 }
 

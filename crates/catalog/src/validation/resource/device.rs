@@ -5,8 +5,11 @@ use super::attributes::{count_values, validate_device_attribute};
 use super::capacity::validate_device_capacity;
 use super::lists::{validate_map, validate_set, validate_slice};
 use super::names::{validate_label, validate_qualified_name};
+use super::node_resources::{validate_capacity_key, validate_node_allocatable_resources};
 use super::resource_slice::validate_named_counters;
 use super::taints::validate_device_taint;
+use crate::feature_gates::FeatureGates;
+use crate::validation::declarative::{Rule, validate_rules};
 use crate::validation::pod::{is_native, validate_node_selector};
 use pintle_meta::{Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue, quantity};
@@ -17,13 +20,18 @@ const MEMBERS_MAX: usize = 32;
 const VALUES_MAX: usize = 48;
 const TAINTS_MAX: usize = 16;
 const CONSUMPTIONS_MAX: usize = 2;
+const COMPATIBILITY_GROUPS: &[Rule] =
+    &[Rule::MaxItems(2), Rule::Unique(""), Rule::EachItem(&[Rule::Format(names::dns1123_label)])];
 
-/// `per_device_node_selection`: each device of the slice has its own node selection.
+/// `per_device_node_selection`: each device of the slice has its own node selection. A device may keep the errors
+/// of capacities that it has in `old_devices`.
 ///
 /// Upstream: resource.validateDevice
 pub(super) fn validate_device(
     device: &FieldValue<'_>,
+    old_devices: Option<&FieldValue<'_>>,
     per_device_node_selection: bool,
+    gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
     validate_label(&device.get("name"), errors);
@@ -44,9 +52,15 @@ pub(super) fn validate_device(
 
     let allow_multiple_allocations = device.get("allowMultipleAllocations").flag();
     validate_map(&attributes, usize::MAX, errors, validate_qualified_name, validate_device_attribute);
+
+    let errors_before = errors.len();
     validate_map(&capacities, usize::MAX, errors, validate_qualified_name, |capacity, errors| {
-        validate_device_capacity(capacity, allow_multiple_allocations, errors)
+        validate_device_capacity(capacity, allow_multiple_allocations, gates, errors)
     });
+    if errors.len() > errors_before && old_devices.is_some_and(|old| keeps_capacities(device, old)) {
+        errors.truncate(errors_before);
+    }
+
     validate_slice(&device.get("taints"), TAINTS_MAX, errors, validate_device_taint);
     validate_set(
         &device.get("consumesCounters"),
@@ -61,9 +75,16 @@ pub(super) fn validate_device(
     for (name, mapping) in device.get("nodeAllocatableResourceMappings").entries() {
         validate_node_resource_mapping(name, &mapping, &capacities, errors);
     }
+    validate_node_allocatable_resources(device, errors);
 }
 
-/// How much of a resource of the node the device consumes.
+/// kube-apiserver ignores `allowMultipleAllocations` here, and so accepts request policies that have lost it.
+fn keeps_capacities(device: &FieldValue<'_>, old_devices: &FieldValue<'_>) -> bool {
+    const MEMBERS: [&str; 3] = ["name", "allowMultipleAllocations", "capacity"];
+    old_devices.items().any(|old| MEMBERS.iter().all(|member| old.get(member).is_equal(&device.get(member))))
+}
+
+/// How much of a resource of the node the device consumes, in the field of 1.36.
 ///
 /// Upstream: resource.validateNodeAllocatableResourceMappings
 fn validate_node_resource_mapping(
@@ -77,15 +98,10 @@ fn validate_node_resource_mapping(
     }
 
     let multiplier = mapping.get("allocationMultiplier");
-    let key = mapping.get("capacityKey");
     if quantity(&multiplier).sign() <= 0 {
         errors.push(multiplier.invalid("must be positive"));
     }
-    if key.is_set() && key.is_empty() {
-        errors.push(key.invalid("capacityKey must not be an empty string"));
-    } else if key.is_set() && !capacities.key(key.text()).is_set() {
-        errors.push(key.not_found());
-    }
+    validate_capacity_key(&mapping.get("capacityKey"), capacities, errors);
 }
 
 fn counter_set(consumption: &Value) -> &str {
@@ -95,6 +111,7 @@ fn counter_set(consumption: &Value) -> &str {
 /// Upstream: resource.validateDeviceCounterConsumption
 fn validate_counter_consumption(consumption: &FieldValue<'_>, errors: &mut ErrorList) {
     validate_named_counters(&consumption.get("counterSet"), &consumption.get("counters"), errors);
+    validate_rules(&consumption.get("compatibilityGroups"), None, COMPATIBILITY_GROUPS, errors);
 }
 
 fn validate_device_node_selection(

@@ -5,6 +5,7 @@ use super::requests::{ITEMS_MAX, validate_device_configuration};
 use super::selectors::{gates_of_stored, validate_selectors};
 use crate::feature_gates::FeatureGates;
 use crate::validation::pod::is_extended;
+use pintle_meta::KubernetesVersion;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta_update,
     validate_object_meta_with_generated_name,
@@ -18,7 +19,7 @@ impl Validation for DeviceClass {
     /// Upstream: resource.ValidateDeviceClass, resource.validateDeviceClass
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         validate_object_meta_with_generated_name(object, ctx, errors);
-        validate_device_class_spec(&object.get("spec"), ctx.gates, errors);
+        validate_device_class_spec(&object.get("spec"), Some(ctx.gates), errors);
     }
 
     /// Upstream: resource.ValidateDeviceClassUpdate
@@ -33,14 +34,24 @@ impl Validation for DeviceClass {
         validate_object_meta_update(object, old, errors);
 
         let is_stored = object.get("spec.selectors").is_equal(&old.get("spec.selectors"));
-        let gates = if is_stored { gates_of_stored() } else { ctx.gates };
+        let gates = if !is_stored {
+            Some(ctx.gates)
+        } else if ctx.gates.version() >= KubernetesVersion::new(37) {
+            None
+        } else {
+            Some(gates_of_stored())
+        };
         validate_device_class_spec(&object.get("spec"), gates, errors);
     }
 }
 
+/// Selectors are compiled with `gates`, and not at all without them.
+///
 /// Upstream: resource.validateDeviceClassSpec, resource.validateDeviceClassConfiguration
-fn validate_device_class_spec(spec: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
-    validate_selectors(&spec.get("selectors"), gates, errors);
+fn validate_device_class_spec(spec: &FieldValue<'_>, gates: Option<FeatureGates>, errors: &mut ErrorList) {
+    if let Some(gates) = gates {
+        validate_selectors(&spec.get("selectors"), gates, errors);
+    }
     validate_slice(&spec.get("config"), ITEMS_MAX, errors, validate_device_configuration);
 
     let extended_resource_name = spec.get("extendedResourceName");

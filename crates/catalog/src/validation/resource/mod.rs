@@ -9,12 +9,15 @@ mod device_class;
 mod device_taint_rule;
 mod lists;
 mod names;
+mod node_resources;
 mod requests;
 mod resource_claim;
 mod resource_pool_status_request;
 mod resource_slice;
 mod selectors;
 mod taints;
+#[cfg(test)]
+mod tests;
 
 use pintle_schema::Validation;
 

@@ -29,7 +29,7 @@ impl Validation for ResourceClaim {
     ) {
         if ctx.subresource == "status" {
             validate_object_meta_update(object, old, errors);
-            validate_claim_status_update(object, old, errors);
+            validate_claim_status_update(object, old, ctx.gates, errors);
             return;
         }
 

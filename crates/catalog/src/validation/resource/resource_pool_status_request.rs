@@ -1,10 +1,14 @@
 //! ResourcePoolStatusRequest. Its spec is immutable, and its status is written once.
 
+use crate::feature_gates::FeatureGates;
+use crate::validation::declarative::Rule::{
+    self, EachItem, Field, MaxItems, Minimum, Required, RequiredPointer, Unique,
+};
 use crate::validation::declarative::{
     driver_name_errors, optional_name, required_name, unique, validate_immutable, validate_max_items,
-    validate_maximum, validate_minimum, validate_pool_name,
+    validate_maximum, validate_minimum, validate_pool_name, validate_rules,
 };
-use pintle_meta::names;
+use pintle_meta::{KubernetesVersion, names};
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_conditions, validate_immutable_field,
     validate_object_meta, validate_object_meta_update,
@@ -14,6 +18,30 @@ const POOLS_MAX: usize = 1000;
 const CONDITIONS_MAX: usize = 10;
 /// Bytes of the validation error of a pool.
 const ERROR_MAX: usize = 256;
+
+/// Rules of the summaries of a pool.
+const SUMMARIES: &[Rule] = &[
+    Field("partitionSummary", &[MaxItems(32), Unique("attribute,type"), EachItem(PARTITION_TYPE)]),
+    Field("shareableSummary", SHAREABLE_SUMMARY),
+];
+const PARTITION_TYPE: &[Rule] = &[
+    Field("attribute", &[Required]),
+    Field("type", &[Required]),
+    Field("total", COUNT),
+    Field("allocatable", COUNT),
+];
+const SHAREABLE_SUMMARY: &[Rule] = &[
+    Field("fullyAvailableDevices", COUNT),
+    Field("partiallyAvailableDevices", COUNT),
+    Field("capacity", &[MaxItems(32), EachItem(SHAREABLE_CAPACITY)]),
+];
+const SHAREABLE_CAPACITY: &[Rule] = &[
+    Field("name", &[Required]),
+    Field("total", &[RequiredPointer]),
+    Field("consumed", &[RequiredPointer]),
+    Field("available", &[RequiredPointer]),
+];
+const COUNT: &[Rule] = &[RequiredPointer, Minimum(0)];
 
 /// resource.k8s.io ResourcePoolStatusRequest.
 #[derive(Debug)]
@@ -56,12 +84,12 @@ impl Validation for ResourcePoolStatusRequest {
             validate_conditions(&status.get("conditions"), errors);
         }
         if status.is_set() && !(old_status.is_set() && status.is_equal(&old_status)) {
-            validate_status(&status, errors);
+            validate_status(&status, ctx.gates, errors);
         }
     }
 }
 
-fn validate_status(status: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_status(status: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
     let count = status.get("poolCount");
     if !count.is_set() {
         errors.push(count.required(""));
@@ -74,7 +102,9 @@ fn validate_status(status: &FieldValue<'_>, errors: &mut ErrorList) {
     }
 
     let conditions = status.get("conditions");
-    if validate_max_items(&conditions, CONDITIONS_MAX, errors) {
+    // Since 1.37, only the handwritten validation of conditions reports duplicates.
+    if validate_max_items(&conditions, CONDITIONS_MAX, errors) && gates.version() < KubernetesVersion::new(37)
+    {
         unique(&conditions, "type", errors);
     }
 }
@@ -105,4 +135,5 @@ fn validate_pool_status(pool: &FieldValue<'_>, errors: &mut ErrorList) {
     if error.byte_len() > ERROR_MAX {
         errors.push(error.too_long(ERROR_MAX));
     }
+    validate_rules(pool, None, SUMMARIES, errors);
 }

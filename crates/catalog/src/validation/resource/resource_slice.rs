@@ -1,11 +1,14 @@
 //! ResourceSlice.
 
+use super::allocation::validate_skip_node_operations;
 use super::attributes::has_lists;
 use super::device::{validate_device, validate_node_selection};
 use super::lists::{by_name, validate_map, validate_set};
 use super::names::{validate_label, validate_label_key, validate_pool_name};
+use crate::feature_gates::FeatureGates;
 use crate::validation::pod::validate_csi_driver_name;
-use pintle_meta::Value;
+use pintle_meta::field::go_quote;
+use pintle_meta::{KubernetesVersion, Value};
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
     validate_object_meta_update,
@@ -27,7 +30,7 @@ impl Validation for ResourceSlice {
     /// Upstream: resource.ValidateResourceSlice
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         validate_object_meta(object, ctx, errors);
-        validate_resource_slice_spec(&object.get("spec"), None, errors);
+        validate_resource_slice_spec(&object.get("spec"), None, ctx.gates, errors);
     }
 
     /// Upstream: resource.ValidateResourceSliceUpdate
@@ -35,16 +38,21 @@ impl Validation for ResourceSlice {
         &self,
         object: &FieldValue<'_>,
         old: &FieldValue<'_>,
-        _ctx: &ValidationContext<'_>,
+        ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
         validate_object_meta_update(object, old, errors);
-        validate_resource_slice_spec(&object.get("spec"), Some(&old.get("spec")), errors);
+        validate_resource_slice_spec(&object.get("spec"), Some(&old.get("spec")), ctx.gates, errors);
     }
 }
 
 /// Upstream: resource.validateResourceSliceSpec
-fn validate_resource_slice_spec(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
+fn validate_resource_slice_spec(
+    spec: &FieldValue<'_>,
+    old: Option<&FieldValue<'_>>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
     validate_csi_driver_name(&spec.get("driver"), errors);
     validate_resource_pool(&spec.get("pool"), errors);
     if let Some(old) = old {
@@ -68,10 +76,21 @@ fn validate_resource_slice_spec(spec: &FieldValue<'_>, old: Option<&FieldValue<'
     };
     let max =
         if devices.list().iter().any(has_advanced_features) { ADVANCED_DEVICES_MAX } else { DEVICES_MAX };
+    let is_1_37_or_later = gates.version() >= KubernetesVersion::new(37);
+    let old_devices = old.filter(|_| is_1_37_or_later).map(|old| old.get("devices"));
     validate_set(&devices, max, errors, by_name, |device, errors| {
-        validate_device(device, per_device_node_selection, errors)
+        validate_device(device, old_devices.as_ref(), per_device_node_selection, gates, errors)
     });
     validate_set(&shared_counters, COUNTER_SETS_MAX, errors, by_name, validate_counter_set);
+    validate_skip_node_operations(&spec.get("skipNodeOperations"), errors);
+
+    let driver = spec.value().text_at(&["driver"]);
+    if is_1_37_or_later && errors.is_empty() && driver.chars().any(char::is_uppercase) {
+        let driver = go_quote(driver);
+        errors.warn(format!(
+            "spec.driver: driver names should be lowercase; {driver} contains uppercase characters"
+        ));
+    }
 }
 
 /// Upstream: resource.validateResourcePool
