@@ -328,6 +328,16 @@ pub enum Propagation {
 }
 
 impl Resource {
+    /// Whether an update through `version` may omit the resourceVersion.
+    pub fn allows_unconditional_update(&self, version: &Version) -> bool {
+        self.flags.unconditional_update && !self.strategy.needs_resource_version_in(&version.name)
+    }
+
+    /// Whether a delete through `version` returns the object instead of a Status.
+    pub fn returns_deleted_object(&self, version: &Version) -> bool {
+        self.flags.returns_deleted_object && !self.strategy.delete_returns_status_in(&version.name)
+    }
+
     /// Group and plural.
     pub fn group_resource(&self) -> GroupResource {
         GroupResource { group: self.group.clone(), resource: self.names.plural.clone() }

@@ -97,6 +97,16 @@ pub trait Strategy: Debug + Send + Sync {
         true
     }
 
+    /// Whether updates through `version` need a resourceVersion in spite of the flag `unconditional_update`.
+    fn needs_resource_version_in(&self, _version: &str) -> bool {
+        false
+    }
+
+    /// Whether deletes through `version` return a Status in spite of the flag `returns_deleted_object`.
+    fn delete_returns_status_in(&self, _version: &str) -> bool {
+        false
+    }
+
     /// Whether kube-apiserver has a custom delete for the kind: its precondition errors are those of the storage, and
     /// foreground deletion is the default for dependents.
     fn has_custom_delete(&self) -> bool {

@@ -2,6 +2,7 @@
 //! storage must be the one that other API servers on the same storage use.
 
 mod conversions;
+mod devices;
 mod life;
 mod metadata;
 mod paths;

@@ -254,8 +254,8 @@ impl Paths<'_> {
         let mut operation = self.operation(path.to_owned(), names);
         self.take_delete_options(&mut operation);
 
-        let flags = &self.resource.flags;
-        let model = if flags.returns_deleted_object && !flags.documents_status {
+        let returns_object = self.resource.returns_deleted_object(self.version);
+        let model = if returns_object && !self.resource.flags.documents_status {
             model(&self.version.schema)
         } else {
             Model::Definition(machinery::STATUS.into())

@@ -9,6 +9,8 @@ use pintle_schema::{Strategy, ValidationContext};
 const TAINT: [&str; 2] = ["spec", "taint"];
 const EFFECT: [&str; 3] = ["spec", "taint", "effect"];
 const ADDED: [&str; 3] = ["spec", "taint", "timeAdded"];
+/// Versions that keep their lenient updates and their response to deletes.
+const LEGACY_VERSIONS: [&str; 2] = ["v1alpha3", "v1beta2"];
 
 /// resource.k8s.io DeviceTaintRule.
 #[derive(Debug)]
@@ -27,6 +29,16 @@ impl Strategy for DeviceTaintRule {
             object.take_at(&ADDED);
         }
         self.prepare_for_create(object, ctx);
+    }
+
+    /// Upstream: devicetaintrule.deviceTaintRuleStrategy.AllowUnconditionalUpdate
+    fn needs_resource_version_in(&self, version: &str) -> bool {
+        !LEGACY_VERSIONS.contains(&version)
+    }
+
+    /// Upstream: devicetaintrule/storage.NewRESTv1
+    fn delete_returns_status_in(&self, version: &str) -> bool {
+        !LEGACY_VERSIONS.contains(&version)
     }
 
     fn status_has_table(&self) -> bool {

@@ -151,7 +151,7 @@ pub(crate) fn check_resource_version(
                 "the object has been modified; please apply your changes to the latest version and try again";
             Err(Status::conflict(&ctx.group_resource(), &ctx.name, why))
         }
-        _ if ctx.endpoint.resource.flags.unconditional_update => {
+        _ if ctx.endpoint.resource.allows_unconditional_update(ctx.endpoint.version()) => {
             let revision = live.revision.to_string();
             object_meta::set_meta(&ctx.endpoint.version().schema, object, "resourceVersion", revision);
             Ok(())

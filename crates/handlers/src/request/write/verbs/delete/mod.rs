@@ -44,7 +44,7 @@ pub(crate) async fn delete(ctx: WriteContext, body: Incoming) -> Result<Response
             ctx.respond_with_live(202, marked)
         }
         Deleted::Pending(marked) => ctx.respond_with_live(200, marked),
-        Deleted::Gone(last) if ctx.endpoint.resource.flags.returns_deleted_object => {
+        Deleted::Gone(last) if ctx.endpoint.resource.returns_deleted_object(ctx.endpoint.version()) => {
             ctx.respond_with_live(200, last)
         }
         Deleted::Gone(last) => {
