@@ -45,6 +45,21 @@ pub fn quantities(list: &Value) -> ResourceList {
     members.into_iter().flat_map(Map::iter).filter_map(read).collect()
 }
 
+/// Whether a pod can have a request or limit of this resource as a whole.
+///
+/// Upstream: component-helpers/resource.IsSupportedPodLevelResource
+pub(crate) fn is_supported_pod_level_resource(name: &str) -> bool {
+    matches!(name, "cpu" | "memory") || name.starts_with("hugepages-")
+}
+
+/// Whether a pod spec has a supported request or limit for the pod as a whole.
+///
+/// Upstream: component-helpers/resource.IsPodLevelResourcesSet
+pub(crate) fn is_pod_level_resources_set(spec: &Value) -> bool {
+    let lists = ["requests", "limits"].into_iter().filter_map(|list| spec["resources"][list].as_map());
+    lists.flat_map(|amounts| amounts.keys()).any(|name| is_supported_pod_level_resource(name))
+}
+
 /// Adds `new_list` to `list`.
 pub(crate) fn add_resource_list(list: &mut ResourceList, new_list: &ResourceList) {
     for (name, quantity) in new_list {

@@ -60,6 +60,12 @@ pub fn default_gates(version: EffectiveVersion) -> FeatureGates {
     FeatureGates::new(version, Gate::ALL.iter().map(|&gate| (gate, gate.default_in(version))))
 }
 
+/// [`default_gates`] of Kubernetes 1.`minor`.
+#[cfg(test)]
+pub(crate) fn gates_of(minor: u8) -> FeatureGates {
+    default_gates(EffectiveVersion::of(pintle_meta::KubernetesVersion::new(minor)))
+}
+
 impl Gate {
     /// Name in `--feature-gates`.
     pub fn name(self) -> &'static str {

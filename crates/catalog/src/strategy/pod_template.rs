@@ -6,7 +6,7 @@ use pintle_meta::Value;
 use pintle_schema::FieldMask;
 
 /// Lists of containers of a pod spec.
-const CONTAINERS: [&str; 3] = ["containers", "initContainers", "ephemeralContainers"];
+pub(super) const CONTAINERS: [&str; 3] = ["containers", "initContainers", "ephemeralContainers"];
 
 /// Annotations that `initContainers` replaced; they are always dropped.
 const OUTDATED: [&str; 4] = [

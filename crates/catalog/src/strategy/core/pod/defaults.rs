@@ -1,11 +1,11 @@
 //! Defaults of pods that pod templates do not have.
 
-use super::{first_ip, resources, set_member};
-use crate::cells::is_set;
-use crate::feature_gates::{FeatureGates, Gate};
+use super::{GRACE_PERIOD, first_ip, resources, set_member};
+use crate::cells::{count_at, is_set};
+use crate::feature_gates::FeatureGates;
 use crate::fields::{definition, items_mut, set};
 use crate::strategy::pod_template::{CONTAINER_INPUTS, VOLUME_INPUTS, default_spec, drop_outdated};
-use pintle_meta::Value;
+use pintle_meta::{KubernetesVersion, Value};
 use pintle_schema::FieldMask;
 
 /// Lists of containers that have ports and resources.
@@ -25,6 +25,7 @@ pub(super) const INPUTS: FieldMask = FieldMask::At(&[
             ("serviceAccount", FieldMask::Whole),
             ("enableServiceLinks", FieldMask::Whole),
             ("hostNetwork", FieldMask::Whole),
+            ("terminationGracePeriodSeconds", FieldMask::Whole),
             ("resources", FieldMask::NAMES),
         ]),
     ),
@@ -47,10 +48,11 @@ pub(super) fn set_defaults(pod: &mut Value, gates: FeatureGates) {
         resources::default_container_requests(pod, list);
     }
     // After those of the containers, because the defaults of the pod are their sum.
-    if gates.is_enabled(Gate::PodLevelResources) {
-        resources::default_pod_resources(pod);
-    }
+    resources::default_pod_resources_on_decode(pod, gates);
 
+    if gates.version() >= KubernetesVersion::new(37) {
+        correct_negative_grace_period(pod);
+    }
     if !is_set(pod, &["spec", "enableServiceLinks"]) {
         set_member(pod, &["spec", "enableServiceLinks"], true);
     }
@@ -61,6 +63,13 @@ pub(super) fn set_defaults(pod: &mut Value, gates: FeatureGates) {
     }
 
     sync_pod_ips(pod);
+}
+
+/// A negative grace period becomes one second.
+pub(super) fn correct_negative_grace_period(pod: &mut Value) {
+    if count_at(pod, &GRACE_PERIOD) < 0 {
+        set_member(pod, &GRACE_PERIOD, 1);
+    }
 }
 
 /// With `hostNetwork` the host port defaults to the container port.
@@ -103,6 +112,7 @@ fn sync_pod_ips(pod: &mut Value) {
 mod tests {
     use super::super::Pod;
     use crate::cells::tests::check_default;
+    use crate::feature_gates::gates_of;
 
     #[test]
     fn pods_get_defaults_that_templates_do_not() {
@@ -126,6 +136,18 @@ mod tests {
                     r#"{"spec":{"enableServiceLinks":true},"status":{"podIP":"b","podIPs":[{"ip":"b"}]}}"#,
                 ),
             ],
+        );
+    }
+
+    #[test]
+    fn negative_grace_period_defaults_to_one_second() {
+        check_default(
+            &Pod { gates: gates_of(37) },
+            "v1",
+            &[(
+                r#"{"spec":{"terminationGracePeriodSeconds":-3,"enableServiceLinks":true}}"#,
+                r#"{"spec":{"terminationGracePeriodSeconds":1,"enableServiceLinks":true}}"#,
+            )],
         );
     }
 }

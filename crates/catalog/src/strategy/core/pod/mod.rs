@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! decode  --> defaults (resources: requests and limits)
-//! create  --> quality of service, label keys, scheduling gates
+//! create  --> pod-level resources, quality of service, label keys, scheduling gates
 //! delete  --> grace period          table --> row
 //! ```
 
@@ -44,6 +44,8 @@ impl Strategy for Pod {
 
     fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
         drop_disabled(object, None, &["spec"], ctx.gates);
+        // Before the status, whose quality of service class follows from them.
+        resources::default_pod_level_resources(object, ctx.gates);
         status::set_initial(object, ctx.gates);
 
         label_keys::apply_to_affinity(object);
@@ -52,9 +54,7 @@ impl Strategy for Pod {
         }
         app_armor::apply(object);
 
-        if object.at(&GRACE_PERIOD).and_then(Value::as_int).is_some_and(|seconds| seconds < 0) {
-            set_member(object, &GRACE_PERIOD, 1);
-        }
+        defaults::correct_negative_grace_period(object);
     }
 
     fn warnings_before_prepare(&self, object: &Value) -> Vec<String> {
@@ -62,17 +62,22 @@ impl Strategy for Pod {
     }
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        resources::keep_unsent_pod_resources(object, old, ctx.gates);
         drop_disabled(object, Some(old), &["spec"], ctx.gates);
     }
 
     fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
         match ctx.subresource {
             "status" => {
-                status::keep_unsent_fields(object, old);
+                status::keep_unsent_fields(object, old, ctx.gates);
                 status::drop_disabled(object, old, ctx.gates);
             }
             "ephemeralcontainers" => narrow::drop_non_ephemeral_container_updates(object, old),
-            "resize" => narrow::drop_non_resize_updates(object, old, ctx.gates),
+            "resize" => {
+                narrow::drop_non_resize_updates(object, old, ctx.gates);
+                resources::keep_unsent_pod_resources(object, old, ctx.gates);
+                resources::default_pod_level_resources(object, ctx.gates);
+            }
             _ => {}
         }
 
@@ -129,6 +134,7 @@ fn ty() -> &'static Struct {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::feature_gates::gates_of;
     use pintle_meta::value::parse;
 
     #[test]
@@ -155,5 +161,39 @@ mod tests {
         assert_eq!(text(&pod, "status.podIP").as_deref(), Some("1.1.1.1"));
         assert_eq!(text(&pod, "status.podIPs").as_deref(), Some(""));
         assert_eq!(text(&pod, "spec.nodeName"), None);
+    }
+
+    #[test]
+    fn class_of_new_pod_follows_from_its_defaulted_resources() {
+        let text = br#"{"spec":{"resources":{"requests":{"cpu":"1","memory":"1Gi"}},
+            "containers":[{"resources":{"limits":{"cpu":"1","memory":"1Gi"}}}]},"status":{"qosClass":"BestEffort"}}"#;
+
+        for (minor, class) in [(36, "BestEffort"), (37, "Guaranteed")] {
+            let ctx = ValidationContext { gates: gates_of(minor), ..ValidationContext::default() };
+            let mut pod = parse(text).unwrap();
+            Pod { gates: ctx.gates }.prepare_for_create(&mut pod, &ctx);
+            assert_eq!(pod.text_at(&["status", "qosClass"]), class, "as 1.{minor}");
+        }
+    }
+
+    #[test]
+    fn update_and_resize_keep_omitted_pod_resources() {
+        let old = br#"{"metadata":{},"spec":{"resources":{"requests":{"cpu":"1"}}},"status":{}}"#;
+        let old = parse(old).unwrap();
+        let sent = parse(br#"{"metadata":{},"spec":{},"status":{}}"#).unwrap();
+
+        for (minor, expected) in [(36, &sent), (37, &old)] {
+            let ctx = ValidationContext { gates: gates_of(minor), ..ValidationContext::default() };
+            let strategy = Pod { gates: ctx.gates };
+
+            let mut updated = sent.clone();
+            strategy.prepare_for_update(&mut updated, &old, &ctx);
+            assert_eq!(updated["spec"], expected["spec"], "as 1.{minor}");
+
+            let resize = ValidationContext { subresource: "resize", ..ctx };
+            let mut resized = sent.clone();
+            strategy.prepare_for_subresource_update(&mut resized, &old, &resize);
+            assert_eq!(resized["spec"], expected["spec"], "as 1.{minor}");
+        }
     }
 }

@@ -1,13 +1,16 @@
 //! Defaults of resource requests and limits.
 
 use super::set_member;
-use crate::amounts::effective;
-use crate::cells::is_set;
+use crate::amounts::{effective, is_supported_pod_level_resource, quantities};
+use crate::cells::{is_set, non_null_at};
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{definition, items_mut, set_at};
+use crate::strategy::pod_template::CONTAINERS;
 use pintle_meta::{Map, Str, Value};
 
 const REQUESTS: &str = "requests";
 const LIMITS: &str = "limits";
+const POD_RESOURCES: [&str; 2] = ["spec", "resources"];
 
 /// Requests of containers default to their limits.
 pub(super) fn default_container_requests(pod: &mut Value, list: &str) {
@@ -30,23 +33,53 @@ pub(super) fn default_container_requests(pod: &mut Value, list: &str) {
     }
 }
 
-/// Pod-level resources, if they are set: limits of huge pages default to those of the containers, requests to those of
-/// the containers, then to the limits.
-pub(super) fn default_pod_resources(pod: &mut Value) {
-    if !is_set(pod, &["spec", "resources"]) {
+/// Pod-level defaults that decoding sets, if [`default_pod_level_resources`] is turned off. They miss the containers
+/// and resources that admission adds.
+pub(super) fn default_pod_resources_on_decode(pod: &mut Value, gates: FeatureGates) {
+    if gates.is_enabled(Gate::PodLevelResourcesFixDefaulting) || !has_pod_resources(pod, gates) {
+        return;
+    }
+
+    default_huge_page_limits(pod);
+    if !pod["spec"]["resources"][LIMITS].is_empty() {
+        default_requests(pod);
+    }
+}
+
+/// Pod-level defaults of a create or resize, after mutating admission. Each step reads what the one before it has set.
+///
+/// Upstream: pod.DefaultPodLevelResources
+pub(super) fn default_pod_level_resources(pod: &mut Value, gates: FeatureGates) {
+    if !gates.is_enabled(Gate::PodLevelResourcesFixDefaulting) || !has_pod_resources(pod, gates) {
         return;
     }
 
     default_huge_page_limits(pod);
     default_requests(pod);
+    default_limits(pod);
 }
 
+/// Pod-level resources are kept if an update omits them: old clients do not send them.
+pub(super) fn keep_unsent_pod_resources(pod: &mut Value, old: &Value, gates: FeatureGates) {
+    if gates.is_enabled(Gate::PodLevelResourcesFixDefaulting)
+        && !is_set(pod, &POD_RESOURCES)
+        && let Some(old_resources) = non_null_at(old, &POD_RESOURCES)
+    {
+        set_member(pod, &POD_RESOURCES, old_resources.clone());
+    }
+}
+
+fn has_pod_resources(pod: &Value, gates: FeatureGates) -> bool {
+    let pod_resources = &pod["spec"]["resources"];
+    let is_empty = pod_resources[LIMITS].is_empty() && pod_resources[REQUESTS].is_empty();
+    !is_empty && gates.is_enabled(Gate::PodLevelResources)
+}
+
+/// Limits of huge pages without a request default to those of the containers.
+///
+/// Upstream: pod.defaultHugePagePodLevelLimits
 fn default_huge_page_limits(pod: &mut Value) {
     let pod_resources = &pod["spec"]["resources"];
-    if pod_resources[LIMITS].is_empty() && pod_resources[REQUESTS].is_empty() {
-        return;
-    }
-
     let needs_default = |name: &str| {
         is_huge_page(name) && !has(pod_resources, REQUESTS, name) && !has(pod_resources, LIMITS, name)
     };
@@ -55,24 +88,47 @@ fn default_huge_page_limits(pod: &mut Value) {
     add_pod_resources(pod, LIMITS, added);
 }
 
+/// Requests default to those of the containers, then to the limits.
+///
+/// Upstream: pod.defaultPodLevelRequests
 fn default_requests(pod: &mut Value) {
     let pod_resources = &pod["spec"]["resources"];
-    if pod_resources[LIMITS].is_empty() {
-        return;
-    }
-
     let needs_default = |name: &str| matches!(name, "cpu" | "memory") && !has(pod_resources, REQUESTS, name);
     let mut added: Vec<(Str, Value)> =
         aggregate_containers(pod, REQUESTS).into_iter().filter(|(name, _)| needs_default(name)).collect();
 
     let mut from_limits = owned(missing(pod_resources, REQUESTS, LIMITS));
     from_limits.retain(|(name, _)| {
-        let is_supported = matches!(name.as_str(), "cpu" | "memory") || is_huge_page(name);
-        is_supported && !added.iter().any(|(other, _)| other == name)
+        is_supported_pod_level_resource(name) && !added.iter().any(|(other, _)| other == name)
     });
     added.extend(from_limits);
 
     add_pod_resources(pod, REQUESTS, added);
+}
+
+/// A requested resource that each container limits gets the limit of the containers, or the request if that is higher.
+///
+/// Upstream: pod.defaultPodLevelLimits, pod.aggregateContainerLimits
+fn default_limits(pod: &mut Value) {
+    let spec = &pod["spec"];
+    let is_limited_by_all = |name: &str| {
+        let mut containers = CONTAINERS.into_iter().flat_map(|list| spec.items_at(&[list]));
+        containers.all(|container| has(&container["resources"], LIMITS, name))
+    };
+
+    let mut container_limits = effective(spec, LIMITS);
+    let mut added = Vec::new();
+    for (name, request) in quantities(&spec["resources"][REQUESTS]) {
+        if is_supported_pod_level_resource(&name)
+            && !has(&spec["resources"], LIMITS, &name)
+            && is_limited_by_all(&name)
+            && let Some(limit) = container_limits.remove(&name)
+        {
+            added.push((name, request.max(limit).to_value()));
+        }
+    }
+
+    add_pod_resources(pod, LIMITS, added);
 }
 
 fn add_pod_resources(pod: &mut Value, list: &str, added: Vec<(Str, Value)>) {
@@ -120,6 +176,7 @@ fn merged(list: Option<&Value>, added: Vec<(Str, Value)>) -> Map {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::feature_gates::gates_of;
     use pintle_meta::value::parse;
     use pintle_testkit::json_text;
 
@@ -158,7 +215,38 @@ mod tests {
                 ]
             }});
             let mut pod = parse(text.as_bytes()).unwrap();
-            default_pod_resources(&mut pod);
+            default_pod_resources_on_decode(&mut pod, FeatureGates::default());
+            assert_eq!(pod["spec"]["resources"], parse(expected.as_bytes()).unwrap(), "{pod_resources}");
+        }
+    }
+
+    #[test]
+    fn pod_limits_default_to_those_that_all_containers_have() {
+        for (pod_resources, expected) in [
+            (r#"{}"#, r#"{}"#),
+            (
+                r#"{"requests":{"cpu":"2"}}"#,
+                r#"{"limits":{"cpu":"3"},"requests":{"cpu":"2","memory":"1Gi"}}"#,
+            ),
+            (
+                r#"{"requests":{"cpu":"4"}}"#,
+                r#"{"limits":{"cpu":"4"},"requests":{"cpu":"4","memory":"1Gi"}}"#,
+            ),
+            (r#"{"limits":{"cpu":"9"}}"#, r#"{"limits":{"cpu":"9"},"requests":{"cpu":"1","memory":"1Gi"}}"#),
+        ] {
+            let text = json_text!({"spec": {
+                "resources": pod_resources,
+                "containers": [
+                    {"resources": {"requests": {"memory": "1Gi"}, "limits": {"cpu": "1", "memory": "1Gi"}}},
+                    {"resources": {"requests": {"cpu": "1"}, "limits": {"cpu": "2"}}}
+                ]
+            }});
+            let mut pod = parse(text.as_bytes()).unwrap();
+
+            default_pod_resources_on_decode(&mut pod, gates_of(37));
+            assert_eq!(pod["spec"]["resources"], parse(pod_resources.as_bytes()).unwrap());
+
+            default_pod_level_resources(&mut pod, gates_of(37));
             assert_eq!(pod["spec"]["resources"], parse(expected.as_bytes()).unwrap(), "{pod_resources}");
         }
     }

@@ -1,15 +1,19 @@
 //! Initial status of a pod, and fields that status updates keep.
 
 use super::set_member;
-use crate::cells::count_at;
+use crate::cells::{count_at, is_set, non_null_at};
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{definition, items_mut, set};
 use crate::quality_of_service::quality_of_service;
 use crate::strategy::gated_fields::{GatedFields, drop_gated, drop_gated_below, gated};
-use pintle_meta::Value;
+use pintle_meta::{KubernetesVersion, Value};
 use std::collections::{HashMap, VecDeque};
 
 const CONDITIONS: [&str; 2] = ["status", "conditions"];
+
+/// Fields of the status that tell which resource claims the pod has.
+const CLAIM_FIELDS: [&str; 3] =
+    ["resourceClaimStatuses", "extendedResourceClaimStatus", "nodeAllocatableResourceClaimStatuses"];
 
 /// Upstream: pod.dropDisabledPodStatusFields
 const FIELDS: [GatedFields; 7] = [
@@ -49,11 +53,12 @@ const FIELDS_KEPT_BY_SPEC: [GatedFields; 3] = [
     .kept_by(&["spec.securityContext.supplementalGroupsPolicy"]),
 ];
 
-/// A new pod is Pending. Scheduling gates add a condition. Of the status in the request only the quality of service
-/// class is kept.
+/// A new pod is Pending. Scheduling gates add a condition. Before 1.37, the quality of service class of the request is
+/// kept.
 pub(super) fn set_initial(pod: &mut Value, gates: FeatureGates) {
     let requested_class = pod.text_at(&["status", "qosClass"]);
-    let qos_class = if requested_class.is_empty() { quality_of_service(pod, gates) } else { requested_class };
+    let is_computed = requested_class.is_empty() || gates.version() >= KubernetesVersion::new(37);
+    let qos_class = if is_computed { quality_of_service(pod, gates) } else { requested_class };
     let status = Value::from([("phase", "Pending".into()), ("qosClass", qos_class.into())]);
     set_member(pod, &["status"], status);
 
@@ -70,8 +75,8 @@ pub(super) fn set_initial(pod: &mut Value, gates: FeatureGates) {
     }
 }
 
-/// The quality of service class and the observed generation are kept: old kubelets do not send them.
-pub(super) fn keep_unsent_fields(pod: &mut Value, old: &Value) {
+/// The quality of service class, the observed generation and the claims are kept: old kubelets do not send them.
+pub(super) fn keep_unsent_fields(pod: &mut Value, old: &Value, gates: FeatureGates) {
     let qos_class = old.text_at(&["status", "qosClass"]);
     if pod.text_at(&["status", "qosClass"]).is_empty() && !qos_class.is_empty() {
         set_member(pod, &["status", "qosClass"], qos_class);
@@ -83,6 +88,21 @@ pub(super) fn keep_unsent_fields(pod: &mut Value, old: &Value) {
     }
 
     preserve_condition_generations(pod, old);
+    if gates.version() >= KubernetesVersion::new(37) {
+        keep_unsent_claims(pod, old);
+    }
+}
+
+/// An empty list counts as sent, and clears the old one.
+fn keep_unsent_claims(pod: &mut Value, old: &Value) {
+    for name in CLAIM_FIELDS {
+        let path = ["status", name];
+        if let Some(old_value) = non_null_at(old, &path)
+            && !is_set(pod, &path)
+        {
+            set_member(pod, &path, old_value.clone());
+        }
+    }
 }
 
 /// Drops fields whose feature gates are off, unless the old pod uses their feature.
@@ -119,7 +139,10 @@ fn preserve_condition_generations(pod: &mut Value, old: &Value) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::catalog_of;
+    use crate::feature_gates::gates_of;
     use pintle_meta::value::parse;
+    use pintle_schema::decode;
 
     #[test]
     fn new_pod_is_pending() {
@@ -160,7 +183,7 @@ mod tests {
         )
         .unwrap();
 
-        keep_unsent_fields(&mut pod, &old);
+        keep_unsent_fields(&mut pod, &old, FeatureGates::default());
         assert_eq!(
             pod["status"],
             parse(
@@ -168,5 +191,20 @@ mod tests {
             )
             .unwrap()
         );
+    }
+
+    #[test]
+    fn status_update_keeps_omitted_claims_and_clears_empty_ones() {
+        let claim_count = |sent: &str, minor: u8| {
+            let old = parse(br#"{"status":{"resourceClaimStatuses":[{"name":"a"}]}}"#).unwrap();
+            let ty = catalog_of(KubernetesVersion::new(minor)).definition("io.k8s.api.core.v1.Pod").unwrap();
+            let mut pod = decode::value(parse(sent.as_bytes()).unwrap(), ty).unwrap().value;
+            keep_unsent_fields(&mut pod, &old, gates_of(minor));
+            pod.items_at(&["status", "resourceClaimStatuses"]).len()
+        };
+
+        assert_eq!(claim_count(r#"{"status":{}}"#, 36), 0);
+        assert_eq!(claim_count(r#"{"status":{}}"#, 37), 1);
+        assert_eq!(claim_count(r#"{"status":{"resourceClaimStatuses":[]}}"#, 37), 0);
     }
 }
