@@ -11,15 +11,39 @@ use std::collections::HashSet;
 const CONTAINERS: [&str; 3] = ["containers", "initContainers", "ephemeralContainers"];
 
 /// Upstream: pod.dropDisabledFields
-const FIELDS: [GatedFields; 12] = [
+const FIELDS: [GatedFields; 18] = [
+    gated(
+        Gate::AtomicWriteVolumeUserFields,
+        &[
+            "volumes.*.secret|configMap|downwardAPI|projected.defaultUser",
+            "volumes.*.secret|configMap|downwardAPI.items.*.user",
+            "volumes.*.projected.sources.*.secret|configMap|downwardAPI.items.*.user",
+            "volumes.*.projected.sources.*.serviceAccountToken|clusterTrustBundle|podCertificate.user",
+        ],
+    ),
     gated(Gate::ClusterTrustBundleProjection, &["volumes.*.projected.sources.*.clusterTrustBundle"]),
     gated(
         Gate::DynamicResourceAllocation,
         &["resourceClaims", "containers|initContainers|ephemeralContainers.*.resources.claims"],
     )
     .kept_by(&["resourceClaims"]),
+    gated(Gate::EmptyDirVolumeMode, &["volumes.*.emptyDir.mode"]),
     gated(Gate::EnvFiles, &["containers|initContainers|ephemeralContainers.*.env.*.valueFrom.fileKeyRef"]),
+    gated(Gate::EvictionRequestAPI, &["evictionResponders"]),
+    gated(
+        Gate::GRPCContainerProbeTLS,
+        &["containers|initContainers|ephemeralContainers.*.livenessProbe|readinessProbe|startupProbe.\
+           grpc.mode"],
+    ),
     gated(Gate::GenericWorkload, &["schedulingGroup"]),
+    gated(
+        Gate::H2CContainerProbe,
+        &[
+            "containers|initContainers|ephemeralContainers.*.livenessProbe|readinessProbe|startupProbe.\
+             httpGet.protocol",
+            "containers|initContainers|ephemeralContainers.*.lifecycle.postStart|preStop.httpGet.protocol",
+        ],
+    ),
     gated(Gate::HostnameOverride, &["hostnameOverride"]),
     gated(Gate::InPlacePodVerticalScaling, &["containers|initContainers|ephemeralContainers.*.resizePolicy"])
         .kept_by(&["containers|initContainers.*.resizePolicy"]),
@@ -29,6 +53,10 @@ const FIELDS: [GatedFields; 12] = [
     gated(Gate::SELinuxChangePolicy, &["securityContext.seLinuxChangePolicy"]),
     gated(Gate::SupplementalGroupsPolicy, &["securityContext.supplementalGroupsPolicy"]),
     gated(Gate::UserNamespacesSupport, &["hostUsers"]),
+    gated(
+        Gate::VolumeBindMountOptions,
+        &["containers|initContainers|ephemeralContainers.*.volumeMounts.*.bindMountOptions"],
+    ),
 ];
 
 const STOP_SIGNALS: GatedFields = gated(
@@ -181,5 +209,24 @@ mod tests {
         let mut updated = spec.clone();
         drop_disabled(&mut updated, Some(&spec), &[], gates);
         assert_eq!(updated, spec);
+    }
+
+    #[test]
+    fn drops_alpha_fields_of_volumes_and_probes() {
+        let sent = br#"{"evictionResponders":[{}],
+            "volumes":[{"emptyDir":{"mode":1}},{"secret":{"defaultUser":1,"items":[{"user":1}]}},
+                {"projected":{"sources":[{"configMap":{"items":[{"user":1}]}},{"serviceAccountToken":{"user":1}}]}}],
+            "containers":[{"volumeMounts":[{"bindMountOptions":["noexec"]}],"startupProbe":{"grpc":{"mode":"TLS"}},
+                "livenessProbe":{"httpGet":{"protocol":"HTTP2"}},
+                "lifecycle":{"preStop":{"httpGet":{"protocol":"HTTP2"}}}}]}"#;
+        let dropped = br#"{
+            "volumes":[{"emptyDir":{}},{"secret":{"items":[{}]}},
+                {"projected":{"sources":[{"configMap":{"items":[{}]}},{"serviceAccountToken":{}}]}}],
+            "containers":[{"volumeMounts":[{}],"startupProbe":{"grpc":{}},
+                "livenessProbe":{"httpGet":{}},"lifecycle":{"preStop":{"httpGet":{}}}}]}"#;
+
+        let mut spec = parse(sent).unwrap();
+        drop_disabled(&mut spec, None, &[], FeatureGates::default());
+        assert_eq!(spec, parse(dropped).unwrap());
     }
 }

@@ -3,6 +3,7 @@
 use crate::cells::{is_set, last_condition, non_empty_or, non_null_at};
 use crate::feature_gates::Gate;
 use crate::fields::{definition, set_at};
+use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
 use pintle_meta::{Object, Value};
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
 use std::collections::BTreeSet;
@@ -13,6 +14,16 @@ const POD_CIDR: [&str; 2] = ["spec", "podCIDR"];
 const POD_CIDRS: [&str; 2] = ["spec", "podCIDRs"];
 const CONFIG_SOURCE: [&str; 2] = ["spec", "configSource"];
 const CONFIG: [&str; 2] = ["status", "config"];
+
+/// Upstream: registry/core/node.dropDisabledFields
+const FIELDS: [GatedFields; 1] =
+    [gated(Gate::InPlacePodVerticalScalingSchedulerPreemption, &["spec.podPreemptionPolicy"])];
+
+/// kube-apiserver does not drop these on create.
+///
+/// Upstream: registry/core/node.nodeStatusStrategy.PrepareForUpdate
+const STATUS_FIELDS: [GatedFields; 1] =
+    [gated(Gate::KubeletInUserNamespace, &["status.nodeInfo.runningInUserNamespace"])];
 
 /// Prefix of labels that are named after a role.
 const ROLE_PREFIX: &str = "node-role.kubernetes.io/";
@@ -50,6 +61,7 @@ impl Strategy for Node {
     fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
         drop_field(object, &CONFIG_SOURCE);
         drop_field(object, &CONFIG);
+        drop_gated(&FIELDS, object, None, ctx.gates);
 
         // kube-apiserver does not drop these from an update of the status.
         if !ctx.gates.is_enabled(Gate::NodeDeclaredFeatures) {
@@ -60,13 +72,15 @@ impl Strategy for Node {
         }
     }
 
-    fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
+    fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_gated(&FIELDS, object, Some(old), ctx.gates);
         if !is_set(old, &CONFIG_SOURCE) {
             drop_field(object, &CONFIG_SOURCE);
         }
     }
 
-    fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
+    fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_gated(&STATUS_FIELDS, object, Some(old), ctx.gates);
         if !is_set(old, &CONFIG) {
             drop_field(object, &CONFIG);
         }
@@ -166,6 +180,8 @@ fn ty() -> &'static Struct {
 mod tests {
     use super::*;
     use crate::cells::tests::{check, check_default};
+    use crate::feature_gates::gates_of;
+    use pintle_meta::value::parse;
 
     #[test]
     fn allocatable_defaults_to_capacity() {
@@ -215,5 +231,24 @@ mod tests {
     #[test]
     fn selects_unschedulable_nodes() {
         assert_eq!(Node.selectable_field(&Value::map(), "spec.unschedulable").as_deref(), Some("false"));
+    }
+
+    #[test]
+    fn user_namespace_field_needs_its_gate_unless_it_is_stored() {
+        const FIELD: [&str; 3] = ["status", "nodeInfo", "runningInUserNamespace"];
+        let sent = parse(br#"{"status":{"nodeInfo":{"runningInUserNamespace":false}}}"#).unwrap();
+
+        for is_enabled in [true, false] {
+            let gates = gates_of(37).with(Gate::KubeletInUserNamespace, is_enabled);
+            let ctx = ValidationContext { gates, ..ValidationContext::default() };
+
+            let mut added = sent.clone();
+            Node.prepare_for_subresource_update(&mut added, &Value::map(), &ctx);
+            assert_eq!(is_set(&added, &FIELD), is_enabled);
+
+            let mut stored = sent.clone();
+            Node.prepare_for_subresource_update(&mut stored, &sent, &ctx);
+            assert_eq!(stored, sent);
+        }
     }
 }

@@ -15,7 +15,8 @@ const REFERENCE: [&str; 2] = ["spec", "dataSourceRef"];
 const FIELDS: [GatedFields; 1] = [gated(Gate::VolumeAttributesClass, &["spec.volumeAttributesClassName"])];
 
 /// Upstream: persistentvolumeclaim.DropDisabledFieldsFromStatus
-const STATUS_FIELDS: [GatedFields; 2] = [
+const STATUS_FIELDS: [GatedFields; 3] = [
+    gated(Gate::CSIVolumeHealth, &["status.healthStatus"]),
     gated(Gate::VolumeAttributesClass, &["status.currentVolumeAttributesClassName"]),
     gated(Gate::VolumeAttributesClass, &["status.modifyVolumeStatus"]),
 ];

@@ -16,7 +16,8 @@ const CLAIM_FIELDS: [&str; 3] =
     ["resourceClaimStatuses", "extendedResourceClaimStatus", "nodeAllocatableResourceClaimStatuses"];
 
 /// Upstream: pod.dropDisabledPodStatusFields
-const FIELDS: [GatedFields; 7] = [
+const FIELDS: [GatedFields; 8] = [
+    gated(Gate::CSIVolumeHealth, &["volumeHealth"]),
     gated(Gate::DRAExtendedResource, &["extendedResourceClaimStatus"]),
     gated(Gate::DRANodeAllocatableResources, &["nodeAllocatableResourceClaimStatuses"]),
     gated(
