@@ -121,7 +121,7 @@ pub(super) fn validate_pod_spec(
     network::validate_pod_host_name(spec, errors);
     validate_simple_fields(spec, options, errors);
 
-    security::validate_os(spec, errors);
+    security::validate_os(spec, options.gates, errors);
     validate_scheduling_group(&spec.get("schedulingGroup"), errors);
     containers::validate_file_key_ref_volumes(spec, errors);
 }

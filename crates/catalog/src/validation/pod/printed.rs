@@ -2,7 +2,8 @@
 
 use pintle_meta::Value;
 
-/// kube-apiserver shows host namespaces as a part of the security context.
+/// Before 1.37, kube-apiserver shows host namespaces as a part of the security context. The copies are printed only if
+/// the line `printed` of PodSecurityContext names them, so the table of types decides for each version.
 pub(crate) fn with_host_in_context(spec: &Value) -> Value {
     const MOVED: [(&str, &str); 5] = [
         ("hostNetwork", "HostNetwork"),

@@ -9,7 +9,7 @@ use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::{cidr_warnings, validate_legacy_cidr};
 use crate::validation::pod::validate_resource_quantity_value;
 use pintle_meta::net::Cidr;
-use pintle_meta::{FieldError, FieldErrorKind, Value};
+use pintle_meta::{FieldError, FieldErrorKind, KubernetesVersion, Value};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,
@@ -58,7 +58,7 @@ impl Validation for Node {
         features::validate_node_declared_features(&object.get("status.declaredFeatures"), errors);
         validate_addresses(&object.get("status.addresses"), errors);
 
-        validate_set_once_fields(object, old, errors);
+        validate_set_once_fields(object, old, ctx.gates, errors);
         config_source::validate_node_config_source_spec(&object.get("spec.configSource"), errors);
         config_source::validate_node_config_status(&object.get("status.config"), errors);
         taints::validate_spec_taints(object, errors);
@@ -141,7 +141,12 @@ fn validate_addresses(addresses: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// `podCIDRs` and `providerID` can be set once.
-fn validate_set_once_fields(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_set_once_fields(
+    object: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
     let pod_cidrs = object.get("spec.podCIDRs");
     let old_pod_cidrs = old.get("spec.podCIDRs");
     // kube-apiserver reports one error for another length, otherwise one for each changed CIDR.
@@ -156,7 +161,15 @@ fn validate_set_once_fields(object: &FieldValue<'_>, old: &FieldValue<'_>, error
 
     let provider_id = object.get("spec.providerID");
     let old_provider_id = old.get("spec.providerID");
-    if !old_provider_id.text().is_empty() && old_provider_id.text() != provider_id.text() {
+    if old_provider_id.text().is_empty() || old_provider_id.text() == provider_id.text() {
+        return;
+    }
+
+    if gates.version() >= KubernetesVersion::new(37) {
+        let change = if provider_id.text().is_empty() { "cleared" } else { "modified" };
+        let detail = format!("field cannot be {change} once set");
+        errors.push(FieldError::invalid(provider_id.path(), &Value::Null, detail));
+    } else {
         let detail = "node updates may not change providerID except from \"\" to valid";
         errors.push(provider_id.forbidden(detail));
     }

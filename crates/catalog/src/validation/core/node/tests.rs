@@ -1,6 +1,8 @@
 //! Tests of the validation of nodes.
 
-use crate::validation::testing::{check_create, check_update, create_warnings};
+use crate::validation::testing::{
+    check_create, check_update, check_update_with, context_as, create_warnings,
+};
 use pintle_testkit::{json_text, quoted};
 
 const KIND: &str = "v1/Node";
@@ -109,6 +111,15 @@ fn set_fields_are_immutable() {
             "spec.externalID: Forbidden: may not be updated",
         ],
     );
+}
+
+#[test]
+fn changed_provider_id_is_invalid_as_1_37() {
+    let old = r#"{"spec":{"providerID":"p"}}"#;
+    for (new, change) in [(r#"{"spec":{"providerID":"q"}}"#, "modified"), ("{}", "cleared")] {
+        let error = format!("spec.providerID: Invalid value: null: field cannot be {change} once set");
+        check_update_with(context_as(37), KIND, old, new, &[&error]);
+    }
 }
 
 #[test]

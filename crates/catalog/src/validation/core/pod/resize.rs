@@ -3,7 +3,7 @@
 use super::change::restore_field;
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::quality_of_service::quality_of_service;
-use pintle_meta::{Map, Value};
+use pintle_meta::{KubernetesVersion, Map, Value};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Resources that can be resized.
@@ -36,11 +36,11 @@ pub(super) fn validate_pod_resize(
             errors.push(pod.forbidden(detail));
             return;
         }
-        validate_pod_level_resources_resize(&spec, &old_spec, &mut munged_spec, errors);
+        validate_pod_level_resources_resize(&spec, &old_spec, &mut munged_spec, gates, errors);
     }
 
     if !old.get("status.nodeAllocatableResourceClaimStatuses").is_empty() {
-        errors.push(spec.forbidden("pods with node allocatable resource claims cannot be resized"));
+        forbid_resize_with_node_allocatable_claims(&spec, gates, errors);
     }
 
     // The rules below compare containers by their index.
@@ -61,7 +61,7 @@ pub(super) fn validate_pod_resize(
     }
 
     for (container, old) in spec.get("containers").items().zip(old_spec.get("containers").items()) {
-        let munged = drop_cpu_memory_updates(container.value(), old.value());
+        let munged = drop_cpu_memory_updates(container.value(), old.value(), gates);
         if !container.with_value(&munged).is_equal(&old) {
             errors.push(spec.forbidden(ONLY_CPU_AND_MEMORY));
         }
@@ -69,7 +69,7 @@ pub(super) fn validate_pod_resize(
 
     for (container, old) in spec.get("initContainers").items().zip(old_spec.get("initContainers").items()) {
         if is_resizable(&container, gates) {
-            validate_init_container_resize(&container, &old, errors);
+            validate_init_container_resize(&container, &old, gates, errors);
         } else if !container.is_equal(&old) {
             errors.push(spec.forbidden("resources for non-sidecar init containers are immutable"));
         }
@@ -115,6 +115,23 @@ fn has_pod_resources(spec: &FieldValue<'_>) -> bool {
     LISTS.iter().any(|list| !spec.get("resources").get(list).is_empty())
 }
 
+/// Since 1.37 such pods can be resized. kube-apiserver then checks that pod-level resources cover the claims; this
+/// server has no such check, and rejects the combination.
+///
+/// See upstream: core.validatePodLevelResourcesCoverDRA
+fn forbid_resize_with_node_allocatable_claims(
+    spec: &FieldValue<'_>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
+    if gates.version() < KubernetesVersion::new(37) {
+        errors.push(spec.forbidden("pods with node allocatable resource claims cannot be resized"));
+    } else if has_pod_resources(spec) && gates.is_enabled(Gate::DRANodeAllocatableResources) {
+        let detail = "pods with pod-level resources and node allocatable resource claims cannot be resized";
+        errors.push(spec.forbidden(detail));
+    }
+}
+
 /// Pod-level resources.
 ///
 /// Upstream: core.validatePodLevelResourcesResize
@@ -122,6 +139,7 @@ fn validate_pod_level_resources_resize(
     spec: &FieldValue<'_>,
     old: &FieldValue<'_>,
     munged_spec: &mut Value,
+    gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
     let resources = spec.get("resources");
@@ -135,7 +153,7 @@ fn validate_pod_level_resources_resize(
         forbid_removed_resources(&resources, &old_resources, "pod-level resource", errors);
     }
 
-    *munged_spec = drop_cpu_memory_updates(munged_spec, old.value());
+    *munged_spec = drop_cpu_memory_updates(munged_spec, old.value(), gates);
     let is_empty = munged_spec["resources"].as_map().is_some_and(|lists| lists.values().all(Value::is_empty));
     if !old_resources.is_set() && is_empty {
         restore_field(munged_spec, old.value(), "resources");
@@ -195,8 +213,13 @@ fn is_resizable(init_container: &FieldValue<'_>, gates: FeatureGates) -> bool {
 }
 
 /// Upstream: core.validateContainerResize
-fn validate_init_container_resize(container: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
-    let munged = drop_cpu_memory_updates(container.value(), old.value());
+fn validate_init_container_resize(
+    container: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
+    let munged = drop_cpu_memory_updates(container.value(), old.value(), gates);
     if !container.with_value(&munged).is_equal(old) {
         let detail = "only cpu and memory resources for init or sidecar containers are mutable";
         errors.push(container.forbidden(detail));
@@ -216,11 +239,13 @@ fn validate_init_container_resize(container: &FieldValue<'_>, old: &FieldValue<'
 
 /// Container or pod spec with the cpu and memory of `old`.
 ///
-/// Like kube-apiserver's dropCPUMemoryResourcesFromContainer it drops the claims too, so containers with claims cannot
-/// be resized.
-fn drop_cpu_memory_updates(owner: &Value, old: &Value) -> Value {
+/// Before 1.37 it drops the claims too, like kube-apiserver's dropCPUMemoryResourcesFromContainer, so containers with
+/// claims cannot be resized.
+fn drop_cpu_memory_updates(owner: &Value, old: &Value, gates: FeatureGates) -> Value {
     let mut munged = owner.clone();
-    munged.take_at(&["resources", "claims"]);
+    if gates.version() < KubernetesVersion::new(37) {
+        munged.take_at(&["resources", "claims"]);
+    }
 
     for list in LISTS {
         let old_list = old.at(&["resources", list]);

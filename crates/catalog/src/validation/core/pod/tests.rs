@@ -1,6 +1,8 @@
 //! Tests of the validation of pods and their updates.
 
-use crate::validation::testing::{check_create, check_update};
+use crate::feature_gates::{Gate, gates_of};
+use crate::validation::testing::{check_create, check_update, check_update_with, context_as};
+use pintle_schema::validation::ValidationContext;
 use pintle_testkit::{json_text, quoted};
 
 const KIND: &str = "v1/Pod";
@@ -22,6 +24,14 @@ fn check_spec(old: &str, new: &str, wanted: &[&str]) {
 #[track_caller]
 fn check_status(spec: &str, old: &str, new: &str, wanted: &[&str]) {
     check_update(KIND, "status", &with_status(spec, old), &with_status(spec, new), wanted);
+}
+
+#[track_caller]
+fn check_status_as(minor: u8, spec: &str, status: &str, wanted: &[&str]) {
+    let ctx = ValidationContext { subresource: "status", ..context_as(minor) };
+    let old = json_text!({"spec": {..spec}});
+    let new = json_text!({"spec": {..spec}, "status": {..status}});
+    check_update_with(ctx, KIND, &old, &new, wanted);
 }
 
 #[test]
@@ -274,6 +284,29 @@ fn resize_changes_only_cpu_and_memory() {
         &claiming(r#""cpu":"2""#),
         &["spec: Forbidden: only cpu and memory resources are mutable"],
     );
+
+    let ctx = ValidationContext { subresource: "resize", ..context_as(37) };
+    check_update_with(ctx, KIND, &claiming(r#""cpu":"1""#), &claiming(r#""cpu":"2""#), &[]);
+}
+
+#[test]
+fn node_allocatable_claims_limit_a_resize() {
+    let check = |minor: u8, spec: &str, wanted: &[&str]| {
+        let gates = gates_of(minor).with(Gate::DRANodeAllocatableResources, true);
+        let ctx = ValidationContext { subresource: "resize", gates, ..ValidationContext::default() };
+        let pod = with_status(spec, r#""nodeAllocatableResourceClaimStatuses":[{"resourceClaimName":"x"}]"#);
+        check_update_with(ctx, KIND, &pod, &pod, wanted);
+    };
+
+    check(36, "", &["spec: Forbidden: pods with node allocatable resource claims cannot be resized"]);
+    check(37, "", &[]);
+    check(
+        37,
+        r#""resources":{"requests":{"cpu":"1"}}"#,
+        &[
+            "spec: Forbidden: pods with pod-level resources and node allocatable resource claims cannot be resized",
+        ],
+    );
 }
 
 #[test]
@@ -374,6 +407,43 @@ fn user_and_allocated_resources_are_validated() {
             "status.containerStatuses[0].allocatedResourcesStatus[0].resources[0].health: Unsupported value: \"Odd\": supported values: \"Healthy\", \"Unhealthy\", \"Unknown\"",
             "status.containerStatuses[0].allocatedResourcesStatus[0].resources[1].message: Required value: must be non-empty if specified",
             "status.containerStatuses[0].allocatedResourcesStatus[0].resources[1].resourceID: Duplicate value: \"a\"",
+        ],
+    );
+}
+
+#[test]
+fn large_user_ids_and_claims_of_extended_resources_are_valid_as_1_37() {
+    let spec = r#""containers":[{"name":"c","image":"i","resources":{"limits":{"example.com/gpu":"1"}}}]"#;
+    let status = |uid: &str, request: &str| {
+        json_text!(
+            "containerStatuses": [{
+                "name": "c",
+                "user": {"linux": {"uid": uid, "gid": 0}},
+                "allocatedResourcesStatus": [{"name": quoted!("claim:x/{request}")}]
+            }],
+            "extendedResourceClaimStatus": {
+                "resourceClaimName": "x",
+                "requestMappings": [{"containerName": "c", "resourceName": "example.com/gpu", "requestName": "r"}]
+            }
+        )
+    };
+
+    check_status_as(37, spec, &status("4294967295", "r"), &[]);
+    check_status_as(
+        37,
+        spec,
+        &status("4294967296", "other"),
+        &[
+            "status.containerStatuses[0].user.linux.uid: Invalid value: 4294967296: must be between 0 and 4294967295, inclusive",
+            "status.containerStatuses[0].allocatedResourcesStatus[0].name: Invalid value: \"claim:x/other\": must match one of the container's resource claims as 'claim:<claimName>/<requestName>' when container.resources.claims[*].request is set or 'claim:<claimName>' when it is empty",
+        ],
+    );
+    check_status_as(
+        36,
+        spec,
+        &status("0", "r"),
+        &[
+            "status.containerStatuses[0].allocatedResourcesStatus[0].name: Invalid value: \"claim:x/r\": must match one of the container's resource claims in a format 'claim:<claimName>/<request>' or 'claim:<claimName>' if request is empty",
         ],
     );
 }

@@ -2,8 +2,8 @@
 
 use super::{profiles, windows};
 use crate::validation::pod::PodOptions;
-use crate::validation::pod::steps::{REPEATED_MAX, optional_enum, validate_id};
-use pintle_meta::Value;
+use crate::validation::pod::steps::{CONTAINERS, REPEATED_MAX, optional_enum, validate_id};
+use pintle_meta::{KubernetesVersion, Value};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Validates a security context; `host_users`: the pod uses the user namespace of the host.
@@ -36,15 +36,21 @@ pub(in crate::validation::pod) fn validate_security_context(
     profiles::validate_seccomp_profile_field(&context.get("seccompProfile"), errors);
 
     if *context.get("allowPrivilegeEscalation").value() == Value::Bool(false) {
-        forbid_privilege_escalation(context, privileged.flag(), errors);
+        forbid_privilege_escalation(context, privileged.flag(), options, errors);
     }
 
     windows::validate_windows_security_context_options(&context.get("windowsOptions"), errors);
     profiles::validate_app_armor_profile_field(&context.get("appArmorProfile"), errors);
 }
 
-/// `allowPrivilegeEscalation: false` excludes privileged containers and CAP_SYS_ADMIN.
-fn forbid_privilege_escalation(context: &FieldValue<'_>, privileged: bool, errors: &mut ErrorList) {
+/// `allowPrivilegeEscalation: false` excludes privileged containers and CAP_SYS_ADMIN. Since 1.37 an update may keep
+/// the capability.
+fn forbid_privilege_escalation(
+    context: &FieldValue<'_>,
+    privileged: bool,
+    options: &PodOptions<'_>,
+    errors: &mut ErrorList,
+) {
     let conflict = |other_setting: &str| {
         context.invalid(format!("cannot set `allowPrivilegeEscalation` to false and {other_setting}"))
     };
@@ -53,7 +59,28 @@ fn forbid_privilege_escalation(context: &FieldValue<'_>, privileged: bool, error
         errors.push(conflict("`privileged` to true"));
     }
 
-    let added = context.get("capabilities.add");
-    let sys_admin = added.list().iter().filter(|capability| capability.as_str() == Some("CAP_SYS_ADMIN"));
-    errors.extend(sys_admin.take(REPEATED_MAX).map(|_| conflict("`capabilities.Add` CAP_SYS_ADMIN")));
+    let error_count = count_sys_admin(context.value()).min(REPEATED_MAX);
+    let is_ratcheted = error_count > 0
+        && options.gates.version() >= KubernetesVersion::new(37)
+        && options.old_matches(has_sys_admin_without_escalation);
+    if !is_ratcheted {
+        errors.extend((0..error_count).map(|_| conflict("`capabilities.Add` CAP_SYS_ADMIN")));
+    }
+}
+
+/// How often a security context adds CAP_SYS_ADMIN.
+fn count_sys_admin(context: &Value) -> usize {
+    let added = context.items_at(&["capabilities", "add"]);
+    added.iter().filter(|capability| capability.as_str() == Some("CAP_SYS_ADMIN")).count()
+}
+
+/// An unset `allowPrivilegeEscalation` counts as false here.
+///
+/// See upstream: pod.useAllowSysAdminWhenPrivilegeEscalationFalse, pod.hasSysAdminAndPrivilegeEscalationFalse
+fn has_sys_admin_without_escalation(spec: &FieldValue<'_>) -> bool {
+    let containers = CONTAINERS.into_iter().flat_map(|list| spec.value().items_at(&[list]));
+    let mut contexts = containers.map(|container| &container["securityContext"]);
+    contexts.any(|context| {
+        context["allowPrivilegeEscalation"] != Value::Bool(true) && count_sys_admin(context) > 0
+    })
 }

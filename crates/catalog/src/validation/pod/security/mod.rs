@@ -16,12 +16,12 @@ pub(super) use system::validate_os;
 use super::PodOptions;
 use super::steps::{optional_enum, validate_id};
 use crate::feature_gates::Gate;
+use pintle_meta::KubernetesVersion;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// `securityContext` of a pod spec.
 ///
-/// Upstream: core.validatePodSpecSecurityContext, core.validateFSGroupChangePolicy
-/// Upstream: core.validateSupplementalGroupsPolicy
+/// Upstream: core.validatePodSpecSecurityContext
 pub(super) fn validate_pod_spec_security_context(
     spec: &FieldValue<'_>,
     options: &PodOptions<'_>,
@@ -33,13 +33,32 @@ pub(super) fn validate_pod_spec_security_context(
     }
     context.get("supplementalGroups").items().for_each(|group| validate_id(&group, errors));
 
-    let share_process_namespace = spec.get("shareProcessNamespace");
-    let error_path = context.error_path("shareProcessNamespace");
-    if share_process_namespace.flag() && spec.get("hostPID").flag() {
-        let detail = "ShareProcessNamespace and HostPID cannot both be enabled";
-        errors.push(share_process_namespace.reported_at(&error_path).invalid(detail));
+    let is_shared = spec.get("shareProcessNamespace");
+    if options.gates.version() >= KubernetesVersion::new(37) {
+        validate_profiles_and_policies(spec, options, errors);
+        validate_share_process_namespace(&is_shared, spec, errors);
+    } else {
+        // Earlier versions report the field as a part of the security context.
+        let error_path = context.error_path("shareProcessNamespace");
+        validate_share_process_namespace(&is_shared.reported_at(&error_path), spec, errors);
+        validate_profiles_and_policies(spec, options, errors);
     }
+}
 
+/// Upstream: core.validateShareProcessNamespace
+fn validate_share_process_namespace(
+    is_shared: &FieldValue<'_>,
+    spec: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
+    if is_shared.flag() && spec.get("hostPID").flag() {
+        errors.push(is_shared.invalid("ShareProcessNamespace and HostPID cannot both be enabled"));
+    }
+}
+
+/// Upstream: core.validateFSGroupChangePolicy, core.validateSupplementalGroupsPolicy
+fn validate_profiles_and_policies(spec: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
+    let context = spec.get("securityContext");
     if context.is_empty() {
         return;
     }

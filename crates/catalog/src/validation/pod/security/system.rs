@@ -1,6 +1,8 @@
 //! Operating system of a pod, and the fields that it does not support.
 
+use crate::feature_gates::FeatureGates;
 use crate::validation::pod::steps::visit_containers;
+use pintle_meta::KubernetesVersion;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Fields of pod specs that Windows does not support.
@@ -42,7 +44,11 @@ const WINDOWS_FIELDS: [&str; 1] = ["securityContext.windowsOptions"];
 /// `os` of a pod spec.
 ///
 /// Upstream: core.validateOS, core.validateLinux, core.validateWindows
-pub(in crate::validation::pod) fn validate_os(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(in crate::validation::pod) fn validate_os(
+    spec: &FieldValue<'_>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
     let os = spec.get("os");
     if !os.is_set() {
         return;
@@ -56,8 +62,14 @@ pub(in crate::validation::pod) fn validate_os(spec: &FieldValue<'_>, errors: &mu
             forbid_fields(spec, &WINDOWS_FIELDS, &WINDOWS_FIELDS, detail, errors);
         }
         "windows" => {
+            let mut pod_fields = LINUX_POD_FIELDS;
+            if gates.version() >= KubernetesVersion::new(37) {
+                // The errors of the security context come first.
+                pod_fields.sort_by_key(|path| !path.starts_with("securityContext."));
+            }
+
             let detail = "cannot be set for a windows pod";
-            forbid_fields(spec, &LINUX_POD_FIELDS, &LINUX_CONTAINER_FIELDS, detail, errors);
+            forbid_fields(spec, &pod_fields, &LINUX_CONTAINER_FIELDS, detail, errors);
         }
         _ => errors.push(name.reported_at(&os).not_supported(&["linux", "windows"])),
     }

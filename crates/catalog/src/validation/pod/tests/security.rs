@@ -1,6 +1,7 @@
 //! Tests of the validation of security contexts and operating systems.
 
-use super::{CONTAINER, check, check_container, check_ratcheted, check_with};
+use super::{CONTAINER, check, check_container, check_ratcheted, check_with, template};
+use crate::validation::testing::{check_update_with, context_as, create_errors};
 use pintle_schema::validation::ValidationContext;
 use pintle_testkit::json_text;
 
@@ -120,4 +121,38 @@ fn host_process_must_match_in_all_containers() {
             "template.spec: Forbidden: hostProcess containers are disallowed by cluster policy",
         ],
     );
+}
+
+#[test]
+fn host_namespaces_are_reported_after_the_security_context_as_1_37() {
+    check_with(
+        context_as(37),
+        r#"{"os":{"name":"windows"},"hostPID":true,"shareProcessNamespace":true,
+            "securityContext":{"fsGroupChangePolicy":"Odd"}}"#,
+        &[
+            r#"securityContext.fsGroupChangePolicy: Unsupported value: "Odd": supported values: "Always", "OnRootMismatch""#,
+            "shareProcessNamespace: Invalid value: true: ShareProcessNamespace and HostPID cannot both be enabled",
+            "securityContext.fsGroupChangePolicy: Forbidden: cannot be set for a windows pod",
+            "hostPID: Forbidden: cannot be set for a windows pod",
+            "shareProcessNamespace: Forbidden: cannot be set for a windows pod",
+        ],
+    );
+}
+
+#[test]
+fn update_may_keep_sys_admin_without_escalation_as_1_37() {
+    let spec = json_text!({"containers": [{
+        ..CONTAINER,
+        "securityContext": {"allowPrivilegeEscalation": false, "capabilities": {"add": ["CAP_SYS_ADMIN"]}}
+    }]});
+    let template = template(&spec);
+
+    for (minor, update_error_count) in [(36, 1), (37, 0)] {
+        let errors = create_errors(context_as(minor), "v1/PodTemplate", &template);
+        assert_eq!(errors.len(), 1, "{errors:?}");
+        assert!(errors[0].ends_with("to false and `capabilities.Add` CAP_SYS_ADMIN"), "{errors:?}");
+
+        let wanted = vec![errors[0].as_str(); update_error_count];
+        check_update_with(context_as(minor), "v1/PodTemplate", &template, &template, &wanted);
+    }
 }

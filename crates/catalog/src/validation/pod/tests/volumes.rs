@@ -1,6 +1,7 @@
 //! Tests of the validation of volumes.
 
-use super::{check, check_ratcheted};
+use super::{check, check_ratcheted, check_with, template};
+use crate::validation::testing::{check_update_with, context_as};
 use pintle_testkit::json_text;
 
 /// [`check`] of one volume. Paths are relative to the volume.
@@ -209,4 +210,12 @@ fn claim_templates_are_validated() {
 #[test]
 fn image_reference_is_optional_in_templates() {
     check_volume(r#""image":{}"#, &[]);
+}
+
+#[test]
+fn new_templates_need_image_reference_as_1_37() {
+    let spec = r#"{"volumes":[{"name":"v","image":{}}]}"#;
+    check(spec, &[]);
+    check_with(context_as(37), spec, &["volumes[0].image.reference: Required value"]);
+    check_update_with(context_as(37), "v1/PodTemplate", &template(spec), &template(spec), &[]);
 }

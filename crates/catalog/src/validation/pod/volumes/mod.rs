@@ -19,7 +19,7 @@ pub(in crate::validation) use shared::validate_shared_source;
 
 use super::PodOptions;
 use super::steps::{required, required_name, validate_pull_policy};
-use pintle_meta::{Value, names};
+use pintle_meta::{KubernetesVersion, Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, quantity};
 
@@ -167,9 +167,23 @@ fn validate_empty_dir(source: &FieldValue<'_>, errors: &mut ErrorList) {
 /// Upstream: core.validateImageVolumeSource
 fn validate_image_volume_source(source: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
     let reference = source.get("reference");
-    // In a template it may be empty, for controllers to set it.
-    if options.is_pod && reference.text().is_empty() {
+    if reference.text().is_empty() && !allows_empty_image_reference(options) {
         errors.push(reference.required(""));
     }
     validate_pull_policy(&source.get("pullPolicy"), errors);
+}
+
+/// Before 1.37 a template may leave it empty, for controllers to set it. Since then only an update may keep it so.
+fn allows_empty_image_reference(options: &PodOptions<'_>) -> bool {
+    if options.gates.version() >= KubernetesVersion::new(37) {
+        options.old_matches(has_empty_image_volume_reference)
+    } else {
+        !options.is_pod
+    }
+}
+
+/// See upstream: pod.hasEmptyImageVolumeReference
+fn has_empty_image_volume_reference(spec: &FieldValue<'_>) -> bool {
+    let mut images = spec.value().items_at(&["volumes"]).iter().map(|volume| &volume["image"]);
+    images.any(|image| !image.is_null() && image.text_at(&["reference"]).is_empty())
 }

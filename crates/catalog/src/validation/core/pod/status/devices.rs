@@ -1,7 +1,8 @@
 //! `allocatedResourcesStatus`: health of the devices that are allocated to containers.
 
 use super::{STATUSES, containers_by_name};
-use pintle_meta::{Map, Value};
+use crate::feature_gates::FeatureGates;
+use pintle_meta::{KubernetesVersion, Quantity, Value};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
@@ -10,6 +11,9 @@ const MESSAGE_MAX: usize = 1024;
 /// Prefix of names that refer to a resource claim.
 const CLAIM: &str = "claim:";
 
+/// Requests in the claim for extended resources, each as the names of container, claim and request.
+type ExtendedRequests<'a> = Lookup<[&'a str; 3]>;
+
 /// Devices of all containers. Ephemeral containers have none.
 ///
 /// Upstream: core.validateContainerStatusAllocatedResourcesStatus
@@ -17,8 +21,10 @@ const CLAIM: &str = "claim:";
 pub(super) fn validate_allocated_resources_status(
     status: &FieldValue<'_>,
     spec: &FieldValue<'_>,
+    gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
+    let extended = extended_requests(status.value(), spec.value(), gates);
     for (statuses, list) in STATUSES {
         let container_statuses = status.get(statuses);
         let mut containers_of_list = None;
@@ -36,37 +42,74 @@ pub(super) fn validate_allocated_resources_status(
                 containers_of_list.get_or_insert_with(|| containers_by_name(spec.value(), &[list]));
             let container = containers.get(container_status.get("name").text());
             for resource in resources.items() {
-                validate_resource_is_requested(&resource.get("name"), container, errors);
+                validate_resource_is_requested(&resource.get("name"), container, &extended, gates, errors);
                 validate_resource_health(&resource.get("resources"), errors);
             }
         }
     }
 }
 
-/// The container requests the resource. Containers that are not in the spec are not checked.
-fn validate_resource_is_requested(name: &FieldValue<'_>, container: Option<&Value>, errors: &mut ErrorList) {
-    let Some(resources) = container.and_then(|container| container.get("resources")) else { return };
+/// Requests for extended resources of which their containers need more than nothing. There are none before 1.37.
+///
+/// Upstream: core.matchesExtendedResourceClaimStatus
+fn extended_requests<'a>(status: &'a Value, spec: &Value, gates: FeatureGates) -> ExtendedRequests<'a> {
+    let mut requests = Lookup::new();
+    let claim = &status["extendedResourceClaimStatus"];
+    if claim.is_null() || gates.version() < KubernetesVersion::new(37) {
+        return requests;
+    }
 
-    let (is_requested, detail) = match name.text().strip_prefix(CLAIM) {
-        Some(claim) => {
-            let claims = resources.get("claims").and_then(Value::as_list);
-            let is_match = |candidate: &Value| match candidate.text_at(&["request"]) {
-                "" => candidate.text_at(&["name"]) == claim,
-                request => claim.split_once('/') == Some((candidate.text_at(&["name"]), request)),
-            };
-            let detail = "must match one of the container's resource claims in a format 'claim:<claimName>/<request>' or 'claim:<claimName>' if request is empty";
-            (claims.is_some_and(|claims| claims.iter().any(is_match)), detail)
+    let claim_name = claim.text_at(&["resourceClaimName"]);
+    let containers = containers_by_name(spec, &["containers", "initContainers"]);
+    for mapping in claim.items_at(&["requestMappings"]) {
+        let container_name = mapping.text_at(&["containerName"]);
+        let Some(container) = containers.get(container_name) else { continue };
+
+        let resource_name = mapping.text_at(&["resourceName"]);
+        let amount = Quantity::from_value(&container["resources"]["requests"][resource_name]);
+        if amount.is_ok_and(|amount| !amount.is_zero()) {
+            requests.add([container_name, claim_name, mapping.text_at(&["requestName"])]);
         }
-        None => {
-            let requests = resources.get("requests").and_then(Value::as_map);
-            let detail = "must match one of the container's resource requests";
-            (requests.is_some_and(|requests: &Map| requests.contains_key(name.text())), detail)
+    }
+    requests
+}
+
+/// The container requests the resource. Containers that are not in the spec are not checked.
+fn validate_resource_is_requested(
+    name: &FieldValue<'_>,
+    container: Option<&Value>,
+    extended: &ExtendedRequests<'_>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
+    let Some(container) = container else { return };
+    let Some(resources) = container.get("resources") else { return };
+
+    let Some(claim) = name.text().strip_prefix(CLAIM) else {
+        if resources["requests"].get(name.text()).is_none() {
+            errors.push(name.invalid("must match one of the container's resource requests"));
         }
+        return;
     };
 
-    if !is_requested {
-        errors.push(name.invalid(detail));
+    let is_match = |candidate: &Value| match candidate.text_at(&["request"]) {
+        "" => candidate.text_at(&["name"]) == claim,
+        request => claim.split_once('/') == Some((candidate.text_at(&["name"]), request)),
+    };
+    let is_extended = claim
+        .split_once('/')
+        .is_some_and(|(claim, request)| extended.has([container.text_at(&["name"]), claim, request]));
+    if is_extended || resources.items_at(&["claims"]).iter().any(is_match) {
+        return;
     }
+
+    let format = if gates.version() >= KubernetesVersion::new(37) {
+        "as 'claim:<claimName>/<requestName>' when container.resources.claims[*].request is set \
+         or 'claim:<claimName>' when it is empty"
+    } else {
+        "in a format 'claim:<claimName>/<request>' or 'claim:<claimName>' if request is empty"
+    };
+    errors.push(name.invalid(format!("must match one of the container's resource claims {format}")));
 }
 
 /// Health of each device, which is listed once.

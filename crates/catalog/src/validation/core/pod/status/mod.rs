@@ -59,8 +59,8 @@ pub(super) fn validate_pod_status_update(
     addresses::validate_pod_ips(&status, &old_status, gates, errors);
     addresses::validate_host_ips(&status, &old_status, gates, errors);
 
-    users::validate_container_status_users(&status, &spec, errors);
-    devices::validate_allocated_resources_status(&status, &spec, errors);
+    users::validate_container_status_users(&status, &spec, gates, errors);
+    devices::validate_allocated_resources_status(&status, &spec, gates, errors);
     if gates.is_enabled(Gate::ImageVolumeWithDigest) {
         validate_volume_statuses(&status, errors);
     }

@@ -1,7 +1,9 @@
 //! Users that containers run as.
 
 use super::STATUSES;
+use crate::feature_gates::FeatureGates;
 use crate::validation::pod::validate_id;
+use pintle_meta::{KubernetesVersion, names};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// The users of all containers.
@@ -10,6 +12,7 @@ use pintle_schema::validation::{ErrorList, FieldValue};
 pub(super) fn validate_container_status_users(
     status: &FieldValue<'_>,
     spec: &FieldValue<'_>,
+    gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
     let os = spec.get("os.name").text();
@@ -24,12 +27,23 @@ pub(super) fn validate_container_status_users(
             match os {
                 "windows" => errors.push(linux.forbidden("cannot be set for a windows pod")),
                 "" | "linux" => {
-                    validate_id(&linux.get("uid"), errors);
+                    validate_uid(&linux.get("uid"), gates, errors);
                     validate_id(&linux.get("gid"), errors);
                     linux.get("supplementalGroups").items().for_each(|group| validate_id(&group, errors));
                 }
                 _ => {}
             }
         }
+    }
+}
+
+/// An image can have any user id of Linux, also one that a pod spec can't ask for.
+fn validate_uid(uid: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
+    const MAX: i64 = u32::MAX as i64;
+
+    if gates.version() < KubernetesVersion::new(37) {
+        validate_id(uid, errors);
+    } else if !(0..=MAX).contains(&uid.int()) {
+        errors.push(uid.invalid(names::range_message(0, MAX)));
     }
 }
