@@ -18,6 +18,7 @@ mod resource_quota;
 mod secret;
 mod service;
 mod service_account;
+mod volume_health;
 
 pub(super) use claim_spec::validate_persistent_volume_claim_spec;
 pub(super) use event::legacy_validate_event;

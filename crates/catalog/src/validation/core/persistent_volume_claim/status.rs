@@ -1,6 +1,7 @@
 //! Status of a PersistentVolumeClaim: capacity, and the progress of an expansion.
 
 use crate::validation::core::persistent_volume::validate_basic_resource;
+use crate::validation::core::volume_health::validate_volume_health_status;
 use crate::validation::pod::{is_native, validate_resource_quantity_value};
 use pintle_meta::names;
 use pintle_schema::validation::{ErrorList, FieldValue, validate_object_meta_update};
@@ -31,6 +32,7 @@ pub(super) fn validate_persistent_volume_claim_status_update(
     }
 
     object.get("status.capacity").entries().for_each(|(_, amount)| validate_basic_resource(&amount, errors));
+    validate_volume_health_status(&object.get("status.healthStatus"), errors);
 
     let resize_statuses = object.get("status.allocatedResourceStatuses");
     for (name, resize_status) in resize_statuses.entries() {

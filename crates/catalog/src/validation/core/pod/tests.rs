@@ -423,7 +423,9 @@ fn large_user_ids_and_claims_of_extended_resources_are_valid_as_1_37() {
             }],
             "extendedResourceClaimStatus": {
                 "resourceClaimName": "x",
-                "requestMappings": [{"containerName": "c", "resourceName": "example.com/gpu", "requestName": "r"}]
+                "requestMappings": [
+                    {"containerName": "c", "resourceName": "example.com/gpu", "requestName": "r"}
+                ]
             }
         )
     };
@@ -444,6 +446,37 @@ fn large_user_ids_and_claims_of_extended_resources_are_valid_as_1_37() {
         &status("0", "r"),
         &[
             "status.containerStatuses[0].allocatedResourcesStatus[0].name: Invalid value: \"claim:x/r\": must match one of the container's resource claims in a format 'claim:<claimName>/<request>' or 'claim:<claimName>' if request is empty",
+        ],
+    );
+}
+
+#[test]
+fn volume_health_names_volumes_of_the_pod() {
+    check_status_as(
+        37,
+        r#""containers":[{"name":"c","image":"i"}],"volumes":[{"name":"v"}]"#,
+        r#""volumeHealth":[{"name":"v","healthConditions":[{"status":"Degraded","reason":"Slow"}]},
+            {"name":"w","healthConditions":[{"status":"Odd"}]}]"#,
+        &[
+            r#"status.volumeHealth[1].name: Not found: "w""#,
+            r#"status.volumeHealth[1].healthConditions[0].status: Unsupported value: "Odd": supported values: "DataLoss", "Degraded", "Inaccessible""#,
+            "status.volumeHealth[1].healthConditions[0].reason: Required value",
+        ],
+    );
+}
+
+#[test]
+fn node_allocatable_claims_have_mapping_and_overhead_as_1_37() {
+    check_status_as(
+        37,
+        r#""containers":[{"name":"c","image":"i"}],"resourceClaims":[{"name":"r","resourceClaimName":"x"}]"#,
+        r#""nodeAllocatableResourceClaimStatuses":[{"resourceClaimName":"x","containers":["c","c"],
+            "mapping":[{"name":"cpu","quantity":"1"},{"name":"storage","quantity":"-1"}],"overhead":[{"name":"memory"}]}]"#,
+        &[
+            r#"status.nodeAllocatableResourceClaimStatuses[0].containers[1]: Duplicate value: "c""#,
+            r#"status.nodeAllocatableResourceClaimStatuses[0].mapping[1].name: Invalid value: "storage": must be a node allocatable resource name"#,
+            r#"status.nodeAllocatableResourceClaimStatuses[0].mapping[1].quantity: Invalid value: "-1": must be non-negative"#,
+            r#"status.nodeAllocatableResourceClaimStatuses[0].overhead[0]: Invalid value: "": at least one of perPod or perContainer must be set"#,
         ],
     );
 }

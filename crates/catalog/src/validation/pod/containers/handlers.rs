@@ -102,7 +102,7 @@ fn validate_probe(
 
 /// Exactly one action; the first counts.
 ///
-/// Upstream: core.validateHandler, core.validateExecAction, core.validateTCPSocketAction, core.validateGRPCAction
+/// Upstream: core.validateHandler, core.validateExecAction, core.validateTCPSocketAction
 fn validate_handler(handler: &FieldValue<'_>, spec: &FieldValue<'_>, errors: &mut ErrorList) {
     let mut handler_count = 0;
     for name in ["exec", "httpGet", "tcpSocket", "grpc", "sleep"] {
@@ -120,7 +120,7 @@ fn validate_handler(handler: &FieldValue<'_>, spec: &FieldValue<'_>, errors: &mu
             "exec" => required(&action.get("command"), errors),
             "httpGet" => validate_http_get_action(&action, errors),
             "tcpSocket" => validate_port_num_or_name(&action.get("port"), errors),
-            "grpc" => validate_port_number(&action.get("port"), errors),
+            "grpc" => validate_grpc_action(&action, errors),
             _ => validate_sleep_action(&action, spec, errors),
         }
     }
@@ -146,6 +146,12 @@ fn validate_http_get_action(action: &FieldValue<'_>, errors: &mut ErrorList) {
         let name = header.text_at(&["name"]);
         errors.extend(headers.with_value(&name.into()).each_invalid(names::http_header_name(name)));
     }
+}
+
+/// Upstream: core.validateGRPCAction
+fn validate_grpc_action(action: &FieldValue<'_>, errors: &mut ErrorList) {
+    validate_port_number(&action.get("port"), errors);
+    optional_enum(&action.get("mode"), &["Plaintext", "TLS"], errors);
 }
 
 /// Port number or name.

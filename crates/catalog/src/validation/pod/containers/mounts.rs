@@ -65,6 +65,28 @@ pub(super) fn validate_volume_mounts(
 
         // kube-apiserver reports the list from here on, not the item.
         validate_mount_options(&mount, &mount.reported_at(&mounts), container, errors);
+        validate_bind_mount_options(&mount, volumes, errors);
+    }
+}
+
+/// Upstream: core.validateBindMountOptions
+fn validate_bind_mount_options(mount: &FieldValue<'_>, volumes: &Volumes<'_>, errors: &mut ErrorList) {
+    let options = mount.get("bindMountOptions");
+    if options.is_empty() {
+        return;
+    }
+
+    let mut seen = Lookup::new();
+    for (option, value) in options.items().zip(options.list()) {
+        optional_enum(&option, &["nodev", "noexec", "nosuid"], errors);
+        if !seen.add(value.as_str()) {
+            errors.push(option.duplicate());
+        }
+    }
+
+    let volume = volumes.get(mount.value().text_at(&["name"]));
+    if volume.is_some_and(|volume| !volume["image"].is_null()) {
+        errors.push(options.invalid("bindMountOptions may not be used with image volumes"));
     }
 }
 

@@ -1,6 +1,7 @@
 //! Tests of the validation of volumes.
 
 use super::{check, check_ratcheted, check_with, template};
+use crate::feature_gates::Gate;
 use crate::validation::testing::{check_update_with, context_as};
 use pintle_testkit::json_text;
 
@@ -218,4 +219,36 @@ fn new_templates_need_image_reference_as_1_37() {
     check(spec, &[]);
     check_with(context_as(37), spec, &["volumes[0].image.reference: Required value"]);
     check_update_with(context_as(37), "v1/PodTemplate", &template(spec), &template(spec), &[]);
+}
+
+#[test]
+fn alpha_fields_of_volumes_mounts_and_probes_are_validated() {
+    let mut ctx = context_as(37);
+    for gate in [
+        Gate::AtomicWriteVolumeUserFields,
+        Gate::EmptyDirVolumeMode,
+        Gate::GRPCContainerProbeTLS,
+        Gate::VolumeBindMountOptions,
+    ] {
+        ctx.gates = ctx.gates.with(gate, true);
+    }
+
+    check_with(
+        ctx,
+        r#"{"volumes":[{"name":"a","emptyDir":{"mode":1024}},{"name":"b","image":{"reference":"r"}},
+            {"name":"c","secret":{"secretName":"s","defaultUser":-1,"items":[{"key":"k","path":"p","user":-2}]}},
+            {"name":"d","projected":{"sources":[{"serviceAccountToken":{"path":"t","user":-3}}]}}],
+            "containers":[{"name":"c","image":"i","readinessProbe":{"grpc":{"port":1,"mode":"Odd"}},
+            "volumeMounts":[{"name":"b","mountPath":"/b","bindMountOptions":["nodev","nodev","ro"]}]}]}"#,
+        &[
+            "volumes[0].emptyDir.mode: Invalid value: 1024: must be a number between 0 and 01777 (octal), both inclusive",
+            "volumes[2].secret.defaultUser: Invalid value: -1: must be between 0 and 2147483647, inclusive",
+            "volumes[2].secret.items[0].user: Invalid value: -2: must be between 0 and 2147483647, inclusive",
+            "volumes[3].projected.sources[0].serviceAccountToken.user: Invalid value: -3: must be between 0 and 2147483647, inclusive",
+            r#"containers[0].volumeMounts[0].bindMountOptions[1]: Duplicate value: "nodev""#,
+            r#"containers[0].volumeMounts[0].bindMountOptions[2]: Unsupported value: "ro": supported values: "nodev", "noexec", "nosuid""#,
+            r#"containers[0].volumeMounts[0].bindMountOptions: Invalid value: ["nodev","nodev","ro"]: bindMountOptions may not be used with image volumes"#,
+            r#"containers[0].readinessProbe.grpc.mode: Unsupported value: "Odd": supported values: "Plaintext", "TLS""#,
+        ],
+    );
 }

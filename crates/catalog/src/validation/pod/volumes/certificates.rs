@@ -6,7 +6,7 @@ use super::paths;
 use crate::validation::certificates::{
     lifetime_range, trust_bundle_name, validate_signer_name, validate_user_annotations,
 };
-use crate::validation::pod::steps::required;
+use crate::validation::pod::steps::{required, validate_id};
 use pintle_schema::validation::{ErrorList, FieldValue, validate_label_selector};
 
 const KEY_TYPES: [&str; 6] = ["RSA3072", "RSA4096", "ECDSAP256", "ECDSAP384", "ECDSAP521", "ED25519"];
@@ -37,6 +37,7 @@ pub(super) fn validate_cluster_trust_bundle(source: &FieldValue<'_>, errors: &mu
 
     let path = source.get("path");
     required(&path, errors);
+    validate_id(&source.get("user"), errors);
     paths::validate_local_non_reserved_path(&path, errors);
 }
 
@@ -57,6 +58,7 @@ pub(super) fn validate_pod_certificate(source: &FieldValue<'_>, errors: &mut Err
     let signer = source.get("signerName");
     validate_signer_name(&signer, errors);
     validate_user_annotations(&source.get("userAnnotations"), errors);
+    validate_id(&source.get("user"), errors);
 
     let key_type = source.get("keyType");
     if !KEY_TYPES.contains(&key_type.text()) {

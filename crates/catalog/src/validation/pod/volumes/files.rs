@@ -2,7 +2,7 @@
 
 use super::paths;
 use crate::validation::pod::references;
-use crate::validation::pod::steps::required;
+use crate::validation::pod::steps::{required, validate_id};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Fields of the pod that files support.
@@ -14,7 +14,7 @@ const FIELD_PATHS: [&str; 5] =
 /// Upstream: core.validateSecretVolumeSource
 pub(super) fn validate_secret_volume_source(source: &FieldValue<'_>, errors: &mut ErrorList) {
     required(&source.get("secretName"), errors);
-    validate_file_mode(&source.get("defaultMode"), errors);
+    validate_default_mode_and_user(source, errors);
     source.get("items").items().for_each(|item| validate_key_to_path(&item, errors));
 }
 
@@ -23,7 +23,7 @@ pub(super) fn validate_secret_volume_source(source: &FieldValue<'_>, errors: &mu
 /// Upstream: core.validateConfigMapVolumeSource
 pub(super) fn validate_config_map_volume_source(source: &FieldValue<'_>, errors: &mut ErrorList) {
     required(&source.get("name"), errors);
-    validate_file_mode(&source.get("defaultMode"), errors);
+    validate_default_mode_and_user(source, errors);
     source.get("items").items().for_each(|item| validate_key_to_path(&item, errors));
 }
 
@@ -31,15 +31,21 @@ pub(super) fn validate_config_map_volume_source(source: &FieldValue<'_>, errors:
 ///
 /// Upstream: core.validateDownwardAPIVolumeSource
 pub(super) fn validate_downward_api_volume_source(source: &FieldValue<'_>, errors: &mut ErrorList) {
-    validate_file_mode(&source.get("defaultMode"), errors);
+    validate_default_mode_and_user(source, errors);
     // kube-apiserver reports the source, not the file.
     for item in source.get("items").items() {
         validate_downward_api_volume_file(&item.reported_at(source), errors);
     }
 }
 
+/// Permissions and owner of the files that have none of their own.
+pub(super) fn validate_default_mode_and_user(source: &FieldValue<'_>, errors: &mut ErrorList) {
+    validate_file_mode(&source.get("defaultMode"), errors);
+    validate_id(&source.get("defaultUser"), errors);
+}
+
 /// File permissions.
-pub(super) fn validate_file_mode(mode: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_file_mode(mode: &FieldValue<'_>, errors: &mut ErrorList) {
     if mode.is_set() && !(0..=0o777).contains(&mode.int()) {
         errors.push(mode.invalid("must be a number between 0 and 0777 (octal), both inclusive"));
     }
@@ -52,6 +58,7 @@ pub(super) fn validate_key_to_path(item: &FieldValue<'_>, errors: &mut ErrorList
     required(&item.get("key"), errors);
     validate_file_path(&item.get("path"), errors);
     validate_file_mode(&item.get("mode"), errors);
+    validate_id(&item.get("user"), errors);
 }
 
 /// File of the downward API.
@@ -75,6 +82,7 @@ pub(super) fn validate_downward_api_volume_file(file: &FieldValue<'_>, errors: &
     }
 
     validate_file_mode(&file.get("mode"), errors);
+    validate_id(&file.get("user"), errors);
 }
 
 fn validate_file_path(path: &FieldValue<'_>, errors: &mut ErrorList) {

@@ -162,6 +162,11 @@ fn validate_empty_dir(source: &FieldValue<'_>, errors: &mut ErrorList) {
     if limit.is_set() && quantity(&limit).sign() < 0 {
         errors.push(limit.forbidden("SizeLimit field must be a valid resource quantity"));
     }
+
+    let mode = source.get("mode");
+    if !(0..=0o1777).contains(&mode.int()) {
+        errors.push(mode.invalid("must be a number between 0 and 01777 (octal), both inclusive"));
+    }
 }
 
 /// Upstream: core.validateImageVolumeSource

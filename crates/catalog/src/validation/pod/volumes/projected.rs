@@ -2,7 +2,7 @@
 
 use super::{certificates, files, paths};
 use crate::validation::pod::PodOptions;
-use crate::validation::pod::steps::{REPEATED_MAX, required};
+use crate::validation::pod::steps::{REPEATED_MAX, required, validate_id};
 use pintle_meta::Value;
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -28,7 +28,7 @@ pub(super) fn validate_projected_volume_source(
     options: &PodOptions<'_>,
     errors: &mut ErrorList,
 ) {
-    files::validate_file_mode(&volume.get("defaultMode"), errors);
+    files::validate_default_mode_and_user(volume, errors);
 
     let sources = volume.get("sources");
     let mut paths = Paths { used: Lookup::new(), conflicts: 0 };
@@ -146,6 +146,8 @@ fn validate_service_account_token(
     if paths::is_invalid_file_path(path.text()) && !options.old_matches(has_invalid_token_path) {
         paths::validate_local_non_reserved_path(&path, errors);
     }
+
+    validate_id(&token.get("user"), errors);
 }
 
 /// Whether the old pod has an invalid path of a token, which was not validated at first.

@@ -1,13 +1,18 @@
 //! Resource claims of a pod.
 
 use super::containers_by_name;
-use crate::validation::pod::is_native;
-use pintle_meta::{Value, names};
+use crate::feature_gates::FeatureGates;
+use crate::validation::declarative::unique;
+use crate::validation::pod::{is_huge_page, is_native};
+use pintle_meta::{KubernetesVersion, Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, quantity};
 
 /// Fields that identify a request mapping.
 const MAPPING_KEY: [&str; 3] = ["containerName", "resourceName", "requestName"];
+
+const UNKNOWN_CLAIM: &str = "no mapping found in pod reference";
+const NOT_NODE_ALLOCATABLE: &str = "must be a node allocatable resource name";
 
 /// `resourceClaimStatuses`: at most one for each claim in the spec.
 ///
@@ -87,6 +92,7 @@ pub(super) fn validate_pod_extended_resource_claim_status(
 pub(super) fn validate_node_allocatable_resource_claim_status(
     status: &FieldValue<'_>,
     spec: &FieldValue<'_>,
+    gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
     let consumers = status.get("nodeAllocatableResourceClaimStatuses");
@@ -99,31 +105,89 @@ pub(super) fn validate_node_allocatable_resource_claim_status(
     let claims =
         Lookup::of(named.iter().chain(generated).filter_map(|claim| claim["resourceClaimName"].as_str()));
 
-    for consumer in consumers.items() {
-        let claim = consumer.get("resourceClaimName");
-        if claim.is_empty() {
-            errors.push(claim.required("must not be empty"));
-        }
-        if !claims.has(claim.text()) {
-            errors.push(claim.invalid("no mapping found in pod reference"));
-        }
+    if gates.version() >= KubernetesVersion::new(37) {
+        unique(&consumers, "resourceClaimName", errors);
+        consumers.items().for_each(|consumer| validate_mapping_and_overhead(&consumer, &claims, errors));
+    } else {
+        consumers.items().for_each(|consumer| validate_consumed_resources(&consumer, &claims, errors));
+    }
+}
 
-        let resources = consumer.get("resources");
-        for list in [consumer.get("containers"), resources] {
-            if list.is_empty() {
-                errors.push(list.required("must not be empty"));
-            }
+/// One claim since 1.37: the resources that its devices are, and those that they need besides.
+///
+/// Upstream: core.validateNodeAllocatableMappedResources, core.validateNodeAllocatableOverheadResources
+fn validate_mapping_and_overhead(consumer: &FieldValue<'_>, claims: &Lookup<&str>, errors: &mut ErrorList) {
+    let claim = consumer.get("resourceClaimName");
+    if claim.is_empty() {
+        errors.push(claim.required(""));
+    } else if !claims.has(claim.text()) {
+        errors.push(claim.invalid(UNKNOWN_CLAIM));
+    }
+    unique(&consumer.get("containers"), "", errors);
+
+    let mapping = consumer.get("mapping");
+    unique(&mapping, "name", errors);
+    for item in mapping.items() {
+        validate_node_allocatable_name(&item.get("name"), errors);
+
+        let amount = item.get("quantity");
+        if !amount.is_set() {
+            errors.push(amount.required(""));
         }
-        for (name, amount) in resources.entries() {
-            if !is_native(name) {
-                errors.push(
-                    amount.with_value(&name.into()).invalid("must be a node allocatable resource name"),
-                );
-            }
-            if quantity(&amount).sign() < 0 {
-                errors.push(amount.invalid("must be non-negative"));
-            }
+        forbid_negative(&amount, errors);
+    }
+
+    let overhead = consumer.get("overhead");
+    unique(&overhead, "name", errors);
+    for item in overhead.items() {
+        validate_node_allocatable_name(&item.get("name"), errors);
+
+        let per_pod = item.get("perPod");
+        let per_container = item.get("perContainer");
+        if !per_pod.is_set() && !per_container.is_set() {
+            errors.push(
+                item.with_value(&"".into()).invalid("at least one of perPod or perContainer must be set"),
+            );
         }
+        forbid_negative(&per_pod, errors);
+        forbid_negative(&per_container, errors);
+    }
+}
+
+/// One claim before 1.37.
+fn validate_consumed_resources(consumer: &FieldValue<'_>, claims: &Lookup<&str>, errors: &mut ErrorList) {
+    let claim = consumer.get("resourceClaimName");
+    if claim.is_empty() {
+        errors.push(claim.required("must not be empty"));
+    }
+    if !claims.has(claim.text()) {
+        errors.push(claim.invalid(UNKNOWN_CLAIM));
+    }
+
+    let resources = consumer.get("resources");
+    for list in [consumer.get("containers"), resources] {
+        if list.is_empty() {
+            errors.push(list.required("must not be empty"));
+        }
+    }
+    for (name, amount) in resources.entries() {
+        if !is_native(name) {
+            errors.push(amount.with_value(&name.into()).invalid(NOT_NODE_ALLOCATABLE));
+        }
+        forbid_negative(&amount, errors);
+    }
+}
+
+/// See upstream: core/helper.IsNodeAllocatableResourceName
+fn validate_node_allocatable_name(name: &FieldValue<'_>, errors: &mut ErrorList) {
+    if !matches!(name.text(), "cpu" | "memory") && !is_huge_page(name.text()) {
+        errors.push(name.invalid(NOT_NODE_ALLOCATABLE));
+    }
+}
+
+fn forbid_negative(amount: &FieldValue<'_>, errors: &mut ErrorList) {
+    if quantity(amount).sign() < 0 {
+        errors.push(amount.invalid("must be non-negative"));
     }
 }
 

@@ -7,6 +7,7 @@ mod ends;
 mod users;
 
 use crate::feature_gates::{FeatureGates, Gate};
+use crate::validation::core::volume_health::validate_pod_volume_health;
 use pintle_meta::{Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, validate_immutable_field};
@@ -54,7 +55,8 @@ pub(super) fn validate_pod_status_update(
         &spec,
         errors,
     );
-    claims::validate_node_allocatable_resource_claim_status(&status, &spec, errors);
+    claims::validate_node_allocatable_resource_claim_status(&status, &spec, gates, errors);
+    validate_pod_volume_health(&status.get("volumeHealth"), &spec, errors);
 
     addresses::validate_pod_ips(&status, &old_status, gates, errors);
     addresses::validate_host_ips(&status, &old_status, gates, errors);
