@@ -1,17 +1,16 @@
 //! Helpers of validation tests: objects as clients send them, errors as clients get them.
 
-use crate::catalog;
-use crate::feature_gates::default_gates;
+use crate::catalog_of;
+use crate::feature_gates::{FeatureGates, gates_of};
 use pintle_meta::value::parse;
-use pintle_meta::{EffectiveVersion, FieldError, KubernetesVersion, Object, ObjectMut, Value};
+use pintle_meta::{FieldError, Object, ObjectMut, Value};
 use pintle_schema::resource::{Resource, Scope, Storage, Version};
 use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext};
 use pintle_schema::{decode, form};
 
 /// Context of a server that acts as Kubernetes 1.`minor`, with its default gates.
 pub(crate) fn context_as(minor: u8) -> ValidationContext<'static> {
-    let gates = default_gates(EffectiveVersion::of(KubernetesVersion::new(minor)));
-    ValidationContext { gates, ..ValidationContext::default() }
+    ValidationContext { gates: gates_of(minor), ..ValidationContext::default() }
 }
 
 /// Compares the errors of a create with `wanted`. `kind` is `apps/v1/Deployment` or `v1/Pod`; `object` is JSON without
@@ -29,7 +28,7 @@ pub(crate) fn check_create_with(ctx: ValidationContext<'_>, kind: &str, object: 
 
 /// Errors of a create.
 pub(crate) fn create_errors(ctx: ValidationContext<'_>, kind: &str, object: &str) -> Vec<String> {
-    let (resource, version) = find_resource(kind);
+    let (resource, version) = find_resource(kind, ctx.gates);
     let object = decode_and_prepare(resource, version, object, &ctx);
 
     let mut errors = ErrorList::new();
@@ -54,14 +53,14 @@ pub(crate) fn check_update_with(
     object: &str,
     wanted: &[&str],
 ) {
-    let (resource, version) = find_resource(kind);
+    let (resource, version) = find_resource(kind, ctx.gates);
     let prepare = |object: &str| decode_and_prepare(resource, version, object, &ctx);
     check_prepared_update(resource, ctx, &prepare(old), &prepare(object), (kind, wanted));
 }
 
 /// Errors of an update from `old` to `object`.
 pub(crate) fn update_errors(kind: &str, old: &str, object: &str) -> Vec<String> {
-    let (resource, version) = find_resource(kind);
+    let (resource, version) = find_resource(kind, FeatureGates::default());
     let prepare = |object: &str| decode_and_prepare(resource, version, object, &ValidationContext::default());
     prepared_update_errors(resource, ValidationContext::default(), &prepare(old), &prepare(object))
 }
@@ -69,7 +68,7 @@ pub(crate) fn update_errors(kind: &str, old: &str, object: &str) -> Vec<String> 
 /// [`check_update`] for objects that have a status: they are not prepared like on create.
 #[track_caller]
 pub(crate) fn check_update_with_status(kind: &str, old: &str, object: &str, wanted: &[&str]) {
-    let (resource, version) = find_resource(kind);
+    let (resource, version) = find_resource(kind, FeatureGates::default());
     let status_ctx = ValidationContext { subresource: "status", ..ValidationContext::default() };
     let prepare = |object: &str| decode_and_prepare(resource, version, object, &status_ctx);
 
@@ -110,14 +109,14 @@ fn prepared_update_errors(
 
 /// Warnings of a create.
 pub(crate) fn create_warnings(kind: &str, object: &str) -> Vec<String> {
-    let (resource, version) = find_resource(kind);
+    let (resource, version) = find_resource(kind, FeatureGates::default());
     let object = decode_and_prepare(resource, version, object, &ValidationContext::default());
     resource.validation.warnings(&FieldValue::root(&object, &storage(resource).schema), None)
 }
 
-fn find_resource(kind: &str) -> (&'static Resource, &'static Version) {
+fn find_resource(kind: &str, gates: FeatureGates) -> (&'static Resource, &'static Version) {
     let (group_version, kind) = kind.rsplit_once('/').expect("a version and a kind");
-    let found = catalog().resources().iter().find_map(|resource| {
+    let found = catalog_of(gates.version()).resources().iter().find_map(|resource| {
         let is_wanted = |version: &&Version| {
             version.kind.kind == kind && version.group_version().to_string() == group_version
         };
