@@ -3,9 +3,10 @@
 
 use super::metrics::{self, Section};
 use super::{annotations, behavior};
+use crate::catalog_of;
 use crate::fields::{self, put};
-use pintle_meta::Value;
 use pintle_meta::value::to_json;
+use pintle_meta::{KubernetesVersion, Value};
 
 const CONDITION: &str = "io.k8s.api.autoscaling.v2.HorizontalPodAutoscalerCondition";
 
@@ -25,7 +26,7 @@ pub(super) fn to_v2(object: &mut Value) {
 
     let rules = annotations::get(object, annotations::BEHAVIOR).and_then(behavior::from_text);
     let conditions = annotations::get(object, annotations::CONDITIONS);
-    let conditions = conditions.and_then(|text| fields::read_list(text, fields::definition(CONDITION)));
+    let conditions = conditions.and_then(read_conditions);
 
     annotations::remove_all(object);
     put(object, &["spec", "metrics"], Value::from_iter(specs));
@@ -88,6 +89,12 @@ pub(super) fn to_v1(object: &mut Value) {
 fn read_metrics(object: &Value, annotation: &str, section: Section) -> Option<Vec<Value>> {
     let items = fields::read_list(annotations::get(object, annotation)?, section.v1())?;
     Some(items.iter().map(|item| metrics::to_v2(section, item)).collect())
+}
+
+/// Conditions from their annotation, with the fields of the newest Kubernetes version. The canonical form of an older
+/// one drops what it lacks.
+fn read_conditions(text: &str) -> Option<Vec<Value>> {
+    fields::read_list(text, catalog_of(KubernetesVersion::NEWEST).definition(CONDITION)?)
 }
 
 fn cpu_status(percent: i64) -> Value {

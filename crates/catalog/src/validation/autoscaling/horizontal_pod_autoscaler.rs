@@ -126,7 +126,8 @@ fn described_version_rule(old: &FieldValue<'_>) -> VersionRule {
 
 #[cfg(test)]
 mod tests {
-    use crate::validation::testing::{check_create, check_update};
+    use crate::validation::testing::{check_create, check_update, check_update_with, context_as};
+    use pintle_schema::ValidationContext;
     use pintle_testkit::json_text;
 
     const KIND: &str = "autoscaling/v2/HorizontalPodAutoscaler";
@@ -229,6 +230,7 @@ mod tests {
         let observed = r#"{"status":{"conditions":[{"type":"A","status":"True","observedGeneration":-1}]}}"#;
         let error =
             "status.conditions[0].observedGeneration: Invalid value: -1: must be greater than or equal to 0";
-        check_update(KIND, "status", &autoscaler(""), observed, &[error]);
+        let ctx = ValidationContext { subresource: "status", ..context_as(37) };
+        check_update_with(ctx, KIND, &autoscaler(""), observed, &[error]);
     }
 }

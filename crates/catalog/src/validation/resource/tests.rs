@@ -101,22 +101,23 @@ fn update_may_keep_a_policy_that_is_invalid_now() {
 
 #[test]
 fn each_version_validates_only_its_own_node_resources() {
-    let both = slice_with_device(
-        r#""nodeAllocatableResourceMappings":{"cpu":{"capacityKey":"x"}},"nodeAllocatableResources":{
+    let older = slice_with_device(r#""nodeAllocatableResourceMappings":{"cpu":{"capacityKey":"x"}}"#);
+    let newer = slice_with_device(
+        r#""nodeAllocatableResources":{
             "cpu":{"mapping":{"deviceMultiplier":"2"},"overhead":{"perPod":"-1"}},"memory":{"mapping":{}}}"#,
     );
 
-    check_create_with(context_as(37), SLICE, &both, &[]);
+    check_create_with(context_as(37), SLICE, &newer, &[]);
     check_create_with(
         context_with(36, Gate::DRANodeAllocatableResources, true),
         SLICE,
-        &both,
+        &older,
         &[r#"spec.devices[0].nodeAllocatableResourceMappings[cpu].capacityKey: Not found: "x""#],
     );
     check_create_with(
         context_with(37, Gate::DRANodeAllocatableResources, true),
         SLICE,
-        &both,
+        &newer,
         &[
             r#"spec.devices[0].nodeAllocatableResources[cpu].overhead.perPod: Invalid value: "-1": must be non-negative"#,
             r#"spec.devices[0].nodeAllocatableResources[memory].mapping: Invalid value: "": must specify one of: `capacityKey`, `deviceMultiplier`"#,

@@ -168,7 +168,8 @@ fn validate_storage_health_condition(condition: &FieldValue<'_>, errors: &mut Er
 
 #[cfg(test)]
 mod tests {
-    use crate::validation::testing::{check_create, check_update};
+    use crate::validation::testing::{check_create, check_update, check_update_with, context_as};
+    use pintle_schema::ValidationContext;
 
     const KIND: &str = "storage.k8s.io/v1/CSINode";
 
@@ -213,9 +214,9 @@ mod tests {
             {"name":"d","healthConditions":[
                 {"status":"StorageDegraded","reason":"Slow","volumeMode":"Block"}]},
             {"name":"d","healthConditions":[{"status":"Odd","volumeMode":"Odd"}]}]}}"#;
-        check_update(
+        check_update_with(
+            ValidationContext { subresource: "status", ..context_as(37) },
             KIND,
-            "status",
             "{}",
             status,
             &[
