@@ -35,6 +35,7 @@ pub mod quota;
 pub mod references;
 mod server_resource;
 pub mod strategy;
+mod ungated_change;
 pub mod validation;
 
 pub use bootstrap::{BootstrapObject, bootstrap};
@@ -43,6 +44,7 @@ pub use document_type::document_type;
 pub use openapi::{Descriptions, OpenApiTypes, descriptions, openapi_types};
 pub use quality_of_service::quality_of_service;
 pub use server_resource::server_resource;
+pub use ungated_change::UngatedChange;
 
 use aws_lc_rs::digest;
 use load::types::Definitions;
