@@ -8,10 +8,12 @@ use super::{
 };
 use pintle_auth::Evaluation;
 use pintle_catalog::catalog;
-use pintle_config::AdmissionConfig;
+use pintle_config::{AdmissionConfig, FeatureGates, Gate, default_gates};
 use pintle_identity::User;
 use pintle_meta::value::parse;
-use pintle_meta::{GroupVersion, GroupVersionKind, Object, Status, Value};
+use pintle_meta::{
+    EffectiveVersion, GroupVersion, GroupVersionKind, KubernetesVersion, Object, Status, Value,
+};
 use pintle_resources::ResourceEndpoint;
 use pintle_schema::resource::Scope;
 use pintle_schema::{Resource, Struct, decode, form};
@@ -112,6 +114,7 @@ pub(super) struct TestRequest {
     /// Name in the URL of a document, which has none.
     name: Option<&'static str>,
     user: User,
+    gates: FeatureGates,
 }
 
 impl TestRequest {
@@ -168,6 +171,15 @@ impl TestRequest {
         TestRequest { subresource, ..self }
     }
 
+    /// Sends the request to a server of Kubernetes 1.`minor` with its default gates.
+    pub(super) fn in_version(self, minor: u8) -> TestRequest {
+        TestRequest { gates: default_gates(EffectiveVersion::of(KubernetesVersion::new(minor))), ..self }
+    }
+
+    pub(super) fn enabling(self, gate: Gate) -> TestRequest {
+        TestRequest { gates: self.gates.with(gate, true), ..self }
+    }
+
     fn new(kind: &str, old: Option<&str>, object: &str) -> TestRequest {
         let (group_version, kind) = kind.rsplit_once('/').unwrap();
         let group_version = GroupVersion::parse(group_version).unwrap();
@@ -193,6 +205,7 @@ impl TestRequest {
             schema: &version.schema,
             name: None,
             user: User::default(),
+            gates: FeatureGates::default(),
         }
     }
 
@@ -213,7 +226,7 @@ impl TestRequest {
             user: &self.user,
             is_dry_run: false,
             is_loopback: false,
-            gates: pintle_config::FeatureGates::default(),
+            gates: self.gates,
             version: "v1",
         }
     }

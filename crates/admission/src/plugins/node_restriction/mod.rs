@@ -12,7 +12,9 @@ mod tests;
 mod token;
 
 use crate::plugins::certificates::request_subject;
-use crate::{Attributes, Lister, Mutates, Operation, Rejection};
+use crate::{AccessCheck, Attributes, Lister, Mutates, Operation, Rejection};
+use pintle_auth::Evaluation;
+use pintle_catalog::UngatedChange;
 use pintle_config::Gate;
 use pintle_meta::field::go_quote;
 use pintle_meta::{Map, Object, Value};
@@ -82,9 +84,7 @@ impl NodeRequest<'_> {
                 self.admit_certificate_request()
             }
             ("coordination.k8s.io", "leases") => self.admit_lease(),
-            ("storage.k8s.io", "csinodes") if self.name() != self.node => {
-                self.forbid("can only access CSINode with the same name as the requesting node")
-            }
+            ("storage.k8s.io", "csinodes") => self.admit_csi_node(),
             ("resource.k8s.io", "resourceslices") => self.admit_resource_slice(),
             _ => Ok(()),
         }
@@ -102,6 +102,25 @@ impl NodeRequest<'_> {
 
     fn is_create_through(&self, subresource: &str) -> bool {
         self.attributes.is_create() && self.attributes.subresource == subresource
+    }
+
+    fn restricts_signers_and_claims(&self) -> bool {
+        UngatedChange::NodeRestrictionOfSignersAndClaims.applies(self.attributes.gates)
+    }
+
+    /// Asks the authorizer for a verb on the service account `name`. `resource` is an audience or a signer.
+    ///
+    /// Upstream: noderestriction.buildAuthorizerAttributes
+    fn evaluate(&self, verb: &'static str, resource: String, name: &str) -> Result<Evaluation, Rejection> {
+        self.lister.evaluate(&AccessCheck {
+            verb,
+            group: self.attributes.resource.group.clone(),
+            version: self.attributes.version.into(),
+            subresource: "".into(),
+            resource,
+            namespace: self.attributes.namespace.to_owned(),
+            name: name.to_owned(),
+        })
     }
 
     /// Rejects an operation that the authorizer should not have allowed.
@@ -144,6 +163,25 @@ impl NodeRequest<'_> {
             return self.forbid("can only access node lease with the same name as the requesting node");
         }
         Ok(())
+    }
+
+    /// Upstream: noderestriction.Plugin.admitCSINode, noderestriction.Plugin.admitCSINodeStatus
+    fn admit_csi_node(&self) -> Result<(), Rejection> {
+        if self.name() != self.node {
+            return self.forbid("can only access CSINode with the same name as the requesting node");
+        }
+        if self.attributes.subresource != "status" {
+            return Ok(());
+        }
+
+        if !self.attributes.gates.is_enabled(Gate::CSIVolumeHealth) {
+            return self.forbid("CSIVolumeHealth feature gate is disabled");
+        }
+        match self.attributes.operation {
+            Operation::Update { old } if is_equal(old, self.object, &["spec"]) => Ok(()),
+            Operation::Update { .. } => self.forbid_node("is not allowed to modify CSINode spec via status"),
+            _ => self.unexpected_operation(""),
+        }
     }
 
     /// The Node authorizer checks updates, and the selector of a collection that is deleted.

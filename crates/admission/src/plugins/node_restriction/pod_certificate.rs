@@ -4,6 +4,7 @@
 use super::NodeRequest;
 use super::pods::MIRROR;
 use crate::{Rejection, WatchedResource};
+use pintle_auth::Decision;
 use pintle_config::Gate;
 use pintle_meta::field::go_quote;
 use pintle_meta::{Object, Status, Value};
@@ -22,10 +23,18 @@ impl NodeRequest<'_> {
             return self.forbid(format!("unexpected subresource {}", self.attributes.subresource));
         }
 
-        let pod = go_quote(&format!("{}/{}", self.attributes.namespace, self.requested("podName")));
-        self.check_requested_node(&pod)?;
-        self.check_requested_pod(&pod)?;
-        self.check_requested_service_account(&pod)
+        let quoted_pod = go_quote(&format!("{}/{}", self.attributes.namespace, self.requested("podName")));
+        self.check_requested_node(&quoted_pod)?;
+
+        let described = format!("pod {quoted_pod}");
+        let pod = self.get_named(WatchedResource::Pods, self.requested("podName"), &described, "pod")?;
+        self.check_requested_pod(&pod, &quoted_pod)?;
+        self.check_requested_service_account(&quoted_pod)?;
+
+        if self.restricts_signers_and_claims() {
+            self.check_requested_signer(&pod, &quoted_pod)?;
+        }
+        Ok(())
     }
 
     /// `quoted_pod` is the namespace and name of the pod, for errors.
@@ -52,10 +61,7 @@ impl NodeRequest<'_> {
         Ok(())
     }
 
-    fn check_requested_pod(&self, quoted_pod: &str) -> Result<(), Rejection> {
-        let described = format!("pod {quoted_pod}");
-        let pod = self.get_named(WatchedResource::Pods, self.requested("podName"), &described, "pod")?;
-
+    fn check_requested_pod(&self, pod: &Value, quoted_pod: &str) -> Result<(), Rejection> {
         let uid = self.requested("podUID");
         if uid != pod.uid() {
             return Err(retryable(format!(
@@ -104,6 +110,39 @@ impl NodeRequest<'_> {
             )));
         }
         Ok(())
+    }
+
+    /// Checks that the pod mounts a certificate of the signer, or that the kubelet may request one anyway.
+    ///
+    /// Upstream: noderestriction.Plugin.validateNodePodCertificateSigner
+    fn check_requested_signer(&self, pod: &Value, quoted_pod: &str) -> Result<(), Rejection> {
+        let signer = self.requested("signerName");
+        let volumes = pod.items_at(&["spec", "volumes"]).iter();
+        let mut sources = volumes.flat_map(|volume| volume.items_at(&["projected", "sources"]));
+        if sources.any(|source| source["podCertificate"]["signerName"].as_str() == Some(signer)) {
+            return Ok(());
+        }
+
+        // In a rule, a slash would begin a subresource.
+        let resource = signer.replace('/', ":");
+        let verb = "request-serviceaccounts-podcertificate-signer";
+        let evaluation = self.evaluate(verb, resource, self.requested("serviceAccountName"))?;
+        if evaluation.decision == Decision::Allow {
+            return Ok(());
+        }
+
+        let user = &self.attributes.user.name;
+        let signer = go_quote(signer);
+        self.forbid(match evaluation.error {
+            Some(error) => {
+                format!(
+                    "error authorizing {user} to request podcertificaterequests for signer {signer}: {error}"
+                )
+            }
+            None => format!(
+                "pod {quoted_pod} does not mount a podCertificate projected volume for signer {signer}"
+            ),
+        })
     }
 
     fn requested(&self, field: &str) -> &str {

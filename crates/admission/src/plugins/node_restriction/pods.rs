@@ -126,6 +126,11 @@ impl NodeRequest<'_> {
                 return self.forbid_node(why);
             }
         }
+
+        let claims = ["status", "nodeAllocatableResourceClaimStatuses"];
+        if self.restricts_signers_and_claims() && !is_equal(old, self.object, &claims) {
+            return self.forbid_node("cannot update node allocatable resource claim statuses");
+        }
         Ok(())
     }
 

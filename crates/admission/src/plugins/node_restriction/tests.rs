@@ -397,3 +397,67 @@ fn kubelets_get_tokens_only_for_audiences_of_the_pod() {
                [csidriver.storage.k8s.io \"x\" not found, persistentvolumeclaim \"x\" not found]";
     assert_eq!(request_token(&bound, &["a"], &volumes, ""), rejected(why));
 }
+
+#[test]
+fn kubelets_request_certificates_only_of_the_signers_of_the_pod() {
+    let source = json!({"podCertificate": {"signerName": "a.io/mounted", "keyType": "ED25519"}});
+    let volumes = json!([{"name": "v", "projected": {"sources": [source]}}]);
+    let spec = json!({"nodeName": "n1", "serviceAccountName": "sa", "volumes": volumes});
+    let lister = FakeLister::default()
+        .allowing("request-serviceaccounts-podcertificate-signer a.io:granted sa")
+        .with(WatchedResource::Nodes, NODE)
+        .with(WatchedResource::Pods, &pod(json!({}), &spec))
+        .with(WatchedResource::ServiceAccounts, r#"{"metadata":{"name":"sa","uid":"sa-uid"}}"#);
+
+    let create = |minor: u8, signer: &str| {
+        let spec = json!({
+            "signerName": signer, "nodeName": "n1", "nodeUID": "node-uid", "podName": "p", "podUID": "pod-uid",
+            "serviceAccountName": "sa", "serviceAccountUID": "sa-uid",
+        });
+        let kind = "certificates.k8s.io/v1beta1/PodCertificateRequest";
+        let request = TestRequest::create(kind, &named("c", json!({"spec": spec})));
+        admit(request.in_version(minor).enabling(Gate::PodCertificateRequest), &lister)
+    };
+
+    assert_eq!(create(37, "a.io/mounted"), Ok(()));
+    assert_eq!(create(37, "a.io/granted"), Ok(()));
+    let why = "pod \"ns/p\" does not mount a podCertificate projected volume for signer \"a.io/other\"";
+    assert_eq!(create(37, "a.io/other"), forbidden("podcertificaterequests.certificates.k8s.io \"c\"", why));
+    assert_eq!(create(36, "a.io/other"), Ok(()));
+}
+
+#[test]
+fn kubelets_do_not_change_node_allocatable_claims_since_1_37() {
+    let old = pod(json!({}), &json!({"nodeName": "n1"}));
+    let mut new = old.clone();
+    new["status"] = json!({"nodeAllocatableResourceClaimStatuses": [{"resourceClaimName": "a"}]});
+    let update = |minor: u8, old: &Json| {
+        let request = TestRequest::update("v1/Pod", old, &new).through("status");
+        admit(request.in_version(minor), &FakeLister::default())
+    };
+
+    let why = "node \"n1\" cannot update node allocatable resource claim statuses";
+    assert_eq!(update(37, &old), forbidden("pods \"p\"", why));
+    assert_eq!(update(37, &new), Ok(()));
+    assert_eq!(update(36, &old), Ok(()));
+}
+
+#[test]
+fn status_of_a_csi_node_needs_its_gate_and_keeps_the_spec() {
+    let status = |drivers: Json| {
+        let old = named("n1", json!({"spec": {"drivers": []}}));
+        let new = named("n1", json!({"spec": {"drivers": drivers}}));
+        TestRequest::update("storage.k8s.io/v1/CSINode", &old, &new).through("status").in_version(37)
+    };
+    let lister = FakeLister::default();
+    let rejected = |why: &str| forbidden("csinodes.storage.k8s.io \"n1\"", why);
+
+    assert_eq!(admit(status(json!([])), &lister), rejected("CSIVolumeHealth feature gate is disabled"));
+    assert_eq!(admit(status(json!([])).enabling(Gate::CSIVolumeHealth), &lister), Ok(()));
+
+    let changed = status(json!([{"name": "d", "nodeID": "n"}])).enabling(Gate::CSIVolumeHealth);
+    assert_eq!(
+        admit(changed, &lister),
+        rejected("node \"n1\" is not allowed to modify CSINode spec via status")
+    );
+}

@@ -2,7 +2,7 @@
 //! pods use.
 
 use super::NodeRequest;
-use crate::{AccessCheck, Rejection, WatchedResource};
+use crate::{Rejection, WatchedResource};
 use pintle_auth::Decision;
 use pintle_config::Gate;
 use pintle_meta::field::{aggregate, go_quote};
@@ -100,28 +100,22 @@ impl NodeRequest<'_> {
             return self.forbid(format!("error validating audience {quoted}: {}", aggregate(errors)));
         }
 
-        let evaluation = self.lister.evaluate(&AccessCheck {
-            verb: "request-serviceaccounts-token-audience",
-            group: "".into(),
-            version: "v1".into(),
-            subresource: "".into(),
-            resource: audience.to_owned(),
-            namespace: self.attributes.namespace.to_owned(),
-            name: self.name().to_owned(),
-        })?;
+        let verb = "request-serviceaccounts-token-audience";
+        let evaluation = self.evaluate(verb, audience.to_owned(), self.name())?;
         if evaluation.decision == Decision::Allow {
             return Ok(());
         }
 
         let user = &self.attributes.user.name;
-        let missing = format!("audience {quoted} not found in pod spec volume");
-        match evaluation.error {
-            Some(error) => self.forbid(format!(
-                "{missing}, error authorizing {user} to request tokens for this audience: {error}"
-            )),
-            None => self
-                .forbid(format!("{missing}, {user} is not authorized to request tokens for this audience")),
-        }
+        let (prefix, named) = if self.restricts_signers_and_claims() {
+            (String::new(), format!("audience {quoted}"))
+        } else {
+            (format!("audience {quoted} not found in pod spec volume, "), "this audience".to_owned())
+        };
+        self.forbid(match evaluation.error {
+            Some(error) => format!("{prefix}error authorizing {user} to request tokens for {named}: {error}"),
+            None => format!("{prefix}{user} is not authorized to request tokens for {named}"),
+        })
     }
 
     /// Whether a volume of the pod uses tokens for the audience: it projects one, or its CSI driver gets one.

@@ -19,6 +19,7 @@ mod tests;
 use super::{Attributes, Authorizer, Evaluation, PolicyRule, UserRules};
 use futures_util::future::BoxFuture;
 use node_objects::{NodeObjects, ObjectKind};
+use pintle_catalog::UngatedChange;
 use pintle_config::{FeatureGates, Gate};
 use pintle_identity::User;
 use pintle_meta::{Object, Status};
@@ -131,7 +132,7 @@ impl NodeAuthorizer {
             ("coordination.k8s.io", "leases") => lease(node, request),
             ("resource.k8s.io", "resourceclaims") => self.get(node, ObjectKind::ResourceClaim, request).await,
             ("resource.k8s.io", "resourceslices") => self.resource_slice(node, request).await,
-            ("storage.k8s.io", "csinodes") => csi_node(node, request),
+            ("storage.k8s.io", "csinodes") => csi_node(node, request, self.gates),
             ("storage.k8s.io", "volumeattachments") => {
                 self.get(node, ObjectKind::VolumeAttachment, request).await
             }
@@ -321,13 +322,21 @@ fn lease(node: &str, request: &Attributes<'_>) -> Evaluated {
 /// NodeRestriction checks the name of a new CSINode.
 ///
 /// Upstream: node.NodeAuthorizer.authorizeCSINode
-fn csi_node(node: &str, request: &Attributes<'_>) -> Evaluated {
-    if !is_read_or_write(request.verb) {
+fn csi_node(node: &str, request: &Attributes<'_>, gates: FeatureGates) -> Evaluated {
+    let has_status = UngatedChange::CsiNodeStatus.applies(gates);
+    if has_status && request.subresource == "status" {
+        if !gates.is_enabled(Gate::CSIVolumeHealth) {
+            return no_opinion("CSINode status access requires CSIVolumeHealth feature");
+        }
+        if !matches!(request.verb, "get" | "update" | "patch") {
+            return no_opinion("can only get, update, or patch CSINode status");
+        }
+    } else if !request.subresource.is_empty() && (has_status || is_read_or_write(request.verb)) {
+        return no_opinion("cannot authorize CSINode subresources");
+    } else if !is_read_or_write(request.verb) {
         return no_opinion("can only get, create, update, patch, or delete a CSINode");
     }
-    if !request.subresource.is_empty() {
-        return no_opinion("cannot authorize CSINode subresources");
-    }
+
     if request.verb != "create" && request.name != node {
         return no_opinion("can only access CSINode with the same name as the requesting node");
     }

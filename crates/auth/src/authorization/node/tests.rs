@@ -4,6 +4,7 @@ use super::*;
 use crate::authorization::Decision;
 use pintle_identity::NODES;
 use pintle_meta::selector::FieldSelector;
+use pintle_meta::{EffectiveVersion, KubernetesVersion};
 use pintle_storage::memory::Memory;
 use pintle_storage::{Op, Storage, Txn};
 use pintle_watchcache::Config;
@@ -187,6 +188,34 @@ async fn other_requests_are_rejected_with_the_reason() {
         ("get apps/deployments a/x", ""),
     ] {
         assert_eq!(cluster.ask(request).await, Err(reason.to_owned()), "{request}");
+    }
+}
+
+#[tokio::test]
+async fn status_of_a_csi_node_needs_1_37_and_its_gate() {
+    let mut cluster = Cluster::start().await;
+    let own = "patch storage.k8s.io/csinodes/status n1";
+
+    for (minor, is_enabled, request, outcome) in [
+        (37, true, own, Ok(())),
+        (37, false, own, Err("CSINode status access requires CSIVolumeHealth feature")),
+        (36, true, own, Err("cannot authorize CSINode subresources")),
+        (
+            37,
+            true,
+            "create storage.k8s.io/csinodes/status n1",
+            Err("can only get, update, or patch CSINode status"),
+        ),
+        (
+            37,
+            true,
+            "patch storage.k8s.io/csinodes/status n2",
+            Err("can only access CSINode with the same name as the requesting node"),
+        ),
+    ] {
+        let gates = pintle_config::default_gates(EffectiveVersion::of(KubernetesVersion::new(minor)));
+        cluster.authorizer.gates = gates.with(Gate::CSIVolumeHealth, is_enabled);
+        assert_eq!(cluster.ask(request).await, outcome.map_err(str::to_owned), "1.{minor} {request}");
     }
 }
 
