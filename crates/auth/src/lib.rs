@@ -11,7 +11,8 @@ pub use authentication::jwt::{Algorithm, Claims, Jwt, KeySet, PublicKey};
 pub use authentication::service_account::{
     BoundObject, ExternalSigner, IssuerDiscovery, IssuerDocuments, KeyFileError, LegacyTokenUses, NewToken,
     OPENID_CONFIGURATION_PATH, OPENID_KEYS_PATH, ServiceAccountKeys, ServiceAccountTokens, SignError, Signer,
-    SignerError, TokenIssuer, TokenObjects, UsedSecret, VerificationKeys, validate_token_request,
+    SignerError, TokenIssuer, TokenObjects, UsedSecret, VerificationKeys, is_webhook_token_request,
+    validate_token_request,
 };
 pub use authentication::{
     Anonymous, AudienceAgnostic, Authenticated, Authentication, AuthenticationConfigError,

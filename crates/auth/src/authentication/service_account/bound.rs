@@ -19,6 +19,9 @@ use std::time::Duration;
 /// Upstream: jwt.DefaultLeeway
 const LEEWAY: Duration = Duration::from_secs(60);
 
+/// Claims of the tokens with which an API server authenticates to a webhook.
+const WEBHOOK_CLAIMS: [&str; 2] = ["validatingwebhookconfiguration", "mutatingwebhookconfiguration"];
+
 /// Claims below `kubernetes.io`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct BoundClaims {
@@ -27,6 +30,8 @@ struct BoundClaims {
     secret: Option<Reference>,
     pod: Option<Reference>,
     node: Option<Reference>,
+    /// Whether the token is bound to a webhook configuration.
+    is_of_webhook: bool,
     /// Unix time after which the use of the token is noted in the audit event.
     warn_after: Option<i64>,
 }
@@ -86,6 +91,7 @@ impl BoundClaims {
             secret: read_reference(&claims["secret"])?,
             pod: read_reference(&claims["pod"])?,
             node: read_reference(&claims["node"])?,
+            is_of_webhook: WEBHOOK_CLAIMS.iter().any(|name| !claims[*name].is_null()),
             warn_after: jwt::time(claims, "warnafter")?,
         })
     }
@@ -148,6 +154,11 @@ impl BoundClaims {
         check_reference("secret", self.secret.as_ref(), found.secret.as_deref(), now)?;
         check_reference("pod", self.pod.as_ref(), found.pod.as_deref(), now)?;
         check_reference("node", self.bound_node(), found.node.as_deref(), now)?;
+        // Another server with the same key may have issued it, and nothing here checks this binding.
+        if self.is_of_webhook {
+            let text = r#"feature gate "APIServerWebhookAuthenticationToken" is disabled, but token is webhook bound"#;
+            return Err(TokenError(text.to_owned()));
+        }
 
         let pod = self.pod.as_ref();
         let node = self.node.as_ref();
@@ -327,6 +338,17 @@ mod tests {
 
         let deleted = r#"{"metadata":{"uid":"1","deletionTimestamp":"2025-12-31T00:00:00Z"}}"#;
         assert_eq!(with(deleted), Err("service account ns/sa has been deleted".to_owned()));
+    }
+
+    #[test]
+    fn token_of_a_webhook_configuration_is_rejected() {
+        let service_account = object(r#"{"metadata":{"uid":"1"}}"#);
+        let found = FoundObjects { service_account, ..FoundObjects::default() };
+
+        for claim in WEBHOOK_CLAIMS {
+            let claims = SECRET.replace("secret", claim);
+            assert!(user(&claims, &found).unwrap_err().ends_with("token is webhook bound"), "{claim}");
+        }
     }
 
     #[test]

@@ -27,4 +27,6 @@ pub use issuer_discovery::{IssuerDiscovery, IssuerDocuments, OPENID_CONFIGURATIO
 pub use keys::{KeyFileError, ServiceAccountKeys, Signer, VerificationKeys};
 pub use legacy_token_uses::{LegacyTokenUses, UsedSecret};
 pub use objects::TokenObjects;
-pub use token_issuer::{BoundObject, NewToken, SignError, TokenIssuer, validate_token_request};
+pub use token_issuer::{
+    BoundObject, NewToken, SignError, TokenIssuer, is_webhook_token_request, validate_token_request,
+};

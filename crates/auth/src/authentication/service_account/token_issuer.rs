@@ -97,10 +97,27 @@ pub struct NewToken<'a> {
     pub now: i64,
 }
 
-/// Errors of a TokenRequest.
+/// Whether a TokenRequest asks for a token that is bound to a webhook configuration.
+///
+/// Upstream: validation.isWebhookRef
+pub fn is_webhook_token_request(request: &Value) -> bool {
+    let reference = &request["spec"]["boundObjectRef"];
+    let kind = reference.text_at(&["kind"]);
+    matches!(kind, "ValidatingWebhookConfiguration" | "MutatingWebhookConfiguration")
+        && reference.text_at(&["apiVersion"]) == "admissionregistration.k8s.io/v1"
+}
+
+/// Errors of a TokenRequest. The attestations for a webhook configuration are not checked, because no such token
+/// is issued.
 ///
 /// Upstream: validation.ValidateTokenRequest
 pub fn validate_token_request(request: &Value) -> Vec<FieldError> {
+    let attestations = &request["spec"]["attestations"];
+    if attestations.as_map().is_some_and(|map| !map.is_empty()) && !is_webhook_token_request(request) {
+        let why = "attestations may only be specified with a webhook bound object reference";
+        return vec![FieldError::invalid("spec.attestations", attestations, why)];
+    }
+
     let seconds = request.at(&["spec", "expirationSeconds"]).and_then(Value::as_int).unwrap_or_default();
     let why = match seconds {
         ..EXPIRATION_MIN => "may not specify a duration less than 10 minutes",

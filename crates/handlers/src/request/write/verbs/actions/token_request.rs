@@ -8,7 +8,11 @@ use crate::request::write::context::{WriteContext, begin};
 use crate::request::write::stages::decode::{self, Expected};
 use crate::request::write::stages::{field_manager, metadata, mutating_admission, validating_admission};
 use crate::server::Server;
-use pintle_auth::{Authorized, BoundObject, NewToken, SignError, TokenIssuer, validate_token_request};
+use pintle_auth::{
+    Authorized, BoundObject, NewToken, SignError, TokenIssuer, is_webhook_token_request,
+    validate_token_request,
+};
+use pintle_catalog::UngatedChange;
 use pintle_config::Gate;
 use pintle_context::{Warnings, check_object_name};
 use pintle_meta::time::Time;
@@ -61,6 +65,9 @@ async fn read(ctx: &WriteContext, body: Incoming) -> Result<(Value, WriteOptions
     let kind_schema = ctx.endpoint.document_schema();
     let expected = Expected { kind: ctx.endpoint.document_kind(), schema: kind_schema, also: None };
     let mut document = decode::document(&expected, format, &body, options.field_validation, &ctx.warnings)?;
+    if !has_attestations(ctx) {
+        document.take_at(&["spec", "attestations"]);
+    }
     defaults::apply(kind_schema, &mut document);
     ctx.record(|audit| audit.record_object(&document));
 
@@ -68,6 +75,10 @@ async fn read(ctx: &WriteContext, body: Incoming) -> Result<(Value, WriteOptions
     metadata::dedup_owner_references(ctx, &mut document, metadata::Source::Client);
     field_manager::track_update(ctx, &mut document, &zero(kind_schema));
     Ok((document, options))
+}
+
+fn has_attestations(ctx: &WriteContext) -> bool {
+    UngatedChange::TokenAttestations.applies(ctx.server.config.feature_gates)
 }
 
 /// The document with its token, and the ID of the token.
@@ -216,6 +227,12 @@ async fn bound_object(ctx: &WriteContext, document: &Value) -> Result<Bound, Sta
         }
         ("", "Node") => Bound::Node(get_from_storage(ctx, "nodes", name).await?),
         ("", "Secret") => Bound::Secret(get_from_storage(ctx, "secrets", name).await?),
+        _ if has_attestations(ctx) && is_webhook_token_request(document) => {
+            return Err(Status::bad_request(format!(
+                "cannot bind token to object of type {kind} (feature gate APIServerWebhookAuthenticationToken is \
+                 disabled)"
+            )));
+        }
         _ => return Err(Status::bad_request(format!("cannot bind token to object of type {kind}"))),
     };
 
