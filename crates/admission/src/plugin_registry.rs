@@ -27,6 +27,8 @@ pub struct PluginEntry {
     pub name: &'static str,
     /// First Kubernetes version that enables it by default; `None` if none does.
     default_since: Option<KubernetesVersion>,
+    /// First Kubernetes version that no longer has it.
+    removed_in: Option<KubernetesVersion>,
     scope: PluginScope,
     /// `None` for plugins that are no part of the chains.
     start: Option<Start>,
@@ -170,12 +172,14 @@ pub static PLUGINS: [PluginEntry; 41] = [
         .handles(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::mutating(PodTopologyLabels))),
     on("PodGroupWorkloadExists")
         .since(36)
+        .removed(37)
         .handles(PluginScope::Only(&[POD_GROUPS]), |_| Ok(PluginPhases::validating(PodGroupWorkloadExists))),
     on("NodeDeclaredFeatureValidator")
         .since(35)
         .handles(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::validating(NodeDeclaredFeatureValidator))),
     on("JobValidation")
         .since(36)
+        .removed(37)
         .handles(PluginScope::Only(&[("batch", "jobs")]), |_| Ok(PluginPhases::validating(JobValidation))),
     on("PodResizeValidator")
         .since(36)
@@ -193,6 +197,7 @@ const fn on(name: &'static str) -> PluginEntry {
     PluginEntry {
         name,
         default_since: Some(KubernetesVersion::OLDEST),
+        removed_in: None,
         scope: PluginScope::Only(&[]),
         start: None,
     }
@@ -206,11 +211,17 @@ impl PluginEntry {
     /// Whether a server of this version enables the plugin by default.
     pub fn is_default(&self, version: KubernetesVersion) -> bool {
         self.default_since.is_some_and(|first| first <= version)
+            && self.removed_in.is_none_or(|removed| version < removed)
     }
 
     /// The plugin came with Kubernetes 1.`minor`.
     const fn since(self, minor: u8) -> PluginEntry {
         PluginEntry { default_since: Some(KubernetesVersion::new(minor)), ..self }
+    }
+
+    /// Kubernetes 1.`minor` has removed the plugin. The flags still accept its name.
+    const fn removed(self, minor: u8) -> PluginEntry {
+        PluginEntry { removed_in: Some(KubernetesVersion::new(minor)), ..self }
     }
 
     const fn handles(self, scope: PluginScope, start: Start) -> PluginEntry {
@@ -274,6 +285,15 @@ mod tests {
         assert!(is_on("NodeDeclaredFeatureValidator", &flags(&[], &[])));
         assert!(!is_on("PodResizeValidator", &flags(&[], &[])), "it came with 1.36");
         assert!(is_on("PodResizeValidator", &flags(&["PodResizeValidator"], &[])));
+    }
+
+    #[test]
+    fn removed_plugins_are_no_defaults() {
+        let [before, after] = [36, 37].map(KubernetesVersion::new);
+        let changed = PLUGINS.iter().filter(|plugin| plugin.is_default(before) && !plugin.is_default(after));
+
+        let names: Vec<&str> = changed.map(|plugin| plugin.name).collect();
+        assert_eq!(names, ["PodGroupWorkloadExists", "JobValidation"]);
     }
 
     #[test]

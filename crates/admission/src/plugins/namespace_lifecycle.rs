@@ -1,8 +1,9 @@
 //! NamespaceLifecycle: rejects writes to missing namespaces, creates in terminating namespaces, and deletes
 //! of the three immortal namespaces. NamespaceExists, an older plugin, only rejects writes to missing
-//! namespaces.
+//! namespaces. Since Kubernetes 1.37, NamespaceLifecycle allows all updates, so that finalizers can be removed.
 
 use crate::{Attributes, Lister, Mutates, Operation, Rejection, Validates, WatchedResource};
+use pintle_catalog::UngatedChange;
 use pintle_meta::status::Cause;
 use pintle_meta::{GroupResource, Status, Value};
 use std::sync::Arc;
@@ -27,6 +28,11 @@ impl Mutates for NamespaceLifecycle {
                 return Err(attributes.forbid(object, "this namespace may not be deleted"));
             }
             Operation::Delete { .. } | Operation::Connect => return Ok(()),
+            Operation::Update { .. }
+                if UngatedChange::MissingNamespaceAllowsUpdates.applies(attributes.gates) =>
+            {
+                return Ok(());
+            }
             Operation::Create | Operation::Update { .. } => {}
         }
 
@@ -102,6 +108,8 @@ mod tests {
         assert_eq!(rejected(update("going")), Ok(()));
         assert_eq!(rejected(create("gone")), Err("namespaces \"gone\" not found".to_owned()));
         assert_eq!(rejected(update("gone")), Err("namespaces \"gone\" not found".to_owned()));
+        assert_eq!(rejected(update("gone").in_version(37)), Ok(()));
+        assert_eq!(rejected(create("gone").in_version(37)), Err("namespaces \"gone\" not found".to_owned()));
         let message = "configmaps \"a\" is forbidden: unable to create new content in namespace going because it is \
                      being terminated";
         assert_eq!(rejected(create("going")), Err(message.to_owned()));

@@ -23,7 +23,7 @@ const CAPABILITIES: [&str; 13] = [
     "SYS_CHROOT",
 ];
 /// Allowed sysctls, each with the minor version that first allowed it.
-const SYSCTLS: [(&str, u64); 12] = [
+const SYSCTLS: [(&str, u64); 14] = [
     ("kernel.shm_rmid_forced", 0),
     ("net.ipv4.ip_local_port_range", 0),
     ("net.ipv4.tcp_syncookies", 0),
@@ -36,6 +36,8 @@ const SYSCTLS: [(&str, u64); 12] = [
     ("net.ipv4.tcp_keepalive_probes", 29),
     ("net.ipv4.tcp_rmem", 32),
     ("net.ipv4.tcp_wmem", 32),
+    ("net.ipv4.tcp_slow_start_after_idle", 37),
+    ("net.ipv4.tcp_notsent_lowat", 37),
 ];
 /// Allowed SELinux types, as [`SYSCTLS`].
 const SE_LINUX_TYPES: [(&str, u64); 5] = [

@@ -32,6 +32,13 @@ fn user_namespaces_allow_an_unmasked_proc_only_in_baseline() {
 }
 
 #[test]
+fn safe_sysctls_grow_with_the_version() {
+    let pod = r#"{"securityContext":{"sysctls":[{"name":"net.ipv4.tcp_notsent_lowat"}]}}"#;
+    assert_eq!(reasons(Level::Baseline, 36, pod), ["forbidden sysctls"]);
+    assert!(reasons(Level::Baseline, 37, pod).is_empty());
+}
+
+#[test]
 fn details_name_the_pod_and_its_containers() {
     let options = r#"{"seLinuxOptions":{"type":"x","user":"u","role":"r"}}"#;
     let pod = json_text!({

@@ -6,7 +6,7 @@
 use crate::{Attributes, Lister, Operation, Rejection, Validates, WatchedResource};
 use pintle_catalog::amounts::quantities;
 use pintle_config::Gate;
-use pintle_meta::{Object, Value};
+use pintle_meta::{Object, Quantity, Value};
 
 #[derive(Debug)]
 pub(crate) struct NodeDeclaredFeatureValidator;
@@ -68,7 +68,45 @@ fn needed_features(spec: &Value, old: &Value) -> Vec<&'static str> {
     if resizes_init {
         features.push("InPlacePodVerticalScalingInitContainers");
     }
+    if resizes_memory_volume(spec, old) {
+        features.push("InPlacePodVerticalScalingMemoryBackedVolumes");
+    }
     features
+}
+
+/// Validation has rejected all other changes of volumes.
+///
+/// Upstream: inplacepodresize.memoryBackedVolumesResizeFeature.InferForUpdate
+fn resizes_memory_volume(spec: &Value, old: &Value) -> bool {
+    let size = |volume: &Value| Quantity::from_value(&volume["emptyDir"]["sizeLimit"]).ok();
+    let mut volumes = spec.items_at(&["volumes"]).iter().zip(old.items_at(&["volumes"]));
+    volumes.any(|(now, before)| now.text_at(&["emptyDir", "medium"]) == "Memory" && size(now) != size(before))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{FakeLister, TestRequest, json, named};
+
+    #[test]
+    fn resize_of_a_volume_in_memory_needs_the_feature_on_the_node() {
+        const FEATURE: &str = "InPlacePodVerticalScalingMemoryBackedVolumes";
+        let pod = |generation: u8, size: &str| {
+            let volumes = json!([{"name": "v", "emptyDir": {"medium": "Memory", "sizeLimit": size}}]);
+            let spec = json!({"nodeName": "n", "volumes": volumes});
+            named("p", json!({"metadata": {"generation": generation}, "spec": spec}))
+        };
+        let resize = |size: &str, declared: &[&str]| {
+            let node = named("n", json!({"status": {"declaredFeatures": declared}}));
+            let lister = FakeLister::default().with(WatchedResource::Nodes, &node);
+            let request = TestRequest::update("v1/Pod", &pod(1, "1Ki"), &pod(2, size)).through("resize");
+            request.in_version(37).validated(&NodeDeclaredFeatureValidator, &lister)
+        };
+
+        assert_eq!(resize("1024", &[]), Ok(()));
+        assert_eq!(resize("2Ki", &[FEATURE]), Ok(()));
+        assert!(resize("2Ki", &[]).unwrap_err().contains(FEATURE));
+    }
 }
 
 #[cfg(test)]
