@@ -9,6 +9,7 @@ use crate::dynamic::configurations::PolicyCandidate;
 use crate::dynamic::context::AdmissionContext;
 use crate::dynamic::expression::{BUDGET, Evaluation, Expression, ExpressionError, Inputs, OutOfBudget};
 use crate::dynamic::metrics::{ErrorType, validating_policy_checked};
+use pintle_catalog::UngatedChange;
 use pintle_catalog::admission_expressions::{Compiler, Purpose};
 use pintle_cel::Val;
 use pintle_context::{Step, Verdict as StepVerdict};
@@ -23,6 +24,10 @@ use tokio::time::Instant;
 const MESSAGE_MAX: usize = 5 * 1024;
 /// Length to which the value of an audit annotation is cut, in bytes.
 const ANNOTATION_MAX: usize = 10 * 1024;
+/// Most failures in the audit annotation of a request.
+///
+/// Upstream: validating.maxValidationFailures
+const AUDITED_MAX: usize = 50;
 
 /// One of the `validations` of a policy.
 #[derive(Debug)]
@@ -65,6 +70,8 @@ struct Verdict<'a> {
     denial: Option<(Reason, String)>,
     /// Distinct values of each audit annotation.
     annotations: BTreeMap<&'a Str, Vec<String>>,
+    /// Entries of the failures whose binding has the action `Audit`.
+    audited: Vec<Value>,
 }
 
 impl Validation {
@@ -260,8 +267,7 @@ impl<'a> Verdict<'a> {
                         count("warn");
                     }
                     "Audit" => {
-                        let key = "validation.policy.admission.k8s.io/validation_failure";
-                        context.request.annotations.add(key, || audit_entry(binding, &failure));
+                        self.audit(binding, &failure, context);
                         count("audit");
                     }
                     _ => {
@@ -303,6 +309,14 @@ impl<'a> Verdict<'a> {
         }
     }
 
+    fn audit(&mut self, binding: &Binding, failure: &Failure, context: &AdmissionContext<'_>) {
+        let lists_all = UngatedChange::AuditOfAllPolicyFailures.applies(context.request.attributes.gates);
+        let max = if lists_all { AUDITED_MAX } else { 1 };
+        if self.audited.len() < max {
+            self.audited.push(audit_entry(binding, failure));
+        }
+    }
+
     /// Handles an error by the failure policy alone, whatever the actions of the binding are.
     fn fail(&mut self, policy: &Policy, binding: Option<&Binding>, message: &str) {
         if !policy.ignores_failures {
@@ -325,6 +339,11 @@ impl<'a> Verdict<'a> {
         for (key, values) in self.annotations {
             context.request.annotate(key, || values.join(", "));
         }
+        if !self.audited.is_empty() {
+            let key = "validation.policy.admission.k8s.io/validation_failure";
+            let entries = Value::from_iter(self.audited);
+            context.request.annotations.add(key, || String::from_utf8_lossy(&to_json(&entries)).into_owned());
+        }
 
         let Some((reason, message)) = self.denial else { return Ok(()) };
         let mut status = context.request.attributes.forbid(context.object(), &message).status;
@@ -344,13 +363,12 @@ impl<'a> Verdict<'a> {
     }
 }
 
-fn audit_entry(binding: &Binding, failure: &Failure) -> String {
-    let entry = Value::from([
+fn audit_entry(binding: &Binding, failure: &Failure) -> Value {
+    Value::from([
         ("message", failure.message.as_str().into()),
         ("policy", binding.policy.clone().into()),
         ("binding", binding.name.clone().into()),
         ("expressionIndex", i64::try_from(failure.position).unwrap_or_default().into()),
         ("validationActions", binding.actions.clone()),
-    ]);
-    String::from_utf8_lossy(&to_json(&Value::from_iter([entry]))).into_owned()
+    ])
 }

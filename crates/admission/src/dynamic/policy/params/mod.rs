@@ -6,6 +6,7 @@ mod extension;
 
 use crate::dynamic::context::AdmissionContext;
 use extension::ExtensionParams;
+use pintle_catalog::UngatedChange;
 use pintle_context::ObjectRef;
 use pintle_meta::{GroupVersion, GroupVersionKind, LabelSelector, Object, Status, Str, Value};
 use pintle_resources::{
@@ -185,9 +186,11 @@ impl ParamKind {
             return Err(ParamError::NotStored(self.kind.clone()));
         };
 
+        let is_current = !reference.name.is_empty()
+            && UngatedChange::NamedPolicyParamsAreCurrent.applies(context.request.attributes.gates);
         let read = |freshness| entries(endpoint, storage, namespace, reference, context, freshness);
         let mut found = read(Freshness::Any).await?;
-        if found.is_empty() && reference.is_required {
+        if found.is_empty() && (reference.is_required || is_current) {
             found = read(Freshness::Latest).await?;
         }
 
