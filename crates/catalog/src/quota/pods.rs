@@ -7,7 +7,7 @@ use crate::amounts::{ResourceList, add_resource_list, aggregate, max_resource_li
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::quality_of_service::quality_of_service;
 use pintle_meta::time::Time;
-use pintle_meta::{Object, Str, Value};
+use pintle_meta::{KubernetesVersion, Object, Str, Value};
 use std::collections::{BTreeSet, HashMap};
 
 /// Resources that have a request and a limit in quotas.
@@ -15,6 +15,9 @@ const COMPUTE: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
 /// Names that each container must have a value for if a quota limits them, sorted.
 const REQUIRED: [&str; 6] =
     ["cpu", "limits.cpu", "limits.memory", "memory", "requests.cpu", "requests.memory"];
+
+/// Statuses of the containers of a pod, by name.
+type Statuses<'a> = HashMap<&'a str, &'a Value>;
 
 pub(super) fn measures(name: &str) -> bool {
     match (name.strip_prefix("requests."), name.strip_prefix("limits.")) {
@@ -63,7 +66,7 @@ fn has_ended(pod: &Value, now_unix_seconds: i64) -> bool {
     is_terminal || deadline.is_some_and(|deadline| now_unix_seconds > deadline)
 }
 
-/// Requests or limits of the whole pod. While a container is resized, the higher of its old and new values count.
+/// Requests or limits of the whole pod. During a resize, the higher of the old and new values count.
 /// Resources at the level of the pod count as its spec has them, whatever its status says.
 ///
 /// Upstream: resource.PodRequests, resource.PodLimits
@@ -76,17 +79,70 @@ fn effective(pod: &Value, list: &str, gates: FeatureGates) -> ResourceList {
 
     let statuses =
         ["containerStatuses", "initContainerStatuses"].into_iter().flat_map(|list| status.items_at(&[list]));
-    let mut statuses: HashMap<&str, &Value> =
-        statuses.map(|status| (status.text_at(&["name"]), status)).collect();
-    let uses_statuses = gates.is_enabled(Gate::InPlacePodVerticalScaling);
-    statuses.retain(|_, status| uses_statuses && !status["resources"].is_null());
+    let statuses: Statuses<'_> = statuses.map(|status| (status.text_at(&["name"]), status)).collect();
+
+    let is_spec_only = statuses.is_empty() && !is_infeasible;
+    let mut amounts = if is_spec_only || !gates.is_enabled(Gate::InPlacePodVerticalScaling) {
+        crate::amounts::effective(spec, list)
+    } else if gates.version() >= KubernetesVersion::new(37) {
+        highest_total(spec, list, &statuses, is_infeasible)
+    } else {
+        total_of_highest(spec, list, statuses, is_infeasible)
+    };
+
+    if gates.is_enabled(Gate::PodLevelResources) {
+        let pod_level = quantities(&spec["resources"][list]);
+        amounts.extend(pod_level.into_iter().filter(|(name, _)| is_pod_level(name)));
+    }
+    amounts
+}
+
+/// The highest of the totals that the containers desire, are allocated, and run with. So moving a resource from one
+/// container to another costs nothing.
+///
+/// Upstream: resource.AggregateContainerRequests, resource.AggregateContainerLimits
+fn highest_total(spec: &Value, list: &str, statuses: &Statuses<'_>, is_infeasible: bool) -> ResourceList {
+    // For each container, the first of these paths that its status has.
+    let total = |paths: &[&[&str]]| {
+        aggregate(spec, |container| {
+            let status = statuses.get(container.text_at(&["name"])).copied().unwrap_or(&Value::Null);
+            let reported = paths.iter().filter_map(|path| status.at(path)).find(|amounts| !amounts.is_null());
+            match reported {
+                Some(amounts) => quantities(amounts),
+                None if is_infeasible => ResourceList::new(),
+                None => quantities(&container["resources"][list]),
+            }
+        })
+    };
+    let actuated: &[&str] = &["resources", list];
+    let allocated: &[&str] = &["allocatedResources"];
+
+    // What the containers desire counts only if the resize is feasible.
+    let mut amounts = total(&[]);
+    if list == "requests" {
+        max_resource_list(&mut amounts, &total(&[actuated, allocated]));
+        max_resource_list(&mut amounts, &total(&[allocated]));
+    } else {
+        max_resource_list(&mut amounts, &total(&[actuated]));
+    }
+    amounts
+}
+
+/// The total of the highest value of each container, as it counts before Kubernetes 1.37.
+fn total_of_highest(
+    spec: &Value,
+    list: &str,
+    mut statuses: Statuses<'_>,
+    is_infeasible: bool,
+) -> ResourceList {
+    statuses.retain(|_, status| !status["resources"].is_null());
     for container in spec.items_at(&["initContainers"]) {
         if container.text_at(&["restartPolicy"]) != "Always" {
             statuses.remove(container.text_at(&["name"]));
         }
     }
 
-    let mut amounts = aggregate(spec, |container| {
+    aggregate(spec, |container| {
         let desired = quantities(&container["resources"][list]);
         let Some(status) = statuses.get(container.text_at(&["name"])) else { return desired };
 
@@ -96,13 +152,7 @@ fn effective(pod: &Value, list: &str, gates: FeatureGates) -> ResourceList {
             max_resource_list(&mut amounts, &quantities(&status["allocatedResources"]));
         }
         amounts
-    });
-
-    if gates.is_enabled(Gate::PodLevelResources) {
-        let pod_level = quantities(&spec["resources"][list]);
-        amounts.extend(pod_level.into_iter().filter(|(name, _)| is_pod_level(name)));
-    }
-    amounts
+    })
 }
 
 fn is_pod_level(name: &str) -> bool {

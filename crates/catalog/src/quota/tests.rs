@@ -1,5 +1,7 @@
 use super::*;
+use crate::feature_gates::default_gates;
 use pintle_meta::value::{parse, to_json};
+use pintle_meta::{EffectiveVersion, KubernetesVersion};
 use pintle_testkit::{json_text, quoted};
 
 fn json(text: &str) -> Value {
@@ -111,6 +113,38 @@ fn status_counts_only_for_containers_that_can_be_resized() {
         let pod =
             change("", "pods", &json_text!({"spec": {..spec}, "status": {..infeasible, ..status}}), None);
         assert_eq!(usage_of(&pod.evaluator, &pod.object, "cpu"), usage, "{spec}");
+    }
+}
+
+#[test]
+fn resize_counts_by_the_totals_of_the_pod_since_1_37() {
+    let containers = |first: u8, second: u8| {
+        let resources = |amount: u8| {
+            let cpu = json_text!({"cpu": quoted!("{amount}")});
+            json_text!({"requests": cpu, "limits": cpu})
+        };
+        let first = resources(first);
+        let second = resources(second);
+        json_text!([{"name": "a", "resources": first}, {"name": "b", "resources": second}])
+    };
+    let running = containers(1, 3);
+
+    for (minor, desired, reason, usage) in [
+        (36, containers(3, 1), "Deferred", "6"),
+        (37, containers(3, 1), "Deferred", "4"),
+        (37, containers(9, 1), "Deferred", "10"),
+        (37, containers(9, 1), "Infeasible", "4"),
+    ] {
+        let conditions = json_text!([{"type": "PodResizePending", "reason": quoted!("{reason}")}]);
+        let pod = json(&json_text!({
+            "spec": {"containers": desired}, "status": {"conditions": conditions, "containerStatuses": running}
+        }));
+        let gates = default_gates(EffectiveVersion::of(KubernetesVersion::new(minor)));
+        let evaluator = Evaluator::of(&GroupResource::new("", "pods"), gates).unwrap();
+
+        for name in ["requests.cpu", "limits.cpu"] {
+            assert_eq!(usage_of(&evaluator, &pod, name), usage, "1.{minor} {name} {reason}");
+        }
     }
 }
 
