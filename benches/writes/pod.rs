@@ -4,7 +4,7 @@ use bytes::Bytes;
 use pintle_benches::POD_CONFIG;
 use pintle_catalog::catalog;
 use pintle_meta::value::to_json;
-use pintle_meta::{ObjectMut, Value};
+use pintle_meta::{KubernetesVersion, ObjectMut, Value};
 use pintle_schema::managed_fields::{self, FieldSet};
 use pintle_schema::object_meta::set_meta;
 use pintle_schema::resource::{Storage, Version};
@@ -105,7 +105,7 @@ impl Pod {
     pub(crate) fn stored(&self, object: Value) -> (Bytes, Vec<u8>) {
         let mut object = decode::value(object, self.schema()).expect("it is a Pod").value;
         form::default(self.resource, self.version(), &mut object);
-        let errors = object_meta::validate(&object, true, |_, _| Vec::new());
+        let errors = object_meta::validate(&object, true, |_, _| Vec::new(), KubernetesVersion::DEFAULT);
         assert!(errors.is_empty(), "{errors:?}");
 
         let stored = form::to_stored(self.resource, self.storage(), self.version(), object);

@@ -153,10 +153,13 @@ impl Kind {
             errors.into_vec()
         };
 
+        let version = ctx.gates.version();
         for old in [None, Some(valid)] {
-            let common = object_meta::common_errors(&object, old, ctx.namespaced);
-            let mut separate = object_meta::validate(&object, ctx.namespaced, names::name_is_path_segment);
-            separate.extend(old.into_iter().flat_map(|old| object_meta::validate_update(&object, old)));
+            let common = object_meta::common_errors(&object, old, ctx.namespaced, version);
+            let mut separate =
+                object_meta::validate(&object, ctx.namespaced, names::name_is_path_segment, version);
+            separate
+                .extend(old.into_iter().flat_map(|old| object_meta::validate_update(&object, old, version)));
             assert_eq!(common, separate);
 
             if common.is_empty() {

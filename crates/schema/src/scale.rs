@@ -47,7 +47,7 @@ pub fn has_replicas(paths: &ScalePaths, object: &Value) -> bool {
 ///
 /// Upstream: autoscaling.ValidateScale
 pub fn validate(scale: &Value, gates: FeatureGates) -> Vec<FieldError> {
-    let mut errors = object_meta::validate(scale, true, names::name_is_dns_subdomain);
+    let mut errors = object_meta::validate(scale, true, names::name_is_dns_subdomain, gates.version());
     if gates.version() >= KubernetesVersion::new(37) {
         // The rest of a Scale's metadata is never stored.
         errors.retain(|error| error.path.starts_with("metadata.managedFields"));

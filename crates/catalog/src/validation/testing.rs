@@ -31,7 +31,7 @@ pub(crate) fn create_errors(ctx: ValidationContext<'_>, kind: &str, object: &str
     let (resource, version) = find_resource(kind, ctx.gates);
     let object = decode_and_prepare(resource, version, object, &ctx);
 
-    let mut errors = ErrorList::new();
+    let mut errors = ErrorList::in_version(ctx.gates.version());
     let field = FieldValue::root(&object, &storage(resource).schema);
     resource.validation.validate(&field, &context_of(resource, ctx), &mut errors);
     error_messages(&errors)
@@ -100,7 +100,7 @@ fn prepared_update_errors(
 ) -> Vec<String> {
     let schema = &storage(resource).schema;
 
-    let mut errors = ErrorList::new();
+    let mut errors = ErrorList::in_version(ctx.gates.version());
     let field = FieldValue::root(object, schema);
     let old_field = FieldValue::root(old, schema);
     resource.validation.validate_update(&field, &old_field, &context_of(resource, ctx), &mut errors);

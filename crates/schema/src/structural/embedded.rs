@@ -282,7 +282,8 @@ fn validate_embedded_resource(object: &Map, path: &str, errors: &mut ErrorList) 
 
             let namespaced = !text("namespace").is_empty();
             let holder = Value::from([("metadata", Value::Map(metadata_only))]);
-            let metadata_errors = object_meta::validate(&holder, namespaced, names::name_is_path_segment);
+            let metadata_errors =
+                object_meta::validate(&holder, namespaced, names::name_is_path_segment, errors.version());
             let with_full_path = |error: FieldError| FieldError { path: child_path(&error.path), ..error };
             errors.extend(metadata_errors.into_iter().map(with_full_path));
         }

@@ -42,7 +42,7 @@ fn validate_object_meta_with_name_check(
     if object.is_checked_root() {
         errors.extend(object_meta::name_errors(&object.value()["metadata"], namespaced, name_check));
     } else {
-        errors.extend(object_meta::validate(object.value(), namespaced, name_check));
+        errors.extend(object_meta::validate(object.value(), namespaced, name_check, errors.version()));
     }
 }
 
@@ -61,7 +61,7 @@ pub fn validate_object_meta_update_with_any_finalizer(
     errors: &mut ErrorList,
 ) {
     if !object.is_checked_root() || !old.is_checked_root() {
-        errors.extend(object_meta::validate_update(object.value(), old.value()));
+        errors.extend(object_meta::validate_update(object.value(), old.value(), errors.version()));
     }
 }
 

@@ -1,7 +1,7 @@
 //! metav1.Condition.
 
 use super::{ErrorList, FieldValue};
-use pintle_meta::names;
+use pintle_meta::{FieldError, KubernetesVersion, names};
 use std::collections::HashSet;
 
 /// Bytes of a reason.
@@ -13,23 +13,32 @@ const MESSAGE_MAX: usize = 32 * 1024;
 ///
 /// Upstream: apimachinery/apis/meta/v1.ValidateConditions
 pub fn validate_conditions(conditions: &FieldValue<'_>, errors: &mut ErrorList) {
+    let is_since_1_37 = errors.version() >= KubernetesVersion::new(37);
+
     let mut types = HashSet::new();
     for condition in conditions.items() {
         let ty = condition.get("type");
         if !types.insert(condition.value().text_at(&["type"])) {
-            errors.push(ty.duplicate());
+            let path = if is_since_1_37 { condition.path() } else { ty.path() };
+            errors.push(FieldError { path, ..ty.duplicate() });
         }
-        validate_condition(&condition, errors);
+        validate_condition(&condition, is_since_1_37, errors);
     }
 }
 
 /// Upstream: apimachinery/apis/meta/v1.ValidateCondition
-fn validate_condition(condition: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_condition(condition: &FieldValue<'_>, reports_required: bool, errors: &mut ErrorList) {
     let ty = condition.get("type");
-    errors.extend(ty.each_invalid(names::qualified_name(ty.text())));
+    if reports_required && ty.text().is_empty() {
+        errors.push(ty.required("is required"));
+    } else {
+        errors.extend(ty.each_invalid(names::qualified_name(ty.text())));
+    }
 
     let status = condition.get("status");
-    if !matches!(status.text(), "True" | "False" | "Unknown") {
+    if reports_required && status.text().is_empty() {
+        errors.push(status.required(""));
+    } else if !matches!(status.text(), "True" | "False" | "Unknown") {
         errors.push(status.not_supported(&["False", "True", "Unknown"]));
     }
 

@@ -1,7 +1,7 @@
 //! List of field errors of limited size: errors show values, so a request of a few megabytes could otherwise get a
 //! response of many gigabytes.
 
-use pintle_meta::FieldError;
+use pintle_meta::{FieldError, KubernetesVersion};
 use std::ops::Deref;
 
 /// Bytes of all errors together, and of all warnings.
@@ -9,19 +9,43 @@ const SIZE_MAX: usize = 8 * 1024 * 1024;
 
 /// Errors in the order in which clients get them, and warnings about values that an update may keep. What is beyond the
 /// maximal size is dropped, but never the first error: an empty list means that the object is valid.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct ErrorList {
     all: Vec<FieldError>,
     warnings: Vec<String>,
     size: usize,
     warnings_size: usize,
     is_full: bool,
+    version: KubernetesVersion,
+}
+
+impl Default for ErrorList {
+    fn default() -> ErrorList {
+        ErrorList::in_version(KubernetesVersion::DEFAULT)
+    }
 }
 
 impl ErrorList {
-    /// Empty list.
+    /// Empty list for the default Kubernetes version.
     pub fn new() -> ErrorList {
         ErrorList::default()
+    }
+
+    /// Empty list for the response of a server of this version.
+    pub fn in_version(version: KubernetesVersion) -> ErrorList {
+        ErrorList {
+            all: Vec::new(),
+            warnings: Vec::new(),
+            size: 0,
+            warnings_size: 0,
+            is_full: false,
+            version,
+        }
+    }
+
+    /// Version in whose words the errors of metadata and conditions are added. It never decides what is valid.
+    pub fn version(&self) -> KubernetesVersion {
+        self.version
     }
 
     /// Adds an error if it fits.

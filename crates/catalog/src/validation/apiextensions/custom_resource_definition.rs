@@ -32,7 +32,7 @@ impl Validation for CustomResourceDefinition {
             }
             messages
         };
-        errors.extend(object_meta::validate(value, false, name_check));
+        errors.extend(object_meta::validate(value, false, name_check, errors.version()));
 
         spec::validate_spec(&spec, &Options::new(&compatibility(ctx.gates, None)), errors);
         validate_status(object, errors);
@@ -56,14 +56,14 @@ impl Validation for CustomResourceDefinition {
             return;
         }
 
-        let mut spec_errors = ErrorList::new();
+        let mut spec_errors = ErrorList::in_version(errors.version());
         let new_spec = object.get("spec");
         let old_spec = old.get("spec");
         let compatibility = compatibility(ctx.gates, Some(old_spec.value()));
         spec::validate_spec(&new_spec, &Options::strict_for_update(old, &compatibility), &mut spec_errors);
         if !spec_errors.is_empty() {
             // Finding the errors that the old CRD may keep takes as long as validation, so it is done only on failure.
-            spec_errors = ErrorList::new();
+            spec_errors = ErrorList::in_version(errors.version());
             spec::validate_spec(&new_spec, &Options::for_update(old, &compatibility), &mut spec_errors);
         }
         errors.extend(spec_errors);

@@ -23,7 +23,7 @@ impl Validation for ApiService {
         let group = spec.get("group");
         let version = spec.get("version");
         let validate_name = |name: &str, _prefix: bool| name_errors(name, group.text(), version.text());
-        errors.extend(object_meta::validate(object.value(), false, validate_name));
+        errors.extend(object_meta::validate(object.value(), false, validate_name, errors.version()));
 
         if !group.text().is_empty() {
             errors.extend(group.each_invalid(names::dns1123_subdomain(group.text())));

@@ -92,7 +92,7 @@ fn validate_certificate_signing_request(
     old: Option<&FieldValue<'_>>,
     errors: &mut ErrorList,
 ) {
-    errors.extend(object_meta::validate(object.value(), false, |_, _| Vec::new()));
+    errors.extend(object_meta::validate(object.value(), false, |_, _| Vec::new(), errors.version()));
     errors.extend(object_meta::unqualified_finalizer_errors(object.value()));
 
     let spec = object.get("spec");

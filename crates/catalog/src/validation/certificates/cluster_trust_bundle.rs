@@ -47,7 +47,7 @@ impl Validation for ClusterTrustBundle {
 fn validate_name_and_signer(object: &FieldValue<'_>, errors: &mut ErrorList) {
     let signer = object.get("spec.signerName");
     let name_check = |name: &str, is_prefix| trust_bundle_name(signer.text(), name, is_prefix);
-    errors.extend(object_meta::validate(object.value(), false, name_check));
+    errors.extend(object_meta::validate(object.value(), false, name_check, errors.version()));
     errors.extend(object_meta::unqualified_finalizer_errors(object.value()));
 
     if !signer.is_empty() {

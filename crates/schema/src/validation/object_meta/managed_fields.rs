@@ -2,7 +2,7 @@
 
 use crate::validation::ErrorList;
 use pintle_meta::field::{FieldErrorKind, is_printable};
-use pintle_meta::{FieldError, Value};
+use pintle_meta::{FieldError, KubernetesVersion, Value};
 
 /// The longest field manager, in bytes.
 pub const FIELD_MANAGER_MAX: usize = 128;
@@ -12,7 +12,7 @@ const SUBRESOURCE_MAX: usize = 256;
 /// Errors of `managedFields`.
 ///
 /// Upstream: apimachinery/apis/meta/v1.ValidateManagedFields
-pub(super) fn managed_fields_errors(metadata: &Value) -> ErrorList {
+pub(super) fn managed_fields_errors(metadata: &Value, version: KubernetesVersion) -> ErrorList {
     let mut errors = ErrorList::new();
     for (index, entry) in metadata.items_at(&["managedFields"]).iter().enumerate() {
         if errors.is_full() {
@@ -25,8 +25,7 @@ pub(super) fn managed_fields_errors(metadata: &Value) -> ErrorList {
         let fields_type = text("fieldsType");
 
         if !matches!(operation, "Apply" | "Update") {
-            let detail = "must be `Apply` or `Update`";
-            errors.push(FieldError::invalid(path("operation"), &Value::from(operation), detail));
+            errors.push(operation_error(path("operation"), operation, version));
         }
         if !matches!(fields_type, "" | "FieldsV1") {
             let detail = "must be `FieldsV1`";
@@ -38,6 +37,16 @@ pub(super) fn managed_fields_errors(metadata: &Value) -> ErrorList {
         }
     }
     errors
+}
+
+fn operation_error(path: String, operation: &str, version: KubernetesVersion) -> FieldError {
+    if version < KubernetesVersion::new(37) {
+        FieldError::invalid(path, &Value::from(operation), "must be `Apply` or `Update`")
+    } else if operation.is_empty() {
+        FieldError::required(path, "must not be empty")
+    } else {
+        FieldError::not_supported(path, &Value::from(operation), &["Apply", "Update"])
+    }
 }
 
 /// Errors of a field manager; "" is valid. `path` returns their field path.
@@ -70,7 +79,7 @@ mod tests {
                 {"manager":"a\u200bb","operation":"Put","fieldsType":"FieldsV2"}]}}"#,
         );
 
-        let errors = managed_fields_errors(&object.unwrap()["metadata"]);
+        let errors = managed_fields_errors(&object.unwrap()["metadata"], KubernetesVersion::DEFAULT);
         let messages: Vec<String> = errors.iter().map(ToString::to_string).collect();
         let path = "metadata.managedFields[1]";
         assert_eq!(

@@ -9,19 +9,24 @@ pub(crate) use validate::{ANNOTATIONS_MAX, annotation_errors, label_errors, name
 pub use validate::{NameCheck, unqualified_finalizer_errors, validate};
 pub use validate_update::validate_update;
 
-use pintle_meta::{FieldError, Value, names};
+use pintle_meta::{FieldError, KubernetesVersion, Value, names};
 
 /// Errors of metadata that the server reports for all kinds, besides those of the kind. `old` is the object
 /// that an update replaces.
 ///
 /// See upstream: rest.BeforeCreate, rest.validateCommonFields
-pub fn common_errors(object: &Value, old: Option<&Value>, namespaced: bool) -> Vec<FieldError> {
-    let mut errors = validate(object, namespaced, names::name_is_path_segment);
+pub fn common_errors(
+    object: &Value,
+    old: Option<&Value>,
+    namespaced: bool,
+    version: KubernetesVersion,
+) -> Vec<FieldError> {
+    let mut errors = validate(object, namespaced, names::name_is_path_segment, version);
     match old {
         None => {}
         // The other errors of an update are among those that `validate` finds.
         Some(old) if errors.is_empty() => errors = validate_update::change_errors(object, old),
-        Some(old) => errors.extend(validate_update(object, old)),
+        Some(old) => errors.extend(validate_update(object, old, version)),
     }
     errors
 }
@@ -49,13 +54,43 @@ mod tests {
 
         for name in ["labels", "annotations"] {
             let object = object_with(name, &invalid_keys);
-            assert_fit_one_list(common_errors(&object, None, false));
-            assert_fit_one_list(validate_update(&object, &object));
+            assert_fit_one_list(common_errors(&object, None, false, KubernetesVersion::DEFAULT));
+            assert_fit_one_list(validate_update(&object, &object, KubernetesVersion::DEFAULT));
         }
 
         let object = object_with("finalizers", &invalid_names);
-        assert_fit_one_list(common_errors(&object, None, false));
+        assert_fit_one_list(common_errors(&object, None, false, KubernetesVersion::DEFAULT));
         assert_fit_one_list(unqualified_finalizer_errors(&object));
+    }
+
+    #[test]
+    fn errors_have_the_words_of_the_version() {
+        let object = pintle_meta::value::parse(
+            br#"{"metadata":{"name":"a","ownerReferences":[{"apiVersion":"v1","kind":"Pod","name":"p"},
+                {"apiVersion":"a/b/c","kind":"Pod","name":"p","uid":"1"}],"managedFields":[{"operation":"Put"}]}}"#,
+        );
+        let object = object.unwrap();
+        let messages = |minor: u8| {
+            let errors = common_errors(&object, None, false, KubernetesVersion::new(minor));
+            errors.iter().map(|error| error.to_string().replace("metadata.", "")).collect::<Vec<_>>()
+        };
+
+        assert_eq!(
+            messages(36),
+            [
+                r#"ownerReferences.uid: Invalid value: "": must not be empty"#,
+                r#"ownerReferences.apiVersion: Invalid value: "a/b/c": version must not be empty"#,
+                r#"managedFields[0].operation: Invalid value: "Put": must be `Apply` or `Update`"#,
+            ]
+        );
+        assert_eq!(
+            messages(37),
+            [
+                "ownerReferences[0].uid: Required value: must not be empty",
+                r#"ownerReferences[1].apiVersion: Invalid value: "a/b/c": must be <group>/<version> or <version>"#,
+                r#"managedFields[0].operation: Unsupported value: "Put": supported values: "Apply", "Update""#,
+            ]
+        );
     }
 
     #[test]

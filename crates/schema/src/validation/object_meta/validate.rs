@@ -3,12 +3,15 @@
 use super::managed_fields::managed_fields_errors;
 use crate::validation::ErrorList;
 use pintle_meta::field::FieldErrorKind;
-use pintle_meta::{FieldError, GroupVersion, Map, Object, Value, names};
+use pintle_meta::{FieldError, GroupVersion, KubernetesVersion, Map, Object, Value, names};
 
 /// Bytes of all annotations of an object.
 pub(crate) const ANNOTATIONS_MAX: usize = 256 * 1024;
 /// Finalizers without a domain.
 const STANDARD_FINALIZERS: [&str; 3] = ["kubernetes", "orphan", "foregroundDeletion"];
+
+/// Field path of the owner references.
+const OWNER_REFERENCES: &str = "metadata.ownerReferences";
 
 /// Errors of a name, or of a prefix for generated names if the flag is true.
 pub type NameCheck = fn(&str, bool) -> Vec<String>;
@@ -25,6 +28,7 @@ pub fn validate(
     object: &Value,
     namespaced: bool,
     name_check: impl Fn(&str, bool) -> Vec<String>,
+    version: KubernetesVersion,
 ) -> Vec<FieldError> {
     let metadata = &object["metadata"];
     let mut errors = name_errors(metadata, namespaced, name_check);
@@ -36,9 +40,9 @@ pub fn validate(
     }
 
     labels_and_annotations(metadata, &mut errors);
-    errors.extend(owner_reference_errors(metadata));
+    errors.extend(owner_reference_errors(metadata, version));
     validate_finalizers(metadata, &mut errors);
-    errors.extend(managed_fields_errors(metadata));
+    errors.extend(managed_fields_errors(metadata, version));
     errors.into_vec()
 }
 
@@ -131,15 +135,14 @@ pub(crate) fn annotation_errors(annotations: &Map, path: Path<'_>, errors: &mut 
 /// The error for a second controller shows the whole list, so these errors have a limit.
 ///
 /// Upstream: apimachinery/api.ValidateOwnerReferences
-pub(super) fn owner_reference_errors(metadata: &Value) -> ErrorList {
-    const PATH: &str = "metadata.ownerReferences";
+pub(super) fn owner_reference_errors(metadata: &Value, version: KubernetesVersion) -> ErrorList {
     let name =
         |reference: &Value| format!("{}/{}", reference.text_at(&["kind"]), reference.text_at(&["name"]));
 
     let mut errors = ErrorList::new();
     let mut first_controller = None;
-    for reference in metadata.items_at(&["ownerReferences"]) {
-        errors.extend(validate_owner_reference(reference, PATH));
+    for (index, reference) in metadata.items_at(&["ownerReferences"]).iter().enumerate() {
+        errors.extend(validate_owner_reference(reference, index, version));
 
         if reference.get("controller").and_then(Value::as_bool) != Some(true) {
             continue;
@@ -156,7 +159,7 @@ pub(super) fn owner_reference_errors(metadata: &Value) -> ErrorList {
         );
         // If the list has dropped this error, it has no room for those of further controllers.
         let errors_before = errors.len();
-        errors.push(FieldError::invalid(PATH, &metadata["ownerReferences"], detail));
+        errors.push(FieldError::invalid(OWNER_REFERENCES, &metadata["ownerReferences"], detail));
         if errors.len() == errors_before {
             break;
         }
@@ -165,28 +168,40 @@ pub(super) fn owner_reference_errors(metadata: &Value) -> ErrorList {
 }
 
 /// Upstream: apimachinery/api.validateOwnerReference
-fn validate_owner_reference(reference: &Value, path: &str) -> Vec<FieldError> {
+fn validate_owner_reference(reference: &Value, index: usize, version: KubernetesVersion) -> Vec<FieldError> {
+    let is_since_1_37 = version >= KubernetesVersion::new(37);
+    let path =
+        || if is_since_1_37 { format!("{OWNER_REFERENCES}[{index}]") } else { OWNER_REFERENCES.to_owned() };
+    let error = |key: &str, detail: &str| {
+        let path = format!("{}.{key}", path());
+        match reference.text_at(&[key]) {
+            "" if is_since_1_37 => FieldError::required(path, "must not be empty"),
+            text => FieldError::invalid(path, &Value::from(text), detail),
+        }
+    };
     let mut errors = Vec::new();
 
     let api_version = reference.text_at(&["apiVersion"]);
     let group_version = GroupVersion::parse(api_version).ok();
     if group_version.as_ref().is_none_or(|gv| gv.version.is_empty()) {
-        let detail = "version must not be empty";
-        errors.push(FieldError::invalid(format!("{path}.apiVersion"), &Value::from(api_version), detail));
+        let detail = if is_since_1_37 {
+            "must be <group>/<version> or <version>"
+        } else {
+            "version must not be empty"
+        };
+        errors.push(error("apiVersion", detail));
     }
 
     for key in ["kind", "name", "uid"] {
-        let text = reference.text_at(&[key]);
-        if text.is_empty() {
-            let shown = Value::from(text);
-            errors.push(FieldError::invalid(format!("{path}.{key}"), &shown, "must not be empty"));
+        if reference.text_at(&[key]).is_empty() {
+            errors.push(error(key, "must not be empty"));
         }
     }
 
     let is_core_v1 = group_version.is_some_and(|gv| gv.group.is_empty() && gv.version == "v1");
     if is_core_v1 && reference.text_at(&["kind"]) == "Event" {
         let detail = "/v1, Kind=Event is disallowed from being an owner";
-        errors.push(FieldError::invalid(path, reference, detail));
+        errors.push(FieldError::invalid(path(), reference, detail));
     }
     errors
 }

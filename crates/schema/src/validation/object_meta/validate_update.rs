@@ -4,7 +4,7 @@ use super::managed_fields::managed_fields_errors;
 use super::validate::{labels_and_annotations, owner_reference_errors};
 use crate::validation::ErrorList;
 use pintle_meta::field::go_quote;
-use pintle_meta::{FieldError, Object, Value};
+use pintle_meta::{FieldError, KubernetesVersion, Object, Value};
 use std::collections::{BTreeSet, HashSet};
 
 /// Immutable fields.
@@ -14,13 +14,13 @@ const IMMUTABLE: [&str; 6] =
 /// Metadata of `object` as an update of `old`.
 ///
 /// Upstream: apimachinery/api.ValidateObjectMetaUpdate, apimachinery/api.ValidateObjectMetaAccessorUpdate
-pub fn validate_update(object: &Value, old: &Value) -> Vec<FieldError> {
+pub fn validate_update(object: &Value, old: &Value, version: KubernetesVersion) -> Vec<FieldError> {
     let metadata = &object["metadata"];
     let mut errors = ErrorList::new();
     errors.extend(change_errors(object, old));
     labels_and_annotations(metadata, &mut errors);
-    errors.extend(owner_reference_errors(metadata));
-    errors.extend(managed_fields_errors(metadata));
+    errors.extend(owner_reference_errors(metadata, version));
+    errors.extend(managed_fields_errors(metadata, version));
     errors.into_vec()
 }
 

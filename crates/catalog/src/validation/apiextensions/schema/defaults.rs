@@ -4,7 +4,7 @@ use super::super::options::Options;
 use super::as_schema;
 use crate::fields;
 use pintle_meta::field::aggregate;
-use pintle_meta::{FieldError, Value};
+use pintle_meta::{FieldError, KubernetesVersion, Value};
 use pintle_schema::structural::{
     Checks, MalformedMetadata, Structural, coerce_embedded_metadata, default_errors, has_unknown_members,
     validate_embedded_metadata,
@@ -129,7 +129,7 @@ impl Walker<'_> {
                 self.errors.push(FieldError::invalid(field.path(), &schema.default, detail));
             }
 
-            let metadata_errors = embedded_errors(schema, &schema.default);
+            let metadata_errors = embedded_errors(schema, &schema.default, self.errors.version());
             if !metadata_errors.is_empty() {
                 self.errors
                     .extend(metadata_errors.into_iter().map(|error| with_path_prefix(&field.path(), error)));
@@ -175,13 +175,13 @@ impl Walker<'_> {
             }
         }
 
-        let errors = embedded_errors(&ANY_OBJECT, &object);
+        let errors = embedded_errors(&ANY_OBJECT, &object, self.errors.version());
         if errors.is_empty() { Ok(()) } else { Err(aggregate(errors)) }
     }
 }
 
 /// Errors of the types and metadata of objects in a value.
-fn embedded_errors(schema: &Structural, value: &Value) -> Vec<FieldError> {
+fn embedded_errors(schema: &Structural, value: &Value, version: KubernetesVersion) -> Vec<FieldError> {
     let mut value = value.clone();
     let metadata_type = fields::definition(OBJECT_META);
     let coerced =
@@ -190,7 +190,7 @@ fn embedded_errors(schema: &Structural, value: &Value) -> Vec<FieldError> {
         return vec![error];
     }
 
-    let mut errors = ErrorList::new();
+    let mut errors = ErrorList::in_version(version);
     validate_embedded_metadata(schema, &value, &mut errors);
     errors.into_vec()
 }

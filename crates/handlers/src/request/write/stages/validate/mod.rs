@@ -103,12 +103,13 @@ pub(crate) async fn create(ctx: &WriteContext, prepared: Prepared) -> Result<Val
     let denied = denied(ctx, &object, None).await?;
 
     let storage = ctx.storage()?;
-    let metadata_errors = object_meta::common_errors(&object, None, ctx.endpoint.is_namespaced());
+    let version = ctx.server.config.feature_gates.version();
+    let metadata_errors = object_meta::common_errors(&object, None, ctx.endpoint.is_namespaced(), version);
     let converted = Validated::new(ctx, storage, &object);
     let has_valid_metadata = metadata_errors.is_empty();
 
     let validate = || {
-        let mut errors = ErrorList::new();
+        let mut errors = ErrorList::in_version(version);
         errors.extend(denied.always.iter().cloned());
         let root = converted.root(has_valid_metadata);
         ctx.endpoint.resource.validation.validate(&root, &ctx.validation_context(), &mut errors);
@@ -139,7 +140,9 @@ pub(crate) async fn update(
     let denied = denied(ctx, &object, Some(old)).await?;
 
     let storage = ctx.storage()?;
-    let metadata_errors = object_meta::common_errors(&object, Some(old), ctx.endpoint.is_namespaced());
+    let version = ctx.server.config.feature_gates.version();
+    let metadata_errors =
+        object_meta::common_errors(&object, Some(old), ctx.endpoint.is_namespaced(), version);
     let mut converted = Validated::new(ctx, storage, &object);
     let old_converted = match live::with_lost_fields(ctx, live)? {
         Some(stored) => {
@@ -151,7 +154,7 @@ pub(crate) async fn update(
     let has_valid_metadata = metadata_errors.is_empty();
 
     let validate = || {
-        let mut errors = ErrorList::new();
+        let mut errors = ErrorList::in_version(version);
         errors.extend(metadata_errors.iter().chain(&denied.always).cloned());
         let root = converted.root(has_valid_metadata);
         let old = old_converted.root(has_valid_metadata);
