@@ -124,6 +124,7 @@ impl Pod {
             subresource: "",
             ignored: &FieldSet::of_names(self.resource.flags.resets.iter().map(|name| name.as_str())),
             now: "2026-01-02T03:04:05Z",
+            kubernetes: KubernetesVersion::DEFAULT,
         })
     }
 }

@@ -9,7 +9,7 @@ use crate::failure::Failure;
 use bytes::Bytes;
 use manifests::{Application, Generator};
 use pintle_catalog::catalog;
-use pintle_meta::Value;
+use pintle_meta::{KubernetesVersion, Value};
 use pintle_schema::managed_fields::{self, FieldSet};
 use pintle_schema::object_meta::set_meta;
 use pintle_schema::{Resource, decode, form, yaml};
@@ -119,6 +119,7 @@ fn stored(manifest: serde_json::Value, generator: &mut Generator) -> Result<Obje
         subresource: "",
         ignored: &FieldSet::default(),
         now: &now,
+        kubernetes: KubernetesVersion::DEFAULT,
     };
 
     let applied = managed_fields::apply(&write, &decode::zero(schema), &config, false);

@@ -2,7 +2,7 @@
 
 use crate::documents::{self, Choices};
 use pintle_catalog::catalog;
-use pintle_meta::Value;
+use pintle_meta::{KubernetesVersion, Value};
 use pintle_schema::managed_fields::{self, FieldSet, Versions};
 use pintle_schema::object_meta::set_meta;
 use pintle_schema::resource::{Scope, Version};
@@ -172,6 +172,7 @@ impl Kind {
             subresource: "",
             ignored: &ignored,
             now: NOW,
+            kubernetes: KubernetesVersion::DEFAULT,
         })
     }
 }

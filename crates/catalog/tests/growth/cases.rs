@@ -2,7 +2,7 @@
 
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};
-use pintle_meta::{FieldSelector, GroupVersionKind, LabelSelector, Object, Value};
+use pintle_meta::{FieldSelector, GroupVersionKind, KubernetesVersion, LabelSelector, Object, Value};
 use pintle_samples::resources;
 use pintle_schema::managed_fields::{self, FieldSet};
 use pintle_schema::patch::{json, merge, strategic};
@@ -158,6 +158,7 @@ fn apply(before: &Value, after: Value) -> Work {
             subresource: "",
             ignored: &FieldSet::default(),
             now: "2026-01-01T00:00:00Z",
+            kubernetes: KubernetesVersion::DEFAULT,
         };
         let applied = managed_fields::apply(&write, live, wanted, false).unwrap().unwrap();
         let mut document = decode::unstructured(applied.document.unwrap(), schema).unwrap().value;

@@ -6,7 +6,7 @@ use super::managers::{ManagedFields, ManagedSet, Manager};
 use super::reconcile::reconcile;
 use super::{Comparison, FieldSet, Versions};
 use crate::types::Struct;
-use pintle_meta::{Str, Value};
+use pintle_meta::{KubernetesVersion, Str, Value};
 use std::sync::Arc;
 
 /// Write of an object, with everything that managed fields depend on.
@@ -25,6 +25,8 @@ pub struct Write<'a> {
     pub ignored: &'a FieldSet,
     /// Current time in the format of metadata.
     pub now: &'a str,
+    /// Kubernetes version of the server.
+    pub kubernetes: KubernetesVersion,
 }
 
 /// Managed fields cannot be computed.

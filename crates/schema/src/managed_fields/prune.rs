@@ -35,8 +35,11 @@ pub(super) fn prune(
     let schema = describing_schema(write, &schema, &merged);
     let last_set = last_set.fields.with_named_fields(schema);
 
-    let mut documents =
-        Documents { version, merged: merged.clone(), pruned: remove(schema, &merged, &last_set) };
+    let mut documents = Documents {
+        version,
+        merged: merged.clone(),
+        pruned: remove(schema, &merged, &last_set, write.kubernetes),
+    };
     for version in versions_of(managers, version) {
         let result = documents.add_back_owned(write, managers, version);
         result.map_err(|error| error.within("failed add back owned items"))?;
@@ -50,7 +53,7 @@ pub(super) fn prune(
     // Only fields that the applier owned can be removed.
     let removed =
         all_fields(schema, &merged).difference(&all_fields(schema, &pruned)).intersection(&last_set);
-    write.convert(&remove(schema, &merged, &removed), version, write.api_version)
+    write.convert(&remove(schema, &merged, &removed, write.kubernetes), version, write.api_version)
 }
 
 /// The schema by which a converted document is pruned: that of its version, unless only that of the write has all its
@@ -112,7 +115,8 @@ impl<'a> Documents<'a> {
         let sets = managers.0.values().filter(|manager_set| manager_set.api_version == version);
         let managed = sets.fold(FieldSet::new(), |all, manager_set| all.union(manager_set.fields.clone()));
         let kept = all_fields(schema, &pruned).union(managed.with_named_fields(schema));
-        let pruned = remove(schema, &merged, &all_fields(schema, &merged).difference(&kept));
+        let pruned =
+            remove(schema, &merged, &all_fields(schema, &merged).difference(&kept), write.kubernetes);
 
         *self = Documents { version, merged, pruned };
         Ok(())

@@ -4,7 +4,7 @@ use super::*;
 use crate::decode;
 use crate::types::{Field, IntType, ListMarker, ListType, MapType, Struct, Type};
 use pintle_meta::value::{parse, to_json};
-use pintle_meta::{Object, ObjectMut, Value};
+use pintle_meta::{KubernetesVersion, Object, ObjectMut, Value};
 use pintle_testkit::{json_text, quoted};
 use std::sync::Arc;
 
@@ -74,6 +74,7 @@ impl Scenario {
             subresource: "",
             ignored: &ignored,
             now,
+            kubernetes: KubernetesVersion::DEFAULT,
         };
 
         update(&write, &self.live, &mut object);
@@ -127,6 +128,32 @@ fn client_can_reset_managed_fields_but_not_set_them() {
 
     let reset = r#"{"metadata":{"name":"x","labels":{"l":"1"},"managedFields":[{}]}}"#;
     assert_eq!(scenario.write("b", "3", reset), "null");
+}
+
+#[test]
+fn managed_fields_that_can_not_be_computed_stay_since_1_37() {
+    let live = stored(&[entry_json("a", "Update", "v1", r#"{"f:metadata":{"f:labels":{"f:a":{}}}}"#)]);
+    let schema = kind();
+    let versions = OneVersion { api_version: "v1".into(), schema: schema.clone() };
+
+    for (minor, expected) in [(36, &[][..]), (37, entries_of(&live))] {
+        let write = Write {
+            versions: &versions,
+            schema: &schema,
+            api_version: "v1",
+            manager: "b",
+            subresource: "",
+            ignored: &FieldSet::new(),
+            now: "2",
+            kubernetes: KubernetesVersion::new(minor),
+        };
+        // The item has no key.
+        let mut object =
+            parse(br#"{"metadata":{"name":"x","uid":"u"},"spec":{"items":[{"size":1}]}}"#).unwrap();
+
+        update(&write, &live, &mut object);
+        assert_eq!(entries_of(&object), expected, "1.{minor}");
+    }
 }
 
 #[test]

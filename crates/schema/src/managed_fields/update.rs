@@ -12,11 +12,13 @@ use super::managers::{ManagedFields, ManagedSet, Manager};
 use super::{FieldSet, unowned};
 use crate::decode;
 use crate::object_meta::set_meta;
-use pintle_meta::{Object, ObjectMut, Value};
+use pintle_meta::{KubernetesVersion, Object, ObjectMut, Value};
 
 /// Sets the managed fields of `object`, which replaces `live` (a zero document if the object is new).
 ///
-/// If they cannot be computed, they are removed, as in kube-apiserver.
+/// If they cannot be computed, they are removed, as in kube-apiserver. Since Kubernetes 1.37, those of `live` stay.
+///
+/// Upstream: internal.FieldManager.UpdateNoErrors
 pub fn update(write: &Write<'_>, live: &Value, object: &mut Value) {
     let mut live = live.clone();
     let stored = live.remove_meta("managedFields");
@@ -25,9 +27,13 @@ pub fn update(write: &Write<'_>, live: &Value, object: &mut Value) {
     // Requests to a subresource cannot set managed fields.
     let requested = if write.subresource.is_empty() { sent } else { None };
     let update = Update { write, writer: write.writer(false), live: &live, object };
-    let entries = update.entries_after(requested, stored).unwrap_or_default();
+    let list = match update.entries_after(requested, stored.clone()) {
+        Ok(entries) => entry::to_list(entries),
+        Err(_) if write.kubernetes >= KubernetesVersion::new(37) => stored,
+        Err(_) => None,
+    };
 
-    if let Some(list) = entry::to_list(entries) {
+    if let Some(list) = list {
         set_meta(write.schema, object, "managedFields", list);
     }
 }

@@ -4,7 +4,7 @@
 use crate::request::write::context::{WriteContext, trace};
 use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_meta::field::is_printable;
-use pintle_meta::{Status, Str, Value};
+use pintle_meta::{KubernetesVersion, Status, Str, Value};
 use pintle_resources::ConversionTable;
 use pintle_schema::managed_fields::{self, FieldSet, ManagedFields, OneVersion, Versions};
 use pintle_schema::resource::View;
@@ -95,6 +95,7 @@ pub(crate) struct FieldManager<'a> {
     subresource: &'a str,
     ignored: FieldSet,
     now: String,
+    kubernetes: KubernetesVersion,
 }
 
 /// Versions that the documents of a request can be converted to.
@@ -155,6 +156,7 @@ impl<'a> FieldManager<'a> {
             subresource: ctx.subresource(),
             ignored: ignored_fields(ctx),
             now: ctx.now(),
+            kubernetes: ctx.server.config.feature_gates.version(),
         }
     }
 
@@ -171,6 +173,7 @@ impl<'a> FieldManager<'a> {
             subresource: self.subresource,
             ignored: &self.ignored,
             now: &self.now,
+            kubernetes: self.kubernetes,
         }
     }
 }
