@@ -21,6 +21,7 @@ use super::stages::mutating_admission::{self, Mutated};
 use super::stages::validating_admission::{self, Admitted};
 use super::stages::{escalation, field_manager, metadata, prepare, validate};
 use pintle_auth::Attributes;
+use pintle_catalog::UngatedChange;
 use pintle_context::check_object_name;
 use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_meta::{Object, ResourceVersion, Status, Str, Value};
@@ -181,7 +182,11 @@ async fn mutate_new(
     let object = field_manager::with_conversions(ctx, || info.created(ctx, options)).await?;
     yield_to_cohort().await;
 
-    let mutated = mutating_admission::create(ctx, object, options.dry_run).await?;
+    let mut mutated = mutating_admission::create(ctx, object, options.dry_run).await?;
+    if UngatedChange::CreateByUpdateWipesSystemFields.applies(ctx.server.config.feature_gates) {
+        object_meta::wipe_system(&mut mutated.document);
+    }
+
     metadata::check_name_in_url(ctx, &mutated.document)?;
     escalation::check(ctx, &mutated.document, None).await?;
     Ok(mutated)

@@ -3,6 +3,7 @@
 
 use super::live::LiveObject;
 use crate::request::write::context::WriteContext;
+use pintle_catalog::UngatedChange;
 use pintle_meta::{FieldError, GroupResource, Object, ObjectMut, ResourceVersion, Status, Value};
 use pintle_schema::object_meta;
 
@@ -124,12 +125,18 @@ pub(crate) fn check_precondition(
         return Ok(());
     }
 
+    Err(invalid_object(ctx, &precondition_failed(what, requested, have)))
+}
+
+/// 409 with the message of upstream's storage.
+///
+/// Upstream: storage.NewInvalidObjError
+pub(crate) fn invalid_object(ctx: &WriteContext, detail: &str) -> Status {
     let key = String::from_utf8_lossy(&ctx.key(&ctx.name)).into_owned();
     let why = format!(
-        "StorageError: invalid object, Code: 4, Key: {key}, ResourceVersion: 0, AdditionalErrorMsg: {}",
-        precondition_failed(what, requested, have)
+        "StorageError: invalid object, Code: 4, Key: {key}, ResourceVersion: 0, AdditionalErrorMsg: {detail}"
     );
-    Err(Status::conflict(&ctx.group_resource(), &ctx.name, &why))
+    Status::conflict(&ctx.group_resource(), &ctx.name, &why)
 }
 
 /// Checks the resourceVersion of an updated object against the live one (optimistic locking). Without one the
@@ -208,7 +215,11 @@ fn failed_precondition(
     hint: &str,
 ) -> Status {
     if ctx.endpoint.resource.strategy.has_custom_delete() {
-        let why = precondition_failed(what, requested, have);
+        let mut why = precondition_failed(what, requested, have);
+        let is_crd = ctx.endpoint.resource.group == "apiextensions.k8s.io";
+        if is_crd && UngatedChange::LowerCaseCrdPreconditions.applies(ctx.server.config.feature_gates) {
+            why[..1].make_ascii_lowercase();
+        }
         return Status::conflict(&ctx.group_resource(), object.name(), &why);
     }
 

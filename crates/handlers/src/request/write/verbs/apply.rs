@@ -9,6 +9,7 @@ use crate::request::write::stages::decode::{defaulted, nested_schema_error};
 use crate::request::write::stages::field_manager::FieldManager;
 use crate::request::write::stages::live::LiveObject;
 use crate::request::write::stages::metadata;
+use pintle_catalog::UngatedChange;
 use pintle_context::Query;
 use pintle_meta::status::{Cause, Details};
 use pintle_meta::{GroupVersionKind, Object, Reason, Status, Value};
@@ -18,6 +19,8 @@ use pintle_schema::{decode, object_meta, yaml};
 /// Configuration that a field manager applies. Parsed once for all attempts.
 pub(crate) struct ApplyConfiguration {
     document: Result<yaml::Parsed, InvalidBody>,
+    /// Whether the body begins like a JSON object. Upstream does not convert such a body for its audit event.
+    looks_like_json: bool,
     force: bool,
 }
 
@@ -35,13 +38,29 @@ enum InvalidBody {
 
 impl ApplyConfiguration {
     pub(crate) fn read(body: &[u8], query: &Query) -> ApplyConfiguration {
-        ApplyConfiguration { document: parse(body), force: query.flag("force") }
+        let looks_like_json = body.trim_ascii_start().starts_with(b"{");
+        ApplyConfiguration { document: parse(body), looks_like_json, force: query.flag("force") }
     }
 
-    fn document(&self) -> Result<&yaml::Parsed, Status> {
-        let document = self.document.as_ref();
-        document.map_err(|error| Status::bad_request(format!("error decoding YAML: {error}")))
+    fn document(&self, ctx: &WriteContext) -> Result<&yaml::Parsed, Status> {
+        self.document.as_ref().map_err(|error| {
+            Status::bad_request(match error {
+                InvalidBody::Syntax(why) if fails_early(ctx) && !self.looks_like_json => {
+                    format!("error encoding patch: {why}")
+                }
+                _ => format!("error decoding {}: {error}", body_name(ctx)),
+            })
+        })
     }
+}
+
+fn fails_early(ctx: &WriteContext) -> bool {
+    UngatedChange::MalformedPatchFailsEarly.applies(ctx.server.config.feature_gates)
+}
+
+/// What errors call the body.
+fn body_name(ctx: &WriteContext) -> &'static str {
+    if fails_early(ctx) { "patch" } else { "YAML" }
 }
 
 /// Parses a body that has a YAML mapping, or nothing.
@@ -60,7 +79,7 @@ impl UpdatedObjectInfo for ApplyConfiguration {
         live: &LiveObject,
         options: &WriteOptions,
     ) -> Result<Value, Status> {
-        let before = scale::document_before_apply(ctx, live, &self.document()?.value);
+        let before = scale::document_before_apply(ctx, live, &self.document(ctx)?.value);
         let mut document = applied(ctx, self, before, options)?;
         metadata::set_namespace(ctx, &mut document)?;
         metadata::check_name_in_url(ctx, &document)?;
@@ -96,7 +115,7 @@ fn applied(
     before: Value,
     options: &WriteOptions,
 ) -> Result<Value, Status> {
-    let parsed = configuration.document()?;
+    let parsed = configuration.document(ctx)?;
     let kind = parsed.value.group_version_kind().unwrap_or_else(|| GroupVersionKind::new("", "", ""));
     if kind != *ctx.endpoint.document_kind() {
         return Err(Status::bad_request(format!("invalid object type: {kind}")));
@@ -154,7 +173,8 @@ fn report_duplicates(
 ) -> Result<(), Status> {
     if options.field_validation == FieldValidation::Strict && !duplicates.is_empty() {
         return Err(Status::bad_request(format!(
-            "error strict decoding YAML: error converting YAML to JSON: yaml: unmarshal errors:\n  {}",
+            "error strict decoding {}: error converting YAML to JSON: yaml: unmarshal errors:\n  {}",
+            body_name(ctx),
             duplicates.join("\n  ")
         )));
     }

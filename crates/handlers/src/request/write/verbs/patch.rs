@@ -11,8 +11,9 @@ use crate::request::write::stages::live::{self, LiveObject};
 use crate::request::write::stages::{field_manager, metadata};
 use crate::request::write::{changed_crd, scale};
 use bytes::Bytes;
+use pintle_catalog::UngatedChange;
 use pintle_context::check_object_name;
-use pintle_meta::value::to_json;
+use pintle_meta::value::{parse, to_json};
 use pintle_meta::{FieldError, GroupVersion, ObjectMut, Reason, Status, Value};
 use pintle_schema::decode::{self, Decoded};
 use pintle_schema::patch::strict::Shape;
@@ -57,6 +58,9 @@ async fn patch_once(ctx: &WriteContext, kind: PatchType, body: &Bytes) -> Result
     } else {
         match ParsedPatch::read(kind, body, options.field_validation) {
             Ok(patch) => Box::new(patch),
+            Err(_) if fails_as_invalid_json(ctx, body) => {
+                return Err(Status::bad_request("invalid JSON patch"));
+            }
             Err(error) => {
                 check_exists(ctx).await?;
                 return Err(error.into_status());
@@ -112,7 +116,12 @@ impl ParsedPatch {
     }
 }
 
-/// 404 comes before the error for a patch that can't be parsed.
+/// Upstream: handlers.validateAndTranscodePatch
+fn fails_as_invalid_json(ctx: &WriteContext, body: &[u8]) -> bool {
+    UngatedChange::MalformedPatchFailsEarly.applies(ctx.server.config.feature_gates) && parse(body).is_err()
+}
+
+/// 404 comes before the other errors for a patch that can't be parsed.
 async fn check_exists(ctx: &WriteContext) -> Result<(), Status> {
     check_object_name(&ctx.name)?;
     match live::get_stored(ctx, &ctx.name).await? {

@@ -57,7 +57,7 @@ impl UpdatedObjectInfo for Replacement {
         // A UID means an existing object.
         metadata::check_precondition(ctx, "UID", object.uid(), "")?;
         let mut object = object.clone();
-        // Unlike a create, this keeps the other system fields that the client sent, or sets them later.
+        // Unlike in a create, admission sees the other system fields that the client sent.
         object.remove_meta("selfLink");
         field_manager::track_create(ctx, &mut object);
         Ok(object)

@@ -6,8 +6,9 @@
 use super::options::{DeleteOptions, ignore_read_errors_error};
 use crate::request::respond;
 use crate::request::write::context::WriteContext;
-use crate::request::write::stages::live;
+use crate::request::write::stages::{live, metadata};
 use pintle_auth::{Attributes, Decision, Evaluation};
+use pintle_catalog::UngatedChange;
 use pintle_config::Gate;
 use pintle_meta::Status;
 use pintle_meta::status::Details;
@@ -24,17 +25,27 @@ pub(super) fn is_gate_on(ctx: &WriteContext) -> bool {
     ctx.server.config.feature_gates.is_enabled(Gate::AllowUnsafeMalformedObjectDeletion)
 }
 
+/// Whether the server deletes as Kubernetes 1.37 does, where storage itself checks that the object is corrupt.
+pub(super) fn is_one_step(ctx: &WriteContext) -> bool {
+    UngatedChange::UnsafeDeleteInOneStep.applies(ctx.server.config.feature_gates)
+}
+
 /// Handles a delete with the option that ignores read errors; `None` if it is an ordinary delete.
 ///
 /// # Errors
-/// 422 for invalid options, 403, 409 if the object is written meanwhile, and those of storage.
+/// 422 for invalid options, 403, those of [`not_corrupt`], 409 if the object is written meanwhile, and those of
+/// storage.
 pub(super) async fn delete(ctx: &WriteContext, options: &DeleteOptions) -> Result<Option<Response>, Status> {
-    let corrupt = corrupt_revision(ctx).await?;
+    let stored = live::read(ctx, &ctx.name).await?;
+    let corrupt = match &stored {
+        Some(kv) => corrupt_revision(ctx, kv).await?,
+        None => None,
+    };
     if corrupt.is_none() && !is_gate_on(ctx) {
         return Ok(None);
     }
 
-    options.check_ignore_read_errors()?;
+    options.check_ignore_read_errors(ctx)?;
     ctx.annotations.add(AUDIT_ANNOTATION, || "");
 
     let resource = ctx.group_resource();
@@ -46,26 +57,41 @@ pub(super) async fn delete(ctx: &WriteContext, options: &DeleteOptions) -> Resul
     }
     authorize(ctx).await?;
 
-    let Some(revision) = corrupt else {
-        let detail = "is exclusively used to delete corrupt object(s), try again by removing this option";
-        let errors = [ignore_read_errors_error(detail)];
-        return Err(Status::invalid(&resource.group, &resource.resource, &ctx.name, &errors));
-    };
-    remove(ctx, revision).await?;
+    let revision = corrupt.ok_or_else(|| not_corrupt(ctx, stored.is_some()))?;
+    if !options.dry_run {
+        remove(ctx, revision).await?;
+    }
 
     let kind = ctx.endpoint.version().kind.kind.clone();
     let status = Status::deleted(Details { name: ctx.name.clone(), kind, ..Details::default() });
     Ok(Some(respond::status_document(200, &ctx.negotiated, status)))
 }
 
-/// Revision of the object in storage, if it exists and can't be read.
-async fn corrupt_revision(ctx: &WriteContext) -> Result<Option<Revision>, Status> {
-    let Some(kv) = live::read(ctx, &ctx.name).await? else { return Ok(None) };
-    if !is_gate_on(ctx) && may_fail_by_an_outage(ctx, &kv).await? {
+/// Error for an object that is readable or missing: 422, and since Kubernetes 1.37, 409 or 404.
+fn not_corrupt(ctx: &WriteContext, exists: bool) -> Status {
+    if !is_one_step(ctx) {
+        let resource = ctx.group_resource();
+        let detail = "is exclusively used to delete corrupt object(s), try again by removing this option";
+        let errors = [ignore_read_errors_error(detail)];
+        return Status::invalid(&resource.group, &resource.resource, &ctx.name, &errors);
+    }
+
+    if !exists {
+        return ctx.not_found();
+    }
+    metadata::invalid_object(
+        ctx,
+        "unsafe deletion is not allowed because the object is decodable from storage",
+    )
+}
+
+/// Revision of a stored value, if it can't be read.
+async fn corrupt_revision(ctx: &WriteContext, kv: &KeyValue) -> Result<Option<Revision>, Status> {
+    if !is_gate_on(ctx) && may_fail_by_an_outage(ctx, kv).await? {
         return Ok(None);
     }
 
-    match live::from_storage(ctx, &kv).await {
+    match live::from_storage(ctx, kv).await {
         Ok(_) => Ok(None),
         // The memory budget had no room to decode it.
         Err(status) if status.code == 429 => Err(status),

@@ -159,7 +159,7 @@ impl DeleteOptions {
 
         let is_collection = ctx.name.is_empty();
         if options.ignores_read_errors && is_collection && corrupt::is_gate_on(ctx) {
-            options.check_ignore_read_errors()?;
+            options.check_ignore_read_errors(ctx)?;
             let detail = "is not allowed with DELETECOLLECTION, try again after removing the option";
             return Err(invalid_options(&[ignore_read_errors_error(detail)]));
         }
@@ -169,9 +169,9 @@ impl DeleteOptions {
     /// Fails if another option is set beside [`IGNORE_READ_ERRORS`].
     ///
     /// Upstream: validation.ValidateIgnoreStoreReadError
-    pub(super) fn check_ignore_read_errors(&self) -> Result<(), Status> {
+    pub(super) fn check_ignore_read_errors(&self, ctx: &WriteContext) -> Result<(), Status> {
         let others = [
-            ("dryRun", self.dry_run),
+            ("dryRun", self.dry_run && !corrupt::is_one_step(ctx)),
             ("propagationPolicy", self.propagation.is_some()),
             ("orphanDependents", self.orphan_dependents.is_some()),
             ("gracePeriodSeconds", self.grace_period_seconds.is_some()),
