@@ -53,7 +53,7 @@ impl Environment {
         let macros = Macros { optionals: true, two_variables: true, lists: true, bindings: false };
         let parse = ParseOptions {
             optional_syntax: true,
-            escaped_identifiers: false,
+            escaped_identifiers: true,
             macros,
             limits: Limits::default(),
         };
@@ -124,13 +124,12 @@ impl Environment {
         self
     }
 
-    /// Adds `includes`, which selectors of devices have if attributes may be lists.
+    /// Has `includes` as selectors of devices have it if attributes may be lists.
     #[must_use]
     pub fn with_includes(mut self) -> Environment {
         let functions = Arc::make_mut(&mut self.functions);
-        for declaration in library::devices::declarations() {
-            add_overload(functions, declaration);
-        }
+        functions.remove("includes");
+        add_overload(functions, library::lists::INCLUDES_OF_DEVICES);
         self
     }
 
@@ -158,7 +157,7 @@ impl Environment {
     /// # Errors
     /// All errors of the syntax, or else of the types.
     pub fn compile(&self, text: &str) -> Result<Program, CompileError> {
-        Ok(Program::new(text, self.check(text)?))
+        Ok(Program::new(text, self.check(text)?, self.compatibility.version()))
     }
 
     pub(crate) fn check(&self, text: &str) -> Result<Checked, CompileError> {

@@ -6,6 +6,7 @@ use crate::cost::estimate::{self, CostEstimate, SizeOf};
 use crate::eval::{EvalError, Evaluation, Variables};
 use crate::types::Type;
 use crate::value::Val;
+use pintle_meta::KubernetesVersion;
 
 /// Highest cost of one evaluation.
 ///
@@ -20,6 +21,8 @@ pub const INSTANTIATION_FAILED: &str = "program instantiation failed";
 pub struct Program {
     text: Box<str>,
     pub(crate) checked: Checked,
+    /// Version whose estimates of costs apply.
+    version: KubernetesVersion,
 }
 
 /// What an evaluation has used.
@@ -41,8 +44,8 @@ impl Usage {
 }
 
 impl Program {
-    pub(crate) fn new(text: &str, checked: Checked) -> Program {
-        Program { text: text.into(), checked }
+    pub(crate) fn new(text: &str, checked: Checked, version: KubernetesVersion) -> Program {
+        Program { text: text.into(), checked, version }
     }
 
     /// Text of the expression.
@@ -111,7 +114,7 @@ impl Program {
 
     /// Estimates the cost of an evaluation. `sizes` knows how large variables and their parts can be.
     pub fn estimate_cost(&self, sizes: &dyn SizeOf) -> CostEstimate {
-        estimate::estimate(&self.checked, sizes)
+        estimate::estimate(&self.checked, sizes, self.version)
     }
 
     /// Evaluates the expression, and subtracts the cost from `budget`. If the evaluation takes far more work

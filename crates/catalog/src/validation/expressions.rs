@@ -12,13 +12,11 @@ const FIELDS: [&str; 4] = ["expression", "messageExpression", "rule", "valueExpr
 ///
 /// Upstream: admissionregistration.preexistingExpressions, apiextensions.findPreexistingExpressions
 pub(super) fn compatibility(gates: FeatureGates, old: Option<&Value>) -> Compatibility {
-    Compatibility::new(gates.min_compatibility_version(), || {
-        let mut stored = Vec::new();
-        if let Some(old) = old {
-            collect(old, &mut stored);
-        }
-        stored
-    })
+    let mut stored = Vec::new();
+    if let Some(old) = old {
+        collect(old, &mut stored);
+    }
+    Compatibility::new(gates.effective_version(), stored)
 }
 
 fn collect<'a>(value: &'a Value, found: &mut Vec<&'a str>) {

@@ -8,8 +8,13 @@ use super::{CHARACTER, PATTERN_CHARACTER, functions, runtime};
 use crate::ast::{Call, Comprehension, Element, Entry, ExprId, ExprKind, Literal};
 use crate::check::{Checked, Reference};
 use crate::types::Type;
-use pintle_meta::Str;
+use pintle_meta::{KubernetesVersion, Str};
 use std::collections::HashMap;
+
+/// Values of all attributes of a device together.
+///
+/// See upstream: resource.ResourceSliceMaxAttributeValuesPerDevice
+const DEVICE_VALUES_MAX: u64 = 48;
 
 /// Estimated cost.
 pub type CostEstimate = Range;
@@ -54,10 +59,11 @@ struct Local {
     entries: Option<Entries>,
 }
 
-pub(crate) fn estimate(checked: &Checked, sizes: &dyn SizeOf) -> CostEstimate {
+pub(crate) fn estimate(checked: &Checked, sizes: &dyn SizeOf, version: KubernetesVersion) -> CostEstimate {
     let mut estimator = Estimator {
         checked,
         sizes,
+        version,
         costs: HashMap::new(),
         paths: HashMap::new(),
         known_sizes: HashMap::new(),
@@ -70,6 +76,7 @@ pub(crate) fn estimate(checked: &Checked, sizes: &dyn SizeOf) -> CostEstimate {
 pub(super) struct Estimator<'a> {
     checked: &'a Checked,
     sizes: &'a dyn SizeOf,
+    version: KubernetesVersion,
     /// Macros use some expressions twice.
     costs: HashMap<ExprId, CostEstimate>,
     paths: HashMap<ExprId, Path>,
@@ -218,6 +225,14 @@ impl<'a> Estimator<'a> {
         arg_costs: &[CostEstimate],
     ) -> CallEstimate {
         let arg_cost_sum = arg_costs.iter().fold(Range::default(), |sum, cost| sum.plus(*cost));
+        let is_since_1_37 = self.version >= KubernetesVersion::new(37);
+        if overload == "dra_includes_dyn_dyn" && !is_since_1_37 {
+            return CallEstimate {
+                cost: Range { min: 0, max: DEVICE_VALUES_MAX }.plus(arg_cost_sum),
+                size: None,
+            };
+        }
+
         // With the part before the dot, as in `ip.isCanonical`.
         let function = match self.checked.reference(id) {
             Some(Reference::Function { name, .. }) => name,
@@ -253,10 +268,9 @@ impl<'a> Estimator<'a> {
                 with_arg_costs(size(part).scaled(CHARACTER))
             }
             ("in_list", _, [_, list]) => with_arg_costs(size(list)),
-            ("dra_includes_dyn_dyn", ..) => {
-                with_arg_costs(Range { min: 0, max: crate::library::devices::VALUES_MAX })
-            }
-            ("matches_string", Some(text), [pattern]) => {
+            ("matches_string", Some(text), [pattern]) | ("matches", None, [text, pattern])
+                if target.is_some() || is_since_1_37 =>
+            {
                 let text = size(text).plus(Range::fixed(1)).scaled(CHARACTER);
                 with_arg_costs(text.times(size(pattern).scaled(PATTERN_CHARACTER)))
             }

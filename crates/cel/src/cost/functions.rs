@@ -110,9 +110,16 @@ pub(super) fn by_name(
             let [selector] = arguments else { return None };
             cost(selector_cost(size(selector)))
         }
-        "isSorted" | "sum" | "max" | "min" | "indexOf" | "lastIndexOf" => {
+        "isSorted" | "sum" | "max" | "min" | "indexOf" | "lastIndexOf" | "includes" => {
             let target = target?;
-            let Some(item) = item_of(target) else { return cost(size(target).scaled(CHARACTER)) };
+            let Some(item) = item_of(target) else {
+                // The target of `includes` may turn out to be a list; that of the others is a text.
+                return cost(if function == "includes" {
+                    size(target)
+                } else {
+                    size(target).scaled(CHARACTER)
+                });
+            };
             let mut item_cost = Range::fixed(1);
             if matches!(item.ty, Type::String | Type::Bytes) {
                 item_cost = item_cost.plus(size(&item).scaled(CHARACTER));

@@ -85,7 +85,7 @@ fn cost(function: &str, overload: &str, arguments: &[Val<'_>], context: &Context
         _ => match function {
             "check" => AUTHORIZATION_CHECK,
             "fieldSelector" | "labelSelector" => functions::selector_cost(Range::fixed(size(1))).max,
-            "isSorted" | "sum" | "max" | "min" | "indexOf" | "lastIndexOf" => {
+            "isSorted" | "sum" | "max" | "min" | "indexOf" | "lastIndexOf" | "includes" => {
                 arguments.first().map_or(0, |value| traversal_cost(value, context))
             }
             "url"

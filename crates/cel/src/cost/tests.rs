@@ -1,7 +1,10 @@
 //! Estimated and actual costs of whole expressions.
 
 use super::range::Range;
-use crate::{CALL_COST_MAX, DeclaredKind, DeclaredObject, DeclaredType, Environment, ListKind, Program};
+use crate::{
+    CALL_COST_MAX, Compatibility, DeclaredKind, DeclaredObject, DeclaredType, Environment, ListKind, Program,
+};
+use pintle_meta::{EffectiveVersion, KubernetesVersion};
 use std::sync::{Arc, LazyLock};
 
 const OBJECT: &str = r#"{"flag":true,"index":0,"items":[{"name":"n","tags":["t"]}],"list":["a","b"],"text":"twenty characters..."}"#;
@@ -60,6 +63,24 @@ fn names_with_dots_and_optional_fields_are_estimated() {
     assert_eq!(estimate("type(self.text) == net.IP").max, 4);
     assert_eq!(estimate("ip.isCanonical(self.text)").max, 2 + 20);
     assert_eq!(estimate("self.items[0].?name.hasValue()").max, 5);
+}
+
+#[test]
+fn estimates_depend_on_the_kubernetes_version() {
+    let max = |minor: u8, text: &str| {
+        let version = EffectiveVersion::of(KubernetesVersion::new(minor));
+        let environment =
+            Environment::kubernetes().with_compatibility(Compatibility::new(version, Vec::new()));
+        let environment = environment.with_includes().with_variable("self", TYPE.ty());
+        environment.compile(text).unwrap().estimate_cost(&*TYPE).max
+    };
+
+    assert_eq!(max(36, "matches(self.text, 'abcd')"), 2 + 1);
+    assert_eq!(max(37, "matches(self.text, 'abcd')"), max(37, "self.text.matches('abcd')"));
+
+    assert_eq!(max(36, "self.list.includes('a')"), 2 + 48);
+    assert_eq!(max(37, "self.list.includes('a')"), max(37, "self.list.indexOf('a')"));
+    assert_eq!(max(37, "self.text.includes('a')"), 2 + 100);
 }
 
 #[test]

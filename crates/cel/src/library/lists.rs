@@ -10,6 +10,11 @@ use std::mem::discriminant;
 /// Longest list that `lists.range` makes.
 const RANGE_MAX: i64 = 1_000_000;
 
+/// `includes` in selectors of devices whose attributes may be lists. They have it whatever the compatibility version
+/// is, and before Kubernetes 1.37 with a cost of their own.
+pub(crate) const INCLUDES_OF_DEVICES: Declaration =
+    ("dra_includes_dyn_dyn", "dyn.includes(dyn): bool", includes);
+
 /// Overloads of `isSorted` for types whose values have an order.
 macro_rules! is_sorted {
     ($($ty:literal),*) => {
@@ -94,6 +99,11 @@ pub(super) fn of_kubernetes() -> Vec<Declaration> {
     overloads
 }
 
+/// Upstream: library.IncludesOption
+pub(super) fn of_includes() -> Vec<Declaration> {
+    vec![("list_includes_dyn_dyn", "dyn.includes(dyn): bool", includes)]
+}
+
 /// Upstream: ext.Lists
 pub(super) fn declarations() -> Vec<Declaration> {
     let mut overloads: Vec<Declaration> = vec![
@@ -137,6 +147,21 @@ fn index_of<'a>(context: &Context<'_>, values: &[Val<'a>], last: bool) -> Evalua
     }
 
     Ok(Val::Int(found))
+}
+
+/// Whether a list has the value, or a single value equals it.
+///
+/// Upstream: library.includes
+fn includes<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
+    let [target, value] = values else { return Err(EvalError::NoOverload) };
+    let Val::List(list) = target else { return Ok(Val::Bool(target.equals(value, context)?)) };
+
+    for item in list.iter() {
+        if item?.equals(value, context)? {
+            return Ok(Val::Bool(true));
+        }
+    }
+    Ok(Val::Bool(false))
 }
 
 /// Order of two items. Those of different types, and NaN, count as equal.

@@ -2,11 +2,10 @@
 
 mod authorizer;
 mod conversions;
-pub(crate) mod devices;
 pub(crate) mod format;
 mod formats;
 pub(crate) mod json_patch;
-mod lists;
+pub(crate) mod lists;
 mod net;
 mod numbers;
 mod operators;
@@ -56,6 +55,7 @@ pub(crate) const KUBERNETES: &[(u8, Library)] = &[
     (31, formats::declarations),
     (33, semver::declarations),
     (LISTS_SINCE, lists::declarations),
+    (37, lists::of_includes),
 ];
 
 /// Code of functions that the evaluator itself handles. They are only declared for the checker.

@@ -29,6 +29,8 @@ fn libraries_of_kubernetes_are_there() {
         "!format.uuid().validate('123e4567-e89b-12d3-a456-426614174000').hasValue()",
         "'abc 123'.find('[0-9]+') == '123' && 'a1b2'.findAll('[0-9]') == ['1', '2'] && 'a1b2'.findAll('[0-9]', 1) == ['1']",
         "[1, 2, 3].isSorted() && [1, 2].sum() == 3 && ['b', 'a'].min() == 'a' && [1, 2, 1].lastIndexOf(1) == 2",
+        "[1, 2].includes(2) && ![1].includes(2) && 'a'.includes('a') && !'ab'.includes('a')",
+        "{'a-b': 1}.`a-b` == 1",
         "[3, 1, 2].sort() == [1, 2, 3] && [{'a': 2}, {'a': 1}].sortBy(x, x.a)[0].a == 1",
         "sets.contains([1, 2], [2]) && sets.equivalent([1, 2], [2, 1, 1]) && !sets.intersects([1], [2])",
         "{'a': 1}.transformMap(k, v, v + 1) == {'a': 2} && [1, 2].transformList(i, v, v > 1, i) == [1]",

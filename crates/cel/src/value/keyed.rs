@@ -134,9 +134,8 @@ pub(super) fn has_same_items(
         found.insert(*position);
     }
 
-    // A set can have one value in two spellings, which must not hide a further value of `first`. Kubernetes lets the
-    // duplicates of a plain list do that.
-    Ok(*second.kind() == ListKind::Atomic || found.len() == index.positions.len())
+    // A duplicate in `second` must not hide a further value of `first`, as it does before Kubernetes 1.37.
+    Ok(found.len() == index.positions.len())
 }
 
 /// Items of both lists. Sets keep each item once, and in lists with keys the items of `second` replace those of

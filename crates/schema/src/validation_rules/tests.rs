@@ -196,6 +196,7 @@ fn sets_and_map_lists_equal_themselves_in_any_order() {
         &texts,
         &texts,
     );
+    assert_list_rule(&set(json!({"type": "string"})), "self != ['a', 'a']", &texts, &texts);
     assert_list_rule(&formatted("duration"), "self != oldSelf", &json!(["1m", "2m"]), &json!(["1m", "60s"]));
 }
 

@@ -16,8 +16,9 @@ const COST_MAX: u64 = 1_000_000;
 
 /// Gates for stored selectors, which may use all libraries, and features that have been turned off since.
 pub(super) fn gates_of_stored() -> FeatureGates {
-    let newest = KubernetesVersion::NEWEST;
-    let gates = default_gates(EffectiveVersion { emulation: newest, min_compatibility: newest });
+    // Later versions estimate some costs higher, which must not block the updates of an object.
+    let emulation = KubernetesVersion::DEFAULT;
+    let gates = default_gates(EffectiveVersion { emulation, min_compatibility: KubernetesVersion::NEWEST });
     gates.with(Gate::DRAConsumableCapacity, true).with(Gate::DRAListTypeAttributes, true)
 }
 
