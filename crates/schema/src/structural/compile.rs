@@ -4,7 +4,7 @@ use super::defaults::Defaults;
 use super::format::Format;
 use super::schema::{AdditionalProperties, Constraints, Contains, ListType, SchemaType, Structural};
 use pintle_meta::regexp::Regexp;
-use pintle_meta::{Str, Value};
+use pintle_meta::{KubernetesVersion, Str, Value};
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -34,13 +34,18 @@ impl Structural {
         Compiler::default().schema(open_api_v3_schema).map(Arc::new)
     }
 
-    /// [`Structural::compile`] for a schema that is rejected if it has an unknown `type`. Such a type counts as none,
-    /// so that the other errors of the schema can be found.
+    /// [`Structural::compile`] for the validation of a CRD in a Kubernetes version. With `accepts_unknown_types`, an
+    /// unknown `type` counts as none, so that the other errors of the schema can be found.
     ///
     /// # Errors
     /// The other errors of [`Structural::compile`].
-    pub fn compile_with_unknown_types(open_api_v3_schema: &Value) -> Result<Arc<Structural>, String> {
-        let mut compiler = Compiler { accepts_unknown_types: true, ..Compiler::default() };
+    pub fn compile_for_validation(
+        open_api_v3_schema: &Value,
+        version: KubernetesVersion,
+        accepts_unknown_types: bool,
+    ) -> Result<Arc<Structural>, String> {
+        let has_bounded_names = version >= KubernetesVersion::new(37);
+        let mut compiler = Compiler { accepts_unknown_types, has_bounded_names, ..Compiler::default() };
         compiler.schema(open_api_v3_schema).map(Arc::new)
     }
 
@@ -58,6 +63,7 @@ struct Compiler {
     depth: usize,
     accepts_unknown_types: bool,
     ignores_dialect: bool,
+    has_bounded_names: bool,
     /// Generated schemas repeat the same patterns hundreds of times.
     patterns: HashMap<Str, Arc<Regexp>>,
 }
@@ -98,6 +104,7 @@ impl Compiler {
             },
             list_map_keys: texts(json, "x-kubernetes-list-map-keys"),
             rules: list(json, "x-kubernetes-validations").to_vec(),
+            has_bounded_names: self.has_bounded_names,
             ..Structural::default()
         };
 

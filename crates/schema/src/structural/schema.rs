@@ -40,6 +40,8 @@ pub struct Structural {
     pub constraints: Option<Box<Constraints>>,
     /// Whether this schema or one below it has rules.
     pub(crate) has_rules: bool,
+    /// Whether estimates of costs know the longest name of an object, as they do since Kubernetes 1.37.
+    pub(crate) has_bounded_names: bool,
     /// Type of the values in expressions, when it is first needed. The types of the schemas above share it.
     pub(crate) declared_type: OnceLock<Option<DeclaredType>>,
     /// Position of each name in `list_map_keys`.

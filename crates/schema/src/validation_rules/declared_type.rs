@@ -12,6 +12,8 @@ const REQUEST_MAX: u64 = 3 * 1024 * 1024;
 const TIME_MAX: u64 = 32;
 /// Characters of a date with quotation marks.
 const DATE_SIZE: u64 = 12;
+/// Characters of the longest name of an object.
+const NAME_MAX: i64 = 253;
 
 /// Properties that every resource has in expressions.
 static TYPE_AND_NAMES: LazyLock<[(Str, Structural); 3]> = LazyLock::new(|| {
@@ -79,10 +81,13 @@ fn new_type(schema: &Structural, is_resource_root: bool) -> Option<DeclaredType>
 fn object_type(schema: &Structural, is_resource_root: bool) -> (DeclaredKind, u64, u64) {
     let required = schema.constraints.iter().flat_map(|constraints| &constraints.required);
     let required: HashSet<&Str> = required.collect();
+    let adds_names = is_resource_root && !declares_type_and_names(schema);
+    let bounded = if adds_names && schema.has_bounded_names { Some(bounded_metadata(schema)) } else { None };
+
     let mut properties: BTreeMap<&Str, &Structural> =
         schema.properties.iter().map(|(name, property)| (name, &**property)).collect();
-    if is_resource_root && !declares_type_and_names(schema) {
-        properties.extend(TYPE_AND_NAMES.iter().map(|(name, property)| (name, property)));
+    if adds_names {
+        properties.extend(TYPE_AND_NAMES.iter().chain(&bounded).map(|(name, property)| (name, property)));
     }
 
     // The smallest object is `{}`. Each required member adds its name, two quotes, a colon and a comma.
@@ -101,6 +106,26 @@ fn object_type(schema: &Structural, is_resource_root: bool) -> (DeclaredKind, u6
     }
 
     (DeclaredKind::Object(Arc::new(DeclaredObject::unnamed(fields))), 0, min_size)
+}
+
+/// The property `metadata` of a resource, with names no longer than the server or the schema allows.
+///
+/// Upstream: model.cappedLengthStringType
+fn bounded_metadata(schema: &Structural) -> (Str, Structural) {
+    let bounded = |name: &str, max: i64| {
+        let declared = schema.property("metadata").and_then(|metadata| metadata.property(name));
+        let declared_max = declared.and_then(|declared| declared.constraints.as_ref()?.max_length);
+        let max_length = Some(declared_max.map_or(max, |declared| declared.min(max)));
+
+        let mut text = Structural::of_type(SchemaType::String);
+        text.constraints = Some(Box::new(Constraints { max_length, ..Constraints::default() }));
+        (Str::from(name), Arc::new(text))
+    };
+
+    let mut metadata = Structural::of_type(SchemaType::Object);
+    // A generated name has a suffix.
+    metadata.properties = vec![bounded("generateName", NAME_MAX - 1), bounded("name", NAME_MAX)];
+    ("metadata".into(), metadata)
 }
 
 /// Whether a schema declares all of [`TYPE_AND_NAMES`]. Only then do its own limits and fields of them count.

@@ -115,6 +115,27 @@ fn declared_metadata_only_counts_if_type_and_names_are_all_declared() {
     assert_eq!(cost(""), 3 + 314_573);
 }
 
+#[test]
+fn names_have_a_maximal_length_since_1_37() {
+    let cost = |minor: u8, properties: &str| {
+        let text = json_text!({
+            "type": "object", "x-kubernetes-validations": [{"rule": "self.metadata.name.lowerAscii() != ''"}],
+            "properties": properties
+        });
+        let version = pintle_meta::KubernetesVersion::new(minor);
+        let schema =
+            Structural::compile_for_validation(&parse(text.as_bytes()).unwrap(), version, false).unwrap();
+
+        let ty = declared_type(&schema, true).unwrap();
+        compile(&schema, &schema.rules, &ty, Default::default()).next().unwrap().max_cost
+    };
+    let shorter = r#"{"metadata":{"type":"object","properties":{"name":{"type":"string","maxLength":50}}}}"#;
+
+    assert_eq!(cost(36, "{}"), 3 + 314_573);
+    assert_eq!(cost(37, "{}"), 3 + 102);
+    assert_eq!(cost(37, shorter), 3 + 20);
+}
+
 /// Errors of an update that does not change the object, whose schema has one rule.
 fn errors_of_rule(rule: &str) -> Vec<String> {
     let schema = schema(&json_text!({

@@ -1,11 +1,11 @@
 //! CustomResourceDefinition.
 
 use super::options::Options;
-use super::{approval, formats, names, spec};
+use super::{approval, formats, names, set_lists, spec};
 use crate::cells::flag_at;
 use crate::feature_gates::FeatureGates;
 use crate::validation::expressions::compatibility;
-use pintle_meta::FieldError;
+use pintle_meta::{FieldError, KubernetesVersion};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, object_meta, validate_immutable_field,
@@ -76,7 +76,11 @@ impl Validation for CustomResourceDefinition {
     }
 
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
-        formats::warnings(object, old, self.gates.min_compatibility_version())
+        let mut warnings = formats::warnings(object, old, self.gates.min_compatibility_version());
+        if self.gates.version() >= KubernetesVersion::new(37) {
+            warnings.extend(set_lists::warnings(object, old));
+        }
+        warnings
     }
 
     fn subresource_warnings(&self, _: &FieldValue<'_>, _: &FieldValue<'_>, _: &str) -> Vec<String> {

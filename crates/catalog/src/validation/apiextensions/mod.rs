@@ -17,6 +17,7 @@ mod names;
 mod options;
 mod schema;
 mod selectable_fields;
+mod set_lists;
 mod spec;
 #[cfg(test)]
 mod tests;

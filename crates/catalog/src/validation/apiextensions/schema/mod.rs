@@ -47,11 +47,9 @@ pub(super) fn validate_schema(
     root::validate_root(&schema, has_status, errors);
     let errors_after_root = errors.len();
 
-    let compiled = if options.requires_known_types {
-        Structural::compile_with_unknown_types(schema.value())
-    } else {
-        Structural::compile(schema.value())
-    };
+    let kubernetes = options.compatibility.version();
+    let compiled =
+        Structural::compile_for_validation(schema.value(), kubernetes, options.requires_known_types);
     if options.requires_structural_schemas
         && let Ok(compiled) = &compiled
     {
