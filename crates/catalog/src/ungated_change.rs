@@ -13,8 +13,6 @@ pub enum UngatedChange {
     CreateByUpdateWipesSystemFields,
     /// The Node authorizer knows the subresource `status` of CSINodes.
     CsiNodeStatus,
-    /// The message of a failed precondition in the delete of a CRD begins in lower case.
-    LowerCaseCrdPreconditions,
     /// A malformed patch is rejected before the object is looked up, and errors call a YAML body a patch.
     MalformedPatchFailsEarly,
     /// NamespaceLifecycle allows updates in a namespace that does not exist.
@@ -44,7 +42,6 @@ impl UngatedChange {
             UngatedChange::AuditOfAllPolicyFailures
             | UngatedChange::CreateByUpdateWipesSystemFields
             | UngatedChange::CsiNodeStatus
-            | UngatedChange::LowerCaseCrdPreconditions
             | UngatedChange::MalformedPatchFailsEarly
             | UngatedChange::MissingNamespaceAllowsUpdates
             | UngatedChange::NamedPolicyParamsAreCurrent

@@ -147,9 +147,8 @@ fn managed_fields_that_can_not_be_computed_stay_since_1_37() {
             now: "2",
             kubernetes: KubernetesVersion::new(minor),
         };
-        // The item has no key.
-        let mut object =
-            parse(br#"{"metadata":{"name":"x","uid":"u"},"spec":{"items":[{"size":1}]}}"#).unwrap();
+        // An object can not be an item of a set.
+        let mut object = parse(br#"{"metadata":{"name":"x","uid":"u"},"spec":{"set":[{}]}}"#).unwrap();
 
         update(&write, &live, &mut object);
         assert_eq!(entries_of(&object), expected, "1.{minor}");

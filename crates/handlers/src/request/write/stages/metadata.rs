@@ -3,7 +3,6 @@
 
 use super::live::LiveObject;
 use crate::request::write::context::WriteContext;
-use pintle_catalog::UngatedChange;
 use pintle_meta::{FieldError, GroupResource, Object, ObjectMut, ResourceVersion, Status, Value};
 use pintle_schema::object_meta;
 
@@ -215,11 +214,7 @@ fn failed_precondition(
     hint: &str,
 ) -> Status {
     if ctx.endpoint.resource.strategy.has_custom_delete() {
-        let mut why = precondition_failed(what, requested, have);
-        let is_crd = ctx.endpoint.resource.group == "apiextensions.k8s.io";
-        if is_crd && UngatedChange::LowerCaseCrdPreconditions.applies(ctx.server.config.feature_gates) {
-            why[..1].make_ascii_lowercase();
-        }
+        let why = precondition_failed(what, requested, have);
         return Status::conflict(&ctx.group_resource(), object.name(), &why);
     }
 
