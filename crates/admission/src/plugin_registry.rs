@@ -58,6 +58,7 @@ const PODS: (&str, &str) = ("", "pods");
 const POD_GROUPS: (&str, &str) = ("scheduling.k8s.io", "podgroups");
 const CLAIMS: (&str, &str) = ("", "persistentvolumeclaims");
 const CERTIFICATE_REQUESTS: (&str, &str) = ("certificates.k8s.io", "certificatesigningrequests");
+const RESOURCE_SLICES: (&str, &str) = ("resource.k8s.io", "resourceslices");
 /// Resources that kubelets write.
 const NODE_OBJECTS: [(&str, &str); 9] = [
     PODS,
@@ -67,7 +68,7 @@ const NODE_OBJECTS: [(&str, &str); 9] = [
     ("", "serviceaccounts"),
     ("certificates.k8s.io", "podcertificaterequests"),
     ("coordination.k8s.io", "leases"),
-    ("resource.k8s.io", "resourceslices"),
+    RESOURCE_SLICES,
     ("storage.k8s.io", "csinodes"),
 ];
 
@@ -174,9 +175,9 @@ pub static PLUGINS: [PluginEntry; 41] = [
         .since(36)
         .removed(37)
         .handles(PluginScope::Only(&[POD_GROUPS]), |_| Ok(PluginPhases::validating(PodGroupWorkloadExists))),
-    on("NodeDeclaredFeatureValidator")
-        .since(35)
-        .handles(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::validating(NodeDeclaredFeatureValidator))),
+    on("NodeDeclaredFeatureValidator").since(35).handles(PluginScope::Only(&[PODS, RESOURCE_SLICES]), |_| {
+        Ok(PluginPhases::validating(NodeDeclaredFeatureValidator))
+    }),
     on("JobValidation")
         .since(36)
         .removed(37)

@@ -13,6 +13,8 @@ pub enum UngatedChange {
     CreateByUpdateWipesSystemFields,
     /// The Node authorizer knows the subresource `status` of CSINodes.
     CsiNodeStatus,
+    /// NodeDeclaredFeatureValidator also checks the nodes of ResourceSlices.
+    DeclaredFeaturesOfResourceSlices,
     /// A malformed patch is rejected before the object is looked up, and errors call a YAML body a patch.
     MalformedPatchFailsEarly,
     /// NamespaceLifecycle allows updates in a namespace that does not exist.
@@ -42,6 +44,7 @@ impl UngatedChange {
             UngatedChange::AuditOfAllPolicyFailures
             | UngatedChange::CreateByUpdateWipesSystemFields
             | UngatedChange::CsiNodeStatus
+            | UngatedChange::DeclaredFeaturesOfResourceSlices
             | UngatedChange::MalformedPatchFailsEarly
             | UngatedChange::MissingNamespaceAllowsUpdates
             | UngatedChange::NamedPolicyParamsAreCurrent

@@ -9,6 +9,7 @@ mod external_ips;
 mod images;
 mod limit_ranger;
 mod namespace_lifecycle;
+mod node_allocatable_devices;
 mod node_restriction;
 mod owner_references;
 mod pod_groups;

@@ -1,8 +1,9 @@
 //! NodeDeclaredFeatureValidator: rejects changes of a pod that the kubelet of its node does not declare
-//! support for.
+//! support for. `node_allocatable_devices` has its check of ResourceSlices.
 //!
 //! Upstream: nodedeclaredfeatures.Plugin, nodedeclaredfeatures.Framework.InferForPodUpdate
 
+use crate::plugins::node_allocatable_devices;
 use crate::{Attributes, Lister, Operation, Rejection, Validates, WatchedResource};
 use pintle_catalog::amounts::quantities;
 use pintle_config::Gate;
@@ -15,12 +16,17 @@ impl Validates for NodeDeclaredFeatureValidator {
     fn validate(
         &self,
         attributes: &Attributes<'_>,
-        pod: &Value,
+        object: &Value,
         lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         if !attributes.gates.is_enabled(Gate::NodeDeclaredFeatures) {
             return Ok(());
         }
+        if attributes.is_about("resource.k8s.io", "resourceslices") {
+            return node_allocatable_devices::validate_slice(attributes, object, lister);
+        }
+
+        let pod = object;
         let Operation::Update { old } = attributes.operation else { return Ok(()) };
         if !matches!(attributes.subresource, "" | "resize") {
             return Ok(());
