@@ -37,4 +37,5 @@ mod serving;
 mod storage_migration;
 mod top;
 mod tracing;
+mod ungated_changes;
 mod watches;

@@ -1,7 +1,7 @@
 //! Contents of events by audit level.
 
 use super::{Audited, stages};
-use crate::fixtures::{CONFIG_MAPS, PROTOBUF, SECRETS, SERVICES, json_text};
+use crate::fixtures::{ADMISSION, CONFIG_MAPS, PROTOBUF, SECRETS, SERVICES, core_rule, json_text, named};
 use pintle_meta::Value;
 use pintle_tests::Protocol;
 use serde_json::json;
@@ -131,4 +131,26 @@ async fn failed_login_has_one_event_without_a_user() {
         assert!(!json(Some(&events[0])).contains("wrong"), "the token is in the log");
     }
     audited.server.stop().await;
+}
+
+#[tokio::test]
+async fn failures_of_policies_are_all_recorded_since_1_37() {
+    let policy = json!({"metadata": {"name": "p"}, "spec": {
+        "matchConstraints": {"resourceRules": [core_rule("CREATE", "secrets")]},
+        "validations": [{"expression": "false"}, {"expression": "1 > 2"}],
+    }});
+    let binding =
+        json!({"metadata": {"name": "b"}, "spec": {"policyName": "p", "validationActions": ["Audit"]}});
+
+    for (flag, count) in [("--emulated-version=1.36", 1), ("--emulated-version=1.37", 2)] {
+        let audited = Audited::start("- {level: Metadata}", &[flag]).await;
+        audited.server.create(&format!("{ADMISSION}/validatingadmissionpolicies"), &policy).await;
+        audited.server.create(&format!("{ADMISSION}/validatingadmissionpolicybindings"), &binding).await;
+
+        assert_eq!(audited.send("a", "POST", SECRETS, &[JSON], &named("a")).await.status, 201);
+        let event = audited.until("a", "ResponseComplete").await.pop().unwrap();
+        let failures =
+            event.text_at(&["annotations", "validation.policy.admission.k8s.io/validation_failure"]);
+        assert_eq!(failures.matches("expressionIndex").count(), count, "{failures}");
+    }
 }
