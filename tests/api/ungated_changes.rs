@@ -84,7 +84,9 @@ async fn attestations(cluster: &mut Cluster, is_new: bool) {
     assert_eq!(reply.status, if is_new { 422 } else { 201 }, "{}", reply.text());
     assert!(reply.json().at(&["spec", "attestations"]).is_none());
 
-    request["spec"]["boundObjectRef"] = json!({"apiVersion": "admissionregistration.k8s.io/v1", "kind": "MutatingWebhookConfiguration", "name": "w"});
+    request["spec"]["boundObjectRef"] = json!({
+        "apiVersion": "admissionregistration.k8s.io/v1", "kind": "MutatingWebhookConfiguration", "name": "w",
+    });
     let message = cluster.error(400, "POST", &path, &request).await;
     assert_eq!(message.contains("APIServerWebhookAuthenticationToken is disabled"), is_new, "{message}");
 }

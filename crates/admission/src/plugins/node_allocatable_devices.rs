@@ -48,7 +48,7 @@ pub(super) fn validate_slice(
                 return Err(attributes
                     .forbid(slice, format!("node {} not found for device {device}", go_quote(name))));
             };
-            Some(node).filter(|node| lacks_feature(node))
+            if lacks_feature(&node) { Some(node) } else { None }
         };
 
         if let Some(node) = unsupported {

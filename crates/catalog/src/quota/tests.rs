@@ -137,7 +137,8 @@ fn resize_counts_by_the_totals_of_the_pod_since_1_37() {
     ] {
         let conditions = json_text!([{"type": "PodResizePending", "reason": quoted!("{reason}")}]);
         let pod = json(&json_text!({
-            "spec": {"containers": desired}, "status": {"conditions": conditions, "containerStatuses": running}
+            "spec": {"containers": desired},
+            "status": {"conditions": conditions, "containerStatuses": running}
         }));
         let gates = default_gates(EffectiveVersion::of(KubernetesVersion::new(minor)));
         let evaluator = Evaluator::of(&GroupResource::new("", "pods"), gates).unwrap();

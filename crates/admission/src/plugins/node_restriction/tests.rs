@@ -411,8 +411,8 @@ fn kubelets_request_certificates_only_of_the_signers_of_the_pod() {
 
     let create = |minor: u8, signer: &str| {
         let spec = json!({
-            "signerName": signer, "nodeName": "n1", "nodeUID": "node-uid", "podName": "p", "podUID": "pod-uid",
-            "serviceAccountName": "sa", "serviceAccountUID": "sa-uid",
+            "signerName": signer, "nodeName": "n1", "nodeUID": "node-uid", "podName": "p",
+            "podUID": "pod-uid", "serviceAccountName": "sa", "serviceAccountUID": "sa-uid",
         });
         let kind = "certificates.k8s.io/v1beta1/PodCertificateRequest";
         let request = TestRequest::create(kind, &named("c", json!({"spec": spec})));

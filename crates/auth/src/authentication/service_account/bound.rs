@@ -156,7 +156,8 @@ impl BoundClaims {
         check_reference("node", self.bound_node(), found.node.as_deref(), now)?;
         // Another server with the same key may have issued it, and nothing here checks this binding.
         if self.is_of_webhook {
-            let text = r#"feature gate "APIServerWebhookAuthenticationToken" is disabled, but token is webhook bound"#;
+            let text = "feature gate \"APIServerWebhookAuthenticationToken\" is disabled, but token is \
+                        webhook bound";
             return Err(TokenError(text.to_owned()));
         }
 

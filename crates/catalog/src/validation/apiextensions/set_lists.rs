@@ -6,13 +6,13 @@ use pintle_schema::validation::FieldValue;
 
 /// Warnings about the sets in a CRD. An update warns about a type of items that the old CRD has in no set.
 ///
-/// Upstream: customresourcedefinition.getNonScalarListTypeSetWarnings
+/// See upstream: customresourcedefinition.getNonScalarListTypeSetWarnings
 pub(super) fn warnings(object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
     let is_new = |ty: &&str| has_set_of(object, ty) && !old.is_some_and(|old| has_set_of(old, ty));
     let warning = |ty: &str| {
         format!(
-            "x-kubernetes-list-type: set for items of type {ty:?} is not supported by server-side apply or CEL \
-             validation rules"
+            "x-kubernetes-list-type: set for items of type {ty:?} is not supported by server-side apply or \
+             CEL validation rules"
         )
     };
     ["array", "object"].into_iter().filter(is_new).map(warning).collect()
@@ -46,8 +46,8 @@ mod tests {
             warnings(&FieldValue::root(&crd(new), schema), Some(&FieldValue::root(&crd(old), schema)))
         };
 
-        let expected = "x-kubernetes-list-type: set for items of type \"object\" is not supported by server-side \
-                        apply or CEL validation rules";
+        let expected = "x-kubernetes-list-type: set for items of type \"object\" is not supported by \
+                        server-side apply or CEL validation rules";
         assert_eq!(update("array", "object"), [expected]);
         assert!(update("object", "object").is_empty());
         assert!(update("object", "string").is_empty());

@@ -67,7 +67,8 @@ mod tests {
     fn errors_have_the_words_of_the_version() {
         let object = pintle_meta::value::parse(
             br#"{"metadata":{"name":"a","ownerReferences":[{"apiVersion":"v1","kind":"Pod","name":"p"},
-                {"apiVersion":"a/b/c","kind":"Pod","name":"p","uid":"1"}],"managedFields":[{"operation":"Put"}]}}"#,
+                {"apiVersion":"a/b/c","kind":"Pod","name":"p","uid":"1"}],
+                "managedFields":[{"operation":"Put"}]}}"#,
         );
         let object = object.unwrap();
         let messages = |minor: u8| {
@@ -87,8 +88,10 @@ mod tests {
             messages(37),
             [
                 "ownerReferences[0].uid: Required value: must not be empty",
-                r#"ownerReferences[1].apiVersion: Invalid value: "a/b/c": must be <group>/<version> or <version>"#,
-                r#"managedFields[0].operation: Unsupported value: "Put": supported values: "Apply", "Update""#,
+                "ownerReferences[1].apiVersion: Invalid value: \"a/b/c\": must be <group>/<version> or \
+                 <version>",
+                "managedFields[0].operation: Unsupported value: \"Put\": supported values: \"Apply\", \
+                 \"Update\"",
             ]
         );
     }

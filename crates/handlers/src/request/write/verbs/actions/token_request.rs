@@ -229,8 +229,8 @@ async fn bound_object(ctx: &WriteContext, document: &Value) -> Result<Bound, Sta
         ("", "Secret") => Bound::Secret(get_from_storage(ctx, "secrets", name).await?),
         _ if has_attestations(ctx) && is_webhook_token_request(document) => {
             return Err(Status::bad_request(format!(
-                "cannot bind token to object of type {kind} (feature gate APIServerWebhookAuthenticationToken is \
-                 disabled)"
+                "cannot bind token to object of type {kind} (feature gate \
+                 APIServerWebhookAuthenticationToken is disabled)"
             )));
         }
         _ => return Err(Status::bad_request(format!("cannot bind token to object of type {kind}"))),
