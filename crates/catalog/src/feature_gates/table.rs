@@ -4,8 +4,7 @@
 //!
 //! A gate is `Switchable` only if every place where kube-apiserver reads it has a counterpart here.
 //! `CRDObservedGenerationTracking` needs none: kube-apiserver drops its fields only from a status that it has reset.
-//! Nor does `DeclarativeValidationBeta`: no declarative rule of 1.36 is at that stage. `DeclarativeValidation` only
-//! compares the results of two validations.
+//! `DeclarativeValidation` only compares the results of two validations.
 
 use super::Definition;
 use super::Support::{AlwaysOn, Elsewhere, Internal, Locked, Missing, MissingSince, Switchable, Without};
@@ -59,7 +58,7 @@ gates! {
     APIServerWebhookAuthenticationToken: Missing;
     APIServingWithRoutine: Internal;
     AtomicFIFO: Elsewhere;
-    AtomicWriteVolumeUserFields: Missing;
+    AtomicWriteVolumeUserFields: Switchable;
     AuthorizeNodeWithSelectors: Locked;
     AuthorizePodWebsocketUpgradeCreatePermission: Switchable;
     AuthorizeWithSelectors: Locked;
@@ -99,7 +98,7 @@ gates! {
     CrossNamespaceVolumeDataSource: Switchable;
     CSIMigrationPortworx: Locked;
     CSIServiceAccountTokenSecrets: Switchable;
-    CSIVolumeHealth: Elsewhere;
+    CSIVolumeHealth: Switchable;
     CustomCPUCFSQuotaPeriod: Elsewhere;
     CustomResourceFieldSelectors: Locked;
     DeclarativeValidation: Switchable;
@@ -115,14 +114,14 @@ gates! {
     DRAConsumableCapacity: Switchable, needs DynamicResourceAllocation;
     DRADerivedAttributes: Missing;
     DRADeviceBindingConditions: Switchable, needs DynamicResourceAllocation DRAResourceClaimDeviceStatus;
-    DRADeviceCompatibilityGroups: Missing, needs DRAPartitionableDevices;
+    DRADeviceCompatibilityGroups: Switchable, needs DRAPartitionableDevices;
     DRADeviceTaintRules: Switchable, needs DRADeviceTaints;
     DRADeviceTaints: Switchable, needs DynamicResourceAllocation;
     DRAExtendedResource: Switchable, needs DynamicResourceAllocation;
     DRAFractionalCapacityRange: Switchable, needs DRAConsumableCapacity;
     DRAListTypeAttributes: Switchable;
     DRANodeAllocatableResources: Switchable;
-    DRAOptionalNodeOperations: Missing;
+    DRAOptionalNodeOperations: Switchable;
     DRAPartitionableDevices: Switchable, needs DynamicResourceAllocation;
     DRAPartitionableDevicesType: Missing, needs DRAPartitionableDevices DRAResourcePoolStatus;
     DRAPrioritizedList: Switchable, needs DynamicResourceAllocation;
@@ -132,7 +131,7 @@ gates! {
     DRASchedulerFilterTimeout: Elsewhere, needs DynamicResourceAllocation;
     DRAWorkloadResourceClaims: MissingSince(V1_37), needs GenericWorkload;
     DynamicResourceAllocation: Switchable;
-    EmptyDirVolumeMode: Missing;
+    EmptyDirVolumeMode: Switchable;
     EnvFiles: Switchable;
     EtcdRangeStream: Internal;
     EventedPLEG: Elsewhere;
@@ -146,7 +145,7 @@ gates! {
     GitRepoVolumeDriver: Elsewhere;
     GracefulNodeShutdown: Elsewhere;
     GracefulNodeShutdownBasedOnPodPriority: Elsewhere, needs GracefulNodeShutdown;
-    GRPCContainerProbeTLS: Missing;
+    GRPCContainerProbeTLS: Switchable;
     H2CContainerProbe: Missing;
     HonorPVReclaimPolicy: Locked;
     HostnameOverride: Switchable;
@@ -181,7 +180,7 @@ gates! {
     KubeletCrashLoopBackOffMax: Elsewhere;
     KubeletEnsureSecretPulledImages: Elsewhere;
     KubeletFineGrainedAuthz: Switchable;
-    KubeletInUserNamespace: Elsewhere;
+    KubeletInUserNamespace: Switchable;
     KubeletPodResourcesDynamicResources: Elsewhere;
     KubeletPodResourcesGet: Elsewhere;
     KubeletPodResourcesListUseActivePods: Elsewhere;
@@ -292,7 +291,7 @@ gates! {
     StaleControllerConsistencyReplicaSet: Elsewhere, needs AtomicFIFO;
     StaleControllerConsistencyStatefulSet: Elsewhere, needs AtomicFIFO;
     StatefulSetAutoDeletePVC: Locked;
-    StatefulSetRecreateStrategy: Missing;
+    StatefulSetRecreateStrategy: Switchable;
     StatefulSetSemanticRevisionComparison: Elsewhere;
     StorageCapacityScoring: Elsewhere;
     StorageNamespaceIndex: Internal;
@@ -325,7 +324,7 @@ gates! {
     UserNamespacesPodSecurityStandards: Missing;
     UserNamespacesSupport: Switchable;
     VolumeAttributesClass: Switchable;
-    VolumeBindMountOptions: Missing;
+    VolumeBindMountOptions: Switchable;
     VolumeLimitScaling: Switchable;
     WatchCacheInitializationPostStartHook: AlwaysOn;
     WatchFromStorageWithoutResourceVersion: Locked;
