@@ -7,7 +7,7 @@ use super::{
     WatchedResource,
 };
 use pintle_auth::Evaluation;
-use pintle_catalog::catalog;
+use pintle_catalog::catalog_of;
 use pintle_config::{AdmissionConfig, FeatureGates, Gate, default_gates};
 use pintle_identity::User;
 use pintle_meta::value::parse;
@@ -156,7 +156,7 @@ impl TestRequest {
     ) -> TestRequest {
         let (group_version, kind) = kind.rsplit_once('/').unwrap();
         let kind = GroupVersion::parse(group_version).unwrap().with_kind(kind);
-        let schema = catalog().kind(&kind).unwrap();
+        let schema = catalog_of(KubernetesVersion::NEWEST).kind(&kind).unwrap();
         let object = decode::json(document.to_string().as_bytes(), schema).unwrap().value;
         TestRequest { subresource, name: Some(name), object, schema, ..self }
     }
@@ -186,7 +186,8 @@ impl TestRequest {
 
         let has =
             |resource: &&Arc<Resource>| resource.group == group_version.group && resource.names.kind == kind;
-        let resource = catalog().resources().iter().find(has).unwrap();
+        // The version of the server is chosen later, so objects may have the fields of the newest.
+        let resource = catalog_of(KubernetesVersion::NEWEST).resources().iter().find(has).unwrap();
         let version = resource.version(&group_version.version).unwrap();
 
         let read = |text: &str| {

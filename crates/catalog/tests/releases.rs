@@ -22,7 +22,8 @@ const POD: &str = r#"{
       {"name": "token", "projected": {"sources": [{"serviceAccountToken": {"path": "a", "user": 7}}]}}
     ],
     "containers": [
-      {"name": "one", "image": "old", "volumeMounts": [{"name": "data", "mountPath": "/a", "bindMountOptions": ["noexec"]}]}
+      {"name": "one", "image": "old",
+       "volumeMounts": [{"name": "data", "mountPath": "/a", "bindMountOptions": ["noexec"]}]}
     ],
     "evictionResponders": [{"name": "example.com/a", "priority": 1}]
   }

@@ -7,7 +7,7 @@ use crate::resource::{Resource, ScalePaths, Version, View};
 use crate::types::Struct;
 use crate::validation::object_meta;
 use pintle_meta::selector::LabelSelector;
-use pintle_meta::{FieldError, GroupVersionKind, Map, Object, Str, Value, names};
+use pintle_meta::{FieldError, GroupVersionKind, KubernetesVersion, Map, Object, Str, Value, names};
 
 /// Metadata fields that a Scale has.
 const METADATA_FIELDS: [&str; 5] = ["name", "namespace", "uid", "resourceVersion", "creationTimestamp"];

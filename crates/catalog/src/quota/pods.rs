@@ -3,7 +3,10 @@
 use super::count;
 use super::devices::IMPLICIT_PREFIX;
 use super::scope::Scope;
-use crate::amounts::{ResourceList, add_resource_list, aggregate, max_resource_list, quantities};
+use crate::amounts::{
+    ResourceList, add_resource_list, aggregate, is_pod_level_resources_set, is_supported_pod_level_resource,
+    max_resource_list, quantities,
+};
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::quality_of_service::quality_of_service;
 use pintle_meta::time::Time;
@@ -92,7 +95,7 @@ fn effective(pod: &Value, list: &str, gates: FeatureGates) -> ResourceList {
 
     if gates.is_enabled(Gate::PodLevelResources) {
         let pod_level = quantities(&spec["resources"][list]);
-        amounts.extend(pod_level.into_iter().filter(|(name, _)| is_pod_level(name)));
+        amounts.extend(pod_level.into_iter().filter(|(name, _)| is_supported_pod_level_resource(name)));
     }
     amounts
 }
@@ -155,10 +158,6 @@ fn total_of_highest(
     })
 }
 
-fn is_pod_level(name: &str) -> bool {
-    matches!(name, "cpu" | "memory") || name.starts_with("hugepages-")
-}
-
 /// Upstream: core.podComputeUsageHelper
 fn pod_compute_usage(requests: ResourceList, limits: ResourceList) -> ResourceList {
     let mut usage = ResourceList::new();
@@ -179,9 +178,7 @@ fn pod_compute_usage(requests: ResourceList, limits: ResourceList) -> ResourceLi
 /// Error for containers that lack a value for a limited resource. Upstream: core.podEvaluator.Constraints
 pub(super) fn unspecified(pod: &Value, limited: &ResourceList, gates: FeatureGates) -> Option<String> {
     let spec = &pod["spec"];
-    let pod_level = ["requests", "limits"].into_iter().filter_map(|list| spec["resources"][list].as_map());
-    let has_pod_level = pod_level.flat_map(|amounts| amounts.keys()).any(|name| is_pod_level(name));
-    if has_pod_level && gates.is_enabled(Gate::PodLevelResources) {
+    if is_pod_level_resources_set(spec) && gates.is_enabled(Gate::PodLevelResources) {
         return None;
     }
 

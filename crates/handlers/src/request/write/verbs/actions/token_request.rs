@@ -65,9 +65,6 @@ async fn read(ctx: &WriteContext, body: Incoming) -> Result<(Value, WriteOptions
     let kind_schema = ctx.endpoint.document_schema();
     let expected = Expected { kind: ctx.endpoint.document_kind(), schema: kind_schema, also: None };
     let mut document = decode::document(&expected, format, &body, options.field_validation, &ctx.warnings)?;
-    if !has_attestations(ctx) {
-        document.take_at(&["spec", "attestations"]);
-    }
     defaults::apply(kind_schema, &mut document);
     ctx.record(|audit| audit.record_object(&document));
 
