@@ -11,7 +11,8 @@
 #     migrate.sh start-apiserver                   start the API server, and wait until it is ready
 #
 # It needs pintle, kubectl and crictl; `restore stock` also needs etcdutl, or the program in ETCDUTL.
-# KUBERNETES_DIR replaces /etc/kubernetes. WAIT_SECONDS (300) limits each wait.
+# KUBERNETES_DIR replaces /etc/kubernetes. WAIT_SECONDS (300) limits each wait. KUBERNETES_VERSION, such as 1.36, is
+# the version of an image of the API server whose tag has none.
 set -euo pipefail
 umask 077
 
@@ -127,12 +128,36 @@ switch_to() {
     mv "$file.new" "$file"
 }
 
+# minor_version IMAGE: 1.36 for the tags v1.36.2 and v1.36.2_pintle.0.2.0.
+minor_version() {
+    local name=${1%@*}
+    if [[ ${name##*/} =~ :v?(1\.[0-9]+)(\.|$) ]]; then
+        echo "${BASH_REMATCH[1]}"
+    elif [[ ${KUBERNETES_VERSION:-} =~ ^v?(1\.[0-9]+)(\.|$) ]]; then
+        echo "${BASH_REMATCH[1]}"
+    else
+        fail "the Kubernetes version of the image $1 is not known" \
+            "use a tag with the version, or set KUBERNETES_VERSION"
+    fi
+}
+
+# require_same_version IMAGE FILE: the API server must keep its Kubernetes version. FILE has named the new image.
+require_same_version() {
+    local running old new
+    running=$(container_field kube-apiserver .image)
+    old=$(minor_version "$running")
+    new=$(minor_version "$1")
+    [ "$old" = "$new" ] || fail "the API server is Kubernetes $old, but $1 is $new" "put a tag of $old into $2"
+}
+
 # Fails if `switch_to` or the kubelet would, so that nothing is stopped or replaced in vain.
 require_switch() {
     local component=$1 target=$2
     local name=${component}0+strategic.yaml image
+    local source=$patches/$name
 
     if [ "$target" = stock ]; then
+        source=$state/$component.image
         [ -s "$state/$component.image" ] ||
             fail "the stock image of $component is not known" "write its name to $state/$component.image"
         image=$(cat "$state/$component.image")
@@ -142,6 +167,13 @@ require_switch() {
     elif [ -e "$kubernetes/patches/$name" ] && ! cmp -s "$patches/$name" "$kubernetes/patches/$name"; then
         fail "$kubernetes/patches/$name is another patch" \
             "give it another suffix, such as ${component}1+strategic.yaml"
+    fi
+
+    if [ "$component" = kube-apiserver ]; then
+        # Without such a tag, Pintle has its default version, whatever KUBERNETES_VERSION says.
+        [[ $target = stock || $image == *:v1.*_pintle.* ]] ||
+            fail "the tag of $image selects no Kubernetes version" "put such a tag into $source"
+        require_same_version "$image" "$source"
     fi
 
     # The kubelet may have deleted the stock image since the move.

@@ -14,6 +14,6 @@ mod run;
 pub use run::{OidcError, ServeConnections, StartError, run, run_without_port};
 pub use run::{OverriddenResource, SERVER_KEY_PREFIXES, SplitRbacError, assign_prefixes};
 
-pub use inspect::{InspectedValue, ValueInspector, ValueRemark};
+pub use inspect::{InspectedValue, ValueInspector, ValueRemark, VersionChange};
 
 pub use pintle_handlers::{ShutdownSignals, top};

@@ -1,4 +1,4 @@
-//! Requests of the commands `dev`, `encryption`, `top` and `trace` to an API server.
+//! Requests of the commands `dev`, `encryption`, `preflight`, `top` and `trace` to an API server.
 
 use bytes::Bytes;
 use clap::Args;

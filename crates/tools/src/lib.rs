@@ -5,6 +5,7 @@
 //! It starts no server, and does not know their flags.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 
+pub mod apiservers;
 pub mod ctl;
 pub mod encryption;
 pub mod load;

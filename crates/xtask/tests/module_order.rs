@@ -320,7 +320,11 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
     ModuleOrder { directory: "handlers/src", levels: &[&["test_server"], &["request"], &["server"]] },
     ModuleOrder {
         directory: "tools/src",
-        levels: &[&["ctl", "encryption", "load", "top", "trace"], &["api_client", "manifests"]],
+        levels: &[
+            &["ctl", "encryption", "load", "top", "trace"],
+            &["apiservers"],
+            &["api_client", "manifests"],
+        ],
     },
     ModuleOrder { directory: "auth/src", levels: &[&["authorization"], &["authentication"], &["metrics"]] },
     ModuleOrder {

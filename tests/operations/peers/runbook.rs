@@ -44,6 +44,7 @@ async fn objects_are_equal_after_the_move_and_after_the_way_back() {
 
     nodes.follow("1. Check").await;
     wrong_runtime_stops_nothing(&mut nodes).await;
+    other_version_stops_nothing(&mut nodes).await;
     nodes.follow("2. API servers").await;
     if count > 1 {
         move_of_one_member_is_undone(&mut nodes).await;
@@ -88,6 +89,16 @@ async fn wrong_runtime_stops_nothing(nodes: &mut Nodes) {
             .assert_failure(error);
         assert!(nodes.nodes[0].path("manifests/kube-apiserver.yaml").exists());
     }
+}
+
+/// The manifests have the tag of 1.36.
+async fn other_version_stops_nothing(nodes: &mut Nodes) {
+    let copy = "cp -r deploy/kubeadm /root/older && sed -i s/:v1.36/:v1.35/ /root/older/patches/*";
+    nodes.run(0, copy).await.assert_success();
+
+    let ended = nodes.run(0, "/root/older/migrate.sh apiserver pintle").await;
+    ended.assert_failure("the API server is Kubernetes 1.36, but pintle:v1.35");
+    assert!(nodes.nodes[0].path("manifests/kube-apiserver.yaml").exists());
 }
 
 /// The way back from step 3.4. The other nodes still have the data of the old etcd cluster.

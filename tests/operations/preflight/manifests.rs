@@ -19,7 +19,7 @@ async fn unknown_version_is_an_error() {
         let run = async |flag: &str| installation.run(&[&["--output=json", flag], input].concat()).await;
         let unknown = report(&run("--allow-warnings").await);
         assert_messages(&unknown, "error", &["version of kube-apiserver is not known"]);
-        assert_messages(&report(&run("--kubernetes-version=v1.34.3").await), "warning", &["is 1.34"]);
+        assert_messages(&report(&run("--kubernetes-version=v1.34.3").await), "error", &["is 1.34"]);
         run("--kubernetes-version=1.36").await.assert_success();
     }
 }

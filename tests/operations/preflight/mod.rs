@@ -5,6 +5,7 @@ mod kine;
 mod manifests;
 mod settings;
 mod values;
+mod versions;
 
 use pintle_meta::Value;
 use pintle_meta::value::parse;

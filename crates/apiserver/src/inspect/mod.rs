@@ -3,11 +3,14 @@
 //! decoding errors.
 
 mod uncompiled;
+mod version_change;
+
+pub use version_change::VersionChange;
 
 use crate::StartError;
 use bytes::Bytes;
-use pintle_catalog::catalog;
 use pintle_catalog::custom::{self, CrdSource};
+use pintle_catalog::{catalog, server_resource};
 use pintle_config::Config;
 use pintle_encryption::Encryption;
 use pintle_handlers::key_prefixes::{MASTER_LEASES, PEER_LEASES, RANGES};
@@ -32,6 +35,7 @@ pub struct ValueInspector {
     encryption: Arc<Encryption>,
     /// Built-in resources and those of the CRDs so far, by the prefix of their keys.
     resources: HashMap<String, Arc<Resource>>,
+    change: Option<VersionChange>,
 }
 
 /// Result for one value.
@@ -43,7 +47,7 @@ pub struct InspectedValue {
     pub remarks: Vec<ValueRemark>,
 }
 
-/// What matters for a move about a stored value.
+/// What matters for a move or a change of version about a stored value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ValueRemark {
     /// It can't be decrypted, and names this provider and key.
@@ -54,6 +58,10 @@ pub enum ValueRemark {
     Uncompiled(String),
     /// Its key belongs to no resource.
     NoResource,
+    /// The new Kubernetes version does not serve its resource.
+    NoLongerServed,
+    /// In a new object, only the new Kubernetes version would reject or drop this field.
+    NoLongerAccepted(String),
     /// It is a Node, whose kubelet has this version.
     KubeletVersion(String),
     /// It has this `apiVersion`, which is not the storage version.
@@ -65,18 +73,20 @@ pub enum ValueRemark {
 }
 
 impl ValueInspector {
-    /// Loads the encryption configuration, and connects to its KMS plugins.
+    /// Loads the encryption configuration, and connects to its KMS plugins. With a `change`, `config` is that of
+    /// the new version.
     ///
     /// # Errors
     /// As the start of a server with this configuration.
-    pub async fn new(config: &Config) -> Result<ValueInspector, StartError> {
+    pub async fn new(config: &Config, change: Option<VersionChange>) -> Result<ValueInspector, StartError> {
         let mut inspector = ValueInspector {
             storage_prefix: config.storage_prefix.clone(),
             encryption: Encryption::start(config).await?,
             resources: HashMap::new(),
+            change,
         };
         for resource in catalog().resources() {
-            inspector.add(Arc::clone(resource));
+            inspector.add(Arc::new(server_resource(resource, config.feature_gates)));
         }
         Ok(inspector)
     }
@@ -123,6 +133,9 @@ impl ValueInspector {
 
         let mut remarks = Vec::from_iter(remark_on_form(resource, &bytes));
         remarks.extend(uncompiled::fields(resource, &object).into_iter().map(ValueRemark::Uncompiled));
+        if let Some(change) = &self.change {
+            remarks.extend(change.remarks(resource, &object));
+        }
         if resource.group.is_empty() && resource.names.plural == "nodes" {
             let version = object.text_at(&["status", "nodeInfo", "kubeletVersion"]);
             remarks.push(ValueRemark::KubeletVersion(version.to_owned()));

@@ -52,7 +52,9 @@ fn subcommands(flags: &FlagTable) -> [Command; 10] {
             .after_help(dev::EXAMPLES),
         flags::command(flags),
         subcommand::<PreflightArgs>("preflight")
-            .about("List what would differ if Pintle replaced a kube-apiserver and its etcd; changes nothing")
+            .about(
+                "List what differs after a move to Pintle, or as another Kubernetes version; changes nothing",
+            )
             .after_help(preflight::EXAMPLES),
         subcommand::<StorageArgs>("storage")
             .about("Run a member of a storage cluster that serves the etcd API; takes etcd's flags")

@@ -40,6 +40,11 @@ pub(crate) fn read(flags: &FlagValues, warnings: &mut Vec<String>) -> EffectiveV
     effective
 }
 
+/// Version that `--emulated-version` names, even if this server can't serve it.
+pub(crate) fn requested(flags: &FlagValues) -> Option<KubernetesVersion> {
+    KubernetesVersion::parse(&value(flags, "emulated-version", &mut Vec::new())?)
+}
+
 /// Last value of a flag whose elements are `VERSION` or `COMPONENT=VERSION`.
 ///
 /// Upstream: component-base/compatibility.toVersionMap

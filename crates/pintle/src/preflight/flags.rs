@@ -2,33 +2,72 @@
 
 use super::report::{Area, Report};
 use crate::flags::{FlagError, FlagTable, FlagValues, flagz, normalize, support};
-use crate::options::{self, Options};
+use crate::options::{self, Options, kubernetes_version};
+use pintle_meta::KubernetesVersion;
 
 const ERROR_HELP: &str = "Pintle would not start; change or remove the flag";
 const WARNING_HELP: &str = "make sure that the cluster does not depend on it";
 
-/// Reports what would stop the start, and what would have no effect. Returns the options of the known flags,
-/// if they are valid.
-pub(super) fn check(arguments: &[String], report: &mut Report) -> Option<Options> {
-    let well_formed = well_formed(arguments, report);
-    let well_formed: Vec<&str> = well_formed.iter().map(String::as_str).collect();
-    let flags = FlagValues::from_words(&well_formed).expect("each of these flags is accepted by itself");
+/// The well-formed flags of an API server.
+#[derive(Clone)]
+pub(super) struct Flags {
+    words: Vec<String>,
+    /// Value of [`KubernetesVersion::VARIABLE`] in its container.
+    pub(super) version_variable: Option<String>,
+}
 
-    let (options, warnings) = match options::read(&flags) {
-        Ok((options, warnings)) => (Some(options), warnings),
-        Err(errors) => {
-            for error in errors.0 {
-                report.error(Area::Flags, error, ERROR_HELP);
-            }
-            (None, support::warnings(&flags))
-        }
-    };
-
-    let needless: Vec<String> = at_their_defaults(&flags).into_iter().map(support::warning).collect();
-    for warning in warnings.iter().filter(|warning| !needless.contains(warning)) {
-        report.warning(Area::Flags, warning, WARNING_HELP);
+impl Flags {
+    /// Reports the malformed ones.
+    pub(super) fn read(arguments: &[String], report: &mut Report) -> Flags {
+        Flags { words: well_formed(arguments, report), version_variable: None }
     }
-    options
+
+    /// Version that Pintle would be.
+    pub(super) fn version(&self) -> KubernetesVersion {
+        // `check` reports the warnings.
+        kubernetes_version::read(&self.values(), &mut Vec::new()).emulation
+    }
+
+    /// Version that kube-apiserver would emulate.
+    pub(super) fn emulated_version(&self) -> Option<KubernetesVersion> {
+        kubernetes_version::requested(&self.values())
+    }
+
+    /// The same flags for a server of this version.
+    pub(super) fn with_version(&self, version: KubernetesVersion) -> Flags {
+        let mut flags = self.clone();
+        if self.version() != version {
+            flags.words.push(format!("--emulated-version={version}"));
+        }
+        flags
+    }
+
+    /// Reports what would stop the start, and what would have no effect. Returns the options, if they are valid.
+    pub(super) fn check(&self, report: &mut Report) -> Option<Options> {
+        let flags = self.values();
+        let (options, warnings) = match options::read(&flags) {
+            Ok((options, warnings)) => (Some(options), warnings),
+            Err(errors) => {
+                for error in errors.0 {
+                    report.error(Area::Flags, error, ERROR_HELP);
+                }
+                (None, support::warnings(&flags))
+            }
+        };
+
+        let needless: Vec<String> = at_their_defaults(&flags).into_iter().map(support::warning).collect();
+        for warning in warnings.iter().filter(|warning| !needless.contains(warning)) {
+            report.warning(Area::Flags, warning, WARNING_HELP);
+        }
+        options
+    }
+
+    fn values(&self) -> FlagValues {
+        let words: Vec<&str> = self.words.iter().map(String::as_str).collect();
+        let mut values = FlagValues::from_words(&words).expect("each of these flags is accepted by itself");
+        values.version_variable.clone_from(&self.version_variable);
+        values
+    }
 }
 
 /// Flags on the command line that change nothing in kube-apiserver either.
@@ -81,7 +120,7 @@ mod tests {
         let line = format!("--advertise-address=192.0.2.1 --authorization-mode RBAC {line}");
         let arguments: Vec<String> = line.split(' ').map(str::to_owned).collect();
         let mut report = Report::default();
-        let options = check(&arguments, &mut report);
+        let options = Flags::read(&arguments, &mut report).check(&mut report);
         (options, report.findings.into_iter().map(|finding| finding.message).collect())
     }
 

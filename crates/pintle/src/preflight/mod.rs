@@ -1,6 +1,8 @@
-//! `pintle preflight`: lists what would differ if Pintle replaced a kube-apiserver and its etcd. It changes nothing.
+//! `pintle preflight`: lists what would differ if Pintle replaced a kube-apiserver and its etcd, or if it became
+//! another Kubernetes version. It changes nothing.
 //!
 //! ```text
+//! running (API servers) --> skew (versions), requests
 //! manifest (commands) --> flags --> dry_run (files) --> values <-- source (etcd, or a snapshot)  --> report
 //!                     \-> etcd_flags
 //! ```
@@ -15,22 +17,31 @@ mod logged;
 mod manifest;
 mod progress;
 mod report;
+mod requests;
+mod running;
 mod skew;
 mod source;
 mod values;
 
+use crate::options::Options;
 use clap::{Args, ValueEnum};
+use flags::Flags;
 use manifest::{Component, ContainerCommand};
+use pintle_apiserver::VersionChange;
 use pintle_command::failure::Failure;
 use pintle_command::terminal::print;
+use pintle_meta::KubernetesVersion;
 use pintle_meta::value::STACK_SIZE;
+use pintle_sources::Sources;
 use report::{Area, Report};
+use running::RunningServer;
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 /// After the help text.
 pub(crate) const EXAMPLES: &str = "\
 Run it on a control plane node, as a user who can read the files of the API server.
-It exits with 0 only if the move is safe.
+It exits with 0 only if the move, or the change of version, is safe.
 
 Examples:
   pintle preflight /etc/kubernetes/manifests/kube-apiserver.yaml \\
@@ -38,7 +49,9 @@ Examples:
   pintle preflight /etc/kubernetes/manifests/kube-apiserver.yaml \\
       --snapshot etcd.db
   pintle preflight --kubernetes-version 1.36 -- kube-apiserver \\
-      --etcd-servers=https://10.0.0.1:2379 --etcd-cafile=ca.crt ...";
+      --etcd-servers=https://10.0.0.1:2379 --etcd-cafile=ca.crt ...
+  pintle preflight /etc/kubernetes/manifests/kube-apiserver.yaml \\
+      --to-version 1.36 --kubeconfig /etc/kubernetes/admin.conf";
 
 /// Arguments of `pintle preflight`.
 #[derive(Debug, Args)]
@@ -50,9 +63,21 @@ pub(crate) struct PreflightArgs {
     /// order
     #[arg(long = "snapshot", value_name = "FILE")]
     snapshots: Vec<PathBuf>,
-    /// Version of kube-apiserver, such as 1.36, if the tag of its image does not tell it
-    #[arg(long = "kubernetes-version", value_name = "VERSION", value_parser = skew::parse_flag)]
-    minor_version: Option<u32>,
+    /// Version that the cluster has or emulates, such as 1.36, if the tag of kube-apiserver's image does not tell it
+    #[arg(long, value_name = "VERSION", value_parser = skew::parse_flag)]
+    kubernetes_version: Option<KubernetesVersion>,
+    /// kubeadm's patch for kube-apiserver, whose image selects the Kubernetes version of Pintle
+    #[arg(long, value_name = "FILE", conflicts_with = "to_version")]
+    patch: Option<PathBuf>,
+    /// Check the change of a running Pintle to this Kubernetes version, instead of a move
+    #[arg(long, value_name = "VERSION", value_parser = KubernetesVersion::parse_served)]
+    to_version: Option<KubernetesVersion>,
+    /// Kubeconfig with which the running API servers are asked for their versions and requests
+    #[arg(long, value_name = "FILE")]
+    kubeconfig: Option<PathBuf>,
+    /// URLs of all API servers, in place of the endpoints of the Service kubernetes
+    #[arg(long, value_name = "URLS", value_delimiter = ',', requires = "kubeconfig")]
+    apiservers: Vec<String>,
     /// Exit with 0 if there are warnings, but no errors
     #[arg(long)]
     allow_warnings: bool,
@@ -75,7 +100,7 @@ enum Format {
 /// Runs all checks, and prints the report.
 ///
 /// # Errors
-/// If a manifest can't be read, or the move is not safe.
+/// If a manifest or the patch can't be read, or the move or change is not safe.
 pub(crate) fn run(args: &PreflightArgs) -> Result<(), Failure> {
     let commands = commands(args)?;
     let report = on_large_stack(|| check(&commands, args))?;
@@ -109,7 +134,8 @@ fn commands(args: &PreflightArgs) -> Result<Vec<ContainerCommand>, Failure> {
 
 fn check(commands: &[ContainerCommand], args: &PreflightArgs) -> Result<Report, Failure> {
     let covers_etcd = commands.iter().any(|command| command.component == Component::Etcd);
-    let mut report = Report { covers_etcd, ..Report::default() };
+    let is_change = args.to_version.is_some();
+    let mut report = Report { covers_etcd, is_change, ..Report::default() };
     for command in commands {
         command.check_container(&mut report);
         match command.component {
@@ -118,7 +144,7 @@ fn check(commands: &[ContainerCommand], args: &PreflightArgs) -> Result<Report, 
         }
     }
 
-    if !covers_etcd {
+    if !covers_etcd && !is_change {
         report.note(Area::Flags, "the flags of etcd were not checked", "pass its static Pod manifest too");
     }
     Ok(report)
@@ -129,20 +155,73 @@ fn check_apiserver(
     args: &PreflightArgs,
     report: &mut Report,
 ) -> Result<(), Failure> {
-    let minor_version = args.minor_version.or_else(|| skew::of_image(&command.image));
-    skew::check_apiserver(minor_version, report);
+    let mut flags = Flags::read(&command.arguments, report);
+    flags.version_variable = command.version_variable(skew::selected_by(&command.image));
+    let declared = args.kubernetes_version.or_else(|| version_of_manifest(command, &flags));
 
-    let Some(options) = flags::check(&command.arguments, report) else {
+    let mut running = Vec::new();
+    if let Some(kubeconfig) = &args.kubeconfig {
+        running = running::read(kubeconfig, &args.apiservers, report)?;
+    } else if report.is_change {
+        report.error(Area::Requests, "the requested APIs were not checked", "pass --kubeconfig");
+    }
+    let found: BTreeSet<KubernetesVersion> =
+        running.iter().map(|server| server.version).chain(declared).collect();
+
+    if let Some(patch) = &args.patch {
+        flags.version_variable = command.version_variable(Some(manifest::read_patch(patch)?));
+    }
+    let old_version = args.to_version.and_then(|target| skew::check_change(&found, target, report));
+    let version = args.to_version.unwrap_or_else(|| skew::check_move(&found, flags.version(), report));
+    report.version = Some(version);
+
+    let Some(options) = flags.with_version(version).check(report) else {
         report.not_checked("files and stored values");
         return Ok(());
     };
+    let change =
+        old_version.and_then(|old| check_removed_apis(&flags.with_version(old), &options, &running, report));
     let storage = options.storage.clone();
 
     let Some(config) = dry_run::check(options, report)? else {
         report.not_checked("stored values");
         return Ok(());
     };
-    values::check(&config, &storage, &args.snapshots, report)
+    values::check(&config, change, &storage, &args.snapshots, report)
+}
+
+/// Version of the server that the manifest starts today, if the tag of its image tells it.
+fn version_of_manifest(command: &ContainerCommand, flags: &Flags) -> Option<KubernetesVersion> {
+    if skew::selected_by(&command.image).is_some() {
+        return Some(flags.version());
+    }
+
+    // kube-apiserver only emulates earlier versions.
+    let program = skew::of_image(&command.image)?;
+    Some(flags.emulated_version().map_or(program, |emulated| emulated.min(program)))
+}
+
+/// Reports the requested APIs that only a server with the `old` flags has. Returns the change from that server.
+fn check_removed_apis(
+    old: &Flags,
+    new: &Options,
+    running: &[RunningServer],
+    report: &mut Report,
+) -> Option<VersionChange> {
+    // Its warnings say nothing about the change.
+    let Some(old) = old.check(&mut Report::default()) else {
+        let message =
+            "the flags are invalid in the cluster's version, so it was not compared with the new one";
+        report.error(Area::Flags, message, "pass the flags with which the API server runs");
+        return None;
+    };
+
+    let change = VersionChange::new(&new.runtime_config, old.feature_gates, new.feature_gates);
+    let removed = change.removed_apis();
+    for server in running {
+        requests::check(server, &removed, Sources.since_epoch(), report);
+    }
+    Some(change)
 }
 
 /// Runs `work` with the stack that the threads of a server have for deeply nested objects.

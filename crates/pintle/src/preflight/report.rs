@@ -3,6 +3,7 @@
 
 use pintle_command::failure::Failure;
 use pintle_command::terminal::printable;
+use pintle_meta::KubernetesVersion;
 use serde::Serialize;
 use std::fmt::Write;
 
@@ -26,10 +27,12 @@ pub(super) enum Severity {
 #[serde(rename_all = "lowercase")]
 pub(super) enum Area {
     Manifest,
+    Version,
     Flags,
     Files,
     Storage,
     Values,
+    Requests,
 }
 
 /// One difference, and what to do about it.
@@ -53,11 +56,16 @@ pub(super) struct Report {
     pub(super) values: u64,
     /// Whether the verdict is also about the replacement of etcd.
     pub(super) covers_etcd: bool,
+    /// Whether the verdict is about a change of the Kubernetes version, and not about a move.
+    pub(super) is_change: bool,
+    /// Version of the server with which flags, files and values were checked.
+    pub(super) version: Option<KubernetesVersion>,
 }
 
 #[derive(Serialize)]
 struct JsonReport<'a> {
     safe: bool,
+    version: Option<String>,
     values: u64,
     findings: &'a [Finding],
 }
@@ -92,14 +100,14 @@ impl Report {
         self.error(Area::Values, format!("{what} were not checked"), help);
     }
 
-    /// Whether the move is safe.
+    /// Whether the move or the change is safe.
     ///
     /// # Errors
     /// The reason why it is not, with a hint.
     pub(super) fn verdict(&self, allow_warnings: bool) -> Result<(), Failure> {
         if self.count(Severity::Error) > 0 {
             let help = "fix the errors, and run this command again";
-            return Err(Failure::Permanent(format!("the move is not safe\nhelp: {help}")));
+            return Err(Failure::Permanent(format!("the {} is not safe\nhelp: {help}", self.subject())));
         }
         if self.count(Severity::Warning) > 0 && !allow_warnings {
             let help = "remove the causes of the warnings, or accept them with --allow-warnings";
@@ -111,6 +119,9 @@ impl Report {
     /// The report for people.
     pub(super) fn text(&self, allow_warnings: bool) -> String {
         let mut text: String = self.findings.iter().map(Finding::text).collect();
+        if let Some(version) = self.version {
+            text.push_str(&format!("Checked as Kubernetes {version}. "));
+        }
         // Writing to a string does not fail.
         let _ = writeln!(
             text,
@@ -122,8 +133,8 @@ impl Report {
         );
 
         if self.verdict(allow_warnings).is_ok() {
-            text.push_str("The move is safe");
-            if !self.covers_etcd {
+            text.push_str(&format!("The {} is safe", self.subject()));
+            if !self.covers_etcd && !self.is_change {
                 text.push_str(" for the API server; that of the storage was not checked");
             }
             text.push_str(
@@ -136,8 +147,13 @@ impl Report {
     /// The report for programs.
     pub(super) fn json(&self, allow_warnings: bool) -> String {
         let safe = self.verdict(allow_warnings).is_ok();
-        let report = JsonReport { safe, values: self.values, findings: &self.findings };
+        let version = self.version.map(|version| version.to_string());
+        let report = JsonReport { safe, version, values: self.values, findings: &self.findings };
         serde_json::to_string_pretty(&report).expect("the report has no maps, whose keys could be invalid")
+    }
+
+    fn subject(&self) -> &'static str {
+        if self.is_change { "change" } else { "move" }
     }
 
     fn count(&self, severity: Severity) -> usize {

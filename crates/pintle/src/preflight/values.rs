@@ -4,9 +4,10 @@ use super::report::{Area, Finding, Report, Severity};
 use super::source::{NamedSource, Source, etcd_clusters};
 use super::{left_behind, progress, skew};
 use crate::options::StorageOptions;
-use pintle_apiserver::{ValueInspector, ValueRemark};
+use pintle_apiserver::{ValueInspector, ValueRemark, VersionChange};
 use pintle_command::failure::Failure;
 use pintle_config::Config;
+use pintle_meta::KubernetesVersion;
 use pintle_storage::KeyRange;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -21,6 +22,7 @@ const COMPACT_REV_KEY: &str = "compact_rev_key";
 /// If no runtime can be created.
 pub(super) fn check(
     config: &Config,
+    change: Option<VersionChange>,
     storage: &StorageOptions,
     snapshots: &[PathBuf],
     report: &mut Report,
@@ -30,7 +32,7 @@ pub(super) fn check(
     let runtime = runtime.map_err(Failure::no_threads)?;
 
     // The dry run has reported this error.
-    let Ok(inspector) = runtime.block_on(ValueInspector::new(config)) else {
+    let Ok(inspector) = runtime.block_on(ValueInspector::new(config, change)) else {
         report.not_checked("stored values");
         return Ok(());
     };
@@ -44,7 +46,9 @@ pub(super) fn check(
     match scanned {
         Ok(sources) => {
             for source in &sources {
-                check_other_content(source, &storage.prefix, report);
+                if !report.is_change {
+                    check_other_content(source, &storage.prefix, report);
+                }
                 for error in source.source.endpoint_errors(&storage.prefix) {
                     let help = "Pintle would only use the other endpoints; repair or remove it";
                     report.warning(Area::Storage, error, help);
@@ -67,7 +71,7 @@ pub(super) fn check(
         }
     }
 
-    scan.report(report);
+    scan.report(config.feature_gates.version(), report);
     Ok(())
 }
 
@@ -77,9 +81,12 @@ fn open(
     runtime: &Handle,
 ) -> Result<Vec<NamedSource>, String> {
     let clusters = etcd_clusters(storage);
-    if clusters.is_empty() {
-        return Err("--etcd-servers is not set\nhelp: pass the flags of kube-apiserver".to_owned());
+    if clusters.is_empty() && snapshots.is_empty() {
+        return Err(
+            "--etcd-servers is not set, and embedded storage can only be read from a snapshot".to_owned()
+        );
     }
+    let cluster_count = 1 + storage.overrides.len();
 
     let mut sources = Vec::new();
     if snapshots.is_empty() {
@@ -89,7 +96,7 @@ fn open(
                 .map_err(|error| format!("{name}: {error}"))?;
             sources.push(NamedSource { name, source });
         }
-    } else if snapshots.len() == clusters.len() {
+    } else if snapshots.len() == cluster_count {
         // The cluster of an override without resources may be the main one.
         let overrides = snapshots[1..].iter().zip(&storage.overrides);
         let mut seen = BTreeSet::from([&snapshots[0]]);
@@ -104,10 +111,9 @@ fn open(
         }
     } else {
         return Err(format!(
-            "the number of snapshots ({}) is not that of the etcd clusters ({})\n\
+            "the number of snapshots ({}) is not that of the etcd clusters ({cluster_count})\n\
              help: pass one --snapshot for --etcd-servers, and one for each cluster of --etcd-servers-overrides",
-            snapshots.len(),
-            clusters.len()
+            snapshots.len()
         ));
     }
     Ok(sources)
@@ -197,10 +203,10 @@ impl Scan<'_> {
         }
     }
 
-    fn report(self, report: &mut Report) {
+    fn report(self, version: KubernetesVersion, report: &mut Report) {
         report.values = self.values;
         for ((resource, remark), mut keys) in self.remarks {
-            let Some((severity, what, help)) = explain(&remark) else { continue };
+            let Some((severity, what, help)) = explain(&remark, version) else { continue };
             let message = format!("{resource} ({}): {what}", keys.len());
             keys.sort();
             report.add(Finding { keys, ..Finding::new(severity, Area::Values, &message, help) });
@@ -208,8 +214,8 @@ impl Scan<'_> {
     }
 }
 
-/// Severity, text and hint of a remark; `None` if it makes no difference.
-fn explain(remark: &ValueRemark) -> Option<(Severity, String, &'static str)> {
+/// Severity, text and hint of a remark for a server of version `own`; `None` if it makes no difference.
+fn explain(remark: &ValueRemark, own: KubernetesVersion) -> Option<(Severity, String, &'static str)> {
     const REWRITE: &str = "rewrite the objects with kube-apiserver (`kubectl get ... -o json | kubectl \
                            replace -f -`), or delete their keys if it can't read them either";
 
@@ -232,6 +238,18 @@ fn explain(remark: &ValueRemark) -> Option<(Severity, String, &'static str)> {
             "no built-in resource or CRD has these keys; they are kept, but not served".to_owned(),
             "if kubectl does not list these objects today, they are leftovers that you can ignore or delete",
         ),
+        ValueRemark::NoLongerServed => (
+            Severity::Warning,
+            format!("Kubernetes {own} would not serve them with these flags"),
+            "they stay in storage, but no client sees them. Delete them first, or turn on their API with \
+             --runtime-config and --feature-gates",
+        ),
+        ValueRemark::NoLongerAccepted(field) => (
+            Severity::Warning,
+            format!("Kubernetes {own} would reject or drop {field} in a new object"),
+            "the stored objects stay as they are. Change the manifests and templates from which they are \
+             created, or keep the feature with --feature-gates",
+        ),
         ValueRemark::OtherVersion(version) => (
             Severity::Note,
             format!("stored as {version}"),
@@ -244,8 +262,8 @@ fn explain(remark: &ValueRemark) -> Option<(Severity, String, &'static str)> {
         ),
         ValueRemark::KubeletVersion(version) => (
             Severity::Warning,
-            skew::kubelet_problem(version)?,
-            "upgrade older kubelets first. If they are newer, so is the cluster, and it needs a newer Pintle",
+            skew::kubelet_problem(version, own)?,
+            "upgrade older kubelets first. No kubelet may be newer than an API server",
         ),
         // Old objects have fields that Kubernetes has removed since.
         ValueRemark::UnknownFields => (

@@ -1,30 +1,19 @@
-//! Finds the API servers of a cluster as pods do, and asks them for their reports.
+//! Asks the API servers of a cluster for their reports.
 
 use super::args::{Query, View};
 use crate::api_client::{ApiClient, ApiError};
+use crate::apiservers::{SERVICE_NAME, endpoints};
 use futures_util::future::{join, join_all};
 use pintle_apiserver::top::{ClientsReport, StorageReport};
-use pintle_meta::Value;
-use pintle_meta::value::parse;
 use pintle_transport::EndpointError;
 use serde::de::DeserializeOwned;
-use std::collections::BTreeSet;
-use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
-
-const ENDPOINT_SLICE: &str = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes";
-
-/// The name that the certificate of an endpoint must have. Its address proves too little: the same CA may sign
-/// the certificates of kubelets, and any address can be written into an EndpointSlice.
-const SERVICE_NAME: &str = "kubernetes.default.svc";
 
 /// Time after which the endpoints are read again, and servers that have failed are asked again.
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(30);
 /// Time for which one server may hold up the accounts of all.
 const CLIENTS_TIMEOUT: Duration = Duration::from_secs(20);
-/// Maximum number of endpoints that are asked.
-const PEERS_MAX: usize = 100;
 
 /// The API servers of a cluster.
 #[derive(Debug)]
@@ -153,7 +142,8 @@ impl Cluster {
 
         if urls.is_empty() {
             certificate_name = Some(SERVICE_NAME);
-            urls = self.endpoints().await.unwrap_or_else(|reason| {
+            let found = in_time(&self.entry, endpoints(&self.entry)).await.map_err(reason);
+            urls = found.unwrap_or_else(|reason| {
                 self.discovery_warning =
                     Some(format!("other API servers may be missing; name them with --apiservers: {reason}"));
                 self.peers.iter().map(|peer| peer.url.clone()).collect()
@@ -166,18 +156,6 @@ impl Cluster {
         };
         self.peers = urls.into_iter().map(peer).collect();
         self.discovered = Some(Instant::now());
-    }
-
-    async fn endpoints(&self) -> Result<Vec<String>, String> {
-        let urls = match in_time(&self.entry, self.entry.get(ENDPOINT_SLICE)).await {
-            Ok(body) => urls_of(&parse(&body).map_err(|error| error.to_string())?),
-            Err(ApiError::Status { code: http::StatusCode::NOT_FOUND, .. }) => Vec::new(),
-            Err(error) => return Err(reason(error)),
-        };
-        if urls.is_empty() {
-            return Err("the Service kubernetes has no endpoints".to_owned());
-        }
-        Ok(urls)
     }
 }
 
@@ -214,30 +192,5 @@ fn reason(error: ApiError) -> String {
             "it does not serve /debug/top".to_owned()
         }
         error => error.to_string(),
-    }
-}
-
-/// URLs of the endpoints of an EndpointSlice. Anything but an IP address is ignored.
-fn urls_of(slice: &Value) -> Vec<String> {
-    let port = slice.items_at(&["ports"]).first().and_then(|port| port["port"].as_int());
-    let Some(port) = port.and_then(|port| u16::try_from(port).ok()) else { return Vec::new() };
-
-    let addresses =
-        slice.items_at(&["endpoints"]).iter().flat_map(|endpoint| endpoint.texts_at(&["addresses"]));
-    let addresses: BTreeSet<IpAddr> = addresses.filter_map(|address| address.parse().ok()).collect();
-    addresses.into_iter().take(PEERS_MAX).map(|ip| format!("https://{}", SocketAddr::new(ip, port))).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_ip_address_of_a_slice_is_one_server() {
-        let slice = br#"{"ports": [{"name": "https", "port": 6443}], "endpoints": [
-            {"addresses": ["10.0.0.2"]}, {"addresses": ["fd00::1", "10.0.0.2", "example.com/path"]}]}"#;
-
-        assert_eq!(urls_of(&parse(slice).unwrap()), ["https://10.0.0.2:6443", "https://[fd00::1]:6443"]);
-        assert!(urls_of(&parse(br#"{"ports": null, "endpoints": null}"#).unwrap()).is_empty());
     }
 }

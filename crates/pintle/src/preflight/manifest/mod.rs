@@ -6,9 +6,10 @@ mod image;
 mod tests;
 
 use super::report::{Area, Finding, Report, Severity};
+use super::skew;
 use expand::{Mounts, Variables};
 use pintle_command::failure::Failure;
-use pintle_meta::{Object, Value};
+use pintle_meta::{KubernetesVersion, Object, Value};
 use pintle_schema::yaml;
 use std::path::Path;
 
@@ -48,12 +49,34 @@ pub(super) fn read(path: &Path) -> Result<Vec<ContainerCommand>, Failure> {
     })
 }
 
-/// `outside` has the values of variables that the kubelet would look up.
-fn parse(text: &[u8], outside: &dyn Fn(&str) -> Option<String>) -> Result<Vec<ContainerCommand>, String> {
+/// Reads the version that the image in kubeadm's patch for kube-apiserver selects.
+///
+/// # Errors
+/// If the file has no image of Pintle with such a tag.
+pub(super) fn read_patch(path: &Path) -> Result<KubernetesVersion, Failure> {
+    const HELP: &str = "pass your copy of deploy/kubeadm/patches/kube-apiserver0+strategic.yaml";
+    let text = std::fs::read(path).map_err(|error| Failure::file(path, &error, HELP))?;
+    let invalid = |reason: String| Failure::File { path: path.to_owned(), reason, help: HELP.to_owned() };
+
+    let patch = document(&text).map_err(invalid)?;
+    let mut containers = patch.items_at(&["spec", "containers"]).iter();
+    let container = containers.find(|container| container.text_at(&["name"]) == Component::Apiserver.name());
+    let version = container.and_then(|container| skew::selected_by(container.text_at(&["image"])));
+    version.ok_or_else(|| {
+        invalid("kube-apiserver has no image whose tag selects a version of Pintle".to_owned())
+    })
+}
+
+fn document(text: &[u8]) -> Result<Value, String> {
     // The parser's error may quote the file, which could be one with secrets.
     let document = yaml::first_document(text)
         .map_err(|error| format!("it is neither YAML nor JSON: {}", error.without_content()))?;
-    let pod = document.parsed.value;
+    Ok(document.parsed.value)
+}
+
+/// `outside` has the values of variables that the kubelet would look up.
+fn parse(text: &[u8], outside: &dyn Fn(&str) -> Option<String>) -> Result<Vec<ContainerCommand>, String> {
+    let pod = document(text)?;
     if pod.kind() != "Pod" {
         return Err("it is not a Pod".to_owned());
     }
@@ -133,6 +156,14 @@ impl ContainerCommand {
         }))
     }
 
+    /// Value of [`KubernetesVersion::VARIABLE`] in the container, if its image selects this version.
+    pub(super) fn version_variable(&self, of_image: Option<KubernetesVersion>) -> Option<String> {
+        match self.environment.iter().find(|(name, _)| name == KubernetesVersion::VARIABLE) {
+            Some((_, value)) => Some(value.clone()).filter(|value| !value.is_empty()),
+            None => of_image.map(|version| version.to_string()),
+        }
+    }
+
     /// Reports what would keep the container from running Pintle.
     pub(super) fn check_container(&self, report: &mut Report) {
         for finding in &self.findings {
@@ -152,6 +183,8 @@ fn unknown_environment(
     let mut unknown = Vec::new();
     if is_etcd {
         unknown.extend(variables.unknown().filter(|name| name.starts_with("ETCD_")));
+    } else {
+        unknown.extend(variables.unknown().filter(|name| *name == KubernetesVersion::VARIABLE));
     }
 
     let has_references = arguments.iter().any(|argument| argument.contains("$("));

@@ -1,0 +1,204 @@
+//! What a server accepts as one Kubernetes version, but not as another: APIs, and fields of objects.
+//!
+//! There is no list of such changes. The server's own strategies and validation judge each object as both versions.
+
+use super::{ValueRemark, storage_of};
+use pintle_catalog::{catalog, server_resource};
+use pintle_config::{FeatureGates, RuntimeConfig};
+use pintle_meta::Value;
+use pintle_schema::Resource;
+use pintle_schema::resource::Scope;
+use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext};
+use std::collections::{BTreeSet, HashMap};
+
+/// Change of the Kubernetes version of a server whose other flags stay.
+#[derive(Debug)]
+pub struct VersionChange {
+    old: VersionApis,
+    new: VersionApis,
+}
+
+/// Built-in APIs of one version.
+#[derive(Debug)]
+struct VersionApis {
+    gates: FeatureGates,
+    /// Resources with a served version, by names such as `deployments.apps`.
+    resources: HashMap<String, Resource>,
+    /// Group, version, resource and subresource of all that is served.
+    served: BTreeSet<[String; 4]>,
+}
+
+impl VersionChange {
+    /// The change from a server with the `old` gates to one with the `new` ones.
+    pub fn new(runtime_config: &RuntimeConfig, old: FeatureGates, new: FeatureGates) -> VersionChange {
+        VersionChange {
+            old: VersionApis::new(runtime_config, old),
+            new: VersionApis::new(runtime_config, new),
+        }
+    }
+
+    /// Group, version, resource and subresource of each API that only the old version serves.
+    pub fn removed_apis(&self) -> BTreeSet<[String; 4]> {
+        self.old.served.difference(&self.new.served).cloned().collect()
+    }
+
+    /// Remarks on a decoded object.
+    pub(super) fn remarks(&self, resource: &Resource, object: &Value) -> Vec<ValueRemark> {
+        let Some(old) = self.old.serving(resource) else { return Vec::new() };
+        let Some(new) = self.new.serving(resource) else { return vec![ValueRemark::NoLongerServed] };
+
+        // Controllers write the status; nobody creates an object with it.
+        let mut object = object.clone();
+        object.take_at(&["status"]);
+
+        // A stored object may be no valid new one in either version.
+        let before = unaccepted_fields(old, self.old.gates, &object);
+        let after = unaccepted_fields(new, self.new.gates, &object);
+        after.difference(&before).cloned().map(ValueRemark::NoLongerAccepted).collect()
+    }
+}
+
+impl VersionApis {
+    fn new(runtime_config: &RuntimeConfig, gates: FeatureGates) -> VersionApis {
+        let mut apis = VersionApis { gates, resources: HashMap::new(), served: BTreeSet::new() };
+        for original in catalog().resources() {
+            let resource = server_resource(original, gates);
+            let group = original.group.as_str();
+            let plural = original.names.plural.as_str();
+            let mut is_served = false;
+
+            for version in &resource.versions {
+                if !runtime_config.serves(gates, group, &version.name, plural) {
+                    continue;
+                }
+                is_served = true;
+
+                let subresources = version.subresources.iter().map(|subresource| subresource.name.as_str());
+                for subresource in subresources.chain([""]) {
+                    apis.served
+                        .insert([group, version.name.as_str(), plural, subresource].map(str::to_owned));
+                }
+            }
+
+            if is_served {
+                apis.resources.insert(original.group_resource().to_string(), resource);
+            }
+        }
+        apis
+    }
+
+    /// The resource as this version has it; `None` if it is not served.
+    fn serving<'a>(&'a self, resource: &'a Resource) -> Option<&'a Resource> {
+        if resource.is_custom() {
+            return Some(resource);
+        }
+        self.resources.get(&resource.group_resource().to_string())
+    }
+}
+
+/// Fields that a create of the object would reject or drop, without the indexes and keys in their paths.
+fn unaccepted_fields(resource: &Resource, gates: FeatureGates, object: &Value) -> BTreeSet<String> {
+    let namespaced = resource.scope == Scope::Namespaced;
+    let context =
+        ValidationContext { gates, namespaced, allow_privileged: true, ..ValidationContext::default() };
+
+    let mut prepared = object.clone();
+    resource.strategy.prepare_for_create(&mut prepared, &context);
+
+    let mut errors = ErrorList::new();
+    let root = FieldValue::root(&prepared, &storage_of(resource).schema);
+    resource.validation.validate(&root, &context, &mut errors);
+
+    let mut fields: BTreeSet<String> =
+        errors.into_vec().iter().map(|error| without_keys(&error.path)).collect();
+    add_dropped(object, &prepared, "", &mut fields);
+    fields
+}
+
+/// Adds the paths at which `prepared` lacks a field or a list item of `object`.
+fn add_dropped(object: &Value, prepared: &Value, path: &str, fields: &mut BTreeSet<String>) {
+    if object == prepared {
+        return;
+    }
+
+    match (object, prepared) {
+        (Value::Map(map), Value::Map(_)) => {
+            for (key, value) in map.iter() {
+                let path = if path.is_empty() { key.to_string() } else { format!("{path}.{key}") };
+                add_dropped(value, &prepared[key.as_str()], &path, fields);
+            }
+        }
+        (Value::List(items), Value::List(kept)) if items.len() <= kept.len() => {
+            for (item, kept) in items.iter().zip(kept.iter()) {
+                add_dropped(item, kept, &format!("{path}[]"), fields);
+            }
+        }
+        (_, Value::List(_) | Value::Null) => {
+            fields.insert(path.to_owned());
+        }
+        _ => {}
+    }
+}
+
+/// `a[].b[]` for `a[1].b[key]`. A key is a part of the stored value.
+fn without_keys(path: &str) -> String {
+    let mut parts = path.split('[');
+    let mut text = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        text.push_str("[]");
+        text.push_str(part.split_once(']').map_or("", |(_, rest)| rest));
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::decode_object;
+    use super::*;
+    use pintle_config::default_gates;
+    use pintle_meta::{EffectiveVersion, KubernetesVersion};
+    use serde_json::json;
+
+    fn change(old: u8, new: u8) -> VersionChange {
+        let gates = |minor: u8| default_gates(EffectiveVersion::of(KubernetesVersion::new(minor)));
+        VersionChange::new(&RuntimeConfig::default(), gates(old), gates(new))
+    }
+
+    /// Remarks on an object of the core group.
+    fn remarks(change: &VersionChange, kind: &str, spec: &serde_json::Value) -> Vec<ValueRemark> {
+        let resource = catalog().resources().iter().find(|resource| resource.names.kind == kind).unwrap();
+        let metadata = json!({"name": "a", "namespace": "default"});
+        let stored = json!({"apiVersion": "v1", "kind": kind, "metadata": metadata, "spec": spec});
+
+        change.remarks(resource, &decode_object(resource, stored.to_string().as_bytes()).unwrap())
+    }
+
+    #[test]
+    fn field_counts_if_only_the_new_version_rejects_it() {
+        let spec = json!({"ports": [{"port": 0}], "externalIPs": ["192.0.2.1", "192.0.2.02"]});
+
+        let expected = ValueRemark::NoLongerAccepted("spec.externalIPs[]".to_owned());
+        assert_eq!(remarks(&change(35, 36), "Service", &spec), [expected]);
+        assert!(remarks(&change(36, 35), "Service", &spec).is_empty());
+    }
+
+    #[test]
+    fn field_counts_if_only_the_new_version_drops_it() {
+        let spec = json!({
+            "containers": [{"name": "a", "image": "a"}],
+            "volumes": [{"name": "a", "image": {"reference": "a"}}],
+        });
+
+        let expected = ValueRemark::NoLongerAccepted("spec.volumes".to_owned());
+        assert_eq!(remarks(&change(35, 34), "Pod", &spec), [expected]);
+        assert!(remarks(&change(35, 36), "Pod", &spec).is_empty());
+    }
+
+    #[test]
+    fn way_back_removes_the_apis_of_the_newer_version() {
+        let policies = ["admissionregistration.k8s.io", "v1", "mutatingadmissionpolicies", ""];
+
+        assert!(change(36, 35).removed_apis().contains(&policies.map(str::to_owned)));
+        assert!(change(35, 36).removed_apis().is_empty());
+    }
+}
