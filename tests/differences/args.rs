@@ -14,7 +14,7 @@ use std::time::Duration;
 #[derive(clap::Parser)]
 #[command(name = "cargo differences", bin_name = "cargo differences")]
 pub(crate) struct Args {
-    /// Generators to use; by default all
+    /// Generators to use; by default all, after a comparison of discovery and the default roles
     pub(crate) generators: Vec<Generator>,
     /// Seed of the cases; by default a random one, which is printed
     #[arg(long)]
@@ -43,6 +43,9 @@ pub(crate) struct Args {
     /// pintle to run instead of a build of this work tree
     #[arg(long, value_name = "PROGRAM", help_heading = "Servers")]
     pub(crate) pintle: Option<PathBuf>,
+    /// Turn on, in both servers, the feature gates that kube-apiserver has off and 1.36 has on
+    #[arg(long, help_heading = "Servers")]
+    pub(crate) later_gates: bool,
     /// Additional flag of `pintle apiserver`; can be repeated
     #[arg(long, value_name = "FLAG", allow_hyphen_values = true, help_heading = "Servers")]
     pub(crate) pintle_flag: Vec<String>,
@@ -67,6 +70,9 @@ impl Args {
             if let Some(program) = program {
                 flags += &format!(" --{flag}={}", program.display());
             }
+        }
+        if self.later_gates {
+            flags += " --later-gates";
         }
         for flag in &self.pintle_flag {
             flags += &format!(" --pintle-flag={flag}");

@@ -9,6 +9,8 @@ use std::path::Path;
 pub(crate) const NAME: &str = "case00000";
 /// Stands for the resourceVersion of the last object that the same server returned.
 pub(crate) const RESOURCE_VERSION: &str = "$resourceVersion";
+/// Stands for the resourceVersion of the first object that the same server returned.
+pub(crate) const FIRST_VERSION: &str = "$firstVersion";
 /// Stands for the continue token of the last list that the same server returned.
 pub(crate) const CONTINUE: &str = "$continue";
 
@@ -91,6 +93,10 @@ impl Step {
 
     pub(crate) fn is_dry_run(&self) -> bool {
         self.path.contains("dryRun=All")
+    }
+
+    pub(crate) fn is_watch(&self) -> bool {
+        self.path.contains("watch=true")
     }
 
     fn document(&self) -> Value {

@@ -59,14 +59,20 @@ async fn run(args: &Args) -> Fallible<usize> {
     let search = Search::new(&servers);
     println!("comparing with kube-apiserver {}", servers.version);
 
-    // Before the first case, whose CRDs would be in it sooner or later.
+    // Before the first case, whose CRDs would be in OpenAPI and discovery sooner or later.
     let openapi = servers.openapi().await?;
+    let generates = args.replay.is_empty() || args.seed.is_some();
+    if generates && args.generators.is_empty() {
+        let cases = servers.default_cases().await?;
+        let limit = search::Limit::Cases(cases.len());
+        search.run(cases.into_iter(), limit).await?;
+    }
 
     if !replayed.is_empty() {
         let limit = search::Limit::Cases(replayed.len());
         search.run(replayed.into_iter(), limit).await?;
     }
-    if args.replay.is_empty() || args.seed.is_some() {
+    if generates {
         let seed = args.seed.unwrap_or_else(|| rand::random::<u32>().into());
         println!("generating cases with --seed {seed}");
         let generators = Generators::new(&openapi, args)?;

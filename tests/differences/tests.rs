@@ -32,10 +32,22 @@ async fn fixed_and_generated_cases_get_the_responses_of_kube_apiserver() {
     let output = Directory::new();
     // A slow machine must not cut short the runs that rule out chance.
     let line = format!("--seed=1 --cases=200 --shrink-seconds=600 --replay {}", files.join(" "));
-    let ended = differences(&line, &output).await;
+    let mut lines = vec![line.clone()];
+    if pintle_tests::is_long_run() {
+        lines.push(format!("--later-gates {line}"));
+    }
 
-    assert_eq!(ended.code, Some(0), "{}{}", ended.stdout, ended.stderr);
-    assert!(ended.stdout.ends_with("no differences\n"), "{}", ended.stdout);
+    for line in lines {
+        let ended = differences(&line, &output).await;
+
+        assert_eq!(ended.code, Some(0), "{}{}", ended.stdout, ended.stderr);
+        assert!(ended.stdout.ends_with("no differences\n"), "{}", ended.stdout);
+        assert!(
+            ended.stdout.contains("\ndiscovery ") && ended.stdout.contains("\nroles "),
+            "{}",
+            ended.stdout
+        );
+    }
 }
 
 #[tokio::test]

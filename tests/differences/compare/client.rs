@@ -1,7 +1,7 @@
 //! Runs the steps of a case on one server: waits until CRDs and policies are in effect, and deletes all objects
 //! at the end.
 
-use crate::case::{CONTINUE, MERGE_PATCH, NAME, RESOURCE_VERSION, Step};
+use crate::case::{CONTINUE, FIRST_VERSION, MERGE_PATCH, NAME, RESOURCE_VERSION, Step};
 use crate::{data, tree};
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
@@ -44,6 +44,7 @@ pub(super) struct Client {
     /// Replaces [`NAME`] in this run.
     pub(super) name: String,
     resource_version: String,
+    first_version: String,
     continue_token: String,
     /// Paths of the objects that this run has created.
     created: Vec<String>,
@@ -55,6 +56,7 @@ impl Client {
             connection,
             name: NAME.to_owned(),
             resource_version: String::new(),
+            first_version: String::new(),
             continue_token: String::new(),
             created: Vec::new(),
         }
@@ -67,6 +69,11 @@ impl Client {
             return reply;
         }
 
+        if step.is_watch() {
+            reply.text = events_of_case(&reply.text);
+            return reply;
+        }
+
         let object = reply.document();
         if object.get("items").is_some() || object.get("rows").is_some() {
             // The resourceVersion of a list also counts the writes of other cases.
@@ -74,6 +81,9 @@ impl Client {
         } else if !object.resource_version().is_empty() && step.method != "DELETE" {
             reply.is_unchanged = object.resource_version() == self.resource_version;
             self.resource_version = object.resource_version().to_owned();
+            if self.first_version.is_empty() {
+                self.first_version.clone_from(&self.resource_version);
+            }
         }
 
         if reply.status == 201 && !object.uid().is_empty() {
@@ -86,6 +96,7 @@ impl Client {
     /// Deletes the objects of this run, whatever their finalizers.
     pub(super) async fn clean_up(&mut self) {
         self.resource_version.clear();
+        self.first_version.clear();
         self.continue_token.clear();
 
         while let Some(path) = self.created.pop() {
@@ -104,6 +115,7 @@ impl Client {
         let body = if step.body.is_null() { String::new() } else { tree::json(&step.body) };
         let body = body.replace(NAME, &self.name).replace(RESOURCE_VERSION, &self.resource_version);
         let path = step.path.replace(NAME, &self.name).replace(CONTINUE, &self.continue_token);
+        let path = path.replace(FIRST_VERSION, &self.first_version);
         let type_header = if step.method == "GET" { "accept" } else { "content-type" };
         let headers =
             [("authorization", TOKEN), (type_header, step.content_type.as_str()), ("user-agent", "test")];
@@ -159,4 +171,13 @@ impl Client {
             sleep(POLL_INTERVAL).await;
         }
     }
+}
+
+/// The events of a watch as one document, without those of concurrent cases and without periodic bookmarks.
+fn events_of_case(stream: &str) -> String {
+    const KEPT: [&str; 3] = [NAME, r#"{"type":"ERROR""#, "k8s.io/initial-events-end"];
+
+    let events: Vec<&str> =
+        stream.lines().filter(|event| KEPT.iter().any(|part| event.contains(part))).collect();
+    format!(r#"{{"events":[{}]}}"#, events.join(","))
 }

@@ -47,6 +47,11 @@ impl Pair<'_> {
 
         let mut run = Run::default();
         for step in &case.steps {
+            // After a known difference, only one of the servers may have stored a write.
+            if step.is_watch() && run.has_known_difference {
+                break;
+            }
+
             let (mut upstream, mut pintle) = tokio::join!(self.upstream.step(step), self.pintle.step(step));
             if upstream.is_success() && !step.is_dry_run() {
                 // Their order may be random, and this request can't be repeated to find out.

@@ -1,13 +1,14 @@
-//! Starts kube-apiserver and Pintle with kubeadm's certificates, on one storage member with a prefix for each.
+//! Starts kube-apiserver, and Pintle as the same Kubernetes version, with kubeadm's certificates, on one storage member
+//! with a prefix for each.
 
 use super::client::Client;
 use super::difference::Known;
 use super::pair::Pair;
 use super::response::Masks;
 use crate::args::Args;
-use crate::case::Step;
+use crate::case::{Case, JSON, Step};
 use crate::{Fallible, data};
-use pintle_meta::Value;
+use pintle_meta::{KubernetesVersion, Value};
 use pintle_testkit::process::Process;
 use pintle_tests::Implementation::{Pintle, Stock};
 use pintle_tests::{ControlPlane, ControlPlaneServer};
@@ -16,6 +17,8 @@ use std::path::PathBuf;
 
 /// Generated webhook configurations are stored, but no server may call the addresses in them.
 const NO_WEBHOOKS: &str = "--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook";
+
+const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 
 /// Both servers; killed on drop, in the order of the fields.
 pub(crate) struct Servers {
@@ -46,12 +49,21 @@ impl Servers {
         plane.pintle = absolute(args.pintle.as_ref())?;
         plane.kube_apiserver = absolute(args.kube_apiserver.as_ref())?;
         let version = plane.kube_apiserver_version().await;
+        if let Err(error) = KubernetesVersion::parse_served(&version) {
+            return Err(format!("Pintle can't act as kube-apiserver {version}: {error}").into());
+        }
         let known = Known::read(&version)?;
         let storage = plane.start_storage(Pintle).await;
 
         let gates = feature_gates(&version)?;
-        let upstream_flags = [NO_WEBHOOKS, gates.as_str()];
-        let mut pintle_flags = vec![NO_WEBHOOKS, "--etcd-prefix=/pintle"];
+        let mut upstream_flags = vec![NO_WEBHOOKS];
+        if args.later_gates {
+            upstream_flags.push(&gates);
+        }
+
+        let emulation = format!("--emulated-version={version}");
+        let mut pintle_flags = upstream_flags.clone();
+        pintle_flags.extend(["--etcd-prefix=/pintle", emulation.as_str()]);
         pintle_flags.extend(args.pintle_flag.iter().map(String::as_str));
         let (mut upstream, mut pintle) = tokio::join!(
             plane.start_apiserver(Stock, &upstream_flags),
@@ -85,10 +97,38 @@ impl Servers {
 
     /// OpenAPI v2 document of kube-apiserver.
     pub(crate) async fn openapi(&self) -> Fallible<Value> {
+        self.upstream_document("/openapi/v2").await
+    }
+
+    /// One case for each document of discovery, and for each kind of the default roles and their bindings.
+    pub(crate) async fn default_cases(&self) -> Fallible<Vec<Case>> {
+        let mut discovery = Vec::from(["/api", "/apis"].map(|path| Step::get(AGGREGATED, path)));
+        discovery.extend(["/api", "/api/v1", "/apis"].map(|path| Step::get(JSON, path)));
+
+        let groups = self.upstream_document("/apis").await?;
+        for group in groups.items_at(&["groups"]) {
+            let versions =
+                group.items_at(&["versions"]).iter().map(|version| version.text_at(&["groupVersion"]));
+            let paths = versions.chain([group.text_at(&["name"])]);
+            discovery.extend(paths.map(|path| Step::get(JSON, format!("/apis/{path}"))));
+        }
+
+        let roles = ["clusterroles", "clusterrolebindings", "roles", "rolebindings"].map(|plural| {
+            let selector = "labelSelector=kubernetes.io/bootstrapping=rbac-defaults";
+            Step::get(JSON, format!("/apis/rbac.authorization.k8s.io/v1/{plural}?{selector}"))
+        });
+
+        let case = |origin: &str, step: Step| Case { origin: origin.to_owned(), steps: vec![step] };
+        let mut cases: Vec<Case> = discovery.into_iter().map(|step| case("discovery", step)).collect();
+        cases.extend(roles.map(|step| case("roles", step)));
+        Ok(cases)
+    }
+
+    async fn upstream_document(&self, path: &str) -> Fallible<Value> {
         let mut client = self.client(&self.upstream).await?;
-        let reply = client.request(&Step::new("GET", "/openapi/v2", Value::Null)).await;
+        let reply = client.request(&Step::get(JSON, path)).await;
         if reply.status != 200 {
-            return Err(format!("GET /openapi/v2: {} {}", reply.status, reply.text).into());
+            return Err(format!("GET {path}: {} {}", reply.status, reply.text).into());
         }
         Ok(reply.document())
     }

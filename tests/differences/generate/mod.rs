@@ -31,8 +31,10 @@ pub(crate) enum Generator {
     Applies,
     /// Life cycles that need matching values: resizes, evictions, Service types, Job status
     Scenarios,
-    /// Lists with selectors, pages and tables, and deletions of collections
+    /// Lists with valid and invalid selectors, pages and tables, and deletions of collections
     Reads,
+    /// The events of a sequence of writes, with and without selectors
+    Watches,
     /// CRDs with generated schemas and CEL rules, created in a dry run
     Schemas,
     /// CRDs, and applies, updates and patches of their objects
@@ -53,7 +55,7 @@ impl Generator {
             Generator::Schemas => 12,
             Generator::Updates | Generator::Patches | Generator::Applies => 8,
             Generator::Scenarios | Generator::Reads => 4,
-            Generator::Crds | Generator::Versions => 2,
+            Generator::Watches | Generator::Crds | Generator::Versions => 2,
             Generator::Validations | Generator::Mutations => 1,
         }
     }
@@ -100,6 +102,7 @@ impl Generators {
             Generator::Applies => self.sequence(values, "storedObject").applies(),
             Generator::Scenarios => Step::all_in(&values.expand("scenario")),
             Generator::Reads => self.sequence(values, "storedObject").reads(),
+            Generator::Watches => self.sequence(values, "storedObject").watches(),
             Generator::Schemas => Step::all_in(&values.expand("schemaCase")),
             Generator::Crds => custom_resource(values),
             Generator::Versions => Step::all_in(&values.expand("versionsCase")),

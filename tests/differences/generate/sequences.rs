@@ -5,7 +5,8 @@ use super::openapi::Resource;
 use super::patches;
 use super::values::{Change, Values};
 use crate::case::{
-    APPLY, CONTINUE, JSON, JSON_PATCH, MERGE_PATCH, NAME, RESOURCE_VERSION, STRATEGIC_PATCH, Step,
+    APPLY, CONTINUE, FIRST_VERSION, JSON, JSON_PATCH, MERGE_PATCH, NAME, RESOURCE_VERSION, STRATEGIC_PATCH,
+    Step,
 };
 use crate::tree;
 use pintle_meta::{Object, Value};
@@ -64,12 +65,7 @@ impl<'a> Sequence<'a> {
     pub(super) fn reads(mut self) -> Vec<Step> {
         tree::set(&mut self.object, &["metadata", "labels", "case"], NAME);
         let mut steps = vec![self.create(), self.update(), self.update()];
-        for suffix in ["b", "c"] {
-            let mut object = self.variant("", 0.0);
-            tree::set(&mut object, &["metadata", "name"], format!("{}-{suffix}", self.object.name()));
-            tree::set(&mut object, &["metadata", "labels"], self.values.expand("caseLabels"));
-            steps.push(Step::new("POST", self.collection.as_str(), object));
-        }
+        steps.extend([self.create_other("b"), self.create_other("c")]);
 
         let all = format!("{}?labelSelector=case={NAME}", self.collection);
         steps.push(Step::get(&self.text("accept"), format!("{all}&limit=2")));
@@ -79,9 +75,41 @@ impl<'a> Sequence<'a> {
             steps.push(Step::get(&self.text("accept"), path));
         }
 
+        if self.object.name().contains(NAME) {
+            // Without a label selector, a server may read just one key.
+            let path = format!("{}?{}", self.collection, self.name_selector());
+            steps.push(Step::get(&self.text("accept"), path));
+        }
+
         let selected = format!("{all}{}", self.selectors());
         steps.push(Step::new("DELETE", selected, self.values.expand("deleteOptions")));
         steps.push(Step::get(JSON, all));
+        steps
+    }
+
+    /// Writes of two objects, then watches that replay their events, and one that begins with the current objects.
+    pub(super) fn watches(mut self) -> Vec<Step> {
+        tree::set(&mut self.object, &["metadata", "labels", "case"], NAME);
+        let mut steps = vec![self.create(), self.create_other("b")];
+        for _ in 0..WRITES / 2 {
+            // With other labels, the object enters or leaves a selection.
+            let patch = self.values.expand("labelPatch");
+            steps.push(Step::patch(MERGE_PATCH, self.path(""), patch));
+            steps.push(self.any_write());
+        }
+        steps.push(self.delete());
+
+        // The server ends each watch, so that it also shows an event too many.
+        let watch = format!("{}?watch=true&timeoutSeconds=1", self.collection);
+        let replay = format!("{watch}&resourceVersion={FIRST_VERSION}");
+        let of_case = format!("labelSelector=case={NAME}");
+        let paths = [
+            format!("{replay}&{of_case}{}", self.selectors()),
+            format!("{replay}&{}", self.name_selector()),
+            format!("{watch}&{of_case}{}", self.text("watchOptions")),
+            replay,
+        ];
+        steps.extend(paths.map(|path| Step::get(JSON, path)));
         steps
     }
 
@@ -95,6 +123,14 @@ impl<'a> Sequence<'a> {
 
     fn create(&mut self) -> Step {
         Step::new("POST", self.collection.as_str(), self.object.clone())
+    }
+
+    /// Creates a variant with other labels, whose name has this suffix.
+    fn create_other(&mut self, suffix: &str) -> Step {
+        let mut object = self.variant("", 0.0);
+        tree::set(&mut object, &["metadata", "name"], format!("{}-{suffix}", self.object.name()));
+        tree::set(&mut object, &["metadata", "labels"], self.values.expand("caseLabels"));
+        Step::new("POST", self.collection.as_str(), object)
     }
 
     fn first_apply(&mut self) -> Step {
@@ -167,6 +203,12 @@ impl<'a> Sequence<'a> {
             _ => self.text("selectedValue"),
         };
         format!("{labels}&fieldSelector={field}{}{value}", self.text("fieldOperator"))
+    }
+
+    /// Field selector for the name of the object, often with a further term.
+    fn name_selector(&mut self) -> String {
+        let term = self.text("fieldTerm");
+        format!("fieldSelector=metadata.name={}{term}", self.object.name())
     }
 
     /// The object with a few plausible changes and, with this probability, one fault.
