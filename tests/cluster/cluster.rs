@@ -11,6 +11,7 @@ use crate::host::{GATEWAY, Host};
 use crate::kubeadm_config::kubeadm_config;
 use crate::progress::step;
 use futures_util::future::join_all;
+use pintle_meta::KubernetesVersion;
 use pintle_tests::{Implementation, manual};
 
 /// The containers that Pintle replaces.
@@ -21,6 +22,9 @@ pub(crate) const CTL_VARIABLES: &str = "export ETCDCTL_ENDPOINTS=https://127.0.0
     ETCDCTL_CACERT=/etc/kubernetes/pki/etcd/ca.crt \
     ETCDCTL_CERT=/etc/kubernetes/pki/etcd/healthcheck-client.crt \
     ETCDCTL_KEY=/etc/kubernetes/pki/etcd/healthcheck-client.key";
+
+/// File name of the patch whose image selects the Kubernetes version.
+pub(crate) const APISERVER_PATCH: &str = "kube-apiserver0+strategic.yaml";
 
 /// Checks of the machine's kernel and size.
 pub(crate) const IGNORED_CHECKS: &str = "--ignore-preflight-errors=SystemVerification,NumCPU";
@@ -60,12 +64,30 @@ impl Cluster {
     /// Turns the hosts into a cluster whose nodes are ready.
     pub(crate) async fn create(&self) {
         self.prepare_nodes().await;
+        let version = self.version_of_components().await;
+        self.on_control_planes(&set_tag(&format!("deploy/kubeadm/patches/{APISERVER_PATCH}"), version)).await;
 
         self.init().await;
         for node in &self.nodes[1..] {
             self.join(node).await;
         }
         self.wait_for_addons().await;
+        self.wait_for_version(version).await;
+    }
+
+    /// Version of kubeadm and the other programs of Kubernetes.
+    pub(crate) async fn version_of_components(&self) -> KubernetesVersion {
+        let release = self.gateway.run("kubeadm version --output short").await;
+        let (version, _patch) = release.rsplit_once('.').expect(&release);
+        KubernetesVersion::parse_served(version)
+            .unwrap_or_else(|error| panic!("kubeadm is {release}: {error}"))
+    }
+
+    /// Waits until each API server reports this version.
+    pub(crate) async fn wait_for_version(&self, version: KubernetesVersion) {
+        for node in self.control_planes() {
+            self.gateway.until(&has_version(&kubectl_at(node), version)).await;
+        }
     }
 
     /// Connects the hosts, and gives each node a running containerd with all images.
@@ -186,6 +208,18 @@ impl Cluster {
 /// kubectl on the gateway, for the API server of one node.
 pub(crate) fn kubectl_at(node: &Host) -> String {
     format!("kubectl --server https://{}:6443 --request-timeout 30s", node.name)
+}
+
+/// Script that succeeds if the server of this kubectl command has the version.
+pub(crate) fn has_version(kubectl: &str, version: KubernetesVersion) -> String {
+    format!(r#"{kubectl} get --raw /version | grep '"minor": "{}"'"#, version.minor())
+}
+
+/// Script that gives Pintle's image in a manifest or a patch the tag of this version.
+pub(crate) fn set_tag(file: &str, version: KubernetesVersion) -> String {
+    // The kubelet would start the temporary file of `sed --in-place` as another Pod.
+    let release = version.release();
+    format!("sed 's/:v1[.0-9]*_pintle/:{release}_pintle/' {file} >edited.yaml; mv edited.yaml {file}")
 }
 
 /// Script that prints the ID of a running container in kube-system, or nothing.

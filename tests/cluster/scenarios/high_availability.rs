@@ -53,7 +53,7 @@ async fn majority_serves_without_leader(cluster: &Cluster) {
     cluster.wait_for_apiservers().await;
 }
 
-async fn all_servers_have_message(cluster: &Cluster, message: &str) {
+pub(super) async fn all_servers_have_message(cluster: &Cluster, message: &str) {
     for node in cluster.control_planes() {
         let get = format!("{} get configmap web --output jsonpath={{.data.message}}", kubectl_at(node));
         assert_eq!(cluster.gateway.until(&get).await, message, "on {}", node.name);

@@ -8,23 +8,38 @@ use pintle_tests::manual;
 const PAGE: &str = "install/kubeadm.md";
 
 /// Heading in the manual, name for the workload, and the programs of [`TIERS`] afterwards.
-const SECTIONS: [(&str, &str, [&str; 2]); 4] = [
+type Section = (&'static str, &'static str, [&'static str; 2]);
+
+const MOVE: [Section; 2] = [
     ("2. API servers", "pintle-on-etcd", ["pintle", "etcd"]),
     ("3. Storage", "only-pintle", ["pintle", "pintle"]),
+];
+const WAY_BACK: [Section; 2] = [
     ("Storage back to etcd", "back-on-etcd", ["pintle", "etcd"]),
     ("API servers back to kube-apiserver", "only-stock", ["kube-apiserver", "etcd"]),
 ];
 
 pub(super) async fn run(cluster: &Cluster) {
     let workload = Workload::deploy(cluster).await;
+
+    move_to_pintle(cluster, &workload).await;
+    follow_sections(cluster, &workload, WAY_BACK).await;
+}
+
+/// Replaces kube-apiserver and etcd. The Kubernetes version stays.
+pub(super) async fn move_to_pintle(cluster: &Cluster, workload: &Workload<'_>) {
     assert_programs(cluster, ["kube-apiserver", "etcd"]).await;
 
     step("pintle preflight");
     let [preflight] = manual::code_blocks(PAGE, "1. Check");
-    // It warns that Kubernetes 1.34 is too old.
-    cluster.on_control_planes(&format!("{preflight} --allow-warnings")).await;
+    cluster.on_control_planes(&preflight).await;
 
-    for (heading, event, programs) in SECTIONS {
+    follow_sections(cluster, workload, MOVE).await;
+    cluster.wait_for_version(cluster.version_of_components().await).await;
+}
+
+async fn follow_sections(cluster: &Cluster, workload: &Workload<'_>, sections: [Section; 2]) {
+    for (heading, event, programs) in sections {
         let get = "kubectl get configmap/web service/web --output yaml --show-managed-fields";
         let before = cluster.gateway.run(get).await;
 

@@ -7,6 +7,7 @@ mod migration;
 mod pods;
 mod restore;
 mod systemd;
+mod versions;
 
 use crate::cluster::{Cluster, Topology};
 use clap::ValueEnum;
@@ -21,6 +22,8 @@ pub(crate) enum Scenario {
     HighAvailability,
     /// The move from kube-apiserver and etcd to Pintle, and back
     Migration,
+    /// The move to Pintle, each later Kubernetes version, and one back, under load
+    Versions,
     /// The restore of a backup, under running kubelets
     Restore,
     /// The Helm chart: installation, restarts, backup and restore
@@ -38,7 +41,9 @@ impl Scenario {
             Scenario::HighAvailability | Scenario::Restore => {
                 Topology { control_planes: 3, workers: 0, implementation: Pintle }
             }
-            Scenario::Migration => Topology { control_planes: 3, workers: 0, implementation: Stock },
+            Scenario::Migration | Scenario::Versions => {
+                Topology { control_planes: 3, workers: 0, implementation: Stock }
+            }
             Scenario::Chart | Scenario::ChartUpgrade => {
                 Topology { control_planes: 1, workers: 2, implementation: Pintle }
             }
@@ -57,6 +62,7 @@ impl Scenario {
             Scenario::Pods => pods::run(cluster).await,
             Scenario::HighAvailability => high_availability::run(cluster).await,
             Scenario::Migration => migration::run(cluster).await,
+            Scenario::Versions => versions::run(cluster).await,
             Scenario::Restore => restore::run(cluster).await,
             Scenario::Chart => chart::run(cluster).await,
             Scenario::ChartUpgrade => chart_upgrade::run(cluster).await,

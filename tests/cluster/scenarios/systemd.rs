@@ -1,9 +1,10 @@
 //! docs/install/first-cluster.md, on empty hosts: Pintle runs under systemd, and kubeadm adds the rest.
 
-use crate::cluster::{Cluster, IGNORED_CHECKS};
+use crate::cluster::{Cluster, IGNORED_CHECKS, has_version};
 use crate::host::Host;
 use crate::progress::step;
 use crate::workload::Workload;
+use pintle_meta::KubernetesVersion;
 use pintle_tests::manual;
 
 const PAGE: &str = "install/first-cluster.md";
@@ -21,7 +22,7 @@ pub(super) async fn run(cluster: &Cluster) {
 
     prepare_node(first, "10.244.0.0/24").await;
     install_pintle(first).await;
-    start_pintle(first).await;
+    start_pintle(first, cluster.version_of_components().await).await;
     start_kubernetes(first).await;
     run_pod(first).await;
 
@@ -54,11 +55,13 @@ async fn install_pintle(node: &Host) {
     assert_eq!(node.run("find /etc/pintle -name '*ca.key' -o -name admin.key").await, "");
 }
 
-async fn start_pintle(node: &Host) {
+async fn start_pintle(node: &Host, version: KubernetesVersion) {
     step("Starting Pintle");
     let [start] = manual::code_blocks(PAGE, "3. Start Pintle");
+    let start = manual::replace(&start, "1.36", &version.to_string());
 
     assert_eq!(node.run(&start).await, "ok");
+    run_as_admin(node, &has_version("kubectl", version)).await;
     assert_eq!(node.run("ps -C pintle -o user=").await, "pintle\npintle");
 }
 

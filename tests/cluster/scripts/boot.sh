@@ -28,7 +28,6 @@ mount_files() {
     mount_at opt/kubernetes --bind --read-only "$KUBERNETES"
     mount_at opt/pintle --bind --read-only "$PINTLE"
     mount_at opt/manifests --bind --read-only "$REPOSITORY/tests/cluster/manifests"
-    mount_at root/deploy --bind --read-only "$REPOSITORY/deploy"
     mount_at root/helm --bind --read-only "$REPOSITORY/helm"
     mkdir -p "$SHARED"
     mount_at shared --bind "$SHARED"
@@ -92,6 +91,8 @@ mask_sysctl() {
 
 write_files() {
     cp --recursive "$REPOSITORY/tests/cluster/rootfs/." .
+    # A copy, because the manual has its reader edit the patches.
+    cp --recursive "$REPOSITORY/deploy" root
     mkdir -p etc/kubernetes/{manifests,patches} usr/lib/modules var/{lib,tmp}
 
     echo 'root:x:0:0::/root:/bin/bash' >etc/passwd

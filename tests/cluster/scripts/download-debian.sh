@@ -12,7 +12,7 @@ packages=(
     # Nodes.
     containerd runc containernetworking-plugins conntrack iproute2 iptables nftables mount systemd util-linux
     # Scripts.
-    bash coreutils dash diffutils findutils grep libc-bin mawk openssl procps sed tar
+    bash coreutils curl dash diffutils findutils grep libc-bin mawk openssl procps sed tar
     # Images, and the load balancer.
     busybox-static catatonit etcd-client etcd-server haproxy
 )
