@@ -269,7 +269,7 @@ fn explain(remark: &ValueRemark, own: KubernetesVersion) -> Option<(Severity, St
         ValueRemark::UnknownFields => (
             Severity::Note,
             "fields that this version of Kubernetes does not have".to_owned(),
-            "nothing to do, unless a newer or modified kube-apiserver wrote them: the next write drops them",
+            "nothing to do: they are not served, and an update of an object in protobuf keeps them",
         ),
         ValueRemark::StaleEncryption => (
             Severity::Note,
