@@ -1,5 +1,6 @@
 pub const METHODS: &[GrpcMethod] = &[
     GrpcMethod { service: "etcdserverpb.KV", name: "Range", kind: "unary" },
+    GrpcMethod { service: "etcdserverpb.KV", name: "RangeStream", kind: "server_stream" },
     GrpcMethod { service: "etcdserverpb.KV", name: "Put", kind: "unary" },
     GrpcMethod { service: "etcdserverpb.KV", name: "DeleteRange", kind: "unary" },
     GrpcMethod { service: "etcdserverpb.KV", name: "Txn", kind: "unary" },
