@@ -77,7 +77,8 @@ impl<'a> Sequence<'a> {
 
         if self.object.name().contains(NAME) {
             // Without a label selector, a server may read just one key.
-            let path = format!("{}?{}", self.collection, self.name_selector());
+            let selector = self.name_selector();
+            let path = format!("{}?{selector}", self.collection);
             steps.push(Step::get(&self.text("accept"), path));
         }
 

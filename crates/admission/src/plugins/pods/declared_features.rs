@@ -113,12 +113,6 @@ mod tests {
         assert_eq!(resize("2Ki", &[FEATURE]), Ok(()));
         assert!(resize("2Ki", &[]).unwrap_err().contains(FEATURE));
     }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::testing::{FakeLister, TestRequest, json, named};
 
     #[test]
     fn resize_of_the_whole_pod_needs_the_feature() {

@@ -202,7 +202,8 @@ mod tests {
             (V2.replace("json", "vnd.kubernetes.protobuf"), Some(Format::Protobuf)),
         ] {
             let head = http::Request::get("/apis").header("accept", &accept).body(()).unwrap().into_parts().0;
-            assert_eq!(wanted(&head).map(|negotiated| negotiated.format), want, "{accept}");
+            let accepted = wanted(&head, FeatureGates::default());
+            assert_eq!(accepted.map(|accepted| accepted.negotiated.format), want, "{accept}");
         }
     }
 }
