@@ -42,6 +42,9 @@ const OTHER_NAMES: &[&str] = &[
     "defaultAllow",
     // An HTTP header.
     "audit-id",
+    // Paths of URLs.
+    "/metrics",
+    "/version",
     // The annotation `preferAvoidPods` of nodes, and the Go names in its errors.
     "preferAvoidPods",
     "podSignature.podController",

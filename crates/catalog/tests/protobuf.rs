@@ -192,7 +192,7 @@ fn read(schema: &Struct, bytes: &[u8]) -> Result<Value, String> {
 fn fixtures() -> Vec<Fixture> {
     let mut all = fixtures_in(recordings::fixtures(), KubernetesVersion::DEFAULT);
     all.extend(fixtures_in(
-        pintle_skip::external_data("kubernetes/roundtrip-1.37"),
+        pintle_skip::optional_external_data("kubernetes/roundtrip-1.37"),
         KubernetesVersion::new(37),
     ));
     all

@@ -52,6 +52,15 @@ pub fn skip_optional(reason: impl Display) {
 /// Like [`skip`], but only if the variable is set.
 #[track_caller]
 pub fn external_data(set: &str) -> Option<PathBuf> {
+    find_external_data(set, skip)
+}
+
+/// Like [`external_data`], for a set that CI need not have: it never fails the test.
+pub fn optional_external_data(set: &str) -> Option<PathBuf> {
+    find_external_data(set, skip_optional)
+}
+
+fn find_external_data(set: &str, report_missing: fn(String)) -> Option<PathBuf> {
     let Some(directory) = path_in_variable(EXTERNAL_DATA) else {
         skip_optional(format_args!(
             "set {EXTERNAL_DATA} to a directory with {set}; see {EXTERNAL_DATA_PAGE}"
@@ -62,7 +71,7 @@ pub fn external_data(set: &str) -> Option<PathBuf> {
     let path = directory.join(set);
     if !path.exists() {
         let directory = directory.display();
-        skip(format_args!("{EXTERNAL_DATA} is {directory}, which lacks {set}; see {EXTERNAL_DATA_PAGE}"));
+        report_missing(format!("{EXTERNAL_DATA} is {directory}, which lacks {set}; see {EXTERNAL_DATA_PAGE}"));
         return None;
     }
     Some(path)

@@ -439,7 +439,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
             &["names", "object", "status", "strfmt", "url"],
             &["field", "group", "netip", "quantity", "time"],
             &["value"],
-            &["base64", "go_quote", "net", "regexp", "resource_version"],
+            &["base64", "go_quote", "kubernetes_version", "net", "regexp", "resource_version"],
         ],
     },
 ];

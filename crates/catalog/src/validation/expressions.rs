@@ -10,7 +10,7 @@ const FIELDS: [&str; 4] = ["expression", "messageExpression", "rule", "valueExpr
 
 /// What the expressions of an object can use. `old` is the object that it replaces.
 ///
-/// Upstream: admissionregistration.preexistingExpressions, apiextensions.findPreexistingExpressions
+/// See upstream: admissionregistration.preexistingExpressions, apiextensions.findPreexistingExpressions
 pub(super) fn compatibility(gates: FeatureGates, old: Option<&Value>) -> Compatibility {
     let mut stored = Vec::new();
     if let Some(old) = old {

@@ -1,6 +1,6 @@
 //! `RangeStream`: its chunks merge into the response of `Range`, whatever happens between them.
 
-use super::members::{Members, socket};
+use super::members::{Members, socket, wait_listening};
 use crate::fixtures::{delete, get, get_all, put, txn};
 use futures_util::{StreamExt, TryStreamExt};
 use pintle_raftstore::node::{Node, NodeError};
@@ -29,6 +29,7 @@ async fn start() -> Members {
 
 async fn connect(members: &Members, index: usize) -> KvClient<Channel> {
     let url = members.client_urls().remove(index);
+    wait_listening(&url).await;
     KvClient::new(Endpoint::from_shared(url).unwrap().connect().await.unwrap())
 }
 

@@ -4,7 +4,7 @@
 use pintle_meta::{GroupResource, Value};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
-/// Upstream: exclusion.excluded
+/// See upstream: exclusion.excluded
 const EXCLUDED: [(&str, &str); 6] = [
     ("authentication.k8s.io", "selfsubjectreviews"),
     ("authentication.k8s.io", "tokenreviews"),

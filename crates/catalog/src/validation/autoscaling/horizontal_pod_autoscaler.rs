@@ -227,10 +227,13 @@ mod tests {
 
     #[test]
     fn condition_has_no_negative_generation() {
-        let observed = r#"{"status":{"conditions":[{"type":"A","status":"True","observedGeneration":-1}]}}"#;
+        let observed = json_text!({
+            "spec": {"maxReplicas": 3},
+            "status": {"conditions": [{"type": "A", "status": "True", "observedGeneration": -1}]}
+        });
         let error =
             "status.conditions[0].observedGeneration: Invalid value: -1: must be greater than or equal to 0";
         let ctx = ValidationContext { subresource: "status", ..context_as(37) };
-        check_update_with(ctx, KIND, &autoscaler(""), observed, &[error]);
+        check_update_with(ctx, KIND, &autoscaler(""), &observed, &[error]);
     }
 }

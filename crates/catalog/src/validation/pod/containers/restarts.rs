@@ -161,7 +161,7 @@ pub(super) fn forbid_disabled_resize(
     }
 }
 
-/// Upstream: pod.hasRestartableInitContainerResizePolicy
+/// See upstream: pod.hasRestartableInitContainerResizePolicy
 fn sidecar_has_resize_policy(spec: &FieldValue<'_>) -> bool {
     spec.value().items_at(&["initContainers"]).iter().any(|container| {
         container.text_at(&["restartPolicy"]) == "Always" && !container.items_at(&["resizePolicy"]).is_empty()
