@@ -56,6 +56,15 @@ pub(super) fn validate_immutable(value: &FieldValue<'_>, old: &FieldValue<'_>, e
     }
 }
 
+/// Field of a feature that this server lacks: an update can keep or remove a stored value, but not change it.
+///
+/// See upstream: validate.ForbiddenPointer
+pub(super) fn forbid_change(field: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+    if field.is_set() && !field.is_equal(old) {
+        errors.push(field.forbidden(""));
+    }
+}
+
 /// Name that is valid if it is set.
 pub(super) fn optional_name(name: &FieldValue<'_>, rule: fn(&str) -> Vec<String>, errors: &mut ErrorList) {
     if name.is_set() {

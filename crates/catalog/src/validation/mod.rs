@@ -32,6 +32,8 @@ mod storage;
 mod storagemigration;
 #[cfg(test)]
 mod testing;
+#[cfg(test)]
+mod tests;
 mod webhook;
 
 pub use addresses::is_endpoint_ip;

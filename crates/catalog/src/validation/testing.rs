@@ -68,17 +68,23 @@ pub(crate) fn update_errors(kind: &str, old: &str, object: &str) -> Vec<String> 
 /// [`check_update`] for objects that have a status: they are not prepared like on create.
 #[track_caller]
 pub(crate) fn check_update_with_status(kind: &str, old: &str, object: &str, wanted: &[&str]) {
-    let (resource, version) = find_resource(kind, FeatureGates::default());
-    let status_ctx = ValidationContext { subresource: "status", ..ValidationContext::default() };
+    check_stored_update(ValidationContext::default(), kind, old, object, wanted);
+}
+
+/// [`check_update_with`] for objects that have fields which a create would drop.
+#[track_caller]
+pub(crate) fn check_stored_update(
+    ctx: ValidationContext<'_>,
+    kind: &str,
+    old: &str,
+    object: &str,
+    wanted: &[&str],
+) {
+    let (resource, version) = find_resource(kind, ctx.gates);
+    let status_ctx = ValidationContext { subresource: "status", ..ctx };
     let prepare = |object: &str| decode_and_prepare(resource, version, object, &status_ctx);
 
-    check_prepared_update(
-        resource,
-        ValidationContext::default(),
-        &prepare(old),
-        &prepare(object),
-        (kind, wanted),
-    );
+    check_prepared_update(resource, ctx, &prepare(old), &prepare(object), (kind, wanted));
 }
 
 #[track_caller]

@@ -8,6 +8,7 @@
 mod annotations;
 mod claims;
 mod containers;
+mod eviction_responders;
 mod network;
 mod options;
 mod printed;
@@ -123,6 +124,7 @@ pub(super) fn validate_pod_spec(
 
     security::validate_os(spec, options.gates, errors);
     validate_scheduling_group(&spec.get("schedulingGroup"), errors);
+    eviction_responders::validate_eviction_responders(spec, errors);
     containers::validate_file_key_ref_volumes(spec, errors);
 }
 

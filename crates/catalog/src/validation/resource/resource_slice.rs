@@ -6,6 +6,7 @@ use super::device::{validate_device, validate_node_selection};
 use super::lists::{by_name, validate_map, validate_set};
 use super::names::{validate_label, validate_label_key, validate_pool_name};
 use crate::feature_gates::FeatureGates;
+use crate::validation::declarative::forbid_change;
 use crate::validation::pod::validate_csi_driver_name;
 use pintle_meta::field::go_quote;
 use pintle_meta::{KubernetesVersion, Value};
@@ -82,7 +83,11 @@ fn validate_resource_slice_spec(
         validate_device(device, old_devices.as_ref(), per_device_node_selection, gates, errors)
     });
     validate_set(&shared_counters, COUNTER_SETS_MAX, errors, by_name, validate_counter_set);
+    validate_partition_type_attribute(spec, errors);
     validate_skip_node_operations(&spec.get("skipNodeOperations"), errors);
+    if let Some(old) = old {
+        forbid_change(&spec.get("partitionTypeAttribute"), &old.get("partitionTypeAttribute"), errors);
+    }
 
     let driver = spec.value().text_at(&["driver"]);
     if is_1_37_or_later && errors.is_empty() && driver.chars().any(char::is_uppercase) {
@@ -90,6 +95,43 @@ fn validate_resource_slice_spec(
         errors.warn(format!(
             "spec.driver: driver names should be lowercase; {driver} contains uppercase characters"
         ));
+    }
+}
+
+/// Each device that consumes counters has the named attribute, as a string.
+///
+/// See upstream: resource.validatePartitionTypeAttribute
+fn validate_partition_type_attribute(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+    let name = spec.get("partitionTypeAttribute");
+    if !name.is_set() {
+        return;
+    }
+
+    let devices = spec.get("devices");
+    let is_partition = |device: &Value| !device["consumesCounters"].is_empty();
+    if !devices.list().iter().any(is_partition) {
+        errors.push(name.invalid("may only be set on a slice which declares devices that consume counters"));
+    }
+
+    // A device can omit the domain of its own driver.
+    let domain = format!("{}/", spec.value().text_at(&["driver"]));
+    let bare_name = name.text().strip_prefix(&domain).unwrap_or(name.text());
+    for device in devices.items().filter(|device| is_partition(device.value())) {
+        if errors.is_full() {
+            return;
+        }
+
+        let attributes = device.get("attributes");
+        let attribute = attributes.key(name.text());
+        let value = if attribute.is_set() { attribute.value() } else { &attributes.value()[bare_name] };
+        if value.is_null() {
+            let detail = "device consumes counters and `partitionTypeAttribute` names this attribute, so it \
+                          must be set";
+            errors.push(attribute.required(detail));
+        } else if value["string"].is_null() {
+            let detail = "must be a string value because `partitionTypeAttribute` names this attribute";
+            errors.push(attribute.with_value(value).invalid(detail));
+        }
     }
 }
 

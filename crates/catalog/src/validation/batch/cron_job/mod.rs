@@ -3,7 +3,7 @@
 mod schedule;
 mod time_zone;
 
-use super::job::{job_warnings, validate_job_spec};
+use super::job::{job_warnings, validate_job_spec, validate_scheduling_update};
 use crate::validation::apps::warnings::name_warning;
 use crate::validation::pod::PodOptions;
 use pintle_meta::Object;
@@ -46,6 +46,9 @@ impl Validation for CronJob {
         validate_object_meta_update(object, old, errors);
         let options = PodOptions::new(ctx, Some(&old.get("spec.jobTemplate.spec.template.spec")));
         validate_cron_job_spec(&object.get("spec"), Some(&old.get("spec")), &options, errors);
+
+        let job_spec = object.get("spec.jobTemplate.spec");
+        validate_scheduling_update(&job_spec, &old.get("spec.jobTemplate.spec"), errors);
     }
 
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {

@@ -9,7 +9,7 @@ mod status_change;
 mod success_policy;
 mod template_change;
 
-pub(super) use spec::validate_job_spec;
+pub(super) use spec::{validate_job_spec, validate_scheduling_update};
 
 use crate::feature_gates::FeatureGates;
 use crate::validation::apps::selector::{validate_matches_template, validate_ratcheted_selector};
@@ -134,6 +134,7 @@ fn validate_spec_changes(
     {
         validate_immutable_field(&spec.get(member), &old_spec.get(member), errors);
     }
+    validate_scheduling_update(&spec, &old_spec, errors);
 }
 
 /// The names of an indexed job's pods, which end in their index, are DNS labels.

@@ -3,8 +3,9 @@
 use super::failure_policy::validate_pod_failure_policy;
 use super::success_policy::validate_success_policy;
 use crate::validation::apps::counts::non_negative_each;
+use crate::validation::declarative::forbid_change;
 use crate::validation::pod::{self, PodOptions};
-use pintle_meta::names;
+use pintle_meta::{FieldError, Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Highest `parallelism` of an indexed job.
@@ -61,6 +62,21 @@ pub(in crate::validation::batch) fn validate_job_spec(
     let template = spec.get("template");
     pod::validate_pod_template_spec(&template, options, errors);
     validate_restart_policy(&template.get("spec.restartPolicy"), spec, errors);
+}
+
+/// An update keeps a stored `scheduling` as it is, as in kube-apiserver without the gate WorkloadWithJob.
+pub(in crate::validation::batch) fn validate_scheduling_update(
+    spec: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
+    let scheduling = spec.get("scheduling");
+    let old_scheduling = old.get("scheduling");
+
+    forbid_change(&scheduling, &old_scheduling, errors);
+    if old_scheduling.is_set() && !scheduling.is_set() {
+        errors.push(FieldError::invalid(scheduling.path(), &Value::Null, "field cannot be cleared once set"));
+    }
 }
 
 /// Whether the completion mode is Indexed.

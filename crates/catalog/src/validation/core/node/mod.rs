@@ -7,6 +7,7 @@ mod taints;
 
 use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::{cidr_warnings, validate_legacy_cidr};
+use crate::validation::declarative::forbid_change;
 use crate::validation::pod::validate_resource_quantity_value;
 use pintle_meta::net::Cidr;
 use pintle_meta::{FieldError, FieldErrorKind, KubernetesVersion, Value};
@@ -66,6 +67,7 @@ impl Validation for Node {
         if object.get("spec.externalID").value() != old.get("spec.externalID").value() {
             errors.push(object.get("spec.externalID").forbidden("may not be updated"));
         }
+        forbid_change(&object.get("spec.podPreemptionPolicy"), &old.get("spec.podPreemptionPolicy"), errors);
     }
 
     fn warnings(&self, object: &FieldValue<'_>, _old: Option<&FieldValue<'_>>) -> Vec<String> {

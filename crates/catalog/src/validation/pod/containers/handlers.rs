@@ -146,6 +146,17 @@ fn validate_http_get_action(action: &FieldValue<'_>, errors: &mut ErrorList) {
         let name = header.text_at(&["name"]);
         errors.extend(headers.with_value(&name.into()).each_invalid(names::http_header_name(name)));
     }
+
+    let protocol = action.get("protocol");
+    optional_enum(&protocol, &["HTTP1", "HTTP2"], errors);
+    if protocol.text() == "HTTP2" {
+        let host = action.get("host");
+        if scheme.text() != "HTTP" {
+            errors.push(protocol.invalid("is only supported with HTTP (H2C)"));
+        } else if !host.is_empty() {
+            errors.push(host.invalid(r#"must be empty when `protocol` is "HTTP2""#));
+        }
+    }
 }
 
 /// Upstream: core.validateGRPCAction
