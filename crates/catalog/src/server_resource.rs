@@ -111,7 +111,10 @@ mod tests {
             ("devicetaintrules", 36, 35, "v1alpha3"),
             ("devicetaintrules", 37, 36, "v1beta2"),
             ("clustertrustbundles", 37, 36, "v1beta1"),
-            ("clustertrustbundles", 37, 37, "v1"),
+            ("clustertrustbundles", 37, 37, "v1beta1"),
+            ("devicetaintrules", 37, 37, "v1beta2"),
+            ("podcertificaterequests", 37, 37, "v1beta1"),
+            ("storageversionmigrations", 37, 37, "v1beta1"),
             ("customresourcedefinitions", 34, 33, "v1beta1"),
         ] {
             let storage = resource(plural, emulation, min_compatibility).storage.unwrap();
