@@ -79,7 +79,9 @@ async fn way_back_keeps_objects_and_their_expressions() {
 
 #[tokio::test]
 async fn newest_version_serves_its_apis_and_no_removed_ones() {
-    let mut cluster = Cluster::in_memory(&["--emulated-version=1.37", "--runtime-config=api/all=true"]).await;
+    // The new versions must be served without a setting; the removed ones not even with one.
+    let flags = ["--emulated-version=1.37", "--runtime-config=api/alpha=true,api/beta=true"];
+    let mut cluster = Cluster::in_memory(&flags).await;
 
     for (api_version, plural) in [
         ("certificates.k8s.io/v1", "clustertrustbundles"),

@@ -38,6 +38,56 @@ async fn groups_have_the_rules_and_tables_of_1_37() {
 }
 
 #[tokio::test]
+async fn features_that_1_37_promotes_respond_as_in_1_36_with_their_gates() {
+    const PROMOTED: [&str; 9] = [
+        "ClusterTrustBundle",
+        "ClusterTrustBundleProjection",
+        "DRADeviceTaintRules",
+        "HPAScaleToZero",
+        "MaxUnavailableStatefulSet",
+        "PodCertificateRequest",
+        "SELinuxMount",
+        "StorageVersionMigrator",
+        "VolumeLimitScaling",
+    ];
+    const CHANGES: [(&str, &str); 3] = [
+        // Errors show the new field `user` of a projection.
+        (r#"\"Path\":\"p\"}"#, r#"\"Path\":\"p\",\"User\":null}"#),
+        // The migrator can no longer create objects.
+        (r#"["create","list","patch"]"#, r#"["list","patch"]"#),
+        // A kubelet can request a certificate only of a signer that the pod names.
+        (
+            r#""serviceAccountName":"s"}}"#,
+            r#""serviceAccountName":"s","volumes":[{"name":"v","projected":{"sources":[$SOURCE]}}]}}"#,
+        ),
+    ];
+    const SOURCE: &str =
+        r#"$SOURCE = {"podCertificate":{"signerName":"a.io/b","keyType":"ED25519","keyPath":"k"}}"#;
+
+    // Without their headings, the sections switch no gate.
+    let (variables, sections) = include_str!("enabled.txt").split_once("\n# ").unwrap();
+    let mut file = format!("{SOURCE}\n{variables}");
+    for (gate, requests) in sections.split("\n# ").filter_map(|section| section.split_once('\n')) {
+        if PROMOTED.contains(&gate) {
+            file.extend(requests.split_inclusive('\n').map(through_v1));
+        }
+    }
+    for (before, after) in CHANGES {
+        file = file.replace(before, after);
+    }
+
+    replay(&file, true, &[MEMORY, "--emulated-version=1.37"]).await;
+}
+
+/// A line with v1 in place of a beta version, unless it has a field that v1 lacks.
+fn through_v1(line: &str) -> String {
+    if line.contains(r#""pkixPublicKey":"#) {
+        return line.to_owned();
+    }
+    line.replace("/v1beta1/", "/v1/").replace("/v1beta2/", "/v1/")
+}
+
+#[tokio::test]
 async fn gates_can_be_disabled_without_those_that_they_depend_on() {
     replay(include_str!("disabled_alone.txt"), false, &[MEMORY]).await;
 }
