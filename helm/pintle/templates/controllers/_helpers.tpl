@@ -9,6 +9,7 @@ Objects of kube-controller-manager or kube-scheduler. Argument: a description of
 */}}
 {{- define "pintle.controller" -}}
 {{- $root := .root }}
+{{- include "pintle.controller.checkVersion" . }}
 {{- $name := printf "%s-%s" (include "pintle.fullname" $root) .component }}
 {{- $labels := include "pintle.labels" (list $root .component) }}
 {{- $selector := include "pintle.selector" (list $root .component) }}
@@ -142,3 +143,13 @@ contexts:
     context: {cluster: pintle, user: {{ .component }}}
 current-context: pintle
 {{ end }}
+
+{{/* Fails if the program is newer than a chosen Kubernetes version: it would wait for APIs that are not served. */}}
+{{- define "pintle.controller.checkVersion" -}}
+{{- $chosen := .root.Values.kubernetesVersion }}
+{{- $own := regexFind `^v?1\.[0-9]+` .values.image.tag }}
+{{- $emulates := hasKey (.values.extraArgs | default dict) "emulated-version" }}
+{{- if and $chosen $own (not $emulates) (semverCompare (printf ">%s.0" $chosen) $own) }}
+{{- fail (printf "kubernetesVersion: kube-%s %s is newer than the API servers; set its image.tag to a release of %s" .component .values.image.tag $chosen) }}
+{{- end }}
+{{- end }}
