@@ -34,6 +34,7 @@ pub fn server_resource(named: &Resource, gates: FeatureGates) -> Resource {
     }
 
     for version in &mut resource.versions {
+        version.is_of_later_release = !version.lifecycle.is_introduced(gates.version());
         if !version.lifecycle.is_deprecated(gates.version()) {
             version.deprecated = None;
         }
@@ -75,6 +76,7 @@ mod tests {
     use crate::catalog;
     use crate::feature_gates::default_gates;
     use pintle_meta::KubernetesVersion;
+    use pintle_schema::managed_fields::Versions;
 
     fn resource(plural: &str, emulation: u8, min_compatibility: u8) -> Resource {
         let gates = default_gates(EffectiveVersion {
@@ -120,6 +122,15 @@ mod tests {
             let storage = resource(plural, emulation, min_compatibility).storage.unwrap();
             assert_eq!(storage.kind.version, expected, "{plural} as 1.{emulation}");
         }
+    }
+
+    /// A write drops the entries of `managedFields` whose version has no schema.
+    #[test]
+    fn managers_of_later_api_versions_are_known() {
+        let rules = resource("devicetaintrules", 36, 35);
+
+        assert!(rules.schema("resource.k8s.io/v1").is_some());
+        assert!(rules.schema("resource.k8s.io/v1beta2").is_none(), "1.36 has it, but it is off");
     }
 
     #[test]

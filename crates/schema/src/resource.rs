@@ -69,6 +69,8 @@ pub struct Version {
     pub name: Str,
     /// Whether it is served. In the catalog: whether it is served by default.
     pub served: bool,
+    /// Whether only Kubernetes versions after that of the server have it. In the catalog: `false`.
+    pub is_of_later_release: bool,
     /// Kind with group and version.
     pub kind: GroupVersionKind,
     /// Schema of its objects.

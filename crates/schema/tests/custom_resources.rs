@@ -99,6 +99,7 @@ fn tabs(strategy: Arc<dyn Strategy>, validation: Arc<dyn Validation>) -> Arc<Res
             subresources: vec![scale],
             deprecated: None,
             lifecycle: Default::default(),
+            is_of_later_release: false,
         }],
         storage: None,
         generation: 1,

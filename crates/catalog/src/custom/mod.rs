@@ -151,6 +151,7 @@ fn version(version: &Value, group: &Str, names: &Names, scope: Scope, schema: Ar
         subresources: subresources::of(version, &kind, &schema),
         deprecated: None,
         lifecycle: Lifecycle::default(),
+        is_of_later_release: false,
         name,
         kind,
         schema,

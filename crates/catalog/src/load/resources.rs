@@ -172,6 +172,7 @@ fn version(text: &str, group: &Str, definitions: &Definitions) -> Version {
         subresources: Vec::new(),
         deprecated: None,
         lifecycle: Lifecycle::default(),
+        is_of_later_release: false,
         kind,
     }
 }

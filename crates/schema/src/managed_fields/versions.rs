@@ -28,10 +28,11 @@ pub trait Versions {
 
 impl Versions for Resource {
     /// kube-apiserver has the types of all versions of a CRD, but of a built-in resource only those that it
-    /// serves.
+    /// serves. Those of later releases count too, or a write would drop the managers that a newer server has stored.
     fn schema(&self, api_version: &str) -> Option<Arc<Struct>> {
-        let version = self.version_of(api_version).filter(|version| version.served || self.is_custom())?;
-        Some(Arc::clone(&version.schema))
+        let version = self.version_of(api_version)?;
+        let is_known = version.served || version.is_of_later_release || self.is_custom();
+        is_known.then(|| Arc::clone(&version.schema))
     }
 
     /// Upstream: customresource.customResourceStrategy.GetResetFields, apiserver.getStatusResetFields
