@@ -134,7 +134,7 @@ impl ValueInspector {
         let mut remarks = Vec::from_iter(remark_on_form(resource, &bytes));
         remarks.extend(uncompiled::fields(resource, &object).into_iter().map(ValueRemark::Uncompiled));
         if let Some(change) = &self.change {
-            remarks.extend(change.remarks(resource, &object));
+            remarks.extend(change.remarks(resource, &bytes));
         }
         if resource.group.is_empty() && resource.names.plural == "nodes" {
             let version = object.text_at(&["status", "nodeInfo", "kubeletVersion"]);

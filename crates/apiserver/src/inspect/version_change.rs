@@ -2,7 +2,7 @@
 //!
 //! There is no list of such changes. The server's own strategies and validation judge each object as both versions.
 
-use super::{ValueRemark, storage_of};
+use super::{ValueRemark, decode_object, storage_of};
 use pintle_catalog::{catalog, server_resource};
 use pintle_config::{FeatureGates, RuntimeConfig};
 use pintle_meta::Value;
@@ -42,18 +42,25 @@ impl VersionChange {
         self.old.served.difference(&self.new.served).cloned().collect()
     }
 
-    /// Remarks on a decoded object.
-    pub(super) fn remarks(&self, resource: &Resource, object: &Value) -> Vec<ValueRemark> {
+    /// Remarks on a decrypted value.
+    pub(super) fn remarks(&self, resource: &Resource, bytes: &[u8]) -> Vec<ValueRemark> {
         let Some(old) = self.old.serving(resource) else { return Vec::new() };
         let Some(new) = self.new.serving(resource) else { return vec![ValueRemark::NoLongerServed] };
 
+        // Each version has its own fields. What the new one can't decode is reported by the caller, and what the
+        // old one can't decode is not in use.
+        let Ok(mut old_object) = decode_object(old, bytes) else { return Vec::new() };
+        let Ok(mut new_object) = decode_object(new, bytes) else { return Vec::new() };
+
         // Controllers write the status; nobody creates an object with it.
-        let mut object = object.clone();
-        object.take_at(&["status"]);
+        old_object.take_at(&["status"]);
+        new_object.take_at(&["status"]);
+
+        let mut after = unaccepted_fields(new, self.new.gates, &new_object);
+        add_dropped(&old_object, &new_object, "", &mut after);
 
         // A stored object may be no valid new one in either version.
-        let before = unaccepted_fields(old, self.old.gates, &object);
-        let after = unaccepted_fields(new, self.new.gates, &object);
+        let before = unaccepted_fields(old, self.old.gates, &old_object);
         after.difference(&before).cloned().map(ValueRemark::NoLongerAccepted).collect()
     }
 }
@@ -153,24 +160,29 @@ fn without_keys(path: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::decode_object;
     use super::*;
-    use pintle_config::default_gates;
+    use pintle_config::{Gate, default_gates};
     use pintle_meta::{EffectiveVersion, KubernetesVersion};
     use serde_json::json;
 
+    fn gates(minor: u8) -> FeatureGates {
+        default_gates(EffectiveVersion::of(KubernetesVersion::new(minor)))
+    }
+
     fn change(old: u8, new: u8) -> VersionChange {
-        let gates = |minor: u8| default_gates(EffectiveVersion::of(KubernetesVersion::new(minor)));
         VersionChange::new(&RuntimeConfig::default(), gates(old), gates(new))
     }
 
     /// Remarks on an object of the core group.
     fn remarks(change: &VersionChange, kind: &str, spec: &serde_json::Value) -> Vec<ValueRemark> {
-        let resource = catalog().resources().iter().find(|resource| resource.names.kind == kind).unwrap();
         let metadata = json!({"name": "a", "namespace": "default"});
-        let stored = json!({"apiVersion": "v1", "kind": kind, "metadata": metadata, "spec": spec});
+        remarks_on(change, &json!({"apiVersion": "v1", "kind": kind, "metadata": metadata, "spec": spec}))
+    }
 
-        change.remarks(resource, &decode_object(resource, stored.to_string().as_bytes()).unwrap())
+    fn remarks_on(change: &VersionChange, stored: &serde_json::Value) -> Vec<ValueRemark> {
+        let kind = stored["kind"].as_str().unwrap();
+        let resource = catalog().resources().iter().find(|resource| resource.names.kind == kind).unwrap();
+        change.remarks(resource, stored.to_string().as_bytes())
     }
 
     #[test]
@@ -192,6 +204,18 @@ mod tests {
         let expected = ValueRemark::NoLongerAccepted("spec.volumes".to_owned());
         assert_eq!(remarks(&change(35, 34), "Pod", &spec), [expected]);
         assert!(remarks(&change(35, 36), "Pod", &spec).is_empty());
+    }
+
+    #[test]
+    fn field_counts_if_the_new_version_lacks_it() {
+        let [old, new] = [36, 37].map(|minor| gates(minor).with(Gate::DRANodeAllocatableResources, true));
+        let change = VersionChange::new(&RuntimeConfig::default(), old, new);
+        let mappings = json!({"cpu": {"allocationMultiplier": "1"}});
+        let spec = json!({"devices": [{"name": "a", "nodeAllocatableResourceMappings": mappings}]});
+        let slice = json!({"apiVersion": "resource.k8s.io/v1", "kind": "ResourceSlice", "spec": spec});
+
+        let expected = "spec.devices[].nodeAllocatableResourceMappings".to_owned();
+        assert!(remarks_on(&change, &slice).contains(&ValueRemark::NoLongerAccepted(expected)));
     }
 
     #[test]
