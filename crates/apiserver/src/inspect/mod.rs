@@ -62,6 +62,8 @@ pub enum ValueRemark {
     NoLongerServed,
     /// In a new object, only the new Kubernetes version would reject or drop this field.
     NoLongerAccepted(String),
+    /// It is a policy or a webhook configuration that the new Kubernetes version skips for these requests.
+    NoLongerApplied(String),
     /// It is a Node, whose kubelet has this version.
     KubeletVersion(String),
     /// It has this `apiVersion`, which is not the storage version.

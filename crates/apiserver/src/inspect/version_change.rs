@@ -1,10 +1,12 @@
-//! What a server accepts as one Kubernetes version, but not as another: APIs, and fields of objects.
+//! What a server accepts as one Kubernetes version, but not as another: APIs, fields of objects, and the rules of
+//! admission that it applies.
 //!
-//! There is no list of such changes. The server's own strategies and validation judge each object as both versions.
+//! There is no list of such fields. The server's own strategies and validation judge each object as both versions.
 
 use super::{ValueRemark, decode_object, storage_of};
+use pintle_catalog::validation::excluded_resources_named_by_rule;
 use pintle_catalog::{catalog, server_resource};
-use pintle_config::{FeatureGates, RuntimeConfig};
+use pintle_config::{FeatureGates, Gate, RuntimeConfig};
 use pintle_meta::Value;
 use pintle_schema::Resource;
 use pintle_schema::resource::Scope;
@@ -61,7 +63,33 @@ impl VersionChange {
 
         // A stored object may be no valid new one in either version.
         let before = unaccepted_fields(old, self.old.gates, &old_object);
-        after.difference(&before).cloned().map(ValueRemark::NoLongerAccepted).collect()
+        let unaccepted = after.difference(&before).cloned().map(ValueRemark::NoLongerAccepted);
+
+        let skipped = self.skipped_requests(resource, &new_object);
+        unaccepted.chain(skipped.into_iter().map(ValueRemark::NoLongerApplied)).collect()
+    }
+
+    /// Requests to which only the old version applies a policy or a webhook configuration.
+    fn skipped_requests(&self, resource: &Resource, object: &Value) -> BTreeSet<String> {
+        let mut skipped = BTreeSet::new();
+        if resource.group != "admissionregistration.k8s.io" {
+            return skipped;
+        }
+        let states = |gate: Gate| (self.old.gates.is_enabled(gate), self.new.gates.is_enabled(gate));
+
+        // Their beta version is served without the gate too.
+        if resource.names.plural == "mutatingadmissionpolicies"
+            && states(Gate::MutatingAdmissionPolicy) == (true, false)
+        {
+            skipped.insert("any request".to_owned());
+        }
+
+        if states(Gate::ExcludeAdmissionWebhookVirtualResources) == (false, true) {
+            let rules =
+                object.items_at(&["webhooks"]).iter().flat_map(|webhook| webhook.items_at(&["rules"]));
+            skipped.extend(rules.flat_map(excluded_resources_named_by_rule).map(|named| named.to_string()));
+        }
+        skipped
     }
 }
 
@@ -161,7 +189,7 @@ fn without_keys(path: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pintle_config::{Gate, default_gates};
+    use pintle_config::default_gates;
     use pintle_meta::{EffectiveVersion, KubernetesVersion};
     use serde_json::json;
 
@@ -216,6 +244,34 @@ mod tests {
 
         let expected = "spec.devices[].nodeAllocatableResourceMappings".to_owned();
         assert!(remarks_on(&change, &slice).contains(&ValueRemark::NoLongerAccepted(expected)));
+    }
+
+    #[test]
+    fn webhook_counts_if_only_the_new_version_skips_it_for_a_review() {
+        let rule = json!({"apiGroups": ["authentication.k8s.io"], "resources": ["tokenreviews"]});
+        let configuration = json!({
+            "apiVersion": "admissionregistration.k8s.io/v1",
+            "kind": "ValidatingWebhookConfiguration",
+            "webhooks": [{"name": "a.example.com", "rules": [rule]}],
+        });
+
+        let expected = ValueRemark::NoLongerApplied("tokenreviews.authentication.k8s.io".to_owned());
+        assert!(remarks_on(&change(36, 37), &configuration).contains(&expected));
+        assert!(!remarks_on(&change(37, 36), &configuration).contains(&expected));
+    }
+
+    #[test]
+    fn served_policy_counts_if_the_new_version_lacks_its_gate() {
+        let mut config = RuntimeConfig::default();
+        config.set("api/beta", true).unwrap();
+        let policy =
+            json!({"apiVersion": "admissionregistration.k8s.io/v1beta1", "kind": "MutatingAdmissionPolicy"});
+        let remarks_as =
+            |new: FeatureGates| remarks_on(&VersionChange::new(&config, gates(36), new), &policy);
+
+        let expected = ValueRemark::NoLongerApplied("any request".to_owned());
+        assert_eq!(remarks_as(gates(35)), [expected]);
+        assert!(remarks_as(gates(35).with(Gate::MutatingAdmissionPolicy, true)).is_empty());
     }
 
     #[test]

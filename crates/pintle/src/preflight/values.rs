@@ -250,6 +250,12 @@ fn explain(remark: &ValueRemark, own: KubernetesVersion) -> Option<(Severity, St
             "the stored objects stay as they are. Change the manifests and templates from which they are \
              created, or keep the feature with --feature-gates",
         ),
+        ValueRemark::NoLongerApplied(requests) => (
+            Severity::Warning,
+            format!("Kubernetes {own} would not apply them to {requests}"),
+            "make sure that the cluster does not depend on it. Policies need the feature gate \
+             MutatingAdmissionPolicy=true, and webhooks ExcludeAdmissionWebhookVirtualResources=false",
+        ),
         ValueRemark::OtherVersion(version) => (
             Severity::Note,
             format!("stored as {version}"),
