@@ -5,6 +5,7 @@ use pintle_tests::{Cluster, Etcd, TOKEN};
 use serde_json::json;
 
 const POLICIES: &str = "/apis/admissionregistration.k8s.io/v1/mutatingadmissionpolicies";
+const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
 
 #[tokio::test]
 async fn move_needs_the_setting_for_the_version_of_the_cluster() {
@@ -60,6 +61,15 @@ async fn way_back_lists_the_objects_flags_and_requests_that_the_older_version_la
     }});
     cluster.ok("POST", POLICIES, &policy).await;
 
+    // Two servers that the command does not ask.
+    let labels = json!({"apiserver.kubernetes.io/identity": "kube-apiserver"});
+    let spec = json!({"renewTime": "2999-01-01T00:00:00.000000Z", "leaseDurationSeconds": 3600});
+    for name in ["a", "b"] {
+        cluster
+            .ok("POST", LEASES, &json!({"metadata": {"name": name, "labels": labels}, "spec": spec}))
+            .await;
+    }
+
     let url = format!("https://{}", cluster.server.address());
     let write_kubeconfig = |token: &str| {
         let server = json!({"server": url, "certificate-authority": cluster.server.certificate()});
@@ -87,6 +97,7 @@ async fn way_back_lists_the_objects_flags_and_requests_that_the_older_version_la
         "InPlacePodVerticalScalingInitContainers has no effect: Kubernetes 1.35 has no such gate",
         "admissionregistration.k8s.io/v1/mutatingadmissionpolicies was requested",
         "may have run for less than a day",
+        "2 API servers renew their Leases, but the command has asked 1",
     ];
     assert_messages(&back, "warning", &warnings);
     assert_messages(&back, "error", &[]);
