@@ -2,8 +2,8 @@
 //! and the schemas of CRDs with their patterns.
 
 use super::{is_crd, storage_of};
-use pintle_config::{FeatureGates, Gate};
-use pintle_meta::Value;
+use pintle_config::{Gate, default_gates};
+use pintle_meta::{EffectiveVersion, KubernetesVersion, Value};
 use pintle_schema::Resource;
 use pintle_schema::structural::{AdditionalProperties, Structural};
 use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext};
@@ -77,8 +77,10 @@ fn add_patterns(schema: &Structural, path: &str, fields: &mut Vec<String>) {
 
 /// The scheduler evaluates selectors. The server only compiles them when it validates a write.
 fn of_selectors(resource: &Resource, object: &Value) -> Vec<String> {
-    // Stored selectors may use features whose gates have been turned off since.
-    let gates = FeatureGates::default()
+    // Stored selectors may use the syntax of any version, and features whose gates have been turned off since.
+    let version =
+        EffectiveVersion { min_compatibility: KubernetesVersion::NEWEST, ..EffectiveVersion::default() };
+    let gates = default_gates(version)
         .with(Gate::DRAConsumableCapacity, true)
         .with(Gate::DRAListTypeAttributes, true);
     let context = ValidationContext { gates, ..ValidationContext::default() };
@@ -92,4 +94,22 @@ fn of_selectors(resource: &Resource, object: &Value) -> Vec<String> {
 
     let fields = errors.into_vec().into_iter().map(|error| error.path);
     fields.filter(|field| field.ends_with(".cel.expression")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_catalog::catalog;
+    use pintle_meta::value::parse;
+    use serde_json::json;
+
+    #[test]
+    fn selector_may_use_the_syntax_of_the_newest_version() {
+        let expressions = ["device.attributes['a.io'].`a-b` == 1", "device."];
+        let selectors = expressions.map(|expression| json!({"cel": {"expression": expression}}));
+        let class = parse(json!({"spec": {"selectors": selectors}}).to_string().as_bytes()).unwrap();
+
+        let classes = catalog().resource("resource.k8s.io", "deviceclasses").unwrap();
+        assert_eq!(of_selectors(classes, &class), ["spec.selectors[1].cel.expression"]);
+    }
 }
