@@ -107,9 +107,9 @@ impl Node {
     /// [`PeerError::Rejected`].
     pub async fn read_index_for_peer(
         &self,
-        _: wire::ReadIndexRequest,
+        request: wire::ReadIndexRequest,
     ) -> PeerResult<wire::ReadIndexResponse> {
-        match self.inner.consensus.read_index().await {
+        match self.inner.consensus.read_index_for(request.follower, request.term).await {
             Ok(entry_id) => {
                 let read = pintle_wire::pintle::raft::LogId { term: entry_id.term, index: entry_id.index };
                 Ok(wire::ReadIndexResponse { read: Some(read) })

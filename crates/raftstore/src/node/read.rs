@@ -109,7 +109,11 @@ impl Inner {
 
     async fn forward_read_index(&self, leader: u64) -> std::result::Result<u64, Retry> {
         let peer = self.peer(leader).ok_or(Retry::Changed)?;
-        match self.consensus.while_leads(leader, peer.read_index(ReadIndexRequest {})).await {
+        // Read after the waiting reads began, so that the request confirms the leader for them.
+        let term = self.consensus.current_term().await.map_err(Retry::of)?;
+        let request = ReadIndexRequest { follower: self.identity.member, term };
+
+        match self.consensus.while_leads(leader, peer.read_index(request)).await {
             Ok(response) => Ok(response.read.map_or(0, |read| read.index)),
             Err(PeerError::Rejected(Rejection::NotLeader(_))) => Err(Retry::Later),
             Err(error) => {

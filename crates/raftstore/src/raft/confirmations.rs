@@ -60,17 +60,20 @@ impl Confirmations {
             let has_accepted = |voter: u64| {
                 accepted.term == term && accepted.followers.get(&voter).is_some_and(|sent| *sent > read)
             };
-
-            // Any two majorities of a set overlap, so no other leader can have been elected before `read` began. In a
-            // joint consensus an election needs both sets, and so does this.
-            configs.iter().all(|voters| {
-                let count = voters.iter().filter(|voter| **voter == leader || has_accepted(**voter)).count();
-                count > voters.len() / 2
-            })
+            is_quorum(configs, |voter| voter == leader || has_accepted(voter))
         };
 
         self.accepted.subscribe().wait_for(is_confirmed).await.map(drop).expect("`self` has the sender");
     }
+}
+
+/// Whether a majority of each set of voters has confirmed a leader. Any two majorities of a set overlap, so no other
+/// leader can have been elected before they did. In a joint consensus an election needs both sets, and so does this.
+pub(super) fn is_quorum(configs: &[BTreeSet<u64>], has_confirmed: impl Fn(u64) -> bool) -> bool {
+    configs.iter().all(|voters| {
+        let count = voters.iter().filter(|voter| has_confirmed(**voter)).count();
+        count > voters.len() / 2
+    })
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ pub use error::ConsensusError;
 pub use participation::DiskStall;
 pub use status::{Leadership, MemberStatus, Progress};
 
-use super::confirmations::Confirmations;
+use super::confirmations::{Confirmations, is_quorum};
 use super::disk_quota::DiskQuota;
 use super::leader_contact::LeaderContact;
 use super::log_reversion::Acknowledgements;
@@ -226,7 +226,13 @@ impl Consensus {
     pub async fn read_index(&self) -> Result<EntryId, ConsensusError> {
         // The ticket comes first, so that the heartbeat which openraft sends for this read has a later one.
         let ticket = self.confirmations.ticket();
-        let read = self.ask_for_read_index().await?;
+
+        // No acknowledgement of a message that was sent before this call counts, however recent it is. openraft sends
+        // a heartbeat, but may not wait for that one.
+        let max_ack_age = Some(Duration::ZERO);
+        let sends_heartbeat = !self.are_heartbeats_paused.load(Ordering::Relaxed);
+        let option = LinearizerOption::new(max_ack_age, sends_heartbeat).with_wait_timeout(RESPONSE_TIMEOUT);
+        let read = self.ask_for_read_index(option).await?;
 
         let configs = self.metrics.borrow_watched().membership_config.membership().get_joint_config().clone();
         let confirmed = self.confirmations.wait_for_quorum(self.id, read.term, ticket, &configs);
@@ -234,13 +240,45 @@ impl Consensus {
         Ok(read)
     }
 
-    /// The read index is an entry of the leader's term. openraft sends a heartbeat for it, but may not wait for that.
-    async fn ask_for_read_index(&self) -> Result<EntryId, ConsensusError> {
-        // No acknowledgement of a message that was sent before this call counts, however recent it is.
-        let max_ack_age = Some(Duration::ZERO);
-        let sends_heartbeat = !self.are_heartbeats_paused.load(Ordering::Relaxed);
-        let option = LinearizerOption::new(max_ack_age, sends_heartbeat).with_wait_timeout(RESPONSE_TIMEOUT);
+    /// Returns the read index for reads on `follower`, whose [`current_term`](Self::current_term) was `term` after they
+    /// began. So it has confirmed the leader of that term, and if the two are a quorum, no heartbeat is needed.
+    ///
+    /// # Errors
+    /// As [`read_index`](Self::read_index).
+    pub async fn read_index_for(&self, follower: u64, term: u64) -> Result<EntryId, ConsensusError> {
+        if self.is_quorum_with(follower) {
+            // openraft only checks its lease here. The read does not rely on that.
+            let at_once = LinearizerOption::new(None, false).with_wait_timeout(Duration::ZERO);
+            let read = self.ask_for_read_index(at_once).await;
 
+            // The voters are checked again, because only now are they known to be those of the leader.
+            if let Ok(read) = read
+                && read.term == term
+                && self.is_quorum_with(follower)
+            {
+                return Ok(read);
+            }
+        }
+
+        self.read_index().await
+    }
+
+    /// The term of this member. Unlike that of its metrics, it includes a vote that it has just granted.
+    ///
+    /// # Errors
+    /// [`Stopped`](ConsensusError::Stopped).
+    pub async fn current_term(&self) -> Result<u64, ConsensusError> {
+        self.inspect(|state| state.vote_ref().leader_id.term).await
+    }
+
+    fn is_quorum_with(&self, follower: u64) -> bool {
+        let metrics = self.metrics.borrow_watched();
+        let configs = metrics.membership_config.membership().get_joint_config();
+        is_quorum(configs, |voter| voter == self.id || voter == follower)
+    }
+
+    /// The read index is an entry of the leader's term.
+    async fn ask_for_read_index(&self, option: LinearizerOption) -> Result<EntryId, ConsensusError> {
         match self.raft.get_read_linearizer(option).await {
             Ok(linearizer) => Ok(entry_id(linearizer.read_log_id().log_id())),
             Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(to))) => {

@@ -31,7 +31,7 @@ async fn assert_rejected(peer: &dyn Peer, from: u64) {
     assert!(is_rejected_as_non_member(
         peer.fetch_snapshot(FetchSnapshotRequest { needed: 0, offset: 0 }).await
     ));
-    assert!(is_rejected_as_non_member(peer.read_index(ReadIndexRequest {}).await));
+    assert!(is_rejected_as_non_member(peer.read_index(ReadIndexRequest::default()).await));
     assert!(is_rejected_as_non_member(peer.hash(HashRequest { revision: 0 }).await));
 
     let change = ChangeMembershipRequest { change: Some(Change::Remove(1)), ..Default::default() };
@@ -49,7 +49,7 @@ async fn removed_and_unknown_members_are_rejected_with_a_reason() {
     let gone = (leader + 1) % 3;
     let removed = members.id(gone);
     members.stop(gone).await;
-    assert!(connect(&members, removed, leader).read_index(ReadIndexRequest {}).await.is_ok());
+    assert!(connect(&members, removed, leader).read_index(ReadIndexRequest::default()).await.is_ok());
 
     members.node(leader).remove_member(removed).await.unwrap();
     for index in [leader, (leader + 2) % 3] {

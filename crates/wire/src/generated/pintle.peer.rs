@@ -135,7 +135,12 @@ pub struct FetchSnapshotRequest {
     pub offset: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ReadIndexRequest {}
+pub struct ReadIndexRequest {
+    #[prost(uint64, tag = "1")]
+    pub follower: u64,
+    #[prost(uint64, tag = "2")]
+    pub term: u64,
+}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReadIndexResponse {
     #[prost(message, optional, tag = "1")]

@@ -10,7 +10,7 @@ use pintle_raftstore::executor::{self, Device, SimulationGuard, Speed};
 use pintle_raftstore::node::Node;
 use pintle_raftstore::raft::RaftTimeouts;
 use pintle_wire::etcdserverpb::PutRequest;
-use pintle_wire::pintle::peer::AppendRequest;
+use pintle_wire::pintle::peer::{AppendRequest, ReadIndexRequest};
 use pintle_wire::pintle::raft::{LogId, Vote};
 use std::time::Duration;
 use tokio::task::JoinHandle;
@@ -211,6 +211,39 @@ fn late_response_does_not_confirm_a_read_that_began_after_its_request() {
 
     let read = cluster.spawn(cluster.leader, |node| async move { node.linearize().await });
     assert!(cluster.wait(read).is_err());
+}
+
+#[test]
+fn read_on_a_follower_takes_one_round_trip() {
+    let mut cluster = Cluster::start(1, 300, 0);
+    run_for(&mut cluster.simulation, SECOND);
+    let begun = cluster.simulation.net.now();
+
+    let read = cluster.spawn(cluster.follower, |node| async move { node.linearize().await });
+
+    assert_eq!(cluster.wait(read), Ok(()));
+    let millis = (cluster.simulation.net.now() - begun) / MILLISECOND;
+    assert!(millis < 600, "{millis} ms");
+}
+
+#[test]
+fn request_for_the_read_index_confirms_the_leader_only_with_a_voter_of_its_term() {
+    let mut cluster = Cluster::start(1, 0, 0);
+    let term = cluster.term();
+    let leader = cluster.simulation.hosts[cluster.leader].disk.member().unwrap();
+    let voter = cluster.simulation.hosts[cluster.follower].disk.member().unwrap();
+    // No heartbeat can confirm a read.
+    for follower in 0..MEMBERS {
+        cluster.simulation.net.cut(cluster.leader, follower);
+    }
+
+    let requests = [(voter, term), (voter, term + 1), (leader, term), (0xabc, term), (0, 0)];
+    let reads = requests.map(|(follower, term)| {
+        let request = ReadIndexRequest { follower, term };
+        cluster.spawn(cluster.leader, move |node| async move { node.read_index_for_peer(request).await })
+    });
+
+    assert_eq!(reads.map(|read| cluster.wait(read).is_ok()), [true, false, false, false, false]);
 }
 
 #[test]
