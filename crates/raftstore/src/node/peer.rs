@@ -7,6 +7,7 @@ use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
 use pintle_wire::pintle::peer as wire;
 use std::sync::Arc;
+use tokio_util::sync::WaitForCancellationFutureOwned;
 
 type PeerResult<T> = std::result::Result<T, PeerError>;
 
@@ -36,10 +37,13 @@ impl Node {
         &self,
         requests: BoxStream<'static, PeerResult<wire::AppendRequest>>,
     ) -> BoxStream<'static, PeerResult<wire::AppendResponse>> {
-        // A leader's stream does not end by itself, and its reader may wait for more.
-        let stopping = || self.stop.clone().cancelled_owned();
-        let requests = requests.take_until(stopping()).boxed();
-        self.inner.consensus.append(requests).take_until(stopping()).boxed()
+        let requests = requests.take_until(self.stopped()).boxed();
+        self.inner.consensus.append(requests).take_until(self.stopped()).boxed()
+    }
+
+    /// Completes when this member stops. The streams of other members do not end by themselves.
+    pub(crate) fn stopped(&self) -> WaitForCancellationFutureOwned {
+        self.stop.clone().cancelled_owned()
     }
 
     /// Handles a vote or pre-vote request.
@@ -112,7 +116,7 @@ impl Node {
         match self.inner.consensus.read_index_for(request.follower, request.term).await {
             Ok(entry_id) => {
                 let read = pintle_wire::pintle::raft::LogId { term: entry_id.term, index: entry_id.index };
-                Ok(wire::ReadIndexResponse { read: Some(read) })
+                Ok(wire::ReadIndexResponse { read: Some(read), is_streaming: true })
             }
             Err(ConsensusError::NotLeader(leader)) => Err(PeerError::Rejected(Rejection::NotLeader(leader))),
             Err(error) => Err(unavailable(&error.to_string())),

@@ -9,8 +9,10 @@ use super::{
     ConfigError, HASH_TIMEOUT, INTRODUCE_TIMEOUT, MESSAGE_MAX, PeerTls, REQUEST_TIMEOUT, RESPONSE_MAX,
     SLOW_REQUEST_TIMEOUT, status,
 };
-use crate::raft::{self, Member, Peer, PeerError, PeerFuture, Peers, Rejection};
-use futures_util::stream::BoxStream;
+use crate::raft::{
+    self, LockstepStream, Member, Peer, PeerError, PeerFuture, Peers, Rejection, lockstep_requests,
+};
+use futures_util::stream::{self, BoxStream};
 use futures_util::{Stream, StreamExt};
 use parking_lot::Mutex;
 use pintle_storage::dial::{Endpoint, MemberTls, Transport};
@@ -23,7 +25,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::time::timeout;
-use tonic::{Response, Status};
+use tonic::{Request, Response, Status, Streaming};
 
 /// gRPC connections to other members.
 #[derive(Debug)]
@@ -97,6 +99,18 @@ struct GrpcPeer {
     advice: TlsAdvice,
     reachability: Arc<Reachability>,
     traffic: PeerTraffic,
+    read_index_stream: Mutex<ReadIndexStream>,
+}
+
+/// The stream for requests of the read index. A request takes it, and puts it back only if it succeeds.
+#[derive(Debug, Default)]
+enum ReadIndexStream {
+    /// The member may be of an earlier release, which responds only when the requests have ended.
+    #[default]
+    Unknown,
+    /// The last response has shown that a stream may stay open.
+    Offered,
+    Open(LockstepStream<wire::ReadIndexRequest, wire::ReadIndexResponse>),
 }
 
 type Client = PeerClient<CountedTransport<Transport>>;
@@ -126,6 +140,7 @@ impl Peers for GrpcPeers {
             advice: self.advice,
             reachability,
             traffic: PeerTraffic::new(id),
+            read_index_stream: Mutex::default(),
         });
 
         known.insert(id, KnownMember { urls: member.peer_urls.clone(), peer: Arc::clone(&peer) });
@@ -179,6 +194,72 @@ impl GrpcPeer {
             Ok(result) => self.record_result(result),
             Err(_) => Err(self.timed_out()),
         }
+    }
+
+    async fn ask_for_read_index(
+        &self,
+        request: wire::ReadIndexRequest,
+    ) -> Result<wire::ReadIndexResponse, PeerError> {
+        let previous = std::mem::take(&mut *self.read_index_stream.lock());
+        let (response, next) = match previous {
+            ReadIndexStream::Open(stream) => {
+                let (response, stream) = stream.send(request).await?;
+                (response, ReadIndexStream::Open(stream))
+            }
+            ReadIndexStream::Offered => {
+                let (sender, requests) = lockstep_requests(request);
+                let responses = self.call_read_index(self.stream_request(requests)).await?;
+                let (response, stream) = LockstepStream::open(sender, responses).await?;
+                (response, ReadIndexStream::Open(stream))
+            }
+            ReadIndexStream::Unknown => {
+                let request = self.stream_request(stream::iter([request]).boxed());
+                let response = self.call_read_index(request).await?.next().await;
+                let missing = || PeerError::ConnectionLost("the member sent no read index".to_owned());
+                (response.ok_or_else(missing)??, ReadIndexStream::Offered)
+            }
+        };
+
+        if response.is_streaming {
+            *self.read_index_stream.lock() = next;
+        }
+        Ok(response)
+    }
+
+    async fn call_read_index(
+        &self,
+        request: Request<Requests<wire::ReadIndexRequest>>,
+    ) -> Result<BoxStream<'static, Result<wire::ReadIndexResponse, PeerError>>, PeerError> {
+        let mut client = self.client(&self.connection).await?;
+        let result = client.read_index(request).await;
+        self.record_stream(result)
+    }
+
+    /// The request of a stream. It stays open, so a member that hangs is noticed only by its messages.
+    fn stream_request<T: Send + 'static>(&self, requests: BoxStream<'static, T>) -> Request<Requests<T>> {
+        let reachability = Arc::clone(&self.reachability);
+        let requests = requests.inspect(move |_| reachability.note_request()).boxed();
+        self.credentials.with(Requests(requests))
+    }
+
+    /// Like [`record_result`](Self::record_result), also for each message of the response.
+    fn record_stream<T: Send + 'static>(
+        &self,
+        result: Result<Response<Streaming<T>>, Status>,
+    ) -> Result<BoxStream<'static, Result<T, PeerError>>, PeerError> {
+        let responses = self.record_result(result)?;
+
+        let reachability = Arc::clone(&self.reachability);
+        let failures = self.traffic.failures.clone();
+        let record_response = move |result: Result<T, Status>| -> Result<T, PeerError> {
+            let response = result.map_err(|status| {
+                failures.increment(u64::from(status.source().is_some()));
+                status::read(&status)
+            })?;
+            reachability.note(&Contact::Responded);
+            Ok(response)
+        };
+        Ok(responses.map(record_response).boxed())
     }
 
     fn timed_out(&self) -> PeerError {
@@ -241,29 +322,13 @@ impl Peer for GrpcPeer {
         &self,
         requests: BoxStream<'static, wire::AppendRequest>,
     ) -> PeerFuture<'_, BoxStream<'static, Result<wire::AppendResponse, PeerError>>> {
-        // The stream stays open, so a member that hangs is noticed only by its messages.
-        let reachability = Arc::clone(&self.reachability);
-        let requests = requests.inspect(move |_| reachability.note_request()).boxed();
-
-        let request = self.credentials.with(Requests(requests));
+        let request = self.stream_request(requests);
         Box::pin(async move {
             let mut client = self.client(&self.connection).await?;
-            let responses = match timeout(REQUEST_TIMEOUT, client.append(request)).await {
-                Ok(result) => self.record_result(result)?,
-                Err(_) => return Err(self.timed_out()),
-            };
-
-            let reachability = Arc::clone(&self.reachability);
-            let failures = self.traffic.failures.clone();
-            let record_response = move |result: Result<_, Status>| {
-                let response = result.map_err(|status| {
-                    failures.increment(u64::from(status.source().is_some()));
-                    status::read(&status)
-                })?;
-                reachability.note(&Contact::Responded);
-                Ok(response)
-            };
-            Ok(responses.map(record_response).boxed())
+            match timeout(REQUEST_TIMEOUT, client.append(request)).await {
+                Ok(result) => self.record_stream(result),
+                Err(_) => Err(self.timed_out()),
+            }
         })
     }
 
@@ -309,8 +374,12 @@ impl Peer for GrpcPeer {
     }
 
     fn read_index(&self, request: wire::ReadIndexRequest) -> PeerFuture<'_, wire::ReadIndexResponse> {
-        let request = self.credentials.with(request);
-        Box::pin(self.ask(REQUEST_TIMEOUT, async move |mut client| client.read_index(request).await))
+        Box::pin(async move {
+            match timeout(REQUEST_TIMEOUT, self.ask_for_read_index(request)).await {
+                Ok(result) => result,
+                Err(_) => Err(self.timed_out()),
+            }
+        })
     }
 
     fn propose(&self, request: wire::ProposeRequest) -> PeerFuture<'_, wire::ProposeResponse> {

@@ -9,20 +9,21 @@ use futures_util::stream::BoxStream;
 use pintle_wire::pintle::peer as wire;
 use pintle_wire::pintle::peer::peer_server::{Peer, PeerServer};
 use pintle_wire::pintle::raft::Vote;
+use std::sync::Arc;
 use tonic::metadata::MetadataMap;
 use tonic::service::Routes;
 use tonic::{Request, Response, Status, Streaming, async_trait};
 
 /// Returns the services of `node` for other members, to serve on the peer URLs.
 pub fn routes(node: Node) -> Routes {
-    let service = PeerServer::new(PeerService { access: PeerAccess::new(node.clone()) })
+    let service = PeerServer::new(PeerService { access: Arc::new(PeerAccess::new(node.clone())) })
         .max_decoding_message_size(MESSAGE_MAX)
         .max_encoding_message_size(RESPONSE_MAX);
     Routes::new(CountedService::new(service, node))
 }
 
 struct PeerService {
-    access: PeerAccess,
+    access: Arc<PeerAccess>,
 }
 
 impl PeerService {
@@ -87,6 +88,17 @@ fn check_vote(vote: Option<&Vote>, from: u64) -> Result<(), PeerError> {
     }
 }
 
+/// Each request is authorized, because its sender may have been removed since it opened the stream.
+async fn next_read_index(
+    access: Arc<PeerAccess>,
+    from: u64,
+    request: Result<wire::ReadIndexRequest, Status>,
+) -> Result<wire::ReadIndexResponse, Status> {
+    let request = request?;
+    access.admit(from, PeerCall::Service).await.map_err(status::status)?;
+    access.node().read_index_for_peer(request).await.map_err(status::status)
+}
+
 fn respond<T>(result: Result<T, PeerError>) -> Result<Response<T>, Status> {
     result.map(Response::new).map_err(status::status)
 }
@@ -95,6 +107,7 @@ fn respond<T>(result: Result<T, PeerError>) -> Result<Response<T>, Status> {
 impl Peer for PeerService {
     type AppendStream = BoxStream<'static, Result<wire::AppendResponse, Status>>;
     type FetchSnapshotStream = BoxStream<'static, Result<wire::SnapshotPart, Status>>;
+    type ReadIndexStream = BoxStream<'static, Result<wire::ReadIndexResponse, Status>>;
 
     async fn introduce(
         &self,
@@ -157,10 +170,14 @@ impl Peer for PeerService {
 
     async fn read_index(
         &self,
-        request: Request<wire::ReadIndexRequest>,
-    ) -> Result<Response<wire::ReadIndexResponse>, Status> {
-        let request = self.admit(request).await?;
-        respond(self.node().read_index_for_peer(request).await)
+        request: Request<Streaming<wire::ReadIndexRequest>>,
+    ) -> Result<Response<Self::ReadIndexStream>, Status> {
+        let from = self.identify(request.metadata(), PeerCall::Service).await?;
+        let access = Arc::clone(&self.access);
+
+        let responses =
+            request.into_inner().then(move |request| next_read_index(Arc::clone(&access), from, request));
+        Ok(Response::new(responses.take_until(self.node().stopped()).boxed()))
     }
 
     async fn propose(

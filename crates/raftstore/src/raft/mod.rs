@@ -12,9 +12,9 @@ mod confirmations;
 mod conflict;
 mod consensus;
 mod disk_quota;
-mod heartbeat_stream;
 mod initial_state;
 mod leader_contact;
+mod lockstep_stream;
 mod log_reversion;
 mod log_store;
 mod messages;
@@ -36,6 +36,7 @@ pub use consensus::{Consensus, ConsensusError, DiskStall, Leadership, MemberStat
 pub use disk_quota::{DiskQuota, ReservedSpace};
 pub(crate) use initial_state::{InitialRaftState, members};
 pub use leader_contact::Lag;
+pub(crate) use lockstep_stream::{LockstepStream, lockstep_requests};
 pub use peers::{Peer, PeerError, PeerFuture, Peers, Rejection, Transport};
 pub(crate) use required_index::required_index;
 pub use snapshot_sender::snapshot_parts;

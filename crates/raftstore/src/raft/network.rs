@@ -1,8 +1,8 @@
 //! Adapter from the peers to openraft's network.
 
 use super::confirmations::Confirmations;
-use super::heartbeat_stream::HeartbeatStream;
 use super::initial_state::members;
+use super::lockstep_stream::{LockstepStream, lockstep_requests};
 use super::log_reversion::{Acknowledged, Acknowledgements};
 use super::messages::{read_appended, read_voted, vote, wire_append, wire_transfer, wire_vote_request};
 use super::peers::{Peer, PeerError, Peers, Rejection};
@@ -22,7 +22,7 @@ use openraft::raft::{
     TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
-use pintle_wire::pintle::peer::AppendResponse;
+use pintle_wire::pintle::peer::{AppendRequest, AppendResponse};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -59,7 +59,7 @@ pub(super) struct Connection {
     /// Whether openraft sends only heartbeats on it, one after the other.
     is_for_heartbeats: bool,
     /// The stream of the last successful heartbeat, with the URLs for which it was opened.
-    heartbeats: Option<(Vec<String>, HeartbeatStream)>,
+    heartbeats: Option<(Vec<String>, LockstepStream<AppendRequest, AppendResponse>)>,
 }
 
 impl Network {
@@ -257,7 +257,12 @@ impl Connection {
         let ticket = self.confirmations.ticket();
         let sent = match self.heartbeats.take() {
             Some((urls, stream)) if urls == member.peer_urls => stream.send(request).await,
-            _ => HeartbeatStream::open(&*self.peers.peer(self.target, &member), request).await,
+            _ => {
+                let peer = self.peers.peer(self.target, &member);
+                let (sender, requests) = lockstep_requests(request);
+                let responses = peer.append(requests).await.map_err(rpc_error)?;
+                LockstepStream::open(sender, responses).await
+            }
         };
         let (response, stream) = sent.map_err(rpc_error)?;
 

@@ -49,9 +49,14 @@ async fn removed_and_unknown_members_are_rejected_with_a_reason() {
     let gone = (leader + 1) % 3;
     let removed = members.id(gone);
     members.stop(gone).await;
-    assert!(connect(&members, removed, leader).read_index(ReadIndexRequest::default()).await.is_ok());
+    // The first request ends its stream, the second one leaves a stream open, and the third one uses that.
+    let connected = connect(&members, removed, leader);
+    for _ in 0..3 {
+        assert!(connected.read_index(ReadIndexRequest::default()).await.is_ok());
+    }
 
     members.node(leader).remove_member(removed).await.unwrap();
+    assert!(is_rejected_as_non_member(connected.read_index(ReadIndexRequest::default()).await));
     for index in [leader, (leader + 2) % 3] {
         let term = members.node(index).leadership().term;
         for from in [removed, 0xabc] {

@@ -145,6 +145,8 @@ pub struct ReadIndexRequest {
 pub struct ReadIndexResponse {
     #[prost(message, optional, tag = "1")]
     pub read: ::core::option::Option<super::raft::LogId>,
+    #[prost(bool, tag = "2")]
+    pub is_streaming: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ProposeRequest {
@@ -423,17 +425,20 @@ pub mod peer_client {
         }
         pub async fn read_index(
             &mut self,
-            request: impl tonic::IntoRequest<super::ReadIndexRequest>,
-        ) -> std::result::Result<tonic::Response<super::ReadIndexResponse>, tonic::Status> {
+            request: impl tonic::IntoStreamingRequest<Message = super::ReadIndexRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::ReadIndexResponse>>,
+            tonic::Status,
+        > {
             self.inner
                 .ready()
                 .await
                 .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = crate::codec::SizedCodec::default();
             let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/ReadIndex");
-            let mut req = request.into_request();
+            let mut req = request.into_streaming_request();
             req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "ReadIndex"));
-            self.inner.unary(req, path, codec).await
+            self.inner.streaming(req, path, codec).await
         }
         pub async fn propose(
             &mut self,
@@ -562,10 +567,14 @@ pub mod peer_server {
             &self,
             request: tonic::Request<super::FetchSnapshotRequest>,
         ) -> std::result::Result<tonic::Response<Self::FetchSnapshotStream>, tonic::Status>;
+        type ReadIndexStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::ReadIndexResponse, tonic::Status>,
+            > + std::marker::Send
+            + 'static;
         async fn read_index(
             &self,
-            request: tonic::Request<super::ReadIndexRequest>,
-        ) -> std::result::Result<tonic::Response<super::ReadIndexResponse>, tonic::Status>;
+            request: tonic::Request<tonic::Streaming<super::ReadIndexRequest>>,
+        ) -> std::result::Result<tonic::Response<Self::ReadIndexStream>, tonic::Status>;
         async fn propose(
             &self,
             request: tonic::Request<super::ProposeRequest>,
@@ -908,10 +917,14 @@ pub mod peer_server {
                 "/pintle.peer.Peer/ReadIndex" => {
                     #[allow(non_camel_case_types)]
                     struct ReadIndexSvc<T: Peer>(pub Arc<T>);
-                    impl<T: Peer> tonic::server::UnaryService<super::ReadIndexRequest> for ReadIndexSvc<T> {
+                    impl<T: Peer> tonic::server::StreamingService<super::ReadIndexRequest> for ReadIndexSvc<T> {
                         type Response = super::ReadIndexResponse;
-                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
-                        fn call(&mut self, request: tonic::Request<super::ReadIndexRequest>) -> Self::Future {
+                        type ResponseStream = T::ReadIndexStream;
+                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<tonic::Streaming<super::ReadIndexRequest>>,
+                        ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move { <T as Peer>::read_index(&inner, request).await };
                             Box::pin(fut)
@@ -934,7 +947,7 @@ pub mod peer_server {
                                 max_decoding_message_size,
                                 max_encoding_message_size,
                             );
-                        let res = grpc.unary(method, req).await;
+                        let res = grpc.streaming(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
