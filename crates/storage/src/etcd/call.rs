@@ -8,13 +8,14 @@ use tonic::{Request, Response, Status};
 
 use super::attempts::Attempts;
 use super::call_error::{CallError, Effect};
-use super::connection::{Pool, Purpose, Session};
+use super::connection::{Pool, Purpose, Session, leader_replaced};
 use crate::Reason;
 
 /// Options of a call.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CallOptions {
     pub(super) effect: Effect,
+    pub(super) purpose: Purpose,
     /// Members without a leader reject the call at once instead of waiting for one.
     pub(super) require_leader: bool,
     pub(super) timeout: Duration,
@@ -22,11 +23,11 @@ pub(super) struct CallOptions {
 
 impl CallOptions {
     pub(super) fn write(timeout: Duration) -> CallOptions {
-        CallOptions { effect: Effect::Write, require_leader: true, timeout }
+        CallOptions { effect: Effect::Write, purpose: Purpose::Call, require_leader: true, timeout }
     }
 
     pub(super) fn read(timeout: Duration) -> CallOptions {
-        CallOptions { effect: Effect::Read, require_leader: true, timeout }
+        CallOptions { effect: Effect::Read, purpose: Purpose::Call, require_leader: true, timeout }
     }
 }
 
@@ -45,7 +46,7 @@ where
     Q: Clone,
     F: Future<Output = Result<Response<A>, Status>>,
 {
-    let mut attempts = Attempts::new(Purpose::Call, options.timeout);
+    let mut attempts = Attempts::new(options.purpose, options.timeout);
     loop {
         let session = attempts.next(pool).await?;
 
@@ -60,7 +61,15 @@ where
         let request = new_request(message.clone(), options.require_leader);
         let result = {
             let _in_flight = pool.member(&session).call();
-            timeout_at(deadline, send(&session, request)).await
+            tokio::select! {
+                biased;
+                result = timeout_at(deadline, send(&session, request)) => {
+                    result.map_err(|_| Reason::TimedOut)
+                }
+                () = leader_replaced(pool, &session), if options.purpose == Purpose::Write => {
+                    Err(Reason::TimedOutByLeaderFailure)
+                }
+            }
         };
         // An error from the member also shows that it is not silent.
         if result.is_ok() {
@@ -70,7 +79,7 @@ where
         let failed = match result {
             Ok(Ok(response)) => return Ok(response.into_inner()),
             Ok(Err(status)) => options.effect.call_error(&status),
-            Err(_) => CallError::transient(options.effect.uncertain(Reason::TimedOut)),
+            Err(reason) => CallError::transient(options.effect.uncertain(reason)),
         };
 
         // Other members would respond in the same way.

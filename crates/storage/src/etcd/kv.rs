@@ -6,7 +6,7 @@ use pintle_wire::etcdserverpb as wire;
 use super::call::{CallOptions, call};
 use super::call_error::{Effect, compacted_above};
 use super::client::Etcd;
-use super::connection::Session;
+use super::connection::{Purpose, Session};
 use super::messages::{header_revision, txn_request, txn_response, wire_number};
 use crate::{Error, KeyRange, Op, RangeRequest, Result, Revision, Txn, TxnResponse};
 
@@ -21,7 +21,9 @@ impl Etcd {
         txn.check(&self.options.limits)?;
 
         let effect = if writes(&txn) { Effect::Write } else { Effect::Read };
-        let options = CallOptions { effect, require_leader: true, timeout: self.options.call_timeout };
+        let purpose = if effect == Effect::Write { Purpose::Write } else { Purpose::Call };
+        let options =
+            CallOptions { effect, purpose, require_leader: true, timeout: self.options.call_timeout };
         let oldest_read = oldest_revision(&txn);
         let is_small = is_small(&txn);
 

@@ -6,7 +6,7 @@ use pintle_wire::etcdserverpb as wire;
 use super::call::{CallOptions, call};
 use super::call_error::{CallError, Effect, compacted_above};
 use super::client::Etcd;
-use super::connection::Session;
+use super::connection::{Purpose, Session};
 use super::kv::SMALL_BYTES;
 use super::messages::{range_request, range_response};
 use crate::key::successor;
@@ -27,6 +27,7 @@ impl Etcd {
     async fn read_once(&self, request: &RangeRequest) -> std::result::Result<RangeResponse, CallError> {
         let options = CallOptions {
             effect: Effect::Read,
+            purpose: Purpose::Call,
             require_leader: request.consistency == Consistency::Linearizable,
             timeout: match request.range {
                 KeyRange::Key(_) => self.options.call_timeout,

@@ -3,7 +3,7 @@
 
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -53,6 +53,9 @@ pub(crate) struct Scripts {
     pub(crate) proxy_header: Mutex<Option<&'static str>>,
     /// Revision in status responses.
     pub(crate) revision: AtomicI64,
+    /// IDs of this member and of its leader in status responses.
+    pub(crate) id: AtomicU64,
+    pub(crate) leader: AtomicU64,
     pub(crate) ranges: AtomicUsize,
     pub(crate) txns: AtomicUsize,
     /// Whether the last range and transaction required a leader.
@@ -239,6 +242,8 @@ impl Default for Scripts {
             offers_batch: AtomicBool::new(false),
             proxy_header: Mutex::new(None),
             revision: AtomicI64::new(7),
+            id: AtomicU64::new(0),
+            leader: AtomicU64::new(1),
             ranges: AtomicUsize::new(0),
             txns: AtomicUsize::new(0),
             wanted_leader: Mutex::new((false, false)),
@@ -415,10 +420,12 @@ impl Maintenance for Member {
         &self,
         _: Request<wire::StatusRequest>,
     ) -> Result<Response<wire::StatusResponse>, Status> {
+        let member_id = self.script.id.load(Ordering::SeqCst);
+        let revision = self.script.revision.load(Ordering::SeqCst);
         let mut response = Response::new(wire::StatusResponse {
-            header: header(self.script.revision.load(Ordering::SeqCst)),
+            header: Some(wire::ResponseHeader { member_id, revision, ..wire::ResponseHeader::default() }),
             version: (*self.script.version.lock()).to_owned(),
-            leader: 1,
+            leader: self.script.leader.load(Ordering::SeqCst),
             ..wire::StatusResponse::default()
         });
 

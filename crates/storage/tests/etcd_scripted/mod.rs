@@ -6,6 +6,7 @@ mod failover;
 mod fake;
 mod keep_alive;
 mod large_ranges;
+mod leader;
 mod lost_streams;
 mod slow_readers;
 mod watches;

@@ -87,10 +87,12 @@ async fn connect(
     let (transport, mut driver) = pool.dial(&member.address).await.map_err(|error| error_chain(&error))?;
 
     let open = async {
-        let MemberFeatures { version, has_batch } = fetch_status(member, &transport).await?;
+        let MemberFeatures { version, has_batch, id, leader } = fetch_status(member, &transport).await?;
         let progress = progress_is_trusted(&version);
-        let session = Session::new(index, &transport, &member.address.origin, pool.session_options, progress);
+        let session =
+            Session::new(index, id, &transport, &member.address.origin, pool.session_options, progress);
         pool.continuity.verify_member(&member.address, &session).await?;
+        pool.note_leader(leader);
 
         if has_batch {
             let client = BatchClient::with_origin(transport.clone(), member.address.origin.clone())
@@ -122,6 +124,10 @@ struct MemberFeatures {
     /// Empty if it is unknown.
     version: String,
     has_batch: bool,
+    /// See [`Session::id`].
+    id: Option<u64>,
+    /// 0 if it knows none.
+    leader: u64,
 }
 
 /// Requests the member's status.
@@ -140,11 +146,12 @@ async fn fetch_status(member: &Member, transport: &Transport) -> Result<MemberFe
 
     let has_batch = offers_batch(response.metadata());
     let status = response.into_inner();
+    let id = status.header.as_ref().map(|header| header.member_id).filter(|id| has_batch && *id != 0);
 
     let mut state = member.state.lock();
     state.learner = status.is_learner;
     state.suspect_until = if status.leader == 0 { Some(Instant::now() + SUSPECT_TIME) } else { None };
-    Ok(MemberFeatures { version: status.version, has_batch })
+    Ok(MemberFeatures { version: status.version, has_batch, id, leader: status.leader })
 }
 
 /// Whether the metadata of a status response offers the stream for calls, and has no sign of an HTTP proxy. Those limit

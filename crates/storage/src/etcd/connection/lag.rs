@@ -13,7 +13,7 @@ use super::session::Session;
 /// Number of status requests within the lag timeout.
 const CHECKS_PER_TIMEOUT: u32 = 3;
 
-/// Regularly compares the member's revision with that of the cluster one lag timeout ago.
+/// Regularly compares the member's revision with that of the cluster one lag timeout ago. Also notes the leader.
 pub(super) async fn monitor(pool: &Pool, session: &Session) -> Infallible {
     let interval = pool.session_options.lag_timeout / CHECKS_PER_TIMEOUT;
     // Revisions of the cluster, oldest first.
@@ -29,6 +29,7 @@ pub(super) async fn monitor(pool: &Pool, session: &Session) -> Infallible {
             pool.member(session).responded();
         }
         if let Ok(Ok(status)) = response {
+            pool.note_leader(status.get_ref().leader);
             applied = status.into_inner().header.map_or(applied, |header| header.revision.max(applied));
         }
 

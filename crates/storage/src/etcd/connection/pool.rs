@@ -1,7 +1,7 @@
 //! Members of a cluster, and the choice of one for a call.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
@@ -20,6 +20,10 @@ use crate::{Error, Reason, Result};
 /// that are sent together cost less.
 const CALLS_PER_MEMBER: usize = 64;
 
+/// Up to this number of members, a follower and the leader are a quorum. A linearizable read then needs fewer messages
+/// on a follower than on the leader.
+const SMALL_CLUSTER: usize = 3;
+
 /// Number of bits in [`TriedMembers`].
 const MAX_MEMBERS: usize = 64;
 
@@ -36,13 +40,18 @@ pub(in crate::etcd) struct Pool {
     pub(super) changed: watch::Sender<u64>,
     /// Highest revision that any member has reported.
     revision: AtomicI64,
+    /// ID of the leader in the last status that had one; at first 0.
+    leader: AtomicU64,
     pub(in crate::etcd) continuity: Continuity,
 }
 
 /// Purpose for which a member is chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::etcd) enum Purpose {
-    /// A call: prefer the first healthy member, up to [`CALLS_PER_MEMBER`].
+    /// A transaction that writes: prefer the leader, to which a follower would forward it.
+    Write,
+    /// Another call: prefer the first healthy member, up to [`CALLS_PER_MEMBER`]. In a [`SMALL_CLUSTER`], the leader
+    /// comes last.
     Call,
     /// A long-lived stream: prefer the member with the fewest.
     Stream,
@@ -95,6 +104,7 @@ impl Pool {
             session_options: SessionOptions::of(options),
             changed: watch::Sender::new(0),
             revision: AtomicI64::new(0),
+            leader: AtomicU64::new(0),
             continuity: Continuity::new(options),
         })
     }
@@ -110,6 +120,7 @@ impl Pool {
             session_options: self.session_options,
             changed: watch::Sender::new(0),
             revision: AtomicI64::new(0),
+            leader: AtomicU64::new(0),
             continuity: self.continuity.successor(),
         }
     }
@@ -169,12 +180,16 @@ impl Pool {
                 let member = &self.members[member];
                 let session = member.session()?;
                 let load = match purpose {
-                    Purpose::Call => member.calls.load(Ordering::Relaxed) / CALLS_PER_MEMBER,
+                    Purpose::Write | Purpose::Call => member.calls.load(Ordering::Relaxed) / CALLS_PER_MEMBER,
                     Purpose::Stream => member.streams.load(Ordering::Relaxed),
                 };
 
+                let is_leader = self.is_leader(&session);
+                let forwards = purpose == Purpose::Write && !is_leader;
+                let needs_heartbeats = purpose == Purpose::Call && is_leader && count <= SMALL_CLUSTER;
+
                 // During an election the others fail or wait too, but the lost leader was silent first.
-                let rank = (member.overdue(), member.is_suspect(), load);
+                let rank = (member.overdue(), member.is_suspect(), forwards, load, needs_heartbeats);
                 Some((rank, session))
             })
             .min_by_key(|(rank, _)| *rank)
@@ -196,6 +211,18 @@ impl Pool {
         if matches!(error, Error::NotApplied(_) | Error::Unknown(_)) {
             self.members[session.member].suspect();
         }
+    }
+
+    /// Records the leader in a member's status, which is 0 if it knows none.
+    pub(super) fn note_leader(&self, leader: u64) {
+        if leader != 0 {
+            self.leader.store(leader, Ordering::Relaxed);
+        }
+    }
+
+    /// Whether the session's member was last reported as the leader. It is only a hint: any member takes any call.
+    pub(super) fn is_leader(&self, session: &Session) -> bool {
+        session.id == Some(self.leader.load(Ordering::Relaxed))
     }
 
     /// Records a member's revision. Returns the highest of all members.

@@ -11,6 +11,7 @@ use pintle_wire::pintle::scan::scan_client::ScanClient;
 use tokio::sync::watch;
 
 use super::call_stream::CallStream;
+use super::leader::LeaderChecks;
 use crate::dial::Transport;
 use crate::etcd::options::Options;
 
@@ -36,6 +37,8 @@ impl SessionOptions {
 pub(in crate::etcd) struct Session {
     /// Index of the member.
     pub(super) member: usize,
+    /// Member ID. `None` unless it is one of our own members, and no proxy may pass calls to another one.
+    pub(super) id: Option<u64>,
     pub(in crate::etcd) kv: KvClient<Transport>,
     pub(in crate::etcd) lease: LeaseClient<Transport>,
     pub(in crate::etcd) watch: WatchClient<Transport>,
@@ -45,11 +48,13 @@ pub(in crate::etcd) struct Session {
     /// Whether the member's progress notifications are reliable.
     pub(in crate::etcd) progress: bool,
     pub(super) lag: LagStatus,
+    pub(super) leader_checks: LeaderChecks,
 }
 
 impl Session {
     pub(super) fn new(
         member: usize,
+        id: Option<u64>,
         transport: &Transport,
         origin: &Uri,
         session_options: SessionOptions,
@@ -58,6 +63,7 @@ impl Session {
         let size_max = session_options.response_bytes;
         Arc::new(Session {
             member,
+            id,
             kv: KvClient::with_origin(transport.clone(), origin.clone()).max_decoding_message_size(size_max),
             lease: LeaseClient::with_origin(transport.clone(), origin.clone())
                 .max_decoding_message_size(size_max),
@@ -69,6 +75,7 @@ impl Session {
             calls: Arc::default(),
             progress,
             lag: LagStatus::none(),
+            leader_checks: LeaderChecks::default(),
         })
     }
 
