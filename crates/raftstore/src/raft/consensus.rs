@@ -4,6 +4,7 @@ mod append_window;
 mod elections;
 mod error;
 mod heartbeats;
+mod held_responses;
 mod leader_change;
 mod membership;
 mod participation;

@@ -2,12 +2,14 @@
 
 use super::super::codec::wire_vote;
 use super::super::messages::{read_append, read_transfer, read_vote_request, wire_appended, wire_voted};
+use super::super::network::RESPONSE_TIMEOUT;
 use super::super::peers::{PeerError, Rejection};
 use super::super::snapshot_receiver::Received;
 use super::super::state_machine::snapshot;
 use super::super::types::Config;
 use super::append_window::append_window;
 use super::error::stopped;
+use super::held_responses::hold_repeated;
 use super::{Consensus, ConsensusError};
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
@@ -93,7 +95,12 @@ impl Consensus {
             let request = requests.next().await?;
             if !request.entries.is_empty() {
                 let responses = consensus.raft.stream_append(stream::iter([request]).chain(requests));
-                return Some((responses.map(|result| result.map_err(stopped)).boxed(), None));
+                let responses = responses.map(|result| result.map_err(stopped)).boxed();
+
+                // Leaders of earlier releases confirm reads with any response, so it must leave before this member
+                // may vote for another one.
+                let hold_max = consensus.timeouts.election.min(RESPONSE_TIMEOUT) / 2;
+                return Some((hold_repeated(responses, hold_max), None));
             }
 
             let result = consensus.handle_heartbeat(request).await;
