@@ -21,6 +21,10 @@ use tokio::time::timeout;
 
 /// Timeout of each message of a backup. The member writes a snapshot before the first one.
 const SILENCE_MAX: Duration = Duration::from_secs(600);
+/// Bytes after which the file is synced. A sync of a member's log waits behind a large write to the same disk.
+const SYNC_BYTES: u64 = 1 << 20;
+/// Added to the nice value for the verification, which takes a whole processor, perhaps beside a member.
+const VERIFY_NICENESS: i32 = 15;
 /// Version of the storage schema, as numbered by etcd.
 const STORAGE_VERSION: &str = "3.6.0";
 
@@ -68,6 +72,9 @@ async fn save_as(connection: Connection, part: &Path, file: &Path) -> Result<(),
 
     let path = part.to_owned();
     let verified = tokio::task::spawn_blocking(move || {
+        if let Err(error) = rustix::process::nice(VERIFY_NICENESS) {
+            eprintln!("warning: can't lower the priority; verifying at the normal one: {error}");
+        }
         backup::status(&path, &mut |stage, done, total| progress.show_stage(stage, done, total))
     });
     let verified = verified.await.map_err(failed)?;
@@ -115,11 +122,19 @@ async fn receive(
     let mut file = tokio::fs::File::from_std(file);
 
     let mut received = 0;
+    let mut synced = 0;
     let mut version = String::new();
     while let Some(response) = timeout(SILENCE_MAX, stream.next()).await.map_err(|_| silent())? {
         let response = response.map_err(|status| connection.failure(&status.into()))?;
         file.write_all(&response.blob).await.map_err(|error| unwritable(part, &error))?;
         received += response.blob.len() as u64;
+        if received - synced >= SYNC_BYTES {
+            // Only `flush` reports that the last write has failed.
+            file.flush().await.map_err(|error| unwritable(part, &error))?;
+            file.sync_data().await.map_err(|error| unwritable(part, &error))?;
+            synced = received;
+        }
+
         version = response.version;
         progress.show("saving", received, received.saturating_add(response.remaining_bytes));
     }
