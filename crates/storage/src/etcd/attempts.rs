@@ -86,7 +86,9 @@ impl Attempts {
         }
 
         self.tried.insert(member);
-        if !failed.error.may_retry() || Instant::now() >= self.deadline {
+        // Only reads fail with `NoSpace` here: this member can't receive the entries that they have to see.
+        let had_no_effect = failed.error.may_retry() || failed.error == Error::NoSpace;
+        if !had_no_effect || Instant::now() >= self.deadline {
             return Err(failed);
         }
 

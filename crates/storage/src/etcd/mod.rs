@@ -11,7 +11,8 @@
 //! member. If no member has a leader or can be reached, all are tried again until the timeout, so that callers do not
 //! notice an election or a restart. This includes reads whose connection failed, and the opening of watches. A write
 //! that may have been applied is never repeated, and fails with [`Unknown`](crate::Error::Unknown). That includes etcd's
-//! "database space exceeded", because etcd applies the write that exceeds the quota.
+//! "database space exceeded", because etcd applies the write that exceeds the quota. A read that gets this
+//! error goes to each other member once.
 //!
 //! **Restores.** With [`Options::verify_continuity`], a member is only used if it has the history that this
 //! client has seen. See [`Storage::replaced`](crate::Storage::replaced).

@@ -38,6 +38,18 @@ async fn request_rejected_without_leader_is_retried_on_other_member() {
 }
 
 #[tokio::test]
+async fn read_without_space_goes_to_each_member_once() {
+    let (first, second, client) = two(|options| options).await;
+    for fake in [&first, &second] {
+        fake.on_range(|_| Some(Err(Status::resource_exhausted(Error::NoSpace.to_string()))));
+    }
+
+    let before = (first.ranges(), second.ranges());
+    assert_eq!(client.revision().await, Err(Error::NoSpace));
+    assert_eq!((first.ranges(), second.ranges()), (before.0 + 1, before.1 + 1));
+}
+
+#[tokio::test]
 async fn unknown_write_is_not_retried_on_other_member() {
     let (first, second, client) = two(|options| options).await;
     for error_text in [
