@@ -6,8 +6,8 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::time::{Instant, Sleep, sleep_until};
 
-/// Time between two bookmarks.
-const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);
+/// Time between two bookmarks. It is half of a common idle timeout of proxies, and the watch history has to outlast it.
+const BOOKMARK_INTERVAL: Duration = Duration::from_secs(25);
 /// Time between the last bookmark and the end of the watch.
 const LAST_BOOKMARK_BEFORE: Duration = Duration::from_secs(2);
 
@@ -99,11 +99,11 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn bookmarks_are_due_every_minute_and_before_the_timeout() {
+    async fn bookmarks_are_due_at_the_interval_and_before_the_timeout() {
         let bookmark = Due::Bookmark;
         let end = Due::End;
 
-        assert_eq!(moments(150, true).await, [(60, bookmark), (120, bookmark), (148, bookmark), (150, end)]);
+        assert_eq!(moments(70, true).await, [(25, bookmark), (50, bookmark), (68, bookmark), (70, end)]);
         assert_eq!(moments(10, true).await, [(8, bookmark), (10, end)]);
         assert_eq!(moments(1, true).await, [(1, end)]);
         assert_eq!(moments(150, false).await, [(150, end)]);
