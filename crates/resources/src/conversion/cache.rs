@@ -17,8 +17,6 @@ use tokio::time::Instant;
 
 /// Age at which the next reader of a result asks the webhook again.
 pub(super) const TTL: Duration = Duration::from_secs(60);
-/// Maximum size of all results, in bytes.
-const SIZE_MAX: usize = 64 * 1024 * 1024;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Key {
@@ -47,7 +45,8 @@ struct Cached<T> {
 
 impl<T> Default for ConversionCache<T> {
     fn default() -> ConversionCache<T> {
-        ConversionCache(Mutex::new(ClockMap::new(SIZE_MAX)))
+        // Only the memory budget limits it: a list that does not fit sends all of its objects to the webhook again.
+        ConversionCache(Mutex::new(ClockMap::new(usize::MAX)))
     }
 }
 
@@ -111,9 +110,11 @@ mod tests {
         assert!(!cache.claim_refresh(&key));
         assert_eq!(cache.get(&key), Some(Arc::new("old")));
 
-        cache.put(key.clone(), &stored, SIZE_MAX, Arc::new("new"));
+        let limit = 1 << 30;
+        cache.set_limit(limit);
+        cache.put(key.clone(), &stored, limit, Arc::new("new"));
         assert_eq!(cache.get(&key), Some(Arc::new("new")));
-        cache.put(key.clone(), &stored, SIZE_MAX + 1, Arc::new("too large"));
+        cache.put(key.clone(), &stored, limit + 1, Arc::new("too large"));
         assert_eq!(cache.get(&key), None);
     }
 

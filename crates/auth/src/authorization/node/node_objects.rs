@@ -10,9 +10,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// Maximum size of the references of all pods, in bytes: enough for about 150,000 pods.
-const REFERENCES_MAX: usize = 48 * 1024 * 1024;
-
 /// How long a rejection waits for the watch cache. Only a failure of storage takes that long.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -69,7 +66,8 @@ impl NodeObjects {
             attachments: CachedResource::new(cache, "storage.k8s.io", "volumeattachments"),
             slices: CachedResource::new(cache, "resource.k8s.io", "resourceslices"),
             certificate_requests: CachedResource::new(cache, "certificates.k8s.io", "podcertificaterequests"),
-            references: EntryMemo::new(cache.caches(), "pod_references", REFERENCES_MAX),
+            // It grows with the cluster, as far as the memory budget allows.
+            references: EntryMemo::new(cache.caches(), "pod_references", usize::MAX),
         }
     }
 
