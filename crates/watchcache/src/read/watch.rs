@@ -15,8 +15,8 @@ impl ResourceView {
     /// Starts a watch. Every change after the call is delivered.
     ///
     /// # Errors
-    /// [`Expired`](Error::Expired) if changes after the requested revision were dropped, [`NotReady`](Error::NotReady)
-    /// also while the storage watch is disconnected, and those of [`get`](Self::get).
+    /// [`Expired`](Error::Expired) if changes in scope after the requested revision may have been dropped,
+    /// [`NotReady`](Error::NotReady) also while the storage watch is disconnected, and those of [`get`](Self::get).
     pub async fn watch(&self, request: WatchRequest) -> Result<Watcher> {
         self.wait_until_loaded(self.deadline()).await?;
         if *self.reflector.status().borrow() != ReflectorStatus::Live {
@@ -55,7 +55,7 @@ impl ResourceView {
         // The watcher starts at `after` in the ring buffer, so it misses no change that was made since the list.
         let registration = self
             .resource
-            .add_watcher(|fields| request.group(fields), after)
+            .add_watcher(|fields| request.group(fields), |ring| scope.horizon(ring), after)
             .map_err(|oldest| Error::Expired { oldest })?;
 
         let resource = Arc::clone(&self.resource);

@@ -4,6 +4,9 @@ use std::hash::{BuildHasher, Hash};
 
 use foldhash::quality::FixedState;
 
+/// Number of [buckets](GroupKey::bucket) of each index.
+const BUCKETS: u64 = 1024;
+
 /// What the watchers of a group select by.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Index {
@@ -51,6 +54,11 @@ impl GroupKey {
     /// Objects with this label. An empty `namespace` means all.
     pub(crate) fn label(namespace: &[u8], key: &str, value: &str) -> GroupKey {
         GroupKey::new(Index::Label, (namespace, key, value))
+    }
+
+    /// One of a bounded number of keys, for a table that outlives the values.
+    pub(super) fn bucket(self) -> GroupKey {
+        GroupKey { hash: self.hash % BUCKETS, ..self }
     }
 
     fn new(index: Index, value: impl Hash) -> GroupKey {

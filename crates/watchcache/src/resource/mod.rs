@@ -41,7 +41,7 @@ pub(crate) use registration::Registration;
 pub(crate) use replace::LoadedResource;
 pub(crate) use resource_cache::{ResourceCache, Retention, State, undo};
 pub(crate) use revocable_snapshot::RevocableSnapshot;
-pub(crate) use ring::{Ring, Seq};
+pub(crate) use ring::{Horizon, Ring, Seq};
 pub(crate) use shared_filter::SharedFilter;
 pub use snapshot::Snapshot;
 pub(crate) use snapshot::{IndexLookup, starting_at, undecryptable};

@@ -1,18 +1,20 @@
 //! Ring buffer of a resource: its recent changes in order, shared by all watchers. The oldest are dropped when all ring
-//! buffers together exceed their memory budget.
+//! buffers together exceed their memory budget. That expires only watches whose namespace and name they may concern.
 //!
 //! A change also keeps its encoded events, for as long as other watchers are likely to need them. They have a
 //! budget of their own, so that they take no room from the changes.
 
-use std::collections::VecDeque;
+use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use foldhash::fast::FixedState;
 use pintle_storage::Revision;
 use tokio::time::Instant;
 
 use super::change::Change;
+use super::group_key::GroupKey;
 use super::large_events::LargeEvents;
 use super::spare_capacity;
 use crate::event::{EventFormat, EventKind};
@@ -34,12 +36,26 @@ pub(crate) struct Ring {
     first: Seq,
     /// Every change after this revision is included.
     floor: Revision,
+    /// Horizons of the namespaces and names whose changes were dropped, by bucket. Values in one bucket share the
+    /// latest horizon, which can only expire a watch too early.
+    horizons: HashMap<GroupKey, Horizon, FixedState>,
+    /// Horizon of all others: that of the last reset.
+    initial_horizon: Horizon,
     change_bytes: usize,
     encoded_bytes: usize,
     /// Change and time of each encoded event, in the order in which they were made.
     encoded_order: VecDeque<(Seq, Instant)>,
     large_events: LargeEvents,
     cached: bool,
+}
+
+/// How far back the ring buffer has every change of some objects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Horizon {
+    /// None of their changes from this number on was dropped.
+    pub(crate) first: Seq,
+    /// None of their changes after this revision was dropped.
+    pub(crate) floor: Revision,
 }
 
 #[derive(Debug)]
@@ -68,6 +84,8 @@ impl Ring {
             slots: VecDeque::new(),
             first: 0,
             floor: Revision::ZERO,
+            horizons: HashMap::default(),
+            initial_horizon: Horizon { first: 0, floor: Revision::ZERO },
             change_bytes: 0,
             encoded_bytes: 0,
             encoded_order: VecDeque::new(),
@@ -79,7 +97,8 @@ impl Ring {
     /// Drops all changes. Changes after `floor` follow.
     pub(crate) fn reset(&mut self, floor: Revision) {
         // Sequence numbers continue, so that an old position counts as dropped and never refers to a new change.
-        *self = Ring { first: self.next(), floor, ..Ring::new(self.cached) };
+        let first = self.next();
+        *self = Ring { first, floor, initial_horizon: Horizon { first, floor }, ..Ring::new(self.cached) };
     }
 
     /// Adds a change. It is ignored if it is not after `floor`, which happens when the ring buffer was reset within its
@@ -113,6 +132,10 @@ impl Ring {
             if self.change_bytes <= target && change.revision > self.floor {
                 break;
             }
+
+            let horizon = Horizon { first: self.first + 1, floor: change.revision };
+            self.horizons.insert(GroupKey::namespace(change.namespace()).bucket(), horizon);
+            self.horizons.insert(GroupKey::name(change.name()).bucket(), horizon);
 
             self.floor = change.revision;
             self.change_bytes -= change.size(self.cached);
@@ -209,13 +232,20 @@ impl Ring {
         if index < self.slots.len() { Some(index) } else { None }
     }
 
-    /// Number of the first change after `revision`, or of the next change if there is none. `None` if changes after
-    /// `revision` were dropped.
-    pub(crate) fn first_after(&self, revision: Revision) -> Option<Seq> {
-        if revision < self.floor {
-            return None;
-        }
-        Some(self.first + self.slots.partition_point(|slot| slot.change.revision <= revision) as u64)
+    /// Number of the first kept change after `revision`, or of the next change if there is none.
+    pub(crate) fn first_after(&self, revision: Revision) -> Seq {
+        self.first + self.slots.partition_point(|slot| slot.change.revision <= revision) as u64
+    }
+
+    /// Horizon of the objects with this namespace and name. `None` stands for any.
+    pub(crate) fn horizon(&self, namespace: Option<&str>, name: Option<&str>) -> Horizon {
+        let namespace = namespace.map(|namespace| GroupKey::namespace(namespace.as_bytes()));
+        let name = name.map(|name| GroupKey::name(name.as_bytes()));
+        let horizon_of = |key: GroupKey| *self.horizons.get(&key.bucket()).unwrap_or(&self.initial_horizon);
+
+        // A change of these objects moves both horizons, so the earlier one holds.
+        let earliest = namespace.into_iter().chain(name).map(horizon_of).min();
+        earliest.unwrap_or(Horizon { first: self.first, floor: self.floor })
     }
 
     /// Changes after `low` up to `high`, newest first.
@@ -226,9 +256,9 @@ impl Ring {
         self.slots.range(start..end).rev().map(|slot| &slot.change)
     }
 
-    /// Whether the change with this number was dropped.
-    pub(crate) fn has_dropped(&self, seq: Seq) -> bool {
-        seq < self.first
+    /// Number of the oldest change.
+    pub(crate) fn first(&self) -> Seq {
+        self.first
     }
 
     /// Number of the next change.
@@ -236,7 +266,7 @@ impl Ring {
         self.first + self.slots.len() as u64
     }
 
-    /// The lowest revision after which a watch can start.
+    /// The lowest revision after which a watch of all objects can start.
     pub(crate) fn floor(&self) -> Revision {
         self.floor
     }

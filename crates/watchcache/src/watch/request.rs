@@ -8,7 +8,7 @@ use pintle_storage::{KeyRange, Revision};
 use crate::entry::{Entry, IndexedField};
 use crate::filter::Filter;
 use crate::freshness::Freshness;
-use crate::resource::{Change, GroupKey, Selected};
+use crate::resource::{Change, GroupKey, Horizon, Ring, Selected};
 
 /// Request to watch a resource.
 #[derive(Clone)]
@@ -113,6 +113,11 @@ impl WatchScope {
         let (name, value) = self.field.as_ref()?;
         let position = fields.iter().position(|field| field.name == *name)?;
         Some((position, value))
+    }
+
+    /// How far back the ring buffer has every change in scope.
+    pub(crate) fn horizon(&self, ring: &Ring) -> Horizon {
+        ring.horizon(self.namespace.as_deref(), self.name.as_deref())
     }
 
     /// Keys below `prefix` that may be in scope.

@@ -43,6 +43,8 @@ impl Watcher {
                 return Scan::Ended(reason);
             }
 
+            // Changes that were dropped meanwhile were out of scope.
+            let position = position.max(state.ring.first());
             let end = group.end().min(state.ring.next());
             if group.is_closed() && position >= end {
                 return Scan::Ended(EndReason::Stopped);
@@ -99,7 +101,8 @@ impl Watcher {
         }
 
         // No change from the end of the group on concerns the watcher, so dropping those does not expire it.
-        let has_missed = position < group.end() && state.ring.has_dropped(position);
+        let was_passed = position < group.end().min(state.ring.first());
+        let has_missed = was_passed && position < self.scope.horizon(&state.ring).first;
         if has_missed { Some(EndReason::Expired) } else { None }
     }
 

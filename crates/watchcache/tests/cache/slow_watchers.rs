@@ -1,6 +1,8 @@
 //! Slow watchers expire without affecting others. Watchers without undelivered events never expire.
 
-use pintle_watchcache::{Config, Delivery, EndReason, EventKind, Freshness, Start, WatchRequest, WatchScope};
+use pintle_watchcache::{
+    Config, Delivery, EndReason, Error, EventKind, Freshness, Start, WatchRequest, WatchScope,
+};
 
 use crate::fixture::{Fixture, app_is, config, live, next_event, pod, settle};
 
@@ -54,6 +56,33 @@ async fn watcher_without_undelivered_events_does_not_expire() {
     churn(&fixture, 1000).await;
     let written = fixture.put("/registry/pods/quiet/p", pod("a", "n")).await;
     assert_eq!(next_event(&mut slow).await, (EventKind::Modified, "quiet/p".into(), written, written));
+}
+
+#[tokio::test(start_paused = true)]
+async fn noisy_writer_expires_no_watch_of_other_objects() {
+    let fixture = fixture_with_small_ring().await;
+    let pods = fixture.pods();
+    let listed = fixture.put("/registry/pods/quiet/q", pod("a", "n")).await;
+    churn(&fixture, 1000).await;
+    let resume = |scope| pods.watch(WatchRequest::new(Start::After(listed)).scope(scope));
+
+    let busy = WatchScope::namespace("busy");
+    for scope in [WatchScope::default(), busy.clone(), busy.clone().named("p1")] {
+        assert!(matches!(resume(scope).await, Err(Error::Expired { .. })));
+    }
+    let mut other_namespace = resume(WatchScope::namespace("quiet")).await.unwrap();
+    let mut other_name = resume(busy.named("q")).await.unwrap();
+    let mut stuck = resume(WatchScope::namespace("third")).await.unwrap();
+
+    // The ring buffer passes their positions before they read.
+    fixture.put("/registry/pods/third/t", pod("a", "n")).await;
+    churn(&fixture, 1000).await;
+    assert!(matches!(stuck.next().await, Delivery::Ended(EndReason::Expired)));
+
+    for (watcher, name) in [(&mut other_namespace, "quiet/q"), (&mut other_name, "busy/q")] {
+        fixture.put(&format!("/registry/pods/{name}"), pod("b", "n")).await;
+        assert_eq!(next_event(watcher).await.1, name);
+    }
 }
 
 #[tokio::test(start_paused = true)]
