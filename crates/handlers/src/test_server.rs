@@ -104,7 +104,7 @@ fn config() -> Config {
         serving: Default::default(),
         egress: Default::default(),
         deletion: Default::default(),
-        watch_history_bytes: 1 << 20,
+        watch_history_bytes: Some(1 << 20),
         memory_limit: None,
         storage_prefix: "/registry/".to_owned(),
         stored_as: StoredAs::Json,

@@ -1,16 +1,24 @@
 //! Memory budgets of all ring buffers, of all encoded events, and of all checkpoints. While a budget lasts, every
 //! resource keeps all of its own. When it is exceeded, the resource that uses the most is trimmed first, so that a busy
 //! resource does not take the history of a quiet one.
+//!
+//! Ring buffers have two budgets: a fixed one for changes of any age, and a larger one for recent changes.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use parking_lot::RwLock;
 use tokio::time::Instant;
 
+use crate::caches::fair_limit;
 use crate::resource::{ResourceCache, Usage};
 
 /// At least 1/128 of a budget is freed at a time, so that a full budget does not trigger a search with every change.
 const STEP: usize = 128;
+
+/// Largest such step, in bytes. A resource is locked during a step.
+const STEP_BYTES_MAX: usize = 512 << 10;
 
 /// Budget of the encoded events of all resources, in bytes.
 const ENCODED_BYTES: usize = 8 << 20;
@@ -21,12 +29,47 @@ pub(crate) struct Budget {
     /// Totals of all resources, so that most changes need not visit each resource.
     usage: Arc<Usage>,
     ring_bytes: usize,
+    /// Limit of the ring buffers with their recent changes. At least `ring_bytes`.
+    ring_limit: AtomicUsize,
     checkpoint_bytes: usize,
 }
 
 impl Budget {
     pub(crate) fn new(ring_bytes: usize, checkpoint_bytes: usize) -> Budget {
-        Budget { resources: RwLock::default(), usage: Arc::default(), ring_bytes, checkpoint_bytes }
+        let ring_limit = AtomicUsize::new(ring_bytes);
+        Budget {
+            resources: RwLock::default(),
+            usage: Arc::default(),
+            ring_bytes,
+            ring_limit,
+            checkpoint_bytes,
+        }
+    }
+
+    /// Most bytes that all ring buffers may have now.
+    pub(crate) fn ring_limit(&self) -> usize {
+        self.ring_limit.load(Ordering::Relaxed)
+    }
+
+    /// Lets the ring buffers grow to `limit` with changes that are younger than `recent`, and drops the older ones that
+    /// exceed a resource's share of the fixed budget.
+    pub(crate) async fn fit_rings(&self, limit: usize, recent: Duration) {
+        self.ring_limit.store(limit.max(self.ring_bytes), Ordering::Relaxed);
+
+        let resources = self.resources.read().clone();
+        let sizes = resources.iter().map(|resource| resource.ring_bytes()).collect();
+        let share = fair_limit(sizes, self.ring_bytes);
+
+        for resource in resources {
+            loop {
+                let excess = resource.ring_bytes().saturating_sub(share);
+                if excess == 0 || !resource.shrink_ring(excess.min(STEP_BYTES_MAX), recent) {
+                    break;
+                }
+                tokio::task::yield_now().await;
+            }
+        }
+        self.enforce();
     }
 
     /// The sums that a new resource has to update.
@@ -56,8 +99,11 @@ impl Budget {
 
     /// Trims resources until no budget is exceeded. Call it after changes were published.
     pub(crate) fn enforce(&self) {
-        if self.usage.ring.get() > self.ring_bytes {
-            self.shrink_to_limit(self.ring_bytes, ResourceCache::ring_bytes, ResourceCache::shrink_ring);
+        let ring_limit = self.ring_limit();
+        if self.usage.ring.get() > ring_limit {
+            self.shrink_to_limit(ring_limit, ResourceCache::ring_bytes, |resource, bytes| {
+                resource.shrink_ring(bytes, Duration::ZERO);
+            });
         }
 
         if self.usage.encoded.get() > ENCODED_BYTES {
@@ -102,7 +148,8 @@ impl Budget {
                 return;
             }
 
-            let excess = (sum - limit).max(limit / STEP);
+            let step = (limit / STEP).min(STEP_BYTES_MAX);
+            let excess = (sum - limit).max(step);
             shrink(largest, excess.min(largest_bytes));
         }
     }

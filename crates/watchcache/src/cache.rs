@@ -276,6 +276,12 @@ impl WatchCache {
         &self.caches
     }
 
+    /// Lets the history grow beyond [`Config::ring_bytes`], up to `bytes`, with the changes of the last
+    /// [`resume_period`](crate::Timing::resume_period). Call it at a short interval: it also drops the older ones.
+    pub async fn fit_history(&self, bytes: usize) {
+        self.budget.fit_rings(bytes, self.config.timing.resume_period).await;
+    }
+
     /// Sizes of the parts that are not among the [`caches`](Self::caches), by their labels in metrics. Visits every
     /// resource, but no watcher.
     pub fn sizes(&self) -> [(&'static str, CacheSize); 3] {

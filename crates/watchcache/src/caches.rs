@@ -93,7 +93,7 @@ impl Caches {
 }
 
 /// Max-min fairness: small caches keep what they have, and the others share the rest of `total` equally.
-fn fair_limit(mut sizes: Vec<usize>, total: usize) -> usize {
+pub(crate) fn fair_limit(mut sizes: Vec<usize>, total: usize) -> usize {
     sizes.sort_unstable();
 
     let mut rest = total;

@@ -22,6 +22,7 @@ pub struct Config {
     pub pages_in_flight: usize,
     /// Memory for replaced and deleted values, in bytes. They let a watch start at a past revision, and slow watchers
     /// catch up. When it is exceeded, the resource that uses the most is trimmed first.
+    /// [`fit_history`](crate::WatchCache::fit_history) gives recent changes more.
     pub ring_bytes: usize,
     /// Memory for [checkpoints](crate::Stats::checkpoints), about, in bytes. They serve lists at recent revisions.
     /// Trimmed like `ring_bytes`.
@@ -77,6 +78,9 @@ pub struct Timing {
     /// Interval of progress requests while no reader waits. They advance watch bookmarks, and keep the watch of a quiet
     /// range above the compacted revision.
     pub progress_idle_interval: Duration,
+    /// Age of a revision from which a watch should be able to resume, if memory allows: the age of a client's last
+    /// bookmark, 30 s at most, and as long again to reach another server.
+    pub resume_period: Duration,
     /// Timeout of reading past revisions at the start.
     pub backfill_timeout: Duration,
     /// How long a storage watch may deliver nothing while the current revision advances. After it the watch is opened
@@ -116,6 +120,7 @@ impl Default for Timing {
             progress_delay: Duration::from_millis(2),
             progress_interval: Duration::from_millis(100),
             progress_idle_interval: Duration::from_secs(5),
+            resume_period: Duration::from_secs(60),
             backfill_timeout: Duration::from_secs(10),
             stall_timeout: Duration::from_secs(30),
             outage_timeout: Duration::from_secs(30),

@@ -54,7 +54,7 @@ pub(super) fn of_server(shared: &Config, index: usize) -> Config {
 /// Settings of a seed. Some seeds have so little history that watches and pages expire.
 pub(super) fn draw(directory: &Path, random: &mut Random) -> Config {
     Config {
-        watch_history_bytes: if random.one_in(4) { 16 << 10 } else { 64 << 20 },
+        watch_history_bytes: Some(if random.one_in(4) { 16 << 10 } else { 64 << 20 }),
         compaction_interval: Duration::from_secs(if random.one_in(3) { 3 } else { 300 }),
         stored_as: if random.one_in(3) { StoredAs::Json } else { StoredAs::Protobuf },
         connections: Connections {
@@ -115,7 +115,7 @@ pub(super) fn defaults(directory: &Path) -> Config {
         egress: EgressSelector::all(Egress::InProcess(black_hole)),
         deletion: Default::default(),
         kubelets: Default::default(),
-        watch_history_bytes: 64 << 20,
+        watch_history_bytes: Some(64 << 20),
         memory_limit: None,
         storage_prefix: STORAGE_PREFIX.to_owned(),
         stored_as: StoredAs::Protobuf,

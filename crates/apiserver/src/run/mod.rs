@@ -320,7 +320,7 @@ fn cache_config(config: &Config) -> CacheConfig {
         storage_prefix: config.storage_prefix.clone(),
         resources: stored.map(resource_config).collect(),
         values_own_their_buffers: config.storage_in_process,
-        ring_bytes: config.watch_history_bytes,
+        ring_bytes: config.watch_history_bytes.unwrap_or(defaults.ring_bytes),
         ..defaults
     }
 }

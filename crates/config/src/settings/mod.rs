@@ -93,8 +93,8 @@ pub struct Config {
     /// `--kubelet-*`.
     pub kubelets: KubeletClient,
     /// Size in bytes of the watch cache's history: replaced and deleted values, for watches that start at an
-    /// old revision.
-    pub watch_history_bytes: usize,
+    /// old revision. With `None`, it follows the memory budget.
+    pub watch_history_bytes: Option<usize>,
     /// Memory limit of the process, in bytes; `None` for that of its cgroup, or else the machine's memory.
     pub memory_limit: Option<NonZero<usize>>,
     /// Prefix of all keys in storage, with slashes at both ends: `/registry/`.

@@ -169,7 +169,8 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
     ),
     (
         "watch-history-bytes",
-        "Memory for past events in the watch cache, from which watches resume at an older resourceVersion, in bytes",
+        "Fixed memory for past events in the watch cache, from which watches resume at an older resourceVersion, in \
+         bytes. Without it: 64 MiB, and up to a quarter of the memory budget for the events of the last minute",
     ),
     ("etcd-servers", "List of etcd servers to connect with (scheme://host:port), comma separated"),
     (

@@ -32,7 +32,7 @@ const OWN: [(&str, &str, &str, &str); 17] = [
     ("Etcd", "embedded-storage-key-file", "string", ""),
     ("Etcd", "embedded-storage-trusted-ca-file", "string", ""),
     ("Etcd", "embedded-storage-state-cache-bytes", "int", "4194304"),
-    ("Etcd", "watch-history-bytes", "int", "67108864"),
+    ("Etcd", "watch-history-bytes", "int", ""),
 ];
 
 /// Definition of a flag.

@@ -55,7 +55,9 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
         deletion: deletion::read(flags),
         metrics: metric_selection::read(flags, &mut warnings),
         kubelets: network::kubelets(flags, &mut errors),
-        watch_history_bytes: errors.take(bytes(flags, "watch-history-bytes")),
+        watch_history_bytes: flags
+            .has("watch-history-bytes")
+            .then(|| errors.take(bytes(flags, "watch-history-bytes"))),
         memory_limit_bytes: errors.take(bytes(flags, "memory-limit-bytes")),
         livez_grace_period: errors.take(duration(flags, "livez-grace-period")),
         shutdown_delay: errors.take(duration(flags, "shutdown-delay-duration")),

@@ -69,8 +69,8 @@ pub(crate) struct Options {
     pub(crate) metrics: pintle_telemetry::MetricSelection,
     /// Options of kubelet connections.
     pub(crate) kubelets: KubeletClient,
-    /// Memory for past events in the watch cache, in bytes.
-    pub(crate) watch_history_bytes: usize,
+    /// Memory for past events in the watch cache, in bytes; `None` if it follows the memory budget.
+    pub(crate) watch_history_bytes: Option<usize>,
     /// Memory limit of the process, in bytes; 0 for that of its cgroup.
     pub(crate) memory_limit_bytes: usize,
     /// Time after the start in which `/livez` does not fail because of start hooks.

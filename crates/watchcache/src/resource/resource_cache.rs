@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use parking_lot::RwLock;
 use pintle_storage::Revision;
@@ -22,6 +23,9 @@ use crate::entry::{IndexedField, ValueBuffers};
 use crate::event::EndReason;
 use crate::label_hint::LabelHint;
 use crate::stats::{ResourceStats, Stats};
+
+/// Most changes that a read at a past revision undoes. Beyond that, storage is faster.
+const UNDO_MAX: usize = 20_000;
 
 /// Objects, recent changes and watchers of one resource.
 #[derive(Debug)]
@@ -160,12 +164,14 @@ impl ResourceCache {
         });
     }
 
-    /// Drops the oldest changes until about `bytes` are freed.
-    pub(crate) fn shrink_ring(&self, bytes: usize) {
+    /// Drops the oldest changes of at least `min_age` until about `bytes` are freed. Returns whether it dropped any.
+    pub(crate) fn shrink_ring(&self, bytes: usize, min_age: Duration) -> bool {
         self.update(|state, _| {
-            state.ring.shrink(bytes);
+            let first = state.ring.first();
+            state.ring.shrink(bytes, min_age);
             state.drop_expired();
-        });
+            state.ring.first() > first
+        })
     }
 
     /// Drops the encoded events that no watcher is likely to need.
@@ -253,7 +259,7 @@ impl Drop for ResourceCache {
 
 impl State {
     /// The map as of a past revision: a clone of a later map, and the changes to [undo] in it, newest first. The caller
-    /// undoes them without the lock. `None` if the ring buffer no longer covers the revision.
+    /// undoes them without the lock. `None` if the ring buffer no longer covers the revision, or they are too many.
     pub(crate) fn at(&self, revision: Revision) -> Option<(EntryMap, Vec<Arc<Change>>)> {
         if revision < self.history_dropped_at {
             return None;
@@ -266,7 +272,11 @@ impl State {
         }
 
         let (from, map) = self.checkpoints.at_or_above(revision).unwrap_or((self.applied, &self.map));
-        Some((map.clone(), self.ring.newest_first(from, revision).cloned().collect()))
+        let changes = self.ring.newest_first(from, revision);
+        if changes.len() > UNDO_MAX {
+            return None;
+        }
+        Some((map.clone(), changes.cloned().collect()))
     }
 
     /// Drops checkpoints and lists that the ring buffer no longer covers.

@@ -124,12 +124,14 @@ impl Ring {
         }
     }
 
-    /// Drops the oldest changes, always whole revisions, until `bytes` are freed.
-    pub(crate) fn shrink(&mut self, bytes: usize) {
+    /// Drops the oldest changes, always whole revisions, until `bytes` are freed or all are younger than `min_age`.
+    pub(crate) fn shrink(&mut self, bytes: usize, min_age: Duration) {
         let target = self.change_bytes.saturating_sub(bytes);
+        let now = Instant::now();
         while let Some(Slot { change, events }) = self.slots.front() {
+            let is_done = self.change_bytes <= target || change.received + min_age > now;
             // A change at `floor` is the rest of a revision that is partly dropped, and has to go too.
-            if self.change_bytes <= target && change.revision > self.floor {
+            if is_done && change.revision > self.floor {
                 break;
             }
 
@@ -249,7 +251,11 @@ impl Ring {
     }
 
     /// Changes after `low` up to `high`, newest first.
-    pub(crate) fn newest_first(&self, high: Revision, low: Revision) -> impl Iterator<Item = &Arc<Change>> {
+    pub(crate) fn newest_first(
+        &self,
+        high: Revision,
+        low: Revision,
+    ) -> impl ExactSizeIterator<Item = &Arc<Change>> {
         let index = |revision| self.slots.partition_point(|slot| slot.change.revision <= revision);
         let start = index(low);
         let end = index(high).max(start);
@@ -307,7 +313,7 @@ mod tests {
             ring.push(Arc::new(Change::new(revision, Some(Entry::transient(kv, 5)), None)));
         }
 
-        ring.shrink(ring.change_bytes() / 10 * 9);
+        ring.shrink(ring.change_bytes() / 10 * 9, Duration::ZERO);
         assert_eq!(ring.len(), 100);
         assert!(ring.slots.capacity() <= 400, "{}", ring.slots.capacity());
     }

@@ -86,6 +86,30 @@ async fn noisy_writer_expires_no_watch_of_other_objects() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn recent_changes_may_exceed_the_fixed_size_up_to_the_limit() {
+    let fixture = fixture_with_small_ring().await;
+    let history_bytes = || fixture.cache.stats().ring_bytes;
+    let quiet_start = fixture.put("/registry/configmaps/ns/c", "{}").await;
+    fixture.put("/registry/configmaps/ns/c", "{}").await;
+
+    fixture.cache.fit_history(1 << 20).await;
+    churn(&fixture, 1000).await;
+    fixture.cache.fit_history(1 << 20).await;
+    assert_eq!(fixture.cache.stats().changes, 1002);
+
+    fixture.cache.fit_history(100_000).await;
+    assert!((90_000..=100_000).contains(&history_bytes()), "{}", history_bytes());
+
+    tokio::time::sleep(config().timing.resume_period).await;
+    fixture.cache.fit_history(100_000).await;
+    assert!((15_000..=20_000).contains(&history_bytes()), "{}", history_bytes());
+
+    let configmaps = fixture.cache.resource("configmaps");
+    let mut quiet = configmaps.watch(WatchRequest::new(Start::After(quiet_start))).await.unwrap();
+    assert_eq!(next_event(&mut quiet).await.0, EventKind::Modified);
+}
+
+#[tokio::test(start_paused = true)]
 async fn watcher_with_rare_matches_does_not_expire() {
     let fixture = fixture_with_small_ring().await;
     let pods = fixture.pods();

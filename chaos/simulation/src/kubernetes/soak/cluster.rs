@@ -179,7 +179,7 @@ fn server_config(directory: &Path) -> io::Result<Config> {
     fs::write(&key_file, KeyPair::generate().map_err(io::Error::other)?.serialize_pem())?;
 
     let mut config = settings::of_server(&settings::defaults(directory), 0);
-    config.watch_history_bytes = WATCH_HISTORY_BYTES;
+    config.watch_history_bytes = Some(WATCH_HISTORY_BYTES);
     config.storage_in_process = true;
     config.authorization.modes = vec![AuthorizationMode::Node, AuthorizationMode::Rbac];
     config.authentication.service_accounts = ServiceAccountConfig {
