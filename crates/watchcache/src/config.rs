@@ -33,8 +33,11 @@ pub struct Config {
     /// their keys and revisions are kept.
     pub unregistered_bytes: usize,
     /// Number of past revisions that are read from storage before the cache is ready, so that clients can resume their
-    /// watches after a restart instead of listing again.
+    /// watches after a restart instead of listing again. More are read if [`Timing::resume_period`] has more.
     pub backfill_revisions: u64,
+    /// Start of the keys that running servers write at each [`Timing::heartbeat_interval`], below the storage prefix.
+    /// Their past versions show how old a revision is. The default is that of the API servers' identity Leases.
+    pub heartbeat_prefix: String,
     /// Whether storage returns each value in a buffer of its own, as an embedded node does. Slices of larger buffers,
     /// as a client of a remote node returns them, are copied.
     pub values_own_their_buffers: bool,
@@ -81,6 +84,8 @@ pub struct Timing {
     /// Age of a revision from which a watch should be able to resume, if memory allows: the age of a client's last
     /// bookmark, 30 s at most, and as long again to reach another server.
     pub resume_period: Duration,
+    /// Least time between two writes of a key of [`Config::heartbeat_prefix`]. Not zero.
+    pub heartbeat_interval: Duration,
     /// Timeout of reading past revisions at the start.
     pub backfill_timeout: Duration,
     /// How long a storage watch may deliver nothing while the current revision advances. After it the watch is opened
@@ -105,6 +110,7 @@ impl Default for Config {
             encodings_bytes: 64 << 20,
             unregistered_bytes: 64 << 20,
             backfill_revisions: 20_000,
+            heartbeat_prefix: "leases/kube-system/apiserver-".to_owned(),
             values_own_their_buffers: false,
             timing: Timing::default(),
             storage_lists: 4,
@@ -121,6 +127,7 @@ impl Default for Timing {
             progress_interval: Duration::from_millis(100),
             progress_idle_interval: Duration::from_secs(5),
             resume_period: Duration::from_secs(60),
+            heartbeat_interval: Duration::from_secs(10),
             backfill_timeout: Duration::from_secs(10),
             stall_timeout: Duration::from_secs(30),
             outage_timeout: Duration::from_secs(30),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use pintle_storage::{ClusterIndex, Revision, Storage, StorageClusters};
+use pintle_storage::{ClusterIndex, KeyRange, Revision, Storage, StorageClusters};
 use tokio::sync::Semaphore;
 
 use crate::budget::Budget;
@@ -24,8 +24,8 @@ pub(crate) struct CacheContext {
     pub(crate) timing: Timing,
     pub(crate) page_size: u64,
     pub(crate) pages_in_flight: usize,
-    pub(crate) ring_bytes: usize,
     pub(crate) backfill_revisions: u64,
+    pub(crate) heartbeats: KeyRange,
     /// Whether clients may have revisions of another history. Their watches then expire: no past revisions
     /// are read, and a watch can't start at a future one.
     pub(crate) storage_was_replaced: bool,
@@ -55,8 +55,8 @@ impl CacheContext {
             timing: config.timing,
             page_size: config.page_size,
             pages_in_flight: config.pages_in_flight,
-            ring_bytes: config.ring_bytes,
             backfill_revisions: if storage_was_replaced { 0 } else { config.backfill_revisions },
+            heartbeats: KeyRange::prefix(format!("{}{}", config.storage_prefix, config.heartbeat_prefix)),
             storage_was_replaced,
             buffers,
             compacted: AtomicU64::new(0),

@@ -28,7 +28,8 @@ pub(crate) async fn run(reflector: Arc<Reflector>, context: Arc<CacheContext>) {
         match initial_list::read(&reflector, &context).await {
             Ok((revision, entries)) => {
                 let (history, floor) = if may_backfill {
-                    backfill::read(&reflector, &context, revision).await
+                    let objects: usize = entries.iter().map(Vec::len).sum();
+                    backfill::read(&reflector, &context, revision, objects).await
                 } else {
                     (Vec::new(), revision)
                 };

@@ -200,6 +200,41 @@ async fn backfill_reaches_back_to_compacted_revision() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn backfill_reaches_back_over_the_heartbeats_of_the_resume_period() {
+    let storage = TestStorage::new();
+    let start = |ring_bytes| {
+        Fixture::on(Arc::clone(&storage), Config { backfill_revisions: 3, ring_bytes, ..config() })
+    };
+    let oldest = async |fixture: &Fixture| match fixture
+        .pods()
+        .watch(WatchRequest::new(Start::After(Revision::FIRST)))
+        .await
+    {
+        Err(Error::Expired { oldest }) => oldest,
+        other => panic!("{other:?}"),
+    };
+
+    let mut heartbeats = Vec::new();
+    let mut changes = Vec::new();
+    for _ in 0..10 {
+        heartbeats.push(storage.put("/registry/leases/kube-system/apiserver-a", "{}").await);
+        changes.push(storage.put("/registry/pods/ns/p", pod("a", "n")).await);
+    }
+    storage.put("/registry/leases/kube-system/apiserver-new", "{}").await;
+
+    let fixture = start(1 << 20).await;
+    assert_eq!(oldest(&fixture).await, heartbeats[3]);
+    let mut watcher = fixture.pods().watch(WatchRequest::new(Start::After(heartbeats[3]))).await.unwrap();
+    for change in &changes[3..] {
+        assert_eq!(next_event(&mut watcher).await.2, *change);
+    }
+    assert!(watcher.try_next().is_none());
+
+    // The memory limit ends the backfill early, and the newest changes stay.
+    assert!((changes[3]..changes[9]).contains(&oldest(&start(1200).await).await));
+}
+
+#[tokio::test(start_paused = true)]
 async fn long_outage_ends_watches_until_storage_returns() {
     let fixture = Fixture::new().await;
     let mut watcher = fixture.watch_pods().await;

@@ -27,6 +27,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
+/// The watch cache's `heartbeat_interval` must be the same.
 const RENEW_INTERVAL: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Timeout of a renewal or removal. Later than that, storage removes what was published.
