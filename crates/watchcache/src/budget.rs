@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use crate::caches::fair_limit;
 use crate::resource::{ResourceCache, Usage};
 
-/// At least 1/128 of a budget is freed at a time, so that a full budget does not trigger a search with every change.
+/// 1/128 of a budget is freed at a time, so that a full budget does not trigger a search with every change.
 const STEP: usize = 128;
 
 /// Largest such step, in bytes. A resource is locked during a step.
@@ -148,9 +148,8 @@ impl Budget {
                 return;
             }
 
-            let step = (limit / STEP).min(STEP_BYTES_MAX);
-            let excess = (sum - limit).max(step);
-            shrink(largest, excess.min(largest_bytes));
+            // One step only, because another resource may be the largest after it.
+            shrink(largest, (limit / STEP).clamp(1, STEP_BYTES_MAX));
         }
     }
 }
