@@ -1,8 +1,8 @@
 //! OpenAPI definitions of custom resources. Schemas are read when a document is made.
 
-use crate::{OpenApiTypes, openapi_types};
+use crate::OpenApiTypes;
 use pintle_meta::value::to_json;
-use pintle_meta::{GroupVersionKind, KubernetesVersion, Str, Value};
+use pintle_meta::{GroupVersionKind, Str, Value};
 use pintle_schema::openapi::{CustomKind, Types};
 use pintle_schema::resource::Version;
 use pintle_schema::structural::Structural;
@@ -13,31 +13,28 @@ use std::sync::Arc;
 /// Definition whose members `apiVersion` and `kind` have the descriptions of all types.
 const TYPE_META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions";
 
-/// Built-in types, and those of custom resources.
+/// Built-in types, and those of a custom resource.
 #[derive(Debug)]
 pub struct WithCustom<'a> {
-    built_in: OpenApiTypes,
+    built_in: &'a OpenApiTypes,
     /// Versions by the names of their definitions.
     objects: HashMap<Str, (&'a Resource, &'a Version)>,
     lists: HashMap<String, (&'a Resource, &'a Version)>,
 }
 
 impl<'a> WithCustom<'a> {
-    /// Types of the built-in resources and of `resources`.
-    pub fn new(resources: impl Iterator<Item = &'a Arc<Resource>>) -> WithCustom<'a> {
+    /// The `built_in` types, and those of the custom `resource`.
+    pub fn new(built_in: &'a OpenApiTypes, resource: &'a Resource) -> WithCustom<'a> {
         let mut objects = HashMap::new();
         let mut lists = HashMap::new();
-        for resource in resources.filter(|resource| resource.is_custom()) {
-            for version in &resource.versions {
-                let name = &version.schema.openapi_name;
-                let package = name.rsplit_once('.').map_or("", |(package, _)| package);
-                lists.insert(format!("{package}.{}", resource.names.list_kind), (&**resource, version));
-                objects.insert(name.clone(), (&**resource, version));
-            }
+        for version in &resource.versions {
+            let name = &version.schema.openapi_name;
+            let package = name.rsplit_once('.').map_or("", |(package, _)| package);
+            lists.insert(format!("{package}.{}", resource.names.list_kind), (resource, version));
+            objects.insert(name.clone(), (resource, version));
         }
 
-        // Custom resources refer only to metadata, Scale and options, which all versions have alike.
-        WithCustom { built_in: openapi_types(KubernetesVersion::DEFAULT), objects, lists }
+        WithCustom { built_in, objects, lists }
     }
 
     fn kind(&self, resource: &'a Resource, version: &'a Version) -> CustomKind<'_> {
@@ -88,7 +85,7 @@ impl Types for WithCustom<'_> {
     }
 
     fn kind(&self, kind: &GroupVersionKind) -> Option<&Arc<Struct>> {
-        Types::kind(&self.built_in, kind)
+        Types::kind(self.built_in, kind)
     }
 
     fn kinds_of(&self, definition: &str) -> Vec<GroupVersionKind> {

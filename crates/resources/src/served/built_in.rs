@@ -158,7 +158,7 @@ mod tests {
         assert!(!documents.has("apis/batch") && !documents.has("apis/storage.k8s.io/v1"));
         assert!(documents.v3("apis/storage.k8s.io/v1beta1").is_some());
 
-        let v2 = std::str::from_utf8(&documents.v2().json).unwrap();
+        let v2 = String::from_utf8(documents.v2().json.concat()).unwrap();
         assert!(v2.contains("io.k8s.api.storage.v1beta1.VolumeAttributesClass"));
         assert!(!v2.contains("/apis/batch/") && !v2.contains("io.k8s.api.storage.v1.StorageClass"));
     }

@@ -5,7 +5,7 @@
 use pintle_meta::{Str, Value};
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-const KINDS: &str = "x-kubernetes-group-version-kind";
+pub(super) const KINDS: &str = "x-kubernetes-group-version-kind";
 
 /// Whether two definitions that differ only in their descriptions are the same.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -57,7 +57,7 @@ fn kind_key(kind: &Value) -> String {
     format!("{}/{}.{}", kind.text_at(&["group"]), kind.text_at(&["version"]), kind.text_at(&["kind"]))
 }
 
-fn entries(section: &Value) -> BTreeMap<Str, Value> {
+pub(super) fn entries(section: &Value) -> BTreeMap<Str, Value> {
     let entries = section.as_map().into_iter().flat_map(|map| map.iter());
     entries.map(|(name, value)| (name.clone(), value.clone())).collect()
 }

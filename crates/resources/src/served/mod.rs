@@ -2,6 +2,7 @@
 //! replaces the groups that it affects; all others are shared with the previous state.
 
 mod built_in;
+mod document_parts;
 mod documents;
 mod group;
 mod merge_v2;

@@ -8,8 +8,9 @@
 //!
 //! # Requirements for serving
 //!
-//! The *hash* of a document is the upper-case hexadecimal SHA-512 of its JSON. The ETag is the hash in double quotes,
-//! for the protobuf form too, which `Vary: Accept` distinguishes. All methods are handled like GET.
+//! The *hash* of a document is the upper-case hexadecimal SHA-512 of its JSON, or of what determines that. The ETag is
+//! the hash in double quotes, for the protobuf form too, which `Vary: Accept` distinguishes.
+//! All methods are handled like GET.
 //!
 //! `/openapi/v2`, `/openapi/v3/NAME`:
 //! - The clauses of `Accept` (default: `*/*`) are tried by descending q, then in their order; for each clause, the

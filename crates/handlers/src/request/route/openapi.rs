@@ -127,8 +127,8 @@ fn document(head: &Parts, found: &Document, form: Form, changed: SystemTime) -> 
     let mut response = if is_not_modified(&head.headers, found, changed) {
         response::empty(304)
     } else {
-        let bytes = if form.protobuf { &found.protobuf } else { &found.json };
-        response::bytes(200, form.content_type, bytes.clone())
+        let chunks = if form.protobuf { &found.protobuf } else { &found.json };
+        response::chunks(200, form.content_type, Arc::clone(chunks))
     };
 
     let headers = response.headers_mut();
@@ -142,7 +142,7 @@ fn index(head: &Parts, found: &Document, now: SystemTime) -> Response {
     let mut response = if is_not_modified(&head.headers, found, now) {
         response::empty(304)
     } else {
-        response::bytes(200, "text/plain; charset=utf-8", found.json.clone())
+        response::chunks(200, "text/plain; charset=utf-8", Arc::clone(&found.json))
     };
 
     set(response.headers_mut(), header::ETAG, &format!("\"{}\"", found.hash));

@@ -14,7 +14,7 @@ pub use repair::repair_v2;
 
 use crate::protobuf::wire::ReverseWriter;
 use bytes::Bytes;
-use pintle_meta::Value;
+use pintle_meta::{Map, Value};
 use table::Messages;
 
 /// A version of the documents' protobuf form.
@@ -37,7 +37,25 @@ pub fn v3(document: &Value) -> Bytes {
     encode(Form::V3, document)
 }
 
-fn encode(form: Form, document: &Value) -> Bytes {
+/// Protobuf form of each of the named `members` of a message such as `Paths`. The message is their concatenation. A
+/// member that is nested too deeply is empty.
+///
+/// # Panics
+/// If the form has no such message.
+pub fn members(form: Form, message: &str, members: &Map) -> Vec<Bytes> {
+    let messages = Messages::of(form);
+    let mut encoded = Vec::with_capacity(members.len());
+    for (name, value) in members.iter() {
+        let member = Value::from([(name.as_str(), value.clone())]);
+        let mut out = ReverseWriter::with_capacity(4096);
+        encode::message(&messages, messages.get(message), &member, &mut out);
+        encoded.push(out.finish().unwrap_or_default());
+    }
+    encoded
+}
+
+/// Protobuf form of a document in either version.
+pub fn encode(form: Form, document: &Value) -> Bytes {
     let messages = Messages::of(form);
     let mut out = ReverseWriter::with_capacity(64 * 1024);
     encode::message(&messages, messages.document(), document, &mut out);
