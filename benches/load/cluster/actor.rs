@@ -50,7 +50,7 @@ impl Actor {
         Ok(response.body)
     }
 
-    /// Sends a request that must succeed, before the measurement.
+    /// Sends a request that must succeed, and records nothing.
     pub(super) async fn send_unrecorded(&self, call: &Call) -> Result<Bytes, Failure> {
         self.client.share().must(call).await
     }

@@ -9,6 +9,11 @@ const METADATA: u32 = 1;
 /// Fields of `ObjectMeta`.
 const UID: u32 = 5;
 const RESOURCE_VERSION: u32 = 6;
+/// Field of `ListMeta`, and that of the items of a list.
+const LIST_RESOURCE_VERSION: u32 = 2;
+const ITEMS: u32 = 2;
+/// Field of `Status`.
+const REASON: u32 = 4;
 /// Fields of `WatchEvent`, and of its `RawExtension`.
 const TYPE: u32 = 1;
 const OBJECT: u32 = 2;
@@ -29,6 +34,23 @@ pub(super) fn version_of_event(frame: &[u8]) -> Option<&str> {
 
     let object = field(field(event, OBJECT)?, RAW)?;
     metadata_text(object, RESOURCE_VERSION)
+}
+
+/// Whether an error event has the status 410.
+pub(super) fn is_expiry(frame: &[u8]) -> bool {
+    let object = frame.get(FRAME_HEADER..).and_then(|event| field(field(event, OBJECT)?, RAW));
+    let reason = object.and_then(|object| field(Envelope::read(object).ok()?.raw, REASON));
+    matches!(reason, Some(b"Expired" | b"Gone"))
+}
+
+/// Passes each item of a list to `visit`, and returns the resourceVersion of the list.
+pub(super) fn read_list(response: &[u8], mut visit: impl FnMut(&[u8])) -> Option<&str> {
+    for field in Fields::new(Envelope::read(response).ok()?.raw) {
+        if let (ITEMS, FieldContent::Bytes(item)) = field.ok()? {
+            visit(item);
+        }
+    }
+    metadata_text(response, LIST_RESOURCE_VERSION)
 }
 
 fn metadata_text(object: &[u8], number: u32) -> Option<&str> {
@@ -60,9 +82,17 @@ mod tests {
         Protobuf.encode(&pod).unwrap()
     }
 
+    fn encoded(json: &str) -> Bytes {
+        Protobuf.encode(&manifests::manifest(json)).unwrap()
+    }
+
     fn frame(event_type: &str) -> Vec<u8> {
+        frame_of(event_type, &pod())
+    }
+
+    fn frame_of(event_type: &str, object: &[u8]) -> Vec<u8> {
         let mut extension = Vec::new();
-        put_text(1, &pod(), &mut extension);
+        put_text(1, object, &mut extension);
 
         let mut frame = vec![0; 4];
         put_text(1, event_type.as_bytes(), &mut frame);
@@ -74,6 +104,25 @@ mod tests {
     fn uid_is_read_from_a_response() {
         assert_eq!(uid(&pod()).unwrap(), "a-b");
         assert!(uid(b"{}").is_err());
+    }
+
+    #[test]
+    fn expiry_differs_from_other_errors() {
+        for (reason, expected) in [("Expired", true), ("InternalError", false)] {
+            let status =
+                r#"{"apiVersion": "v1", "kind": "Status", "reason": "REASON"}"#.replace("REASON", reason);
+            assert_eq!(is_expiry(&frame_of("ERROR", &encoded(&status))), expected);
+        }
+    }
+
+    #[test]
+    fn list_has_items_and_a_version() {
+        let list = encoded(
+            r#"{"apiVersion": "v1", "kind": "PodList", "metadata": {"resourceVersion": "9"}, "items": [{}, {}]}"#,
+        );
+        let mut items = 0;
+        assert_eq!(read_list(&list, |_| items += 1), Some("9"));
+        assert_eq!(items, 2);
     }
 
     #[test]

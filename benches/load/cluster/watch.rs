@@ -1,10 +1,11 @@
-//! The watch of an informer: it has a random timeout, and then resumes from its last event or bookmark.
+//! The watch of an informer: it has a random timeout, and then resumes from its last event or bookmark. After an
+//! error event it lists again.
 //!
 //! Upstream: cache.Reflector.watch
 
 use super::actor::Actor;
 use super::arrivals::Arrivals;
-use super::metadata::version_of_event;
+use super::metadata::{is_expiry, read_list, version_of_event};
 use super::objectives::Scope;
 use crate::args::Encoding::Protobuf;
 use crate::failure::Failure;
@@ -20,7 +21,7 @@ use tokio::time::{Instant, sleep};
 /// Minimum timeouts; the maximum is twice as long.
 const INFORMER_SECONDS: u64 = 5 * 60;
 const CONFIG_MAP_SECONDS: u64 = 30 * 60;
-/// Pause after a watch that the server has ended early.
+/// Pause after a watch that the server has ended early, and after a failed request.
 const BACKOFF: Duration = Duration::from_secs(1);
 
 /// What an actor watches.
@@ -60,24 +61,49 @@ impl Watch {
         Ok(self.run(stream))
     }
 
-    async fn run(mut self, stream: Stream) {
-        let result = self.follow(stream).await;
-        self.actor.recorder.note(result);
-    }
-
-    async fn follow(&mut self, mut stream: Stream) -> Result<(), Failure> {
+    /// Runs until it is dropped: writers wait for its events.
+    async fn run(mut self, mut stream: Stream) {
         loop {
-            self.read(&mut stream.body).await?;
-            if Instant::now() < stream.deadline {
-                self.actor.recorder.meter.failed("watches that ended early");
+            let error = self.read(&mut stream.body).await;
+            let is_early = Instant::now() < stream.deadline;
+            if let Some(failure) = error.or(is_early.then_some("watches that ended early")) {
+                self.actor.recorder.meter.failed(failure);
                 sleep(BACKOFF).await;
             }
 
-            // The future of a request is large, and would otherwise be part of each watch all the time.
-            let start = Instant::now();
-            stream = Box::pin(self.open(self.random_timeout())).await?;
-            self.actor.recorder.record("resume a watch", Scope::Other, start.elapsed(), 0);
+            stream = loop {
+                // The future of a request is large, and would otherwise be part of each watch all the time.
+                match Box::pin(self.resume(error.is_some())).await {
+                    Ok(stream) => break stream,
+                    Err(failure) => self.actor.recorder.meter.failed(failure.to_string()),
+                }
+                sleep(BACKOFF).await;
+            };
         }
+    }
+
+    async fn resume(&mut self, needs_list: bool) -> Result<Stream, Failure> {
+        if needs_list {
+            self.list().await?;
+        }
+
+        let start = Instant::now();
+        let stream = self.open(self.random_timeout()).await?;
+        self.actor.recorder.record("resume a watch", Scope::Other, start.elapsed(), 0);
+        Ok(stream)
+    }
+
+    /// The items stand in for the events that were missed.
+    async fn list(&mut self) -> Result<(), Failure> {
+        let (Target::Informer(path) | Target::ConfigMap(path)) = &self.target;
+        let start = Instant::now();
+        let response = self.actor.send_unrecorded(&Protobuf.get(path.clone())).await?;
+        self.actor.recorder.record("list again for a watch", Scope::List, start.elapsed(), 0);
+
+        let version = read_list(&response, |item| self.announce(item));
+        let version = version.ok_or_else(|| Failure::Server("a list has no resourceVersion".to_owned()))?;
+        version.clone_into(&mut self.version);
+        Ok(())
     }
 
     async fn open(&self, seconds: u64) -> Result<Stream, Failure> {
@@ -91,27 +117,33 @@ impl Watch {
         Ok(Stream { body: self.actor.open(&call).await?, deadline })
     }
 
-    async fn read(&mut self, body: &mut Incoming) -> Result<(), Failure> {
+    /// Reads until the end, or until an error event. Returns the name under which that is counted.
+    async fn read(&mut self, body: &mut Incoming) -> Option<&'static str> {
         let mut events = Frames::new(Protobuf);
         while let Some(Ok(frame)) = body.frame().await {
             let Ok(data) = frame.into_data() else { continue };
 
-            let mut has_error = false;
+            let mut error = None;
             events.push(&data, |event| {
                 match version_of_event(event) {
                     Some(version) => version.clone_into(&mut self.version),
-                    None => has_error = true,
+                    None if is_expiry(event) => error = Some("watches that ended with 410"),
+                    None => error = Some("watches that ended with another error event"),
                 }
-                if let Some(stamp) = Stamp::find(event) {
-                    self.arrivals.announce(&self.actor.role, stamp);
-                }
+                self.announce(event);
             });
 
-            if has_error {
-                return Err(Failure::Server("watches that ended with an error event".to_owned()));
+            if error.is_some() {
+                return error;
             }
         }
-        Ok(())
+        None
+    }
+
+    fn announce(&self, object: &[u8]) {
+        if let Some(stamp) = Stamp::find(object) {
+            self.arrivals.announce(&self.actor.role, stamp);
+        }
     }
 
     /// In seconds.
