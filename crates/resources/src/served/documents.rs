@@ -452,7 +452,7 @@ mod tests {
                     .find(|chunk| chunk.starts_with(br#","com.example.v1.TabList":"#))
                     .map(|chunk| chunk.as_ptr())
             };
-            // A first member loses its comma, so this is the second definition of the CRD.
+            // The list, because the first definition of a document has no comma.
             assert_eq!(address_of_tab(&before).unwrap(), address_of_tab(&after).unwrap());
 
             let changed = document(&after, form);
