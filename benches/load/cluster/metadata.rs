@@ -82,10 +82,6 @@ mod tests {
         Protobuf.encode(&pod).unwrap()
     }
 
-    fn encoded(json: &str) -> Bytes {
-        Protobuf.encode(&manifests::manifest(json)).unwrap()
-    }
-
     fn frame(event_type: &str) -> Vec<u8> {
         frame_of(event_type, &pod())
     }
@@ -109,17 +105,21 @@ mod tests {
     #[test]
     fn expiry_differs_from_other_errors() {
         for (reason, expected) in [("Expired", true), ("InternalError", false)] {
-            let status =
-                r#"{"apiVersion": "v1", "kind": "Status", "reason": "REASON"}"#.replace("REASON", reason);
-            assert_eq!(is_expiry(&frame_of("ERROR", &encoded(&status))), expected);
+            let mut status = Vec::new();
+            put_text(4, reason.as_bytes(), &mut status);
+            let mut envelope = b"k8s\0".to_vec();
+            put_text(2, &status, &mut envelope);
+
+            assert_eq!(is_expiry(&frame_of("ERROR", &envelope)), expected);
         }
     }
 
     #[test]
     fn list_has_items_and_a_version() {
-        let list = encoded(
-            r#"{"apiVersion": "v1", "kind": "PodList", "metadata": {"resourceVersion": "9"}, "items": [{}, {}]}"#,
-        );
+        let list = r#"{"apiVersion": "v1", "kind": "PodList", "metadata": {"resourceVersion": "9"},
+            "items": [{}, {}]}"#;
+        let list = Protobuf.encode(&manifests::manifest(list)).unwrap();
+
         let mut items = 0;
         assert_eq!(read_list(&list, |_| items += 1), Some("9"));
         assert_eq!(items, 2);
