@@ -1,7 +1,7 @@
 //! Caches of one server whose values can be computed again: encodings, decoded objects, tokens, webhook responses.
 //!
-//! Most have a maximum of their own. [`Caches`] lists them, so that the server can report their sizes, fit them into its
-//! memory budget, and drop what nobody uses. None of that happens during a request.
+//! Most have a maximum of their own. [`Caches`] lists them, so that the server can report their sizes, fit them into
+//! its memory budget, and drop what nobody uses. None of that happens during a request.
 
 use std::collections::BTreeMap;
 use std::ops::AddAssign;
