@@ -107,6 +107,7 @@ fn config() -> Config {
         watch_history_bytes: Some(1 << 20),
         memory_limit: None,
         storage_prefix: "/registry/".to_owned(),
+        uncached_prefixes: Vec::new(),
         stored_as: StoredAs::Json,
         storage_in_process: true,
         encryption: Default::default(),

@@ -146,6 +146,7 @@ pub(crate) fn config(options: Options) -> Result<Config, Failure> {
         watch_history_bytes: options.watch_history_bytes,
         memory_limit: std::num::NonZero::new(options.memory_limit_bytes),
         storage_prefix: options.storage.prefix,
+        uncached_prefixes: options.storage.uncached_prefixes,
         stored_as: options.storage.stored_as,
         storage_in_process,
         compaction_interval: options.storage.compaction_interval,

@@ -118,6 +118,7 @@ pub(super) fn defaults(directory: &Path) -> Config {
         watch_history_bytes: Some(64 << 20),
         memory_limit: None,
         storage_prefix: STORAGE_PREFIX.to_owned(),
+        uncached_prefixes: Vec::new(),
         stored_as: StoredAs::Protobuf,
         expiry: Default::default(),
         encryption: Default::default(),

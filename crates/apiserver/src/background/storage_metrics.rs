@@ -55,7 +55,11 @@ async fn read_size(server: &Server, cluster: ClusterIndex) -> Result<()> {
 }
 
 async fn count_objects(server: &Server) -> Result<()> {
-    for resource in pintle_catalog::catalog().resources() {
+    let mut resources = pintle_catalog::catalog().resources().to_vec();
+    let served = server.served().stored().into_iter().map(|(_, endpoint)| endpoint.resource);
+    resources.extend(served.filter(|resource| resource.is_custom()));
+
+    for resource in resources {
         let Some(storage) = &resource.storage else { continue };
         let view = server.storage.cache.resource(&storage.prefix);
         if view.is_cached() {

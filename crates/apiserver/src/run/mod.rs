@@ -45,7 +45,7 @@ use pintle_tls::TlsError;
 use pintle_transport::{
     KubeconfigError, Kubelets, ServeOptions, ShutdownPhases, UpgradedConnections, server_tls, watch_files,
 };
-use pintle_watchcache::{Config as CacheConfig, ResourceConfig, WatchCache};
+use pintle_watchcache::{Config as CacheConfig, ResourceConfig, SeparatePrefix, WatchCache};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -311,7 +311,11 @@ async fn wait_started(server: &Server) {
 
 fn cache_config(config: &Config) -> CacheConfig {
     let stored = catalog().resources().iter().filter_map(|resource| resource.storage.as_ref());
-    let defaults = CacheConfig::default();
+
+    let mut defaults = CacheConfig::default();
+    for prefix in &config.uncached_prefixes {
+        defaults.separate_prefixes.push(SeparatePrefix { prefix: prefix.clone(), cached: false });
+    }
 
     CacheConfig {
         // Storage in this process reads each disk block once per page, and returns values without copying

@@ -5,6 +5,7 @@
 use pintle_auth::rbac::GROUP as RBAC;
 use pintle_catalog::catalog;
 use pintle_handlers::key_prefixes::{MASTER_LEASES, PEER_LEASES, RANGES};
+use pintle_meta::names;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -72,7 +73,16 @@ impl OverriddenResource {
         prefixes
     }
 
-    /// Each resource that an entry can name, with the prefix of its objects.
+    /// `GROUP/PLURAL` or `GROUP/*` if only CRDs can define what the entry names.
+    pub fn custom_prefix(&self) -> Option<String> {
+        let is_built_in = catalog().resources().iter().any(|resource| resource.group.as_str() == self.group);
+        let is_valid_group = self.group.contains('.') && names::dns1123_subdomain(&self.group).is_empty();
+        let is_valid_plural = self.is_whole_group() || names::dns1035_label(&self.resource).is_empty();
+
+        if is_valid_group && is_valid_plural && !is_built_in { Some(self.to_string()) } else { None }
+    }
+
+    /// Each built-in resource that an entry can name, with the prefix of its objects.
     pub(super) fn all() -> impl Iterator<Item = (OverriddenResource, &'static str)> {
         catalog().resources().iter().filter_map(|resource| {
             let storage = resource.storage.as_ref()?;

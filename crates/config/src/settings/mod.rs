@@ -99,6 +99,9 @@ pub struct Config {
     pub memory_limit: Option<NonZero<usize>>,
     /// Prefix of all keys in storage, with slashes at both ends: `/registry/`.
     pub storage_prefix: String,
+    /// Key prefixes of the custom resources that `--watch-cache-sizes` leaves out of the watch cache, each once:
+    /// `example.com/widgets`.
+    pub uncached_prefixes: Vec<String>,
     /// Encoding of stored objects. Existing objects are read in either encoding.
     pub stored_as: StoredAs,
     /// `--encryption-provider-config*`.

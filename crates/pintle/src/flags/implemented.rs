@@ -172,6 +172,11 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
         "Fixed memory for past events in the watch cache, from which watches resume at an older resourceVersion, in \
          bytes. Without it: 64 MiB, and up to a quarter of the memory budget for the events of the last minute",
     ),
+    (
+        "watch-cache-sizes",
+        "Custom resources whose objects are read from storage and not cached, comma separated: PLURAL.GROUP#0; other \
+         entries have no effect",
+    ),
     ("etcd-servers", "List of etcd servers to connect with (scheme://host:port), comma separated"),
     (
         "etcd-servers-overrides",

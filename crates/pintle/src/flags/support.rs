@@ -75,7 +75,6 @@ const NO_GO_PROFILER: &str = "it is for the profiler of Go, in which this server
 /// Flags that have nothing to configure here, with the reason.
 const NO_EFFECT: &[(&str, &str)] = &[
     ("watch-cache", ONE_WATCH_CACHE),
-    ("watch-cache-sizes", ONE_WATCH_CACHE),
     ("default-watch-cache-size", ONE_WATCH_CACHE),
     ("contention-profiling", NO_GO_PROFILER),
     ("debug-socket-path", NO_GO_PROFILER),

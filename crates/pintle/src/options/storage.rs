@@ -1,6 +1,7 @@
 //! Flags of storage: embedded in this process (in memory or in a directory), or servers of the etcd API.
 
 mod overrides;
+mod watch_cache_sizes;
 
 use super::read::{bytes, duration};
 use super::{ClientUrlTls, EmbeddedStorage, OptionErrors, StorageBackend, StorageOptions};
@@ -35,6 +36,7 @@ pub(super) fn read(
     StorageOptions {
         overrides: overrides::read(flags, &backend, errors, warnings),
         backend,
+        uncached_prefixes: watch_cache_sizes::read(flags, warnings),
         prefix: storage_prefix(flags.text("etcd-prefix")),
         stored_as: stored_as(flags, errors, warnings),
         compaction_interval: errors.take(duration(flags, "etcd-compaction-interval")),

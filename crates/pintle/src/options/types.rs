@@ -127,6 +127,8 @@ pub(crate) struct StorageOptions {
     pub(crate) backend: StorageBackend,
     /// Further clusters, for single resources.
     pub(crate) overrides: Vec<OverrideCluster>,
+    /// Key prefixes of the custom resources whose objects are not cached.
+    pub(crate) uncached_prefixes: Vec<String>,
     /// Prefix of all keys, with slashes at both ends: `/registry/`.
     pub(crate) prefix: String,
     /// Encoding of stored objects.

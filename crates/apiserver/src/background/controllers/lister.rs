@@ -112,6 +112,17 @@ impl Lister {
         }
     }
 
+    /// Whether [`watch_all`] has the resource: all but events, which are many, and expire.
+    pub(super) fn is_watched(&self) -> bool {
+        self.view.is_cached() || self.endpoint.resource.is_custom()
+    }
+
+    /// Controllers rely on reads that are not older than their last event. Without a cache, `Any` could read a
+    /// member that is behind.
+    fn not_before_events(&self, freshness: Freshness) -> Freshness {
+        if freshness == Freshness::Any && !self.view.is_cached() { Freshness::Latest } else { freshness }
+    }
+
     /// Reads the entry of an object without decoding it. `namespace` is ignored if the resource is
     /// cluster-scoped.
     pub(super) async fn lookup(
@@ -123,7 +134,7 @@ impl Lister {
         let namespace = if self.endpoint.is_namespaced() { Some(namespace) } else { None };
         let key = self.view.key(namespace, name);
 
-        let found = self.view.get(&key, freshness).await.map_err(cache_status)?;
+        let found = self.view.get(&key, self.not_before_events(freshness)).await.map_err(cache_status)?;
         Ok(Lookup { entry: found.entry, revision: ClusterRevision::new(self.view.cluster(), found.revision) })
     }
 
@@ -142,7 +153,7 @@ impl Lister {
         namespace: Option<&str>,
         freshness: Freshness,
     ) -> Result<Snapshot, Status> {
-        let request = ListRequest::new(self.view.range(namespace), freshness);
+        let request = ListRequest::new(self.view.range(namespace), self.not_before_events(freshness));
         self.view.list(request).await.map_err(cache_status)
     }
 
@@ -237,8 +248,8 @@ pub(super) fn remove_finalizer(object: &mut Value, finalizer: &str) {
     object.set_finalizers(kept.iter().map(Str::as_str));
 }
 
-/// Watches all served resources, also those that are defined later, except events: they are not in the watch
-/// cache. Each watch begins with all objects.
+/// Watches all served resources, also those that are defined later, except events. Each watch
+/// begins with all objects.
 pub(super) async fn watch_all(server: &Server, handle: impl Fn(&Lister, &Delivery)) {
     let handle = &handle;
     let mut changes = server.served_changes();
@@ -247,7 +258,7 @@ pub(super) async fn watch_all(server: &Server, handle: impl Fn(&Lister, &Deliver
 
     loop {
         for lister in Lister::all(server) {
-            if !lister.view.is_cached() || watched.contains(&lister.prefix) {
+            if !lister.is_watched() || watched.contains(&lister.prefix) {
                 continue;
             }
 

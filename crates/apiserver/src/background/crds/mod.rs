@@ -342,7 +342,7 @@ impl CrdController {
 async fn wait_for_deletions(server: &Server, resource: &Resource, revision: Revision) {
     let Some(storage) = &resource.storage else { return };
     let view = server.storage.cache.resource(&storage.prefix);
-    if view.stats().objects > 0
+    if (view.stats().objects > 0 || !view.is_cached())
         && let Err(error) = view.wait_for_revision(revision).await
     {
         let resource = resource.group_resource();

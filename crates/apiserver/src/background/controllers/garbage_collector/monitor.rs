@@ -168,8 +168,9 @@ impl Collector<'_> {
         wait_for_resources(self.client.server, revision).await?;
 
         let mut revisions: Vec<ClusterRevision> = Vec::new();
-        for Lister { view, .. } in Lister::all(self.client.server) {
-            if view.is_cached() && revisions.iter().all(|known| known.cluster() != view.cluster()) {
+        for lister in Lister::all(self.client.server) {
+            let view = &lister.view;
+            if lister.is_watched() && revisions.iter().all(|known| known.cluster() != view.cluster()) {
                 let after = view.revision_after(revision).await.map_err(cache_status)?;
                 revisions.push(ClusterRevision::new(view.cluster(), after));
             }
@@ -193,7 +194,7 @@ impl Collector<'_> {
 
         let mut awaited = Vec::new();
         for lister in Lister::all(server) {
-            if lister.view.is_cached()
+            if lister.is_watched()
                 && let Some(revision) = revision_in(lister.view.cluster())
             {
                 // The cache has several storage watches, and one can be behind the others.

@@ -120,7 +120,7 @@ async fn read_state(
     if entry.is_terminating() && waits_for_dependents(&lister.decode(&entry)?) {
         return Ok(OwnerState::WaitsForDependents);
     }
-    Ok(if lister.view.is_cached() { OwnerState::Alive } else { OwnerState::AliveUnwatched })
+    Ok(if lister.is_watched() { OwnerState::Alive } else { OwnerState::AliveUnwatched })
 }
 
 async fn state_on_extension(
