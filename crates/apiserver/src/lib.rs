@@ -17,3 +17,4 @@ pub use run::{OverriddenResource, SERVER_KEY_PREFIXES, SplitRbacError, assign_pr
 pub use inspect::{InspectedValue, ValueInspector, ValueRemark, VersionChange};
 
 pub use pintle_handlers::{ShutdownSignals, top};
+pub use pintle_resources::placement_keys;

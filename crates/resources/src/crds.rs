@@ -168,22 +168,23 @@ impl Crds {
         found.entry.is_some_and(|entry| self.revision_defining(&name, resource) < Some(entry.mod_revision()))
     }
 
-    /// Condition of a transaction: the CRD still makes this resource. `None` for built-in resources.
-    pub fn unchanged(&self, resource: &Resource) -> Option<Compare> {
-        if !resource.is_custom() {
-            return None;
-        }
-
+    /// Condition of a transaction: the CRD still makes this custom resource.
+    pub fn unchanged(&self, resource: &Resource) -> Compare {
         // The served resources may have changed since the request began, and the CRD may be deleted. The
         // generation is the revision that first made this resource.
         let name = crd_name(resource);
         let revision = self.revision_defining(&name, resource).unwrap_or(Revision::new(resource.generation));
-        Some(Compare::unchanged(self.cached.key("", &name), revision))
+        Compare::unchanged(self.cached.key("", &name), revision)
     }
 
     /// Whether the synced CRD still makes this resource.
     pub fn defines(&self, resource: &Resource) -> bool {
-        self.revision_defining(&crd_name(resource), resource).is_some()
+        self.revision_of(resource).is_some()
+    }
+
+    /// Revision of the synced CRD, if it still makes this resource.
+    pub fn revision_of(&self, resource: &Resource) -> Option<Revision> {
+        self.revision_defining(&crd_name(resource), resource)
     }
 
     /// Revision of the synced CRD with this name, if it makes `resource`.

@@ -9,6 +9,8 @@ mod cluster_services;
 mod conversion;
 mod crds;
 mod peers;
+pub mod placement_keys;
+mod placements;
 mod served;
 mod storage_errors;
 mod synced_revision;
@@ -24,6 +26,7 @@ pub use cluster_services::{ClientConfigError, ClusterServices, ServiceError, Ser
 pub use conversion::{ConversionTable, Conversions};
 pub use crds::{API_EXTENSIONS_GROUP, CRD_PLURAL, Crds, SyncedCrd, read_crd};
 pub use peers::{PeerClient, PeerError, PeerKey, Peers, ServedBy};
+pub use placements::Placements;
 pub use served::{
     CustomGroups, Document, Documents, Encodings, Group, ResourceEndpoint, ServedResources, ServedVersion,
 };

@@ -14,6 +14,9 @@ pub fn cache_status(error: CacheError) -> Status {
             Status::expired(format!("too old resource version, the oldest is {oldest}"))
         }
         CacheError::NotReady => Status::too_many_requests("storage is (re)initializing", 1),
+        unreachable @ CacheError::Unreachable => {
+            Status::service_unavailable(unreachable.to_string()).retry_after(1)
+        }
         CacheError::Storage(error) => storage_status(&error),
         CacheError::Conversion(reason) => Status::unclassified(reason.to_string()),
         undecryptable @ CacheError::Undecryptable { .. } => Status::internal(undecryptable.to_string()),

@@ -58,6 +58,19 @@ impl ClusterRevision {
     }
 }
 
+/// Whether a key prefix begins with an API group, as those of custom resources do: `example.com/widgets`.
+pub fn is_custom_prefix(prefix: &str) -> bool {
+    prefix.split_once('/').is_some_and(|(group, _)| group.contains('.'))
+}
+
+/// Whether the prefix of an override is that of a resource, or `GROUP/*` for the group of a custom resource.
+pub fn override_covers(overridden: &str, prefix: &str) -> bool {
+    match overridden.strip_suffix('*') {
+        Some(group) => prefix.starts_with(group),
+        None => overridden == prefix,
+    }
+}
+
 /// Storage clusters, and which of them has the keys of each resource.
 #[derive(Clone)]
 pub struct StorageClusters {
@@ -74,7 +87,7 @@ struct Cluster {
 
 impl StorageClusters {
     /// Adds a cluster for the keys below `prefixes`. These are the prefixes of whole resources: below the
-    /// storage prefix, and without leading or trailing slash.
+    /// storage prefix, and without leading or trailing slash. `GROUP/*` stands for the custom resources of a group.
     #[must_use]
     pub fn with_override(
         mut self,
@@ -97,9 +110,24 @@ impl StorageClusters {
         &self.clusters[cluster.0].storage
     }
 
-    /// Index of the cluster that has the resource with this prefix.
+    /// Index of the cluster that has the resource with this prefix. A custom resource may not have been moved
+    /// there yet: the watch cache knows its placement.
     pub fn index_of(&self, prefix: &str) -> ClusterIndex {
-        self.overrides.get(prefix).copied().unwrap_or(ClusterIndex::MAIN)
+        if let Some(cluster) = self.overrides.get(prefix) {
+            return *cluster;
+        }
+        if !is_custom_prefix(prefix) {
+            return ClusterIndex::MAIN;
+        }
+
+        let of_group = self.custom_overrides().find(|(overridden, _)| override_covers(overridden, prefix));
+        of_group.map_or(ClusterIndex::MAIN, |(_, cluster)| cluster)
+    }
+
+    /// The overrides of custom resources and of their groups.
+    pub fn custom_overrides(&self) -> impl Iterator<Item = (&str, ClusterIndex)> {
+        let all = self.overrides.iter().map(|(prefix, cluster)| (prefix.as_str(), *cluster));
+        all.filter(|(prefix, _)| is_custom_prefix(prefix))
     }
 
     /// The cluster that has the resource with this prefix.

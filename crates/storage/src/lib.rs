@@ -27,7 +27,7 @@ mod value;
 mod watch;
 
 pub use batcher::{ActiveWriter, Batcher};
-pub use clusters::{ClusterIndex, ClusterRevision, StorageClusters};
+pub use clusters::{ClusterIndex, ClusterRevision, StorageClusters, is_custom_prefix, override_covers};
 pub use error::{Error, Reason, Result};
 pub use key::KeyRange;
 pub use lease::{Lease, LeaseId, LeaseTimeToLive};

@@ -2,10 +2,11 @@
 
 mod cluster;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::RwLock;
-use pintle_storage::{ClusterIndex, StorageClusters};
+use pintle_storage::{ClusterIndex, StorageClusters, is_custom_prefix};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -16,6 +17,7 @@ use crate::config::{Config, ResourceConfig};
 use crate::context::CacheContext;
 use crate::encodings::Encodings;
 use crate::entry::IndexedField;
+use crate::placement::Placement;
 use crate::read::ResourceView;
 use crate::reflector::{Reflector, missing_values};
 use crate::resource::ResourceCache;
@@ -30,6 +32,8 @@ pub struct WatchCache {
     storage: StorageClusters,
     /// In the order of `storage`.
     clusters: Vec<RwLock<Arc<ClusterCache>>>,
+    /// By prefix, without the default ones.
+    placements: RwLock<BTreeMap<String, Placement>>,
     reloaded: Notify,
     budget: Arc<Budget>,
     config: Config,
@@ -45,11 +49,12 @@ struct Location {
     key: Vec<u8>,
     context: Arc<CacheContext>,
     reflector: Arc<Reflector>,
+    placement: Placement,
 }
 
 impl Location {
     fn view(self, resource: Arc<ResourceCache>) -> ResourceView {
-        ResourceView::new(self.context, self.reflector, resource)
+        ResourceView::new(self.context, self.reflector, resource, self.placement)
     }
 }
 
@@ -93,6 +98,7 @@ impl WatchCache {
             storage,
             clusters,
             budget,
+            placements: RwLock::default(),
             reloaded: Notify::new(),
             encodings,
             caches,
@@ -190,7 +196,30 @@ impl WatchCache {
 
     /// [`end_watches`](Self::end_watches) for a resource that does not exist any more. Forgets it if it has no objects.
     pub fn remove_prefix(&self, prefix: &str) {
-        let Location { key, reflector, .. } = self.locate(prefix);
+        self.remove(self.locate(prefix));
+    }
+
+    /// Where the objects of a resource are now.
+    pub fn placement(&self, prefix: &str) -> Placement {
+        if !is_custom_prefix(prefix) {
+            return Placement::Default;
+        }
+        self.placements.read().get(prefix).cloned().unwrap_or_default()
+    }
+
+    /// Serves a custom resource from another place, and [ends the watches](Self::end_watches) at the earlier one. A
+    /// caller that starts a watch has to compare the placement afterwards.
+    pub fn place(&self, prefix: &str, placement: Placement) {
+        let earlier = self.locate(prefix);
+        match placement {
+            Placement::Default => self.placements.write().remove(prefix),
+            placement => self.placements.write().insert(prefix.to_owned(), placement),
+        };
+        self.remove(earlier);
+    }
+
+    fn remove(&self, location: Location) {
+        let Location { key, reflector, .. } = location;
 
         // No event is published while this lock is held, so a resource that is found empty stays empty.
         let mut resources = reflector.resources();
@@ -313,11 +342,19 @@ impl WatchCache {
 
     fn locate(&self, prefix: &str) -> Location {
         let key = [self.config.storage_prefix.as_bytes(), prefix.as_bytes(), b"/"].concat();
-        let cluster = self.clusters[self.storage.index_of(prefix).get()].read();
+        let placement = self.placement(prefix);
+        let index = match &placement {
+            Placement::Override(fence) => fence.cluster,
+            _ if is_custom_prefix(prefix) => ClusterIndex::MAIN,
+            _ => self.storage.index_of(prefix),
+        };
+
+        let cluster = self.clusters[index.get()].read();
         Location {
             context: Arc::clone(&cluster.context),
             reflector: Arc::clone(cluster.reflector_for(&key)),
             key,
+            placement,
         }
     }
 }

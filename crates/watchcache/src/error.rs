@@ -27,6 +27,12 @@ pub enum Error {
     /// The cache is still loading, or its storage watch has been disconnected for too long.
     #[error("the watch cache is not ready")]
     NotReady,
+    /// The resource is [unreachable](crate::Placement::Unreachable).
+    #[error(
+        "the resource is in a storage cluster that this API server has not found; check that cluster, and \
+         --etcd-servers-overrides"
+    )]
+    Unreachable,
     /// Storage returned an error.
     #[error(transparent)]
     Storage(#[from] pintle_storage::Error),

@@ -331,10 +331,10 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
         directory: "resources/src",
         levels: &[
             &["peers"],
-            &["aggregation", "conversion", "crds"],
+            &["aggregation", "conversion", "crds", "placements"],
             &["cluster_services"],
             &["served", "cached_resource", "synced_revision"],
-            &["storage_errors"],
+            &["placement_keys", "storage_errors"],
         ],
     },
     ModuleOrder {
@@ -388,7 +388,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
             &["budget"],
             &["resource"],
             &["config", "encodings", "event", "filter"],
-            &["clock_map", "ttl_cache"],
+            &["clock_map", "placement", "ttl_cache"],
             &["caches", "current_revision", "entry", "error", "freshness", "label_hint", "outage", "stats"],
         ],
     },

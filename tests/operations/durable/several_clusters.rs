@@ -1,4 +1,4 @@
-//! `--etcd-servers-overrides`: Events, Leases and Services in a second storage cluster.
+//! `--etcd-servers-overrides`: Events, Leases, Services and custom resources in a second storage cluster.
 
 use super::config_map;
 use super::replaced::grow_to;
@@ -132,30 +132,78 @@ async fn quota_counts_leases(cluster: &mut Cluster) {
     cluster.until(&format!("{QUOTAS}/q"), has_one).await;
 }
 
-/// A ConfigMap owns a Lease, which owns another ConfigMap. The first owner orphans it, and the second does
-/// not.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn custom_resource_works_in_another_cluster_and_without_a_cache() {
+    const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+    const TABS: &str = "/apis/example.com/v1/namespaces/default/tabs";
+    const CRD: &str = r#"{"metadata":{"name":"tabs.example.com"},"spec":{"group":"example.com","scope":"Namespaced",
+        "names":{"plural":"tabs","kind":"Tab"},"versions":[{"name":"v1","served":true,"storage":true,
+        "schema":{"openAPIV3Schema":{"type":"object"}}}]}}"#;
+    const TAB: &str = r#"{"apiVersion":"example.com/v1","kind":"Tab","metadata":{"name":"a"}}"#;
+
+    wait_for_turn();
+    let directory = Directory::new();
+    let second = Plan::new(1, "second");
+    let _member = second.start(0, &directory.path().join("second"));
+    let flag = format!("--etcd-servers-overrides=example.com/tabs#{}", second.clients[0]);
+    let mut cluster =
+        Cluster::in_memory(&["--controllers=true", "--watch-cache-sizes=tabs.example.com#0", &flag]).await;
+
+    cluster.ok("POST", CRDS, CRD).await;
+    let empty = cluster.ok("GET", TABS, "").await;
+    cluster.ok("POST", TABS, TAB).await;
+    assert_eq!(count(&second, "/registry/example.com/tabs/default/a").await, 1);
+
+    // The revisions of the second cluster are lower than that of the CRD.
+    let watch = format!("{TABS}?watch=true&timeoutSeconds=1&resourceVersion={}", empty.resource_version());
+    assert!(cluster.send("GET", &watch, "").await.text().contains(r#""type":"ADDED""#));
+
+    // A cache would ignore the limit of such a list.
+    cluster.ok("POST", TABS, &TAB.replace(r#""a""#, r#""b""#)).await;
+    assert_eq!(cluster.names(&format!("{TABS}?resourceVersion=0&limit=1")).await, ["a"]);
+
+    orphan_of_kind_is_kept(&mut cluster, "owner", TABS, ("example.com/v1", "Tab")).await;
+
+    cluster.ok("POST", "/api/v1/namespaces", &named("short")).await;
+    cluster.ok("POST", &TABS.replace("default", "short"), TAB).await;
+    cluster.ok("DELETE", "/api/v1/namespaces/short", "").await;
+    cluster.until("/api/v1/namespaces/short", is_not_found).await;
+    assert_eq!(count(&second, "/registry/example.com/tabs/short/").await, 0);
+
+    let crd = format!("{CRDS}/tabs.example.com");
+    cluster.ok("DELETE", &crd, "").await;
+    cluster.until(&crd, is_not_found).await;
+    assert_eq!(count(&second, "/registry/example.com/").await, 0);
+}
+
 async fn orphan_is_kept(cluster: &mut Cluster, name: &str) {
-    let owned_by = |owner: &Value| {
+    orphan_of_kind_is_kept(cluster, name, LEASES, ("coordination.k8s.io/v1", "Lease")).await;
+}
+
+/// A ConfigMap owns an object of `collection`, which owns another ConfigMap. The first owner orphans it, and the
+/// second does not.
+async fn orphan_of_kind_is_kept(cluster: &mut Cluster, name: &str, collection: &str, kind: (&str, &str)) {
+    let owned_by = |owner: &Value, (api_version, kind): (&str, &str)| {
         let reference = json!({
             "apiVersion": owner.text_at(&["apiVersion"]), "kind": owner.text_at(&["kind"]),
             "name": owner.name(), "uid": owner.uid(), "blockOwnerDeletion": true,
         });
-        json!({"metadata": {"name": format!("{}-1", owner.name()), "ownerReferences": [reference]}})
-            .to_string()
+        let metadata = json!({"name": format!("{}-1", owner.name()), "ownerReferences": [reference]});
+        json!({"apiVersion": api_version, "kind": kind, "metadata": metadata}).to_string()
     };
 
     let owner = cluster.ok("POST", CONFIG_MAPS, &named(name)).await;
-    let lease = cluster.ok("POST", LEASES, &owned_by(&owner)).await;
-    let dependent = cluster.ok("POST", CONFIG_MAPS, &owned_by(&lease)).await;
+    let middle = cluster.ok("POST", collection, &owned_by(&owner, kind)).await;
+    let dependent = cluster.ok("POST", CONFIG_MAPS, &owned_by(&middle, ("v1", "ConfigMap"))).await;
     let owner = format!("{CONFIG_MAPS}/{name}");
-    let lease = format!("{LEASES}/{}", lease.name());
+    let middle = format!("{collection}/{}", middle.name());
 
     cluster.ok("DELETE", &owner, r#"{"propagationPolicy":"Orphan"}"#).await;
     cluster.until(&owner, is_not_found).await;
-    assert!(cluster.ok("GET", &lease, "").await.owner_references().is_empty());
+    assert!(cluster.ok("GET", &middle, "").await.owner_references().is_empty());
 
-    cluster.ok("DELETE", &lease, r#"{"propagationPolicy":"Foreground"}"#).await;
-    cluster.until(&lease, is_not_found).await;
+    cluster.ok("DELETE", &middle, r#"{"propagationPolicy":"Foreground"}"#).await;
+    cluster.until(&middle, is_not_found).await;
     assert_eq!(cluster.status("GET", &format!("{CONFIG_MAPS}/{}", dependent.name()), "").await, 404);
 }
 

@@ -62,7 +62,7 @@ async fn count_objects(server: &Server) -> Result<()> {
     for resource in resources {
         let Some(storage) = &resource.storage else { continue };
         let view = server.storage.cache.resource(&storage.prefix);
-        if view.is_cached() {
+        if view.is_cached() || view.check_reachable().is_err() {
             continue;
         }
 

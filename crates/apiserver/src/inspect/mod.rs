@@ -15,6 +15,7 @@ use pintle_config::Config;
 use pintle_encryption::Encryption;
 use pintle_handlers::key_prefixes::{MASTER_LEASES, PEER_LEASES, RANGES};
 use pintle_meta::Value;
+use pintle_resources::placement_keys::{FENCES, RECORDS};
 use pintle_resources::{API_EXTENSIONS_GROUP, CRD_PLURAL};
 use pintle_schema::form::{self, StoredError};
 use pintle_schema::protobuf::{self, Envelope, MAGIC};
@@ -23,8 +24,9 @@ use pintle_schema::{Resource, decode};
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// Keys that API servers keep for themselves: their addresses, and allocated node ports and ClusterIPs.
-const SERVER_PREFIXES: [&str; 3] = [MASTER_LEASES, PEER_LEASES, RANGES];
+/// Keys that API servers keep for themselves: their addresses, allocated node ports and ClusterIPs, and the
+/// placements of custom resources.
+const SERVER_PREFIXES: [&str; 5] = [MASTER_LEASES, PEER_LEASES, RANGES, RECORDS, FENCES];
 
 /// Revision of decoded objects, and generation of custom resources. Any positive one will do.
 const REVISION: u64 = 1;

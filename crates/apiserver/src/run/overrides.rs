@@ -16,7 +16,7 @@ pub const SERVER_KEY_PREFIXES: [&str; 2] = [MASTER_LEASES, PEER_LEASES];
 const ALL_RESOURCES: &str = "*";
 
 /// API groups whose entries have no effect. Events are stored as those of the core group. kube-apiserver
-/// keeps the other two, and custom resources, in the main cluster.
+/// keeps the other two in the main cluster.
 const IGNORED_GROUPS: [&str; 3] = ["events.k8s.io", "apiextensions.k8s.io", "apiregistration.k8s.io"];
 
 /// Prefix of keys that belong to no resource.
@@ -56,18 +56,22 @@ impl OverriddenResource {
     }
 
     /// Prefixes of its keys, below the storage prefix; none if the entry has no effect.
-    pub fn prefixes(&self) -> Vec<&'static str> {
+    pub fn prefixes(&self) -> Vec<String> {
+        if let Some(prefix) = self.custom_prefix() {
+            return vec![prefix];
+        }
+
         let is_selected = |name: &str| self.is_whole_group() || self.resource == name;
 
         let mut prefixes = Vec::new();
         for (other, prefix) in OverriddenResource::all() {
             if other.group == self.group && is_selected(&other.resource) {
-                prefixes.push(prefix);
+                prefixes.push(prefix.to_owned());
             }
         }
         for OtherPrefix { prefix, resource } in OTHER_PREFIXES {
             if self.group.is_empty() && is_selected(resource) {
-                prefixes.push(prefix);
+                prefixes.push(prefix.to_owned());
             }
         }
         prefixes
@@ -114,16 +118,16 @@ impl fmt::Display for OverriddenResource {
 /// [`SplitRbacError`]
 pub fn assign_prefixes(
     entries: &[(OverriddenResource, Option<usize>)],
-) -> Result<BTreeMap<&'static str, usize>, SplitRbacError> {
+) -> Result<BTreeMap<String, usize>, SplitRbacError> {
     let groups = entries.iter().filter(|(name, _)| name.is_whole_group());
     let resources = entries.iter().filter(|(name, _)| !name.is_whole_group());
 
-    let mut assigned = BTreeMap::new();
+    let mut assigned: BTreeMap<String, usize> = BTreeMap::new();
     for (name, cluster) in groups.chain(resources) {
         for prefix in name.prefixes() {
             match cluster {
                 Some(cluster) => assigned.insert(prefix, *cluster),
-                None => assigned.remove(prefix),
+                None => assigned.remove(&prefix),
             };
         }
     }
@@ -145,8 +149,8 @@ mod tests {
     }
 
     #[test]
-    fn entries_name_the_keys_that_kube_apiserver_moves() {
-        let cases: [(&str, &[&str]); 12] = [
+    fn entries_name_the_keys_that_kube_apiserver_moves_and_custom_resources() {
+        let cases: [(&str, &[&str]); 16] = [
             ("/events", &["events"]),
             ("/nodes", &["minions"]),
             ("/endpoints", &["services/endpoints"]),
@@ -158,7 +162,11 @@ mod tests {
             ("extensions/deployments", &[]),
             ("apiextensions.k8s.io/*", &[]),
             ("apiregistration.k8s.io/apiservices", &[]),
-            ("example.com/widgets", &[]),
+            ("example.com/widgets", &["example.com/widgets"]),
+            ("example.com/*", &["example.com/*"]),
+            ("example.com/Widget", &[]),
+            ("*.com/widgets", &[]),
+            ("coordination.k8s.io/widgets", &[]),
         ];
         for (text, prefixes) in cases {
             assert_eq!(name(text).prefixes(), prefixes, "{text}");

@@ -103,7 +103,7 @@ fn set_object_metrics(server: &Server) {
             ]
         };
 
-        if view.is_cached() {
+        if view.is_cached() && view.check_reachable().is_ok() {
             gauge!("apiserver_storage_objects", "resource" => name.to_string()).set(stats.objects as f64);
             gauge!("apiserver_resource_objects", labels()).set(stats.objects as f64);
             gauge!("apiserver_resource_size_estimate_bytes", labels()).set(stats.bytes as f64);

@@ -3,7 +3,7 @@
 use super::Server;
 use parking_lot::RwLock;
 use pintle_config::Config;
-use pintle_resources::{Aggregation, ClusterServices, Conversions, Crds, Peers, ServedResources};
+use pintle_resources::{Aggregation, ClusterServices, Conversions, Crds, Peers, Placements, ServedResources};
 use pintle_sources::Sources;
 use pintle_watchcache::WatchCache;
 use std::sync::Arc;
@@ -13,6 +13,8 @@ use tokio::sync::watch;
 pub struct Apis {
     /// CustomResourceDefinitions, and how far the served resources are synced with them.
     pub crds: Crds,
+    /// Which custom resources are not in the main storage cluster.
+    pub placements: Placements,
     /// Webhooks that convert custom objects.
     pub conversions: Conversions,
     /// Extension API servers.
@@ -38,6 +40,7 @@ impl Apis {
 
         Apis {
             crds: Crds::new(cache),
+            placements: Placements::new(cache),
             conversions: Conversions::new(services, cache.caches()),
             aggregation,
             peers: Peers::new(config, &built_in),

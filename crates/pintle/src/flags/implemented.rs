@@ -180,7 +180,7 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
     ("etcd-servers", "List of etcd servers to connect with (scheme://host:port), comma separated"),
     (
         "etcd-servers-overrides",
-        "Other etcd servers for single built-in resources, comma separated: group/resource#URL;URL, such as \
+        "Other etcd servers for single built-in or custom resources, comma separated: group/resource#URL;URL, such as \
          /events#https://10.0.0.4:2379",
     ),
     ("etcd-cafile", "CA bundle that verifies the certificates of --etcd-servers (PEM)"),

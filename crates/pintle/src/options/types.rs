@@ -163,7 +163,7 @@ pub(crate) struct OverrideCluster {
     /// Its members.
     pub(crate) servers: EtcdServers,
     /// Key prefixes of its resources, below the prefix of all keys; none if no entry for it has an effect.
-    pub(crate) prefixes: Vec<&'static str>,
+    pub(crate) prefixes: Vec<String>,
 }
 
 /// Storage member in this process.

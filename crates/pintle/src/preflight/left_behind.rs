@@ -4,6 +4,8 @@
 use super::report::{Area, Finding, Report, Severity};
 use super::source::NamedSource;
 use crate::options::StorageOptions;
+use pintle_apiserver::placement_keys;
+use pintle_storage::{is_custom_prefix, override_covers};
 use std::collections::BTreeSet;
 
 const HELP: &str = "move them with `pintle ctl move-resources`, or correct --etcd-servers-overrides. Snapshots must be \
@@ -15,22 +17,22 @@ pub(super) fn check(
     storage: &StorageOptions,
     report: &mut Report,
 ) -> Result<(), String> {
+    let routes = routes(sources, storage, report)?;
     if storage.overrides.is_empty() {
         return Ok(());
     }
 
-    let keys_of = |named: &NamedSource| {
-        named.source.keys(&storage.prefix).map_err(|error| format!("{}: {error}", named.name))
-    };
+    let keys_of = |named: &NamedSource| keys_below(named, &storage.prefix);
+    let fences = format!("{}{}/", storage.prefix, placement_keys::FENCES);
     for (index, named) in sources.iter().enumerate() {
         let mut left = keys_of(named)?;
-        left.retain(|key| serving_cluster(key, storage) != index);
+        left.retain(|key| serving_cluster(key, &routes) != index && !key.starts_with(fences.as_bytes()));
 
         // Two lists of servers may lead to one cluster, or to one that was restored from a snapshot of the other.
-        let serving: BTreeSet<usize> = left.iter().map(|key| serving_cluster(key, storage)).collect();
+        let serving: BTreeSet<usize> = left.iter().map(|key| serving_cluster(key, &routes)).collect();
         for other in serving {
             let served = keys_of(&sources[other])?;
-            left.retain(|key| serving_cluster(key, storage) != other || !served.contains(key));
+            left.retain(|key| serving_cluster(key, &routes) != other || !served.contains(key));
         }
         if left.is_empty() {
             continue;
@@ -52,12 +54,50 @@ pub(super) fn check(
     Ok(())
 }
 
-/// Position of the source that serves a key.
-fn serving_cluster(key: &[u8], storage: &StorageOptions) -> usize {
-    let path = key.strip_prefix(storage.prefix.as_bytes()).unwrap_or(key);
-    let has_key =
-        |prefix: &&str| path.strip_prefix(prefix.as_bytes()).is_some_and(|rest| rest.starts_with(b"/"));
+/// The key prefix of each resource that is not served from the main cluster, with the position of its source. Reports
+/// the custom resources that would not be served at all.
+fn routes(
+    sources: &[NamedSource],
+    storage: &StorageOptions,
+    report: &mut Report,
+) -> Result<Vec<(String, usize)>, String> {
+    let mut overrides: Vec<(&str, usize)> = Vec::new();
+    for (position, cluster) in storage.overrides.iter().enumerate() {
+        overrides.extend(cluster.prefixes.iter().map(|prefix| (prefix.as_str(), position + 1)));
+    }
+    // An entry for a resource wins over one for its group.
+    overrides.sort_by_key(|(prefix, _)| prefix.ends_with('*'));
 
-    let position = storage.overrides.iter().position(|cluster| cluster.prefixes.iter().any(has_key));
-    position.map_or(0, |position| position + 1)
+    let route = |prefix: &str, position: usize| (format!("{}{prefix}/", storage.prefix), position);
+    let built_in = overrides.iter().filter(|(prefix, _)| !is_custom_prefix(prefix));
+    let mut routes: Vec<(String, usize)> =
+        built_in.map(|&(prefix, position)| route(prefix, position)).collect();
+
+    let records = placement_keys::record(&storage.prefix, "");
+    for key in keys_below(&sources[0], &records)? {
+        let prefix = String::from_utf8_lossy(&key[records.len()..]);
+        let fences = placement_keys::fences(&storage.prefix, &prefix);
+
+        if let Some(&(_, position)) = overrides.iter().find(|(other, _)| override_covers(other, &prefix))
+            && !keys_below(&sources[position], &fences)?.is_empty()
+        {
+            routes.push(route(&prefix, position));
+        } else {
+            let message = format!(
+                "{prefix} is in a storage cluster that its override does not name, and would get 503"
+            );
+            report.error(Area::Storage, message, HELP);
+        }
+    }
+    Ok(routes)
+}
+
+fn keys_below(named: &NamedSource, prefix: &str) -> Result<BTreeSet<Vec<u8>>, String> {
+    named.source.keys(prefix).map_err(|error| format!("{}: {error}", named.name))
+}
+
+/// Position of the source that serves a key.
+fn serving_cluster(key: &[u8], routes: &[(String, usize)]) -> usize {
+    let route = routes.iter().find(|(prefix, _)| key.starts_with(prefix.as_bytes()));
+    route.map_or(0, |(_, position)| *position)
 }

@@ -17,6 +17,7 @@ use crate::served::ServedResources;
 use names::Names;
 use pintle_config::Config;
 use pintle_meta::{Object, Str, Value};
+use pintle_storage::override_covers;
 use pintle_transport::HttpClient;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -48,6 +49,8 @@ pub struct PeerKey {
     pub address: Option<SocketAddr>,
     /// Its [`Peers::own_resources`]; `None` for kube-apiserver and for earlier releases.
     pub resources: Option<String>,
+    /// Its overrides of custom resources, separated by commas; `None` for servers that ignore placements.
+    pub custom_overrides: Option<String>,
 }
 
 /// Who serves something that this server lacks.
@@ -69,6 +72,7 @@ struct Peer {
     publishes_resources: bool,
     /// What it serves and this server does not.
     extra: Names,
+    custom_overrides: Option<String>,
     discovery: Discovery,
     /// Since when its key is gone.
     left: Option<Instant>,
@@ -136,6 +140,16 @@ impl Peers {
             return ServedBy::Unknown;
         }
         ServedBy::Nobody
+    }
+
+    /// Whether every peer has an override for the custom resource with this prefix. One that is shutting down only
+    /// counts if it ignores placements, and so would still write to the main cluster.
+    pub fn all_override(&self, prefix: &str) -> bool {
+        let agrees = |peer: &Peer| {
+            let Some(overrides) = &peer.custom_overrides else { return false };
+            peer.left.is_some() || overrides.split(',').any(|overridden| override_covers(overridden, prefix))
+        };
+        self.known.borrow().as_ref().is_some_and(|peers| peers.values().all(agrees))
     }
 
     /// Adds what can be proxied to the APIGroupDiscoveryList of `/apis`.
@@ -249,6 +263,7 @@ impl Peer {
         self.address = key.address;
         self.publishes_resources = key.resources.is_some();
         self.extra = extra;
+        self.custom_overrides.clone_from(&key.custom_overrides);
         self.left = None;
     }
 

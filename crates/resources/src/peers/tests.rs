@@ -27,7 +27,8 @@ fn peers(can_proxy: bool) -> Peers {
 
 /// Key of the only peer.
 fn key(resources: Option<&str>) -> BTreeMap<Str, PeerKey> {
-    let key = PeerKey { address: Some(address()), resources: resources.map(str::to_owned) };
+    let key =
+        PeerKey { address: Some(address()), resources: resources.map(str::to_owned), custom_overrides: None };
     BTreeMap::from([("peer".into(), key)])
 }
 

@@ -27,6 +27,8 @@ impl ResourceView {
     /// [`Timing::read_timeout`](crate::Timing::read_timeout), [`Expired`](crate::Error::Expired) if an exact revision
     /// is compacted, [`Undecryptable`](crate::Error::Undecryptable), and [`Storage`](crate::Error::Storage).
     pub async fn get(&self, key: &[u8], freshness: Freshness) -> Result<GetResponse> {
+        self.check_reachable()?;
+
         // The rare paths are boxed, because this future is a part of every request.
         let response = if self.is_fresh_enough(freshness) {
             self.get_cached(key)

@@ -61,6 +61,7 @@ impl ResourceView {
     /// # Errors
     /// Those of [`get`](Self::get). A value that cannot be decrypted fails the list.
     pub async fn list(&self, request: ListRequest) -> Result<Snapshot> {
+        self.check_reachable()?;
         if self.is_fresh_enough(request.freshness) {
             return self.list_cached(&request).check_readable();
         }
@@ -102,6 +103,8 @@ impl ResourceView {
 
     /// Lists from the cache. Returns `None` if it is not fresh enough, and storage must be read.
     pub(super) async fn read_cache(&self, request: &ListRequest) -> Result<Option<Snapshot>> {
+        self.check_reachable()?;
+
         match request.freshness {
             _ if !self.reflector.cached => Ok(None),
             freshness if self.is_fresh_enough(freshness) => Ok(Some(self.list_cached(request))),

@@ -6,8 +6,9 @@ use pintle_storage::{ClusterIndex, ClusterRevision, KeyRange, Revision, Storage}
 
 use crate::context::CacheContext;
 use crate::entry::IndexedField;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::freshness::Freshness;
+use crate::placement::Placement;
 use crate::reflector::Reflector;
 use crate::resource::ResourceCache;
 use crate::stats::ResourceStats;
@@ -18,6 +19,7 @@ pub struct ResourceView {
     pub(super) context: Arc<CacheContext>,
     pub(super) reflector: Arc<Reflector>,
     pub(super) resource: Arc<ResourceCache>,
+    placement: Placement,
 }
 
 impl ResourceView {
@@ -25,8 +27,25 @@ impl ResourceView {
         context: Arc<CacheContext>,
         reflector: Arc<Reflector>,
         resource: Arc<ResourceCache>,
+        placement: Placement,
     ) -> ResourceView {
-        ResourceView { context, reflector, resource }
+        ResourceView { context, reflector, resource, placement }
+    }
+
+    /// Placement of the resource when this view was made. The view does not follow later ones.
+    pub fn placement(&self) -> &Placement {
+        &self.placement
+    }
+
+    /// Checks that [`storage`](Self::storage) has the objects. All reads of the view do so themselves.
+    ///
+    /// # Errors
+    /// [`Unreachable`](Error::Unreachable).
+    pub fn check_reachable(&self) -> Result<()> {
+        match self.placement {
+            Placement::Unreachable => Err(Error::Unreachable),
+            Placement::Default | Placement::Override(_) => Ok(()),
+        }
     }
 
     /// Index of the storage cluster that has the resource. All revisions of the view are those of that
@@ -49,7 +68,7 @@ impl ResourceView {
     /// one.
     ///
     /// # Errors
-    /// [`Storage`](crate::Error::Storage).
+    /// [`Storage`](Error::Storage).
     pub async fn revision_after(&self, revision: ClusterRevision) -> Result<Revision> {
         match revision.in_cluster(self.cluster()) {
             Some(revision) => Ok(revision),

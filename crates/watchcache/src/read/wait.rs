@@ -29,6 +29,7 @@ impl ResourceView {
     /// [`NotReady`](Error::NotReady) or [`TooLargeRevision`](Error::TooLargeRevision) after
     /// [`Timing::read_timeout`](crate::Timing::read_timeout).
     pub async fn wait_for_revision(&self, revision: Revision) -> Result<()> {
+        self.check_reachable()?;
         if self.has_reached(revision) {
             return Ok(());
         }

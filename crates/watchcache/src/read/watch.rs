@@ -18,6 +18,7 @@ impl ResourceView {
     /// [`Expired`](Error::Expired) if changes in scope after the requested revision may have been dropped,
     /// [`NotReady`](Error::NotReady) also while the storage watch is disconnected, and those of [`get`](Self::get).
     pub async fn watch(&self, request: WatchRequest) -> Result<Watcher> {
+        self.check_reachable()?;
         self.wait_until_loaded(self.deadline()).await?;
         if *self.reflector.status().borrow() != ReflectorStatus::Live {
             return Err(Error::NotReady);

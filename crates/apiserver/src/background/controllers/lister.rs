@@ -13,6 +13,10 @@ use pintle_watchcache::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
+
+/// Interval at which [`watch_all`] looks whether the storage cluster of a resource has been found.
+const UNREACHABLE_DELAY: Duration = Duration::from_secs(1);
 
 /// Reads and watches a resource in its storage version, which needs no conversion webhook.
 #[derive(Clone, Debug)]
@@ -239,6 +243,9 @@ impl Lister {
 pub(super) async fn wait_for_resources(server: &Server, revision: ClusterRevision) -> Result<(), Status> {
     server.apis.crds.synced_revision().wait_for(server.apis.crds.cached().view(), revision).await?;
 
+    let placements = &server.apis.placements;
+    placements.synced_revision().wait_for(placements.records(), revision).await?;
+
     let api_services = Lister::built_in(server, API_REGISTRATION_GROUP, "apiservices");
     server.apis.aggregation.synced_revision().wait_for(&api_services.view, revision).await
 }
@@ -264,9 +271,16 @@ pub(super) async fn watch_all(server: &Server, handle: impl Fn(&Lister, &Deliver
 
             watched.insert(lister.prefix.clone());
             watches.push(async move {
+                if lister.view.check_reachable().is_err() {
+                    tokio::time::sleep(UNREACHABLE_DELAY).await;
+                    return lister.prefix;
+                }
+
                 let resource = &lister.endpoint.resource;
-                let is_served =
-                    || server.served().preferred(&resource.group, &resource.names.plural).is_some();
+                let is_served = || {
+                    server.served().preferred(&resource.group, &resource.names.plural).is_some()
+                        && server.storage.cache.placement(&lister.prefix) == *lister.view.placement()
+                };
                 Informer::run_once(&lister.view, is_served, |delivery| handle(&lister, delivery)).await;
                 lister.prefix
             });

@@ -123,7 +123,7 @@ impl QuotaController<'_> {
 
     /// Whether a resource is in another storage cluster than the quotas.
     fn is_separate(&self, lister: &Lister) -> bool {
-        lister.view.cluster() != self.quotas.view.cluster()
+        lister.view.cluster() != self.quotas.view.cluster() || lister.view.check_reachable().is_err()
     }
 
     /// Counts the quotas of a namespace again, or those of all namespaces.

@@ -5,7 +5,7 @@
 //!
 //! Upstream: finalizer.CRDFinalizer
 
-use super::{endpoint, named};
+use super::{endpoint, named, placement};
 use pintle_catalog::custom::{CLEANUP_FINALIZER, set_condition};
 use pintle_handlers::{Server, loopback};
 use pintle_meta::{Object, ObjectMut, Status, Str, Value};
@@ -68,6 +68,8 @@ async fn finish(
     } else {
         ("False", "NeverEstablished", "resource was never established")
     };
+
+    placement::release(server, &target.name, &target.uid).await?;
 
     if crd.finalizers().any(|finalizer| finalizer != CLEANUP_FINALIZER) {
         sleep(TERMINATING_MIN).await;
@@ -165,6 +167,7 @@ async fn delete_objects(
     let stored = resource.versions.iter().position(|version| version.kind == storage.kind);
     let endpoint = ResourceEndpoint::new(Arc::clone(resource), stored.unwrap_or_default());
     let view = server.storage.cache.resource(&storage.prefix);
+    placement::close_fence(&view).await?;
 
     let mut seen = Revision::ZERO;
     loop {

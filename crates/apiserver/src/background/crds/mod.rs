@@ -2,7 +2,7 @@
 //! CRDs.
 //!
 //! ```text
-//! watch > read changed CRDs > resources > served groups
+//! watch > read changed CRDs > resources > served groups, each resource from its storage cluster
 //!                                       |-> names: status.acceptedNames and conditions
 //!                                       |-> deletion: objects, then the finalizer
 //!                                       '-> APIServices of the served versions
@@ -11,6 +11,7 @@
 mod api_services;
 mod deletion;
 mod names;
+mod placement;
 mod state;
 
 use super::work_queue::WorkQueue;
@@ -25,21 +26,24 @@ use pintle_resources::{
 };
 use pintle_retry::{Outage, OutageChange};
 use pintle_schema::Resource;
-use pintle_storage::Revision;
-use pintle_watchcache::{Freshness, Informer, Snapshot};
+use pintle_storage::{ClusterIndex, ClusterRevision, Revision};
+use pintle_watchcache::{Error as CacheError, Freshness, Informer, Snapshot};
+use placement::PlacementController;
 use state::CrdState;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Shortest interval between two changes of the served resources.
 const SYNC_INTERVAL_MIN: Duration = Duration::from_millis(20);
 /// Time that another server has to accept the names of a CRD that it stored.
 const NAMING_TIMEOUT: Duration = Duration::from_secs(1);
+/// Longest wait for the last events of a resource whose watches end.
+const DELETIONS_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time after which compiled schemas are dropped that no request uses.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
@@ -59,6 +63,7 @@ async fn watch_and_sync(server: Arc<Server>) {
 
     tokio::join!(
         Informer::run(server.apis.crds.cached().view(), |_| changed.notify_one()),
+        Informer::run(server.apis.placements.records(), |_| changed.notify_one()),
         Informer::run(api_services.view(), |delivery| {
             let needs_sync = edits.lock().record(delivery);
             if needs_sync {
@@ -79,6 +84,7 @@ struct CrdController {
     /// Tasks that delete the objects of CRDs, by the UIDs of those.
     deletions: BTreeMap<Str, Deletion>,
     api_services: ApiServices,
+    placements: PlacementController,
 }
 
 /// Task that deletes the objects of a CRD. It stops when this is dropped.
@@ -136,15 +142,19 @@ impl CrdController {
     }
 
     /// Serves the resources of the CRDs as they are now, and accepts their names. True if another server has
-    /// to accept some first.
+    /// to accept some first, or a placement has to be tried again.
     async fn update(&mut self, server: &Arc<Server>, edits: Edits) -> Result<bool, Status> {
         let listed = server.apis.crds.cached().list_with_unreadable(Freshness::Any).await?;
+        self.placements.sync(server, &listed).await?;
+
         let mut changed = Changes::default();
         self.read_crds(server, &listed, &mut changed).await;
         let has_all_crds = self.unreadable.is_empty();
 
-        let deletions =
-            changed.deleted.iter().map(|resource| wait_for_deletions(server, resource, listed.revision()));
+        let mut deletions = Vec::new();
+        for storage in changed.deleted.iter().filter_map(|resource| resource.storage.as_ref()) {
+            deletions.push(wait_for_deletions(server, &storage.prefix, listed.revision()));
+        }
         join_all(deletions).await;
 
         self.serve(server, &changed);
@@ -157,7 +167,7 @@ impl CrdController {
         self.delete_objects(server);
         let naming = self.accept_names(server).await;
         self.api_services.sync(server, &self.groups.published, has_all_crds, edits).await?;
-        naming
+        Ok(naming? || self.placements.needs_retry())
     }
 
     /// Makes `self.crds` equal to `listed`. A CRD that can't be read keeps its last state.
@@ -286,6 +296,10 @@ impl CrdController {
                 continue;
             }
 
+            if state.resource.is_none() && self.placements.is_undecided(&name) {
+                continue;
+            }
+
             let in_group = self.crds.values().filter(|other| other.group == state.group);
             let accepted: Vec<&Value> = in_group.map(|other| &other.accepted).collect();
             let Some(crd) = state.crd() else { continue };
@@ -337,16 +351,20 @@ impl CrdController {
     }
 }
 
-/// Waits until the watch cache has the deletions of the objects of a CRD that was gone at `revision`, so that
-/// watches deliver them before they end. They can come through another storage watch than the CRD.
-async fn wait_for_deletions(server: &Server, resource: &Resource, revision: Revision) {
-    let Some(storage) = &resource.storage else { return };
-    let view = server.storage.cache.resource(&storage.prefix);
-    if (view.stats().objects > 0 || !view.is_cached())
-        && let Err(error) = view.wait_for_revision(revision).await
-    {
-        let resource = resource.group_resource();
-        tracing::warn!(%resource, %error, "watch cache is behind a deleted CRD; its watches may miss deletions");
+/// Waits until the watch cache has the deletions of the objects of a resource that was empty at `revision` of the
+/// main cluster, so that watches deliver them before they end. They can come through another storage watch.
+async fn wait_for_deletions(server: &Server, prefix: &str, revision: Revision) {
+    let view = server.storage.cache.resource(prefix);
+    if view.check_reachable().is_err() || (view.is_cached() && view.stats().objects == 0) {
+        return;
+    }
+
+    let waiting = async {
+        let revision = view.revision_after(ClusterRevision::new(ClusterIndex::MAIN, revision)).await?;
+        view.wait_for_revision(revision).await
+    };
+    if let Err(error) = timeout(DELETIONS_TIMEOUT, waiting).await.unwrap_or(Err(CacheError::NotReady)) {
+        tracing::warn!(resource = prefix, %error, "watch cache is behind; watches may miss deletions");
     }
 }
 

@@ -10,7 +10,6 @@ use pintle_storage::memory::Memory;
 use pintle_storage::{Op, Storage, Txn};
 use pintle_testkit::eventually;
 use serde_json::json;
-use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 

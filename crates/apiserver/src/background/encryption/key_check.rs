@@ -128,5 +128,6 @@ async fn is_needed(server: &Server, cluster: ClusterIndex, resource: &GroupResou
 
     // Its CRD may not be synced yet, or be unreadable itself.
     let crd = server.apis.crds.cached().get("", &resource.to_string(), Freshness::Any).await;
-    cluster == ClusterIndex::MAIN && !matches!(crd, Ok(None))
+    let overridden = server.storage.clusters.index_of(&format!("{}/{}", resource.group, resource.resource));
+    [ClusterIndex::MAIN, overridden].contains(&cluster) && !matches!(crd, Ok(None))
 }

@@ -20,6 +20,8 @@ use tokio::time::sleep_until;
 const ID_LABEL: &str = "apiserverIdentity";
 /// Annotation with the built-in resources of the server.
 const RESOURCES_ANNOTATION: &str = "pintle.dev/resources";
+/// Annotation with the custom resources in its `--etcd-servers-overrides`.
+const OVERRIDES_ANNOTATION: &str = "pintle.dev/custom-overrides";
 
 /// Renews the key until a shutdown begins, and then deletes it.
 pub(super) async fn run(server: &Server) {
@@ -69,8 +71,14 @@ pub(super) fn address(server: &Server) -> SocketAddr {
 ///
 /// Upstream: reconcilers.peerEndpointLeaseReconciler.GetLease
 pub(super) fn parse(object: &Value) -> PeerKey {
-    let resources = object.at(&["metadata", "annotations", RESOURCES_ANNOTATION]).and_then(Value::as_str);
-    PeerKey { address: address_in(object), resources: resources.map(str::to_owned) }
+    let annotation =
+        |name: &str| object.at(&["metadata", "annotations", name]).and_then(Value::as_str).map(str::to_owned);
+
+    PeerKey {
+        address: address_in(object),
+        resources: annotation(RESOURCES_ANNOTATION),
+        custom_overrides: annotation(OVERRIDES_ANNOTATION),
+    }
 }
 
 fn address_in(object: &Value) -> Option<SocketAddr> {
@@ -82,7 +90,11 @@ fn address_in(object: &Value) -> Option<SocketAddr> {
 
 fn object(server: &Server, address: Option<SocketAddr>) -> Value {
     let labels = Value::from([(ID_LABEL, server.config.membership.server_id().into())]);
-    let annotations = Value::from([(RESOURCES_ANNOTATION, server.apis.peers.own_resources().into())]);
+    let overrides: Vec<&str> = server.storage.clusters.custom_overrides().map(|(prefix, _)| prefix).collect();
+    let annotations = Value::from([
+        (OVERRIDES_ANNOTATION, overrides.join(",").into()),
+        (RESOURCES_ANNOTATION, server.apis.peers.own_resources().into()),
+    ]);
     let metadata = Value::from([("labels", labels), ("annotations", annotations)]);
 
     match address {

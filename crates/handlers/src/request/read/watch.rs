@@ -21,7 +21,7 @@ use pintle_resources::{ResourceEndpoint, cache_status};
 use pintle_storage::Revision;
 use pintle_transport::response::whole;
 use pintle_transport::{Body, Response, websocket};
-use pintle_watchcache::{Error as CacheError, Freshness, Start, WatchRequest};
+use pintle_watchcache::{Error as CacheError, Freshness, Placement, Start, WatchRequest};
 use std::sync::Arc;
 use tokio_tungstenite::tungstenite::{Message, Utf8Bytes};
 
@@ -61,7 +61,12 @@ pub(super) async fn watch(
         watch = watch_selection::filtered(watch, &endpoint, &options, selection);
     }
 
-    let oldest = Revision::new(endpoint.resource.generation);
+    view.check_reachable().map_err(cache_status)?;
+    let oldest = match view.placement() {
+        // The generation is a revision of the main cluster.
+        Placement::Override(fence) => fence.created,
+        _ => Revision::new(endpoint.resource.generation),
+    };
     let watcher = match start {
         // The objects look different since then, so that the client has to list them again.
         Start::After(requested) if requested < oldest => Err(CacheError::Expired { oldest }),
@@ -71,7 +76,7 @@ pub(super) async fn watch(
     let mut is_compressed = false;
     let events = match watcher {
         // The CRD changed before the watch began, which would have ended it.
-        Ok(_) if is_outdated(&server, &endpoint) => whole(Bytes::new()),
+        Ok(_) if is_outdated(&server, &endpoint, view.placement()) => whole(Bytes::new()),
         Ok(watcher) => {
             let draining = request.received.client.draining.clone();
             let open = server.lifecycle.watches.open();
@@ -115,11 +120,14 @@ fn may_compress(server: &Server, head: &Parts) -> bool {
         && !websocket::is_wanted(&head.headers)
 }
 
-/// Whether the CRD has changed since the request was routed.
-fn is_outdated(server: &Server, endpoint: &ResourceEndpoint) -> bool {
+/// Whether the CRD or the placement of its resource has changed since the request was routed.
+fn is_outdated(server: &Server, endpoint: &ResourceEndpoint, placement: &Placement) -> bool {
     let resource = &endpoint.resource;
     if !resource.is_custom() {
         return false;
+    }
+    if endpoint.storage_prefix().is_some_and(|prefix| server.storage.cache.placement(prefix) != *placement) {
+        return true;
     }
 
     let served = server.served();

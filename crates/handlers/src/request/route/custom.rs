@@ -8,6 +8,8 @@ use pintle_context::RequestInfo;
 use pintle_meta::Status;
 use pintle_resources::{ResourceEndpoint, ServedResources};
 use pintle_schema::resource::Verb;
+use pintle_storage::ClusterIndex;
+use pintle_watchcache::{Freshness, Placement};
 use std::sync::Arc;
 
 /// Resources that are served now. If the requested one is not among them, but has a CRD, waits until it is:
@@ -31,6 +33,23 @@ pub(super) async fn served(server: &Server, info: &RequestInfo) -> Result<Arc<Se
 
     let has_crd = Box::pin(server.apis.crds.wait_for(&info.group, &info.resource)).await?;
     Ok(if has_crd { server.served() } else { served })
+}
+
+/// Checks that a custom resource with an override is still where this server reads it. Another server may have moved
+/// it, and stored objects that would get a wrong 404 here.
+///
+/// # Errors
+/// 503, and errors of storage.
+pub(super) async fn check_placement(server: &Server, endpoint: &ResourceEndpoint) -> Result<(), Status> {
+    let Some(prefix) = endpoint.storage_prefix() else { return Ok(()) };
+    if !endpoint.resource.is_custom() || server.storage.clusters.index_of(prefix) == ClusterIndex::MAIN {
+        return Ok(());
+    }
+
+    // It only leaves the other cluster when its CRD is deleted, so those requests need not load the main one.
+    let placement = server.storage.cache.placement(prefix);
+    let freshness = if placement == Placement::Default { Freshness::Latest } else { Freshness::Any };
+    Box::pin(server.apis.placements.check(prefix, &placement, freshness)).await
 }
 
 /// Whether only built-in resources can have this group and version.

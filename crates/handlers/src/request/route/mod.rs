@@ -75,6 +75,7 @@ pub(crate) async fn route(
     };
     measure::resource(&server, &request, &endpoint, verb);
     report_deprecation(&endpoint, &request, &warnings);
+    custom::check_placement(&server, &endpoint).await?;
 
     dispatch(server, request, endpoint, verb, warnings).await
 }

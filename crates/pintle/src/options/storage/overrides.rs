@@ -4,6 +4,7 @@ use crate::flags::FlagValues;
 use crate::options::{OptionErrors, OverrideCluster, StorageBackend};
 use pintle_apiserver::{OverriddenResource, assign_prefixes};
 use pintle_command::etcd::EtcdServers;
+use pintle_storage::override_covers;
 
 const FLAG: &str = "etcd-servers-overrides";
 
@@ -43,8 +44,8 @@ pub(super) fn read(
     for Entry { resource, servers } in entries {
         if resource.prefixes().is_empty() {
             warnings.push(format!(
-                "--{FLAG}: the entry for {resource} has no effect, as in kube-apiserver: only built-in resources can \
-                 be overridden, except CRDs and APIServices; all Events are /events"
+                "--{FLAG}: the entry for {resource} has no effect, as in kube-apiserver: it names neither a built-in \
+                 nor a custom resource; CRDs and APIServices can't be overridden, and all Events are /events"
             ));
         }
 
@@ -61,7 +62,19 @@ pub(super) fn read(
     }
 
     let assigned = assign_prefixes(&placements).map_err(|error| format!("--{FLAG}: {error}"));
-    for (prefix, index) in errors.take(assigned) {
+    let assigned = errors.take(assigned);
+
+    let in_main = placements.iter().filter(|(_, cluster)| cluster.is_none());
+    for prefix in in_main.filter_map(|(resource, _)| resource.custom_prefix()) {
+        if let Some(other) = assigned.keys().find(|other| override_covers(other, &prefix)) {
+            warnings.push(format!(
+                "--{FLAG}: the entry that keeps {prefix} in the main cluster has no effect, because of that for \
+                 {other}; name only the custom resources that should move"
+            ));
+        }
+    }
+
+    for (prefix, index) in assigned {
         clusters[index].prefixes.push(prefix);
     }
     clusters
@@ -107,10 +120,10 @@ mod tests {
         Outcome { clusters, errors: errors.0, warnings }
     }
 
-    fn cluster(servers: &[&str], prefixes: &[&'static str]) -> OverrideCluster {
+    fn cluster(servers: &[&str], prefixes: &[&str]) -> OverrideCluster {
         let servers = servers.iter().map(|server| (*server).to_owned()).collect();
         let servers = EtcdServers { servers, ca: Some("ca".into()), certificate: None };
-        OverrideCluster { servers, prefixes: prefixes.to_vec() }
+        OverrideCluster { servers, prefixes: prefixes.iter().map(|prefix| (*prefix).to_owned()).collect() }
     }
 
     #[test]
@@ -155,9 +168,14 @@ mod tests {
 
     #[test]
     fn entry_without_effect_causes_a_warning() {
-        let outcome = read("--etcd-servers=m", "example.com/widgets#a");
+        let outcome = read("--etcd-servers=m", "apps/widgets#a");
 
         assert_eq!(outcome.clusters, [cluster(&["a"], &[])]);
-        assert!(outcome.warnings[0].contains("example.com/widgets has no effect"), "{outcome:?}");
+        assert!(outcome.warnings[0].contains("apps/widgets has no effect"), "{outcome:?}");
+
+        let outcome = read("--etcd-servers=m", "example.com/*#a,example.com/widgets#m");
+
+        assert_eq!(outcome.clusters, [cluster(&["a"], &["example.com/*"]), cluster(&["m"], &[])]);
+        assert!(outcome.warnings[0].contains("keeps example.com/widgets in the main cluster"), "{outcome:?}");
     }
 }

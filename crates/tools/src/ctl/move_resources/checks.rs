@@ -50,7 +50,7 @@ impl Transfer<'_> {
     /// resources from the source would report their deletion, and the garbage collector would delete their
     /// dependents. No key tells from which cluster a server reads them.
     pub(super) async fn check_no_api_servers(&self, since: Revisions) -> Result<(), MoveError> {
-        if self.merges && self.prefixes.iter().all(|prefix| SHORT_LIVED.contains(prefix)) {
+        if self.merges && self.prefixes.iter().all(|prefix| SHORT_LIVED.contains(&prefix.as_str())) {
             return Ok(());
         }
 

@@ -40,6 +40,17 @@ pub enum MoveError {
          again"
     )]
     SourceChanged,
+    #[error(
+        "exactly one of the two clusters must have CRDs\nhelp: move custom resources from or to the main cluster, and \
+         check --etcd-prefix"
+    )]
+    NoMainCluster,
+    #[error("no CRD defines {0}\nhelp: name a custom resource as GROUP/PLURAL")]
+    NoCrd(String),
+    #[error(
+        "{0} is in neither of the two clusters\nhelp: first move it from the cluster of its override to the main one"
+    )]
+    InThirdCluster(String),
     #[error("the value of {key} can't be read: {reason}")]
     Unreadable { key: String, reason: String },
 }

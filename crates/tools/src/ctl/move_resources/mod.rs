@@ -1,13 +1,14 @@
 //! `move-resources`: moves the objects of whole resources to another storage cluster.
 //!
 //! ```text
-//! check both clusters > raise the target's revision > copy > compact the target > delete from the source
+//! check both clusters > raise the target's revision > copy > compact the target > switch > delete from the source
 //! ```
 //!
 //! Keys and values are not changed, so encrypted values stay readable, and the command needs no keys.
 
 mod checks;
 mod copy;
+mod custom;
 mod error;
 mod transfer;
 
@@ -24,7 +25,7 @@ use pintle_storage::etcd::Etcd;
 /// Flags of `move-resources`.
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct MoveResourcesArgs {
-    /// Resources, as in --etcd-servers-overrides: /events, coordination.k8s.io/leases, apps/*
+    /// Resources, as in --etcd-servers-overrides: /events, coordination.k8s.io/leases, apps/*, example.com/widgets
     #[arg(value_name = "GROUP/RESOURCE", required = true, value_parser = resource)]
     resources: Vec<OverriddenResource>,
     /// Client URLs of the cluster that gets the objects; --cacert, --cert and --key apply to both clusters
@@ -48,7 +49,7 @@ pub(super) struct MoveResourcesArgs {
 
 fn resource(text: &str) -> Result<OverriddenResource, &'static str> {
     OverriddenResource::parse(text).filter(|resource| !resource.prefixes().is_empty()).ok_or(
-        "expected a built-in resource that --etcd-servers-overrides can move, such as /events or apps/deployments",
+        "expected a resource that --etcd-servers-overrides can move, such as /events or apps/deployments",
     )
 }
 
@@ -57,7 +58,7 @@ pub(super) async fn run(connection: &ConnectionArgs, args: &MoveResourcesArgs) -
     let prefix = storage_prefix(&args.etcd_prefix);
     let source = client(connection, &connection.endpoints, &prefix)?;
     let target = client(connection, &args.to, &prefix)?;
-    let transfer = Transfer {
+    let mut transfer = Transfer {
         merges: args.merge,
         keeps_revision: args.keep_revision,
         ..Transfer::new(&source, &target, &prefix, &args.resources)
@@ -66,6 +67,7 @@ pub(super) async fn run(connection: &ConnectionArgs, args: &MoveResourcesArgs) -
 
     // A cluster that does not respond would hold up the first list for a minute.
     transfer.revisions().await.map_err(failed)?;
+    transfer.find_custom_resources().await.map_err(failed)?;
 
     if args.dry_run {
         let behind = transfer.check().await.map_err(failed)?;

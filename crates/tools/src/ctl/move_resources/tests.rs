@@ -194,6 +194,48 @@ fn only_resources_that_an_override_moves_are_accepted() {
     }
 }
 
+#[tokio::test]
+async fn custom_resource_moves_with_its_record_and_back() {
+    const RECORD: &str = "/registry/apiextensions-placements/example.com/tabs";
+    const TAB: &str = "/registry/example.com/tabs/a";
+
+    async fn run(source: &Memory, target: &Memory, entry: &str) -> Result<Moved, MoveError> {
+        let mut transfer = Transfer::new(source, target, "/registry/", &[resource(entry).unwrap()]);
+        transfer.find_custom_resources().await?;
+        transfer.run().await
+    }
+
+    let main = Memory::new();
+    let second = Memory::new();
+    let third = Memory::new();
+    put(&main, "/registry/apiextensions.k8s.io/customresourcedefinitions/tabs.example.com", "crd").await;
+    put(&main, TAB, "tab").await;
+    let before = contents(&main).await;
+
+    assert_eq!(
+        run(&main, &second, "example.com/tab").await,
+        Err(MoveError::NoCrd("example.com/tab".to_owned()))
+    );
+    assert_eq!(run(&main, &second, "example.com/*").await, Ok(Moved { copied: 1, present: 0 }));
+    assert_eq!(run(&main, &second, "example.com/tabs").await, Ok(Moved::default()));
+
+    let moved = contents(&second).await;
+    assert_eq!(moved[1..], [format!("{TAB}=tab")]);
+    assert_eq!(
+        contents(&main).await,
+        [format!("{RECORD}={}", moved[0].trim_end_matches('=')), before[0].clone()]
+    );
+
+    let elsewhere = Err(MoveError::InThirdCluster("example.com/tabs".to_owned()));
+    assert_eq!(run(&main, &third, "example.com/tabs").await, elsewhere);
+    assert_eq!(run(&third, &main, "example.com/tabs").await, elsewhere);
+    assert_eq!(run(&second, &third, "example.com/tabs").await, Err(MoveError::NoMainCluster));
+
+    assert_eq!(run(&second, &main, "example.com/tabs").await, Ok(Moved { copied: 1, present: 0 }));
+    assert_eq!(contents(&main).await, before);
+    assert!(contents(&second).await.is_empty());
+}
+
 /// Applies every transaction, but loses the responses after some.
 struct Failing {
     memory: Memory,

@@ -1,7 +1,8 @@
-//! The steps of a move. Each can be repeated, and only the last one changes the source, in one transaction.
+//! The steps of a move. Each can be repeated, and only the last one deletes objects.
 
 use super::checks::Revisions;
-use super::copy::{Copier, Moved, Pages, count};
+use super::copy::{Copier, Moved, OBJECTS_PER_TXN, Pages, count};
+use super::custom::Switch;
 use super::error::MoveError::{self, Source, Target};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use pintle_apiserver::{OverriddenResource, SERVER_KEY_PREFIXES};
@@ -21,7 +22,9 @@ pub struct Transfer<'a> {
     pub(super) target: &'a dyn Storage,
     pub(super) storage_prefix: &'a str,
     /// Prefixes of the resources, below the storage prefix.
-    pub(super) prefixes: BTreeSet<&'static str>,
+    pub(super) prefixes: BTreeSet<String>,
+    /// For the custom resources among them, once those are [found](Self::find_custom_resources).
+    pub(super) switches: Vec<Switch>,
     /// API servers have served the resources from the target. Its objects win, and clients have its resource
     /// versions already.
     pub(super) merges: bool,
@@ -37,10 +40,19 @@ impl<'a> Transfer<'a> {
         storage_prefix: &'a str,
         resources: &[OverriddenResource],
     ) -> Transfer<'a> {
-        let mut prefixes: BTreeSet<&str> = resources.iter().flat_map(OverriddenResource::prefixes).collect();
-        prefixes.retain(|prefix| !SERVER_KEY_PREFIXES.contains(prefix));
+        let mut prefixes: BTreeSet<String> =
+            resources.iter().flat_map(OverriddenResource::prefixes).collect();
+        prefixes.retain(|prefix| !SERVER_KEY_PREFIXES.contains(&prefix.as_str()));
 
-        Transfer { source, target, storage_prefix, prefixes, merges: false, keeps_revision: false }
+        Transfer {
+            source,
+            target,
+            storage_prefix,
+            prefixes,
+            switches: Vec::new(),
+            merges: false,
+            keeps_revision: false,
+        }
     }
 
     /// Number of objects in the source.
@@ -68,6 +80,7 @@ impl<'a> Transfer<'a> {
 
         // A kubelet or systemd may have started one again.
         self.check_no_api_servers(started).await?;
+        self.switch_custom_resources(started.source).await?;
         self.delete_from_source(started.source).await?;
         Ok(moved)
     }
@@ -107,13 +120,17 @@ impl<'a> Transfer<'a> {
 
     /// Deletes all objects, unless one was written after `started`.
     async fn delete_from_source(&self, started: Revision) -> Result<(), MoveError> {
-        let mut txn = Txn::new();
-        for range in self.ranges() {
-            txn = txn.when(Compare::not_written_after(range.clone(), started)).then(Op::delete_range(range));
-        }
+        // Only a group with many CRDs needs more than one transaction.
+        for ranges in self.ranges().chunks(OBJECTS_PER_TXN) {
+            let mut txn = Txn::new();
+            for range in ranges {
+                txn.compares.push(Compare::not_written_after(range.clone(), started));
+                txn.success.push(Op::delete_range(range.clone()));
+            }
 
-        if !self.source.txn(txn).await.map_err(Source)?.succeeded {
-            return Err(MoveError::SourceChanged);
+            if !self.source.txn(txn).await.map_err(Source)?.succeeded {
+                return Err(MoveError::SourceChanged);
+            }
         }
         Ok(())
     }

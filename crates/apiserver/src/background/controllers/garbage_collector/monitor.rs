@@ -19,7 +19,7 @@ const UNWATCHED_MAX: usize = 256;
 #[derive(Debug, Default)]
 pub(super) struct Monitors {
     /// Revision up to which the graph has the changes of each stored resource, by its prefix.
-    seen: HashMap<Str, Revision>,
+    seen: HashMap<Str, ClusterRevision>,
     /// Stored resources whose watches have ended.
     interrupted: HashSet<GroupResource>,
     /// Resources of extension servers whose first list has succeeded or failed.
@@ -30,17 +30,18 @@ pub(super) struct Monitors {
 
 impl Collector<'_> {
     pub(super) fn observe(&self, lister: &Lister, delivery: &Delivery) {
+        let cluster = lister.view.cluster();
         let affected = match delivery {
             Delivery::Event(event) => {
                 let affected = self.apply(lister, event);
                 if let Some(seen) = self.monitors.lock().seen.get_mut(&lister.prefix) {
-                    *seen = event.revision;
+                    *seen = ClusterRevision::new(cluster, event.revision);
                 }
                 affected
             }
             Delivery::InitialEventsEnd(revision) => {
                 let mut monitors = self.monitors.lock();
-                monitors.seen.insert(lister.prefix.clone(), *revision);
+                monitors.seen.insert(lister.prefix.clone(), ClusterRevision::new(cluster, *revision));
 
                 // Owners may have been deleted since the last watch ended.
                 let was_interrupted = monitors.interrupted.remove(&lister.endpoint.group_resource());
@@ -205,6 +206,8 @@ impl Collector<'_> {
 
         let has_caught_up = |(lister, revision): &(Lister, Revision)| {
             let seen = self.monitors.lock().seen.get(&lister.prefix).copied();
+            // The watch of a resource that has just been moved is still that of the other cluster.
+            let seen = seen.and_then(|seen| seen.in_cluster(lister.view.cluster()));
             seen.is_some_and(|seen| seen >= lister.view.last_event().min(*revision))
         };
         Ok(awaited.iter().all(has_caught_up) && self.has_tried_extensions())

@@ -40,7 +40,14 @@ pub(super) async fn state(
 
     let Some(extension) = api_services.extension(&kind.group, &kind.version) else {
         let lister = lister_of(client.server, &kind).ok_or_else(unknown)?;
-        return state_in_storage(&lister, reference, namespace).await;
+        let state = state_in_storage(&lister, reference, namespace).await?;
+
+        // Another server may have moved the resource, and stored the owner in another cluster.
+        if state == OwnerState::Absent && lister.endpoint.resource.is_custom() {
+            let placements = &client.server.apis.placements;
+            placements.check(&lister.prefix, lister.view.placement(), Freshness::Latest).await?;
+        }
+        return Ok(state);
     };
 
     let serves_owner =

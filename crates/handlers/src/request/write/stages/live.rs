@@ -83,6 +83,8 @@ pub(crate) async fn get_stored(ctx: &WriteContext, name: &str) -> Result<Option<
 
 /// The value of this name in storage.
 pub(crate) async fn read(ctx: &WriteContext, name: &str) -> Result<Option<KeyValue>, Status> {
+    ctx.view().check_reachable().map_err(cache_status)?;
+
     let request = RangeRequest::new(KeyRange::key(ctx.key(name)));
     let response = ctx.stages.run("storage", ctx.view().storage().range(request)).await;
     let response = response.map_err(|error| storage_status(&error))?;

@@ -4,6 +4,7 @@
 //! An error of a commit means that nothing was stored. Each failure after which the object is or may be
 //! stored is [`CommitOutcome::Unconfirmed`].
 
+mod custom;
 mod quota;
 mod separate_quotas;
 mod stored;
@@ -13,7 +14,6 @@ pub(crate) use stored::{Stored, to_stored};
 use super::allocator::{self, Allocation, Outcome};
 use super::live::{self, LiveObject, Refreshed};
 use super::validating_admission::{AdmissionPermit, Admitted};
-use crate::request::write::changed_crd;
 use crate::request::write::context::{WriteContext, trace};
 use bytes::Bytes;
 use pintle_admission::{EncodedQuota, QuotaReservation};
@@ -236,9 +236,7 @@ impl Put<'_> {
     fn transaction(&self, reservation: Option<&QuotaReservation<'_>>, quotas: &[EncodedQuota]) -> Txn {
         let ctx = self.ctx;
         let mut txn = Txn::new();
-        if let Some(crd_is_unchanged) = ctx.server.apis.crds.unchanged(&ctx.endpoint.resource) {
-            txn.compares.push(crd_is_unchanged);
-        }
+        custom::add_conditions(ctx, &mut txn);
         txn.compares.extend_from_slice(&ctx.conditions);
 
         if let Some(reservation) = reservation {
@@ -260,7 +258,8 @@ impl Put<'_> {
     /// So a quota, a condition of the caller or the CRD has changed. Admission need not run again for that.
     ///
     /// # Errors
-    /// 409 for a condition of the caller; those of [`QuotaReservation::recharge`] and [`wait_for_crd`].
+    /// 409 for a condition of the caller; those of [`QuotaReservation::recharge`] and
+    /// [`custom::refresh_conditions`].
     async fn refresh_conditions(
         &self,
         reservation: Option<&mut QuotaReservation<'_>>,
@@ -278,31 +277,8 @@ impl Put<'_> {
             return Err(Status::conflict(&self.ctx.group_resource(), self.name, why));
         }
 
-        if self.ctx.endpoint.resource.is_custom() {
-            wait_for_crd(self.ctx).await?;
-        }
-        Ok(())
+        Box::pin(custom::refresh_conditions(self.ctx)).await
     }
-}
-
-/// Waits until this server knows the latest CRD of the resource. The object was prepared by an older one.
-///
-/// # Errors
-/// 404 if the CRD was deleted, and 503 if the new one may reject the request, or make another object of it.
-async fn wait_for_crd(ctx: &WriteContext) -> Result<(), Status> {
-    let resource = &ctx.endpoint.resource;
-    let has_crd = ctx.server.apis.crds.wait_for(&resource.group, &resource.names.plural).await?;
-    if !has_crd {
-        return Err(Status::no_such_path());
-    }
-
-    let served = ctx.server.served();
-    let current = served.resource(&resource.group, &ctx.endpoint.version().name, &resource.names.plural);
-    if current.is_some() && ctx.server.apis.crds.defines(resource) {
-        return Ok(());
-    }
-
-    Err(changed_crd::error())
 }
 
 /// Runs `txn` with a write of this value. If objects of the resource expire, it gets a storage lease.

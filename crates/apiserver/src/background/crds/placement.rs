@@ -1,0 +1,320 @@
+//! Placement of custom resources: serves each from the storage cluster that its record names, and moves a resource
+//! without objects to the cluster of its override.
+//!
+//! ```text
+//! move      create a fence in the other cluster > write the record, if the main cluster has no object
+//! deletion  close the fence > delete the objects > delete the record > delete the fence
+//! ```
+
+use super::wait_for_deletions;
+use bytes::Bytes;
+use futures_util::future::join_all;
+use pintle_handlers::Server;
+use pintle_meta::Status;
+use pintle_resources::placement_keys::{self, prefix_of_crd};
+use pintle_resources::{cache_status, storage_status};
+use pintle_storage::{
+    ClusterIndex, Compare, KeyRange, Op, RangeRequest, Relation, Revision, Storage, Target, Txn,
+};
+use pintle_watchcache::{Entry, Fence, Freshness, ListRequest, Placement, ResourceView, Snapshot};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// Longest time for which another storage cluster holds up a sync of all CRDs.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Why a custom resource is not served from the cluster of its override.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+enum Obstacle {
+    #[error(
+        "--etcd-servers-overrides has no entry for it; add that again, or run `pintle ctl move-resources`"
+    )]
+    NoOverride,
+    #[error(
+        "the cluster of its override is another one, or has lost its data; correct the flag, or restore it"
+    )]
+    NoFence,
+    #[error("a storage cluster does not respond; retrying")]
+    Outage,
+    #[error("the main cluster has objects; move them with `pintle ctl move-resources`")]
+    ObjectsInMain,
+    #[error(
+        "the other cluster has objects already; delete them, or serve them with `pintle ctl move-resources`"
+    )]
+    ObjectsInOverride,
+    #[error("objects were left behind in the main cluster; move them with `pintle ctl move-resources`")]
+    LeftBehind,
+    #[error("another API server has no override for it, or is of an earlier release")]
+    OtherServers,
+    #[error("its CRD or its objects have just changed; retrying")]
+    Changed,
+}
+
+/// Keeps the placements of the watch cache equal to the records. All maps are by the prefixes of resources.
+#[derive(Default)]
+pub(super) struct PlacementController {
+    /// Keys of the fences that the records name.
+    recorded: BTreeMap<String, Bytes>,
+    /// Resources with a record that are not served.
+    unreachable: BTreeMap<String, Obstacle>,
+    /// Resources with an override that are in the main cluster.
+    unmoved: BTreeMap<String, Obstacle>,
+}
+
+impl PlacementController {
+    /// Gives the resources of `crds` their placements. They must not be served before.
+    pub(super) async fn sync(&mut self, server: &Server, crds: &Snapshot) -> Result<(), Status> {
+        self.apply_records(server, crds.revision()).await?;
+
+        let mut moves = Vec::new();
+        for crd in crds.iter() {
+            let Some(prefix) = prefix_of_crd(crd.name()) else { continue };
+            let has_override = server.storage.clusters.index_of(&prefix) != ClusterIndex::MAIN;
+            if has_override && !self.recorded.contains_key(&prefix) && !crd.is_terminating() {
+                let last = self.unmoved.get(&prefix).copied();
+                moves.push(async move {
+                    let outcome = attempt(server, &prefix, last, move_resource(server, &prefix, crd)).await;
+                    (prefix, outcome)
+                });
+            }
+        }
+
+        let outcomes = join_all(moves).await;
+        if outcomes.iter().any(|(_, outcome)| matches!(outcome, Ok(()) | Err(Obstacle::Changed))) {
+            let revision = server.apis.placements.records().current_revision().await.map_err(cache_status)?;
+            self.apply_records(server, revision).await?;
+        }
+
+        let reported = std::mem::take(&mut self.unmoved);
+        for (prefix, outcome) in outcomes {
+            let Err(reason) = outcome else { continue };
+            if self.recorded.contains_key(&prefix) {
+                continue;
+            }
+
+            if reason != Obstacle::Changed && reported.get(&prefix) != Some(&reason) {
+                tracing::warn!(resource = %prefix, %reason, "storage override has no effect yet");
+            }
+            self.unmoved.insert(prefix, reason);
+        }
+        Ok(())
+    }
+
+    /// Whether a new CRD has to wait. Once it is served, its first object would keep it in the main cluster.
+    pub(super) fn is_undecided(&self, crd_name: &str) -> bool {
+        let obstacle = prefix_of_crd(crd_name).and_then(|prefix| self.unmoved.get(&prefix).copied());
+        matches!(obstacle, Some(Obstacle::Outage | Obstacle::Changed))
+    }
+
+    /// Whether an obstacle may soon be gone without a change of CRDs or records.
+    pub(super) fn needs_retry(&self) -> bool {
+        let mut obstacles = self.unreachable.values().chain(self.unmoved.values());
+        obstacles
+            .any(|obstacle| matches!(obstacle, Obstacle::Outage | Obstacle::Changed | Obstacle::OtherServers))
+    }
+
+    async fn apply_records(&mut self, server: &Server, revision: Revision) -> Result<(), Status> {
+        let records = server.apis.placements.records();
+        let listed =
+            records.list(ListRequest::new(records.range(None), Freshness::NotOlderThan(revision))).await;
+        let listed = listed.map_err(cache_status)?;
+
+        let name_start = records.key(None, "").len();
+        let mut recorded = BTreeMap::new();
+        for record in listed.iter() {
+            let prefix = String::from_utf8_lossy(&record.key()[name_start..]).into_owned();
+            recorded.insert(prefix, record.value().map_err(Status::internal)?.clone());
+        }
+
+        let mut changes = Vec::new();
+        for prefix in self.recorded.keys().filter(|prefix| !recorded.contains_key(*prefix)) {
+            changes.push(apply_record(server, prefix.clone(), None, None, listed.revision()));
+        }
+        for (prefix, key) in &recorded {
+            let last = self.unreachable.get(prefix).copied();
+            if last.is_some() || self.recorded.get(prefix) != Some(key) {
+                changes.push(apply_record(
+                    server,
+                    prefix.clone(),
+                    Some(key.clone()),
+                    last,
+                    listed.revision(),
+                ));
+            }
+        }
+
+        self.unreachable = join_all(changes).await.into_iter().flatten().collect();
+        self.recorded = recorded;
+        server.apis.placements.synced_revision().set(listed.revision());
+        Ok(())
+    }
+}
+
+/// Serves a resource from the cluster with the fence `key`, or without one from the main cluster. Returns why it is
+/// unreachable; `last` is the reason of the previous sync.
+async fn apply_record(
+    server: &Server,
+    prefix: String,
+    key: Option<Bytes>,
+    last: Option<Obstacle>,
+    revision: Revision,
+) -> Option<(String, Obstacle)> {
+    let found = match key {
+        Some(key) => attempt(server, &prefix, last, find_fence(server, &prefix, key)).await,
+        None => Ok(Placement::Default),
+    };
+
+    let placement = found.clone().unwrap_or(Placement::Unreachable);
+    if placement != server.storage.cache.placement(&prefix) {
+        wait_for_deletions(server, &prefix, revision).await;
+        server.storage.cache.place(&prefix, placement);
+
+        if found.is_ok() {
+            let cluster = server.storage.cache.resource(&prefix).cluster();
+            tracing::info!(resource = %prefix, %cluster, "storage cluster of a custom resource set");
+        }
+    }
+
+    let reason = found.err()?;
+    if last != Some(reason) {
+        tracing::error!(resource = %prefix, %reason, "storage of a custom resource not found; not serving it");
+    }
+    Some((prefix, reason))
+}
+
+/// Runs `work` on the cluster of a resource's override, with a timeout. After an outage it waits for the health check,
+/// so that other CRDs are not held up again and again.
+async fn attempt<T>(
+    server: &Server,
+    prefix: &str,
+    last: Option<Obstacle>,
+    work: impl Future<Output = Result<T, Obstacle>>,
+) -> Result<T, Obstacle> {
+    let cluster = server.storage.clusters.index_of(prefix);
+    if cluster == ClusterIndex::MAIN {
+        return Err(Obstacle::NoOverride);
+    }
+    if last == Some(Obstacle::Outage) && server.storage.health(cluster).readiness.is_err() {
+        return Err(Obstacle::Outage);
+    }
+
+    timeout(TIMEOUT, work).await.unwrap_or(Err(Obstacle::Outage))
+}
+
+async fn find_fence(server: &Server, prefix: &str, key: Bytes) -> Result<Placement, Obstacle> {
+    let cluster = server.storage.clusters.index_of(prefix);
+    let request = RangeRequest::new(KeyRange::key(key.clone()));
+    let found = server.storage.clusters.get(cluster).range(request).await.map_err(outage)?;
+    let created = found.kvs.first().ok_or(Obstacle::NoFence)?.create_revision;
+
+    // An earlier release may have written them. If the main cluster has the fence, the override leads there.
+    let main = server.storage.clusters.main();
+    if has_keys(&**main, objects(server, prefix)).await.map_err(outage)?
+        && !has_keys(&**main, KeyRange::key(key.clone())).await.map_err(outage)?
+    {
+        return Err(Obstacle::LeftBehind);
+    }
+
+    Ok(Placement::Override(Arc::new(Fence { cluster, key, created })))
+}
+
+/// Writes the record of a resource that has no objects. Every write to the main cluster checks that there is none.
+async fn move_resource(server: &Server, prefix: &str, crd: &Entry) -> Result<(), Obstacle> {
+    let view = server.storage.cache.resource(prefix);
+    let first = view.snapshot(&ListRequest::new(view.range(None), Freshness::Any).limit(1)).await;
+    if first.map_err(outage)?.iter().next().is_some() {
+        return Err(Obstacle::ObjectsInMain);
+    }
+
+    server.apis.peers.wait_loaded().await;
+    if !server.apis.peers.all_override(prefix) {
+        return Err(Obstacle::OtherServers);
+    }
+
+    // A new key for each attempt, so that no other one can be recorded with it.
+    let storage_prefix = &server.config.storage_prefix;
+    let fence = placement_keys::fences(storage_prefix, prefix) + server.sources.uuid().as_str();
+    let is_empty = Compare::not_created_after(view.range(None), Revision::ZERO);
+    let other = server.storage.clusters.for_prefix(prefix);
+    let create_fence = Txn::new().when(is_empty.clone()).then(Op::put(fence.clone(), ""));
+    if !other.txn(create_fence).await.map_err(outage)?.succeeded {
+        // Another server may have been faster, and have stored them.
+        let is_unmoved = server.apis.placements.check(prefix, &Placement::Default, Freshness::Latest).await;
+        return Err(if is_unmoved.is_ok() { Obstacle::ObjectsInOverride } else { Obstacle::Changed });
+    }
+
+    let record = placement_keys::record(storage_prefix, prefix);
+    let write_record = Txn::new()
+        .when(is_empty)
+        .when(Compare::unchanged(crd.key().to_vec(), crd.mod_revision()))
+        .when(Compare::absent(record.clone()))
+        .then(Op::put(record, fence.clone()));
+    if server.storage.clusters.main().txn(write_record).await.map_err(outage)?.succeeded {
+        return Ok(());
+    }
+
+    other.txn(Txn::new().then(Op::delete(fence))).await.map_err(outage)?;
+    Err(Obstacle::Changed)
+}
+
+fn outage(error: impl std::fmt::Display) -> Obstacle {
+    tracing::debug!(%error, "storage request for the placement of a custom resource failed");
+    Obstacle::Outage
+}
+
+/// Stops the writes of all servers that have not seen that the CRD is terminating. No object is created afterwards.
+pub(super) async fn close_fence(view: &ResourceView) -> Result<(), Status> {
+    let Placement::Override(fence) = view.placement() else { return Ok(()) };
+
+    let exists = Compare::new(fence.key.clone(), Relation::Equal, Target::CreateRevision(fence.created));
+    let txn = Txn::new().when(exists).then(Op::put(fence.key.clone(), ""));
+    view.storage().txn(txn).await.map_err(|error| storage_status(&error))?;
+    Ok(())
+}
+
+/// Returns the resource of a terminating CRD to the main cluster, unless it has objects. Then its override can be
+/// removed.
+pub(super) async fn release(server: &Server, crd_name: &str, crd_uid: &str) -> Result<(), Status> {
+    let Some(prefix) = prefix_of_crd(crd_name) else { return Ok(()) };
+    let placement = server.storage.cache.placement(&prefix);
+    let Placement::Override(fence) = placement else { return Ok(()) };
+
+    let crds = server.apis.crds.cached();
+    let found = crds.view().get(&crds.key("", crd_name), Freshness::Latest).await.map_err(cache_status)?;
+    let Some(crd) = found.entry.filter(|crd| crd.uid() == crd_uid) else { return Ok(()) };
+
+    // Those of an earlier CRD stay if this one was never established.
+    let other = server.storage.clusters.get(fence.cluster);
+    if has_keys(&**other, objects(server, &prefix)).await? {
+        return Ok(());
+    }
+
+    let record = placement_keys::record(&server.config.storage_prefix, &prefix);
+    let is_same_crd = Target::CreateRevision(crd.create_revision());
+    let delete_record = Txn::new()
+        .when(Compare::new(crd.key().to_vec(), Relation::Equal, is_same_crd))
+        .when(Compare::new(record.clone(), Relation::Equal, Target::Value(fence.key.clone())))
+        .then(Op::delete(record));
+    let response = server.storage.clusters.main().txn(delete_record).await;
+
+    if response.map_err(|error| storage_status(&error))?.succeeded {
+        let delete_fence = Txn::new().then(Op::delete(fence.key.clone()));
+        other.txn(delete_fence).await.map_err(|error| storage_status(&error))?;
+    }
+    Ok(())
+}
+
+/// Keys of the objects of a resource, in any cluster.
+fn objects(server: &Server, prefix: &str) -> KeyRange {
+    KeyRange::prefix(format!("{}{prefix}/", server.config.storage_prefix))
+}
+
+async fn has_keys(storage: &dyn Storage, range: KeyRange) -> Result<bool, Status> {
+    let counted = storage.range(RangeRequest::new(range).count_only()).await;
+    Ok(counted.map_err(|error| storage_status(&error))?.count > 0)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,213 @@
+//! Servers with different overrides on the same storage: none of them takes an object for deleted.
+
+use super::close_fence;
+use crate::background::crds;
+use pintle_handlers::{Server, StorageHealth, loopback, test_server};
+use pintle_meta::value::parse;
+use pintle_meta::{Status, Str, Value};
+use pintle_resources::{PeerKey, ResourceEndpoint};
+use pintle_storage::memory::{Memory, TxnHook};
+use pintle_storage::{KeyRange, Op, RangeRequest, Storage, StorageClusters, Txn, TxnResponse};
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio_util::task::TaskTracker;
+
+/// Simulated time within which a server does all that it can.
+const SETTLE: Duration = Duration::from_secs(12);
+const TABS: &str = "/registry/example.com/tabs/";
+
+#[tokio::test(start_paused = true)]
+async fn resource_is_only_served_from_its_cluster_until_its_crd_is_deleted() {
+    let main = Arc::new(Memory::new());
+    let second = Arc::new(Memory::new());
+    let server = TestServer::start(with_override(&main, second.clone())).await;
+    server.define("tabs", "example.com").await;
+    server.create("a").await.unwrap();
+    assert_eq!((count(&*main, TABS).await, count(&*second, TABS).await), (0, 1));
+
+    let without = TestServer::start(Arc::clone(&main).into()).await;
+    let wrong = TestServer::start(with_override(&main, Arc::new(Memory::new()))).await;
+    for other in [&without, &wrong] {
+        assert_eq!(other.get("a").await.unwrap_err().code, 503);
+        assert_eq!(other.create("b").await.unwrap_err().code, 503);
+    }
+    drop(wrong);
+
+    server.delete_crd().await;
+    sleep(SETTLE).await;
+    assert_eq!(count(&*second, "/registry/").await, 0);
+
+    drop(server);
+    without.define("tabs", "example.com").await;
+    without.create("a").await.unwrap();
+    assert_eq!(count(&*main, TABS).await, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn resource_stays_in_the_main_cluster_while_it_has_objects() {
+    let main = Arc::new(Memory::new());
+    let second = Arc::new(Memory::new());
+    let mut behind = TestServer::start(Arc::clone(&main).into()).await;
+    behind.define("tabs", "example.com").await;
+    let object = behind.create("a").await.unwrap();
+    behind.crds.shutdown().await;
+
+    let server = TestServer::start(with_override(&main, second.clone())).await;
+    assert!(server.get("a").await.unwrap().is_some());
+
+    loopback::delete(&server.server, &server.tabs(), &object).await.unwrap();
+    sleep(crds::IDLE_TIMEOUT + SETTLE).await;
+    server.create("b").await.unwrap();
+
+    assert_eq!(behind.create("c").await.unwrap_err().code, 503);
+    assert_eq!((count(&*main, TABS).await, count(&*second, TABS).await), (0, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn objects_in_both_clusters_are_neither_hidden_nor_brought_back() {
+    let main = Arc::new(Memory::new());
+    let second = Arc::new(Memory::new());
+    let stray = || Txn::new().then(Op::put(format!("{TABS}stray"), "{}"));
+
+    second.txn(stray()).await.unwrap();
+    let server = TestServer::start(with_override(&main, second.clone())).await;
+    server.define("tabs", "example.com").await;
+    assert_eq!(server.get("stray").await, Ok(None));
+
+    second.txn(Txn::new().then(Op::delete(format!("{TABS}stray")))).await.unwrap();
+    sleep(crds::IDLE_TIMEOUT + SETTLE).await;
+    main.txn(stray()).await.unwrap();
+
+    let restarted = TestServer::start(with_override(&main, second)).await;
+    assert_eq!(restarted.get("stray").await.unwrap_err().code, 503);
+}
+
+#[tokio::test(start_paused = true)]
+async fn resource_only_moves_if_the_other_servers_have_an_override() {
+    for (overrides, moved) in [(None, 0), (Some(""), 0), (Some("example.com/others,example.com/tabs"), 1)] {
+        let second = Arc::new(Memory::new());
+        let server = TestServer::start(with_override(&Arc::new(Memory::new()), second.clone())).await;
+        let peer = PeerKey { custom_overrides: overrides.map(str::to_owned), ..PeerKey::default() };
+        server.server.apis.peers.sync(BTreeMap::from([(Str::from("peer"), peer)]));
+
+        server.define("tabs", "example.com").await;
+        server.create("a").await.unwrap();
+        assert_eq!(count(&*second, TABS).await, moved, "{overrides:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn closed_fence_stops_a_server_that_has_not_seen_the_deletion_of_the_crd() {
+    let second = Arc::new(Memory::new());
+    let mut behind = TestServer::start(with_override(&Arc::new(Memory::new()), second.clone())).await;
+    behind.define("tabs", "example.com").await;
+    behind.create("a").await.unwrap();
+    behind.crds.shutdown().await;
+
+    behind.delete_crd().await;
+    close_fence(&behind.server.storage.cache.resource("example.com/tabs")).await.unwrap();
+
+    assert_eq!(behind.create("b").await.unwrap_err().code, 503);
+    assert_eq!(count(&*second, TABS).await, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_its_own_new_crds_wait_for_a_cluster_that_hangs() {
+    let second = Arc::new(Hanging { memory: Memory::new(), hangs: AtomicBool::new(true) });
+    let server = TestServer::start(with_override(&Arc::new(Memory::new()), second.clone())).await;
+
+    server.define("tabs", "example.com").await;
+    server.define("pages", "example.org").await;
+    assert!(!server.server.served().is_served("example.com", "tabs"));
+    assert!(server.server.served().is_served("example.org", "pages"));
+
+    second.hangs.store(false, Ordering::SeqCst);
+    sleep(SETTLE).await;
+    server.create("a").await.unwrap();
+    assert_eq!(count(&*second, TABS).await, 1);
+}
+
+fn with_override(main: &Arc<Memory>, second: Arc<dyn Storage>) -> StorageClusters {
+    StorageClusters::from(Arc::clone(main)).with_override(second, &["example.com/*"])
+}
+
+async fn count(storage: &dyn Storage, prefix: &'static str) -> u64 {
+    storage.range(RangeRequest::new(KeyRange::prefix(prefix))).await.unwrap().count
+}
+
+/// Server that runs the CRD controller, and knows of no other servers.
+struct TestServer {
+    server: Arc<Server>,
+    crds: JoinSet<()>,
+    _shutdown: DropGuard,
+}
+
+impl TestServer {
+    async fn start(clusters: StorageClusters) -> TestServer {
+        let halt = CancellationToken::new();
+        let server = test_server(clusters, &TaskTracker::new(), halt.clone());
+        server.apis.peers.sync(BTreeMap::new());
+        for cluster in server.storage.clusters.indexes() {
+            server.storage.set_health(cluster, StorageHealth { health: Ok(()), readiness: Ok(()) });
+        }
+
+        let mut crds = JoinSet::new();
+        crds.spawn(crds::run(Arc::clone(&server)));
+        sleep(SETTLE).await;
+        TestServer { server, crds, _shutdown: halt.drop_guard() }
+    }
+
+    async fn define(&self, plural: &str, group: &str) {
+        let schema = json!({"openAPIV3Schema": {"type": "object"}});
+        let version = json!({"name": "v1", "served": true, "storage": true, "schema": schema});
+        let names = json!({"plural": plural, "kind": "Tab"});
+        let spec = json!({"group": group, "scope": "Cluster", "names": names, "versions": [version]});
+        let crd = json!({"metadata": {"name": format!("{plural}.{group}")}, "spec": spec});
+
+        let crd = parse(crd.to_string().as_bytes()).unwrap();
+        Box::pin(loopback::create(&self.server, &crds::endpoint(&self.server).unwrap(), crd)).await.unwrap();
+        sleep(SETTLE).await;
+    }
+
+    async fn delete_crd(&self) {
+        let endpoint = crds::endpoint(&self.server).unwrap();
+        Box::pin(loopback::delete_named(&self.server, &endpoint, "", "tabs.example.com")).await.unwrap();
+    }
+
+    fn tabs(&self) -> ResourceEndpoint {
+        self.server.served().preferred("example.com", "tabs").unwrap()
+    }
+
+    async fn create(&self, name: &str) -> Result<Value, Status> {
+        Box::pin(loopback::create(&self.server, &self.tabs(), crds::named(name))).await
+    }
+
+    async fn get(&self, name: &str) -> Result<Option<Value>, Status> {
+        loopback::get_stored(&self.server, &self.tabs(), &crds::named(name)).await
+    }
+}
+
+/// Storage whose transactions can hang.
+struct Hanging {
+    memory: Memory,
+    hangs: AtomicBool,
+}
+
+impl TxnHook for Hanging {
+    fn memory(&self) -> &Memory {
+        &self.memory
+    }
+
+    async fn on_txn(&self, txn: Txn) -> pintle_storage::Result<TxnResponse> {
+        if self.hangs.load(Ordering::SeqCst) {
+            std::future::pending::<()>().await;
+        }
+        self.memory.txn(txn).await
+    }
+}
