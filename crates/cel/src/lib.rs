@@ -21,6 +21,7 @@ mod library;
 mod parse;
 mod program;
 mod reserved;
+mod shard_selector;
 mod source;
 #[cfg(test)]
 mod specification;
@@ -33,6 +34,7 @@ pub use environment::Environment;
 pub use eval::{EvalError, Variables, try_within};
 pub use program::{CALL_COST_MAX, INSTANTIATION_FAILED, Program, Usage};
 pub use reserved::is_reserved;
+pub use shard_selector::{InvalidShardSelector, ShardField, ShardSelector};
 pub use source::{CompileError, Issue, Position};
 pub use types::{Fields, ObjectType, Type};
 pub use value::{

@@ -106,6 +106,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "audit",
             "auth",
             "catalog",
+            "cel",
             "config",
             "context",
             "encryption",

@@ -5,6 +5,7 @@
 mod forms;
 mod memory;
 mod pages;
+mod shards;
 
 use pintle_meta::Value;
 use pintle_tests::{Connection, Reply};

@@ -281,7 +281,7 @@ gates! {
     ServiceAccountTokenPodNodeInfo: Locked;
     ServiceCIDRStatusFieldWiping: Switchable;
     ServiceTrafficDistribution: Locked;
-    ShardedListAndWatch: Missing;
+    ShardedListAndWatch: Switchable;
     SidecarContainers: Locked;
     SizeBasedListCostEstimate: Internal;
     SizeMemoryBackedVolumes: Locked;

@@ -24,7 +24,8 @@ const SHOWN: [&str; 17] = [
     "watch",
 ];
 /// Options that are shown without their values, which may quote objects or secrets.
-const NAMED: [&str; 5] = ["command", "container", "continue", "fieldSelector", "labelSelector"];
+const NAMED: [&str; 6] =
+    ["command", "container", "continue", "fieldSelector", "labelSelector", "shardSelector"];
 /// Maximum length of a shown value, in bytes. It is that of a field manager.
 const VALUE_MAX: usize = 128;
 

@@ -4,11 +4,14 @@ use super::descriptors::{Descriptor, MetricType, Stability, descriptors};
 use pintle_testkit::published_metrics::{OPTIONAL_LABEL, matches, not_served, pintle_only, published};
 use std::collections::BTreeSet;
 
-/// Metrics that the table lacks, although kube-apiserver serves them with a `staticManifestsDir`.
-const MISSING_IN_TABLE: [&str; 3] = [
+/// Metrics that the table lacks, although kube-apiserver serves them with a `staticManifestsDir`, or with the
+/// feature gate `ShardedListAndWatch`.
+const MISSING_IN_TABLE: [&str; 5] = [
     "apiserver_manifest_admission_config_controller_automatic_reload_last_timestamp_seconds",
     "apiserver_manifest_admission_config_controller_automatic_reloads_total",
     "apiserver_manifest_admission_config_controller_last_config_info",
+    "apiserver_watch_filtered_events_total",
+    "apiserver_watch_shards_total",
 ];
 
 fn descriptor(name: &str) -> Option<&'static Descriptor> {

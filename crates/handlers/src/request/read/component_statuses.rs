@@ -65,7 +65,7 @@ pub(super) async fn list(
     negotiated: Negotiated,
 ) -> Result<Response, Status> {
     let query = &request.received.query;
-    let options = ListOptions::read(query, endpoint, false)?;
+    let options = ListOptions::read(query, endpoint, false, server.config.feature_gates)?;
     let encoder = ResponseEncoder::new(server, endpoint, negotiated, query)?;
 
     let all = components(server);

@@ -91,7 +91,7 @@ pub(crate) async fn objects(
     let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
     let view = server.storage.cache.resource(prefix);
 
-    let options = ListOptions::read(query, endpoint, false)?;
+    let options = ListOptions::read(query, endpoint, false, server.config.feature_gates)?;
     let mut found = ListQuery::new(server, &view, endpoint, Some(namespace), &options)?.read().await?;
 
     let mut objects = Vec::new();

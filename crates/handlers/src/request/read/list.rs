@@ -17,7 +17,7 @@ pub(super) async fn list(
     negotiated: Negotiated,
 ) -> Result<Response, Status> {
     let query = &request.received.query;
-    let options = ListOptions::read(query, endpoint, false)?;
+    let options = ListOptions::read(query, endpoint, false, server.config.feature_gates)?;
     let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
     let view = server.storage.cache.resource(prefix);
 

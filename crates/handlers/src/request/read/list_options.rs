@@ -1,11 +1,13 @@
 //! Options of list and watch requests: decoded, defaulted and validated in kube-apiserver's order, with its
 //! messages.
 
+use pintle_cel::ShardSelector;
 use pintle_config::{FeatureGates, Gate};
 use pintle_context::Query;
 use pintle_meta::selector::{FieldSelector, LabelSelector};
 use pintle_meta::{FieldError, ResourceVersion, Status, Value};
 use pintle_resources::ResourceEndpoint;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// `resourceVersionMatch`: how a resourceVersion applies.
@@ -26,6 +28,8 @@ pub(crate) struct ListOptions {
     pub labels: LabelSelector,
     /// `fieldSelector`, with only fields that the resource supports.
     pub fields: FieldSelector,
+    /// `shardSelector`; `None` if it is not set, or its feature gate is off.
+    pub shard: Option<Arc<ShardSelector>>,
     /// As received. It is parsed later, because list and watch return different errors for an invalid one.
     pub resource_version: String,
     /// How the resourceVersion applies.
@@ -46,17 +50,9 @@ impl ListOptions {
     /// Reads the options of a list or watch from the query.
     ///
     /// # Errors
-    /// 400 for an invalid value, 422 for an invalid combination.
+    /// 400 for an invalid value, 422 for an invalid combination. 500 without a reason for an invalid shard
+    /// selector, as kube-apiserver.
     pub(crate) fn read(
-        query: &Query,
-        endpoint: &ResourceEndpoint,
-        watch: bool,
-    ) -> Result<ListOptions, Status> {
-        ListOptions::read_with_gates(query, endpoint, watch, FeatureGates::default())
-    }
-
-    /// [`ListOptions::read`] for requests that may be watches, the only ones whose options depend on a gate.
-    pub(crate) fn read_with_gates(
         query: &Query,
         endpoint: &ResourceEndpoint,
         watch: bool,
@@ -73,6 +69,7 @@ impl ListOptions {
         let mut options = ListOptions {
             labels,
             fields,
+            shard: None,
             resource_version: query.first("resourceVersion").unwrap_or_default().to_owned(),
             version_match: ResourceVersionMatch::Unset,
             limit,
@@ -103,6 +100,14 @@ impl ListOptions {
         }
 
         check_field_labels(&options.fields, endpoint)?;
+
+        if gates.is_enabled(Gate::ShardedListAndWatch)
+            && let Some(text) = query.first("shardSelector").filter(|text| !text.is_empty())
+        {
+            let shard =
+                ShardSelector::parse(text).map_err(|error| Status::unclassified(error.to_string()))?;
+            options.shard = Some(Arc::new(shard));
+        }
         Ok(options)
     }
 

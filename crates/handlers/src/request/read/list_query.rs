@@ -96,6 +96,7 @@ impl<'a> ListQuery<'a> {
             revision,
             continue_token: page.next.as_ref().map(|next| next_token(&next.after[prefix_len..], revision)),
             remaining: page.next.and_then(|next| next.remaining),
+            shard_selector: self.selection.shard().map(ToString::to_string),
         };
         Ok(ListPage { objects: page.objects, meta })
     }

@@ -1,13 +1,16 @@
-//! Label and field selectors for cached entries. Labels, indexed fields and strings of stored messages are
-//! scanned, names come from the key, other fields are extracted from an object once.
+//! Label, field and shard selectors for cached entries. Labels, UIDs, indexed fields and strings of stored messages
+//! are scanned, names come from the key, other fields are extracted from an object once.
 //!
 //! An object that has to be decoded for a selector, and can't be, matches: the request then fails with its
 //! error, as in kube-apiserver, instead of leaving it out.
 
 use super::list_options::ListOptions;
+use super::watch_metrics::resource_labels;
+use metrics::{Counter, counter};
+use pintle_cel::{ShardField, ShardSelector};
 use pintle_flowcontrol::cpu::check_slice;
 use pintle_meta::selector::{FieldSelector, LabelSelector};
-use pintle_meta::{Str, Value};
+use pintle_meta::{Object, Str, Value};
 use pintle_resources::ResourceEndpoint;
 use pintle_schema::resource::Version;
 use pintle_schema::serve::StoredObject;
@@ -19,12 +22,15 @@ use pintle_watchcache::{
 use std::cell::Cell;
 use std::sync::Arc;
 
-/// Label and field selectors of a list or watch.
+/// Selectors of a list or watch.
 #[derive(Clone, Debug)]
 pub(crate) struct SelectionPredicate {
     endpoint: ResourceEndpoint,
     labels: LabelSelector,
     fields: FieldSelector,
+    shard: Option<Arc<ShardSelector>>,
+    /// Counts the objects that are in other shards. Only a watch has it.
+    filtered_events: Option<Counter>,
     indexed: Arc<[IndexedField]>,
     /// Further fields of the selector that can be read from a message that has all defaults.
     scanned: Vec<IndexedField>,
@@ -49,23 +55,39 @@ impl SelectionPredicate {
             endpoint: endpoint.clone(),
             labels: options.labels.clone(),
             fields: options.fields.clone(),
+            shard: options.shard.clone(),
+            filtered_events: None,
             indexed,
             scanned,
             fields_id,
         }
     }
 
-    /// Whether every object matches.
-    pub(crate) fn is_everything(&self) -> bool {
-        self.labels.is_everything() && self.fields.is_everything()
+    /// Counts the events that the shard selector leaves out.
+    pub(super) fn for_watch(mut self) -> SelectionPredicate {
+        if self.shard.is_some() {
+            let labels = resource_labels(&self.endpoint);
+            self.filtered_events = Some(counter!("apiserver_watch_filtered_events_total", labels));
+        }
+        self
     }
 
-    /// Whether the selectors depend on nothing but name and namespace, which no conversion changes.
+    /// The shard selector, if there is one.
+    pub(super) fn shard(&self) -> Option<&ShardSelector> {
+        self.shard.as_deref()
+    }
+
+    /// Whether every object matches.
+    pub(crate) fn is_everything(&self) -> bool {
+        self.labels.is_everything() && self.fields.is_everything() && self.shard.is_none()
+    }
+
+    /// Whether the selectors depend on nothing but name, namespace and UID, which no conversion changes.
     pub(crate) fn reads_only_keys(&self) -> bool {
         self.labels.is_everything() && self.reads_only_metadata()
     }
 
-    /// Whether the selectors read nothing but names, namespaces and labels.
+    /// Whether the selectors read nothing but names, namespaces, UIDs and labels.
     pub(crate) fn reads_only_metadata(&self) -> bool {
         let mut fields = self.fields.requirements().iter().map(|requirement| requirement.field.as_str());
         fields.all(|field| matches!(field, "metadata.name" | "metadata.namespace"))
@@ -73,7 +95,13 @@ impl SelectionPredicate {
 
     /// Whether the selectors match an object that need not be stored.
     pub(super) fn matches_object(&self, object: &Value) -> bool {
-        self.labels.matches_object(object)
+        let is_in_shard = self.shard().is_none_or(|shard| match shard.field() {
+            ShardField::Uid => shard.matches(object.uid()),
+            ShardField::Namespace => shard.matches(object.namespace()),
+        });
+
+        is_in_shard
+            && self.labels.matches_object(object)
             && self.fields.matches(|label| self.text_in(object, self.member(label)))
     }
 
@@ -96,6 +124,19 @@ impl SelectionPredicate {
             }
         }
         None
+    }
+
+    fn shard_matches(&self, entry: &Entry) -> bool {
+        let Some(shard) = self.shard() else { return true };
+
+        let matches = match shard.field() {
+            ShardField::Uid => shard.matches(&entry.uid()),
+            ShardField::Namespace => shard.matches(entry.namespace()),
+        };
+        if !matches && let Some(filtered_events) = &self.filtered_events {
+            filtered_events.increment(1);
+        }
+        matches
     }
 
     fn labels_match(&self, entry: &Entry) -> bool {
@@ -274,7 +315,7 @@ impl Filter for SelectionPredicate {
     fn matches(&self, entry: &Entry) -> bool {
         // A selector may skip thousands of objects.
         check_slice();
-        self.labels_match(entry) && self.fields_match(entry)
+        self.shard_matches(entry) && self.labels_match(entry) && self.fields_match(entry)
     }
 
     fn label_hint(&self) -> Option<LabelHint> {

@@ -38,8 +38,7 @@ pub(super) async fn watch(
     let query = &request.received.query;
 
     // The deprecated path `/watch/` works without `?watch`, and then has the options of a list.
-    let mut options =
-        ListOptions::read_with_gates(query, &endpoint, query.flag("watch"), server.config.feature_gates)?;
+    let mut options = ListOptions::read(query, &endpoint, query.flag("watch"), server.config.feature_gates)?;
     select_name(&mut options, &info.name)?;
 
     let minimum = server.config.min_request_timeout;
@@ -49,7 +48,7 @@ pub(super) async fn watch(
 
     let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
     let view = server.storage.cache.resource(prefix);
-    let selection = SelectionPredicate::new(&endpoint, &view, &options);
+    let selection = SelectionPredicate::new(&endpoint, &view, &options).for_watch();
     let namespace = endpoint.namespace_of(info).unwrap_or_default();
     let start = start(&options)?;
     let listed = super::open_watch::list(&server, request, prefix, namespace, &selection);
@@ -80,7 +79,11 @@ pub(super) async fn watch(
         Ok(watcher) => {
             let draining = request.received.client.draining.clone();
             let open = server.lifecycle.watches.open();
-            let metrics = WatchMetrics::new(&server, &request.received, view.cluster());
+            let mut metrics = WatchMetrics::new(&server, &request.received, view.cluster());
+            if options.shard.is_some() {
+                metrics.count_as_sharded(&endpoint);
+            }
+
             let events = WatchEvents::new(watcher, encoder, &options, timeout, draining, open, metrics)
                 .listed_as(listed)
                 .selected_by(converting_selection);

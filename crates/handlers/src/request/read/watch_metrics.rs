@@ -1,8 +1,9 @@
 //! Metrics of one watch.
 
 use crate::server::{CommitTimes, Server};
-use metrics::{Counter, Histogram};
+use metrics::{Counter, Gauge, Histogram, Label, gauge};
 use pintle_context::{MeasuredRequest, Received, Scope};
+use pintle_resources::ResourceEndpoint;
 use pintle_storage::{ClusterIndex, Revision};
 use pintle_transport::{ChangeOrigin, UnsentChanges};
 use std::sync::Arc;
@@ -22,6 +23,17 @@ pub(super) struct WatchMetrics {
     commits: Arc<CommitTimes>,
     unsent: Arc<UnsentChanges>,
     usage: Arc<pintle_flowcontrol::RequestUsage>,
+    /// Number of watches with a shard selector, if this is one of them.
+    sharded: Option<Gauge>,
+}
+
+/// Labels of the metrics of sharded watches.
+pub(super) fn resource_labels(endpoint: &ResourceEndpoint) -> Vec<Label> {
+    let resource = &endpoint.resource;
+    vec![
+        Label::new("group", resource.group.to_string()),
+        Label::new("resource", resource.names.plural.to_string()),
+    ]
 }
 
 impl WatchMetrics {
@@ -45,7 +57,15 @@ impl WatchMetrics {
             commits: Arc::clone(&server.monitoring.commits),
             unsent: Arc::clone(&received.client.unsent_changes),
             usage: Arc::clone(&received.usage),
+            sharded: None,
         }
+    }
+
+    /// Counts the watch among those with a shard selector, until it ends.
+    pub(super) fn count_as_sharded(&mut self, endpoint: &ResourceEndpoint) {
+        let sharded = gauge!("apiserver_watch_shards_total", resource_labels(endpoint));
+        sharded.increment(1);
+        self.sharded = Some(sharded);
     }
 
     /// Records an event of `size` bytes that is about to be sent. `received` is `None` for initial events.
@@ -78,6 +98,14 @@ impl WatchMetrics {
     pub(super) fn expired(&self) {
         if let Some(endpoint) = self.request.endpoint.get() {
             endpoint.watch_expired();
+        }
+    }
+}
+
+impl Drop for WatchMetrics {
+    fn drop(&mut self) {
+        if let Some(sharded) = &self.sharded {
+            sharded.decrement(1);
         }
     }
 }

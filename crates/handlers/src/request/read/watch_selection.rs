@@ -29,16 +29,17 @@ pub(super) fn filtered(
     options: &ListOptions,
     selection: SelectionPredicate,
 ) -> WatchRequest {
-    let ListOptions { labels, fields, .. } = options;
+    let ListOptions { labels, fields, shard, .. } = options;
     let mut requirements = fields.requirements().iter();
-    if labels.is_everything() && requirements.all(|field| is_in_scope(field, &request.scope, endpoint)) {
+    let has_only_fields = labels.is_everything() && shard.is_none();
+    if has_only_fields && requirements.all(|field| is_in_scope(field, &request.scope, endpoint)) {
         return request;
     }
 
     let version = endpoint.version().group_version();
     let generation = endpoint.resource.generation;
     request.filter_key =
-        Some(Str::from(format!("{version} {generation} {labels} {:?}", fields.requirements())));
+        Some(Str::from(format!("{version} {generation} {labels} {:?} {shard:?}", fields.requirements())));
     request.filter(selection)
 }
 

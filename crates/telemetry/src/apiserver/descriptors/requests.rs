@@ -111,12 +111,21 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
     new("apiserver_watch_events_total", Counter, Alpha, "Events that were sent to watches.")
         .with_labels(&["group", "resource", "version"]),
     new(
+        "apiserver_watch_filtered_events_total",
+        Counter,
+        Alpha,
+        "Objects in watch events that a shard selector left out.",
+    )
+    .with_labels(&["group", "resource"]),
+    new(
         "apiserver_watch_list_duration_seconds",
         Histogram(WATCH_LIST_SECONDS),
         Beta,
         "Time from the arrival of a watch until all its initial events were sent.",
     )
     .with_labels(&["group", "resource", "scope", "version"]),
+    new("apiserver_watch_shards_total", Gauge, Alpha, "Open watches with a shard selector.")
+        .with_labels(&["group", "resource"]),
     ours(
         "pintle_watch_latency_seconds",
         Histogram(WATCH_LATENCY_SECONDS),

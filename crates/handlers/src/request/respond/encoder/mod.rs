@@ -59,6 +59,8 @@ pub(crate) struct ListMeta {
     pub continue_token: Option<String>,
     /// Number of objects after this page, if known.
     pub remaining: Option<u64>,
+    /// Selector of the shard, if the list has only one shard of the objects.
+    pub shard_selector: Option<String>,
 }
 
 impl ResponseEncoder {
@@ -381,6 +383,9 @@ impl ListMeta {
         }
         if let Some(remaining) = self.remaining {
             map.insert("remainingItemCount", i64::try_from(remaining).unwrap_or(i64::MAX));
+        }
+        if let Some(selector) = &self.shard_selector {
+            map.insert("shardInfo", Value::from([("selector", selector.as_str().into())]));
         }
         Value::Map(map)
     }

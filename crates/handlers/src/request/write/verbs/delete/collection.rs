@@ -18,7 +18,7 @@ use std::sync::Arc;
 const PAGE_SIZE: i64 = 10_000;
 
 pub(crate) async fn delete_collection(ctx: WriteContext, body: Incoming) -> Result<Response, Status> {
-    let list_options = ListOptions::read(&ctx.query, &ctx.endpoint, false)?;
+    let list_options = ListOptions::read(&ctx.query, &ctx.endpoint, false, ctx.server.config.feature_gates)?;
     let body = ctx.read_body(body).await?;
     let options = DeleteOptions::read(&ctx, &body)?;
     warn_of_dependents(&ctx, &options);
