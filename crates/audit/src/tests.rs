@@ -79,6 +79,7 @@ fn received(target: &str) -> Received {
             cpu: Default::default(),
             draining: Default::default(),
             goaway: Default::default(),
+            handover: Default::default(),
             last_request: Default::default(),
             unsent_changes: Default::default(),
         },

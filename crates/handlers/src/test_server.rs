@@ -58,6 +58,7 @@ pub fn test_server(
             address: config.bind_address,
             kubelets: kubelets.expect("default settings are valid"),
             upgraded_connections: Default::default(),
+            movable_connections: Default::default(),
             loopback: &Loopback,
         },
         allocations: Default::default(),

@@ -17,6 +17,10 @@ pub const AUTHENTICATED: &str = "system:authenticated";
 pub const UNAUTHENTICATED: &str = "system:unauthenticated";
 /// Name of anonymous users.
 pub const ANONYMOUS: &str = "system:anonymous";
+/// Name of an API server when it calls itself or a peer.
+///
+/// Upstream: user.APIServerUser
+pub const API_SERVER_USER: &str = "system:apiserver";
 /// Group of kubelets.
 pub const NODES: &str = "system:nodes";
 /// Prefix of the user names of kubelets, before the name of the node.

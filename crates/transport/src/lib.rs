@@ -21,9 +21,10 @@ pub use kubeconfig::{
 };
 pub use kubelet::{Backend, KubeletAddress, Kubelets, Unreachable};
 pub use server::{
-    Body, BodyError, ChangeOrigin, ClientConnection, DISCARDED_MAX, Handler, Incoming, Listener, LongRunning,
-    LongTarget, ProxiedResponse, Response, ServeOptions, ShutdownPhases, UnsentChanges, UpgradedConnection,
-    UpgradedConnections, serve, serve_connection, server_tls, watch_files, yield_to_connection,
+    Body, BodyError, ChangeOrigin, ClientConnection, DISCARDED_MAX, Handler, Handover, Incoming, Listener,
+    LongRunning, LongTarget, MovableConnections, ProxiedResponse, Response, ServeOptions, ShutdownPhases,
+    UnsentChanges, UpgradedConnection, UpgradedConnections, serve, serve_connection, server_tls, watch_files,
+    yield_to_connection,
 };
 pub use spdy::{SPDY_PROTOCOL, SpdyFrame, SpdyReader, SpdyWriter};
 pub use webhook_client::{WebhookClient, WebhookError, WebhookRetry};

@@ -1,6 +1,7 @@
 //! API servers as members of a cluster: endpoints of the Service `kubernetes`, identity leases, peers with
-//! other resources, and Events that expire.
+//! other resources, the balancing of connections, and Events that expire.
 
+mod balancing;
 mod cluster;
 mod endpoints;
 mod events;

@@ -131,6 +131,7 @@ async fn scrape_has_the_published_types_and_labels() {
         "apiserver_storage_transformation_duration_seconds",
         "apiserver_storage_transformation_operations_total",
         "apiserver_terminated_watchers_total",
+        "pintle_connection_balance_rounds_total",
         "pintle_encryption_last_count_timestamp_seconds",
         "pintle_encryption_stored_values",
         "pintle_encryption_unmatched_resources",

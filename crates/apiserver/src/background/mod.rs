@@ -62,6 +62,7 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     spawn(legacy_tokens::run(shared()).boxed());
     spawn(membership::expired_leases::run(shared()).boxed());
     spawn(membership::peers::run(shared()).boxed());
+    spawn(membership::balancing::run(shared()).boxed());
     membership::start(server);
 
     if let Some(reloading) = admission_manifests::start(shared()) {

@@ -7,7 +7,7 @@ use pintle_auth::{
     IssuerError, JwtAuthenticators, JwtIssuer, TokenAuthenticator, TokenFile, TokenWebhook, Tokens,
 };
 use pintle_config::{AuthenticationConfig, EgressSelector, FrontProxyConfig, OidcConfig};
-use pintle_identity::{MASTERS, User};
+use pintle_identity::{API_SERVER_USER, MASTERS, User};
 use pintle_sources::Sources;
 use pintle_tls::ServerTls;
 use pintle_watchcache::Caches;
@@ -107,7 +107,7 @@ fn anonymous(
 /// Upstream: server.AuthorizeClientBearerToken
 fn loopback_user() -> User {
     let groups = vec![MASTERS.to_owned()];
-    User { name: "system:apiserver".to_owned(), uid: Sources.uuid(), groups, extra: Vec::new() }
+    User { name: API_SERVER_USER.to_owned(), uid: Sources.uuid(), groups, extra: Vec::new() }
 }
 
 fn issuer_of_flags(config: &OidcConfig, own_issuers: &[String]) -> Result<JwtIssuer, OidcError> {

@@ -220,6 +220,7 @@ async fn start_and_serve(
             address,
             kubelets,
             upgraded_connections: UpgradedConnections::new(&tasks, &phases.close),
+            movable_connections: Default::default(),
             loopback: &Loopback,
         },
         allocations: Allocations::default(),

@@ -69,6 +69,8 @@ fn set_request_metrics(server: &Server) {
         gauge!("apiserver_current_inflight_requests", "request_kind" => kind).set(maximum as f64);
     }
 
+    gauge!("pintle_movable_connections").set(server.network.movable_connections.count() as f64);
+
     let audit = server.access.audit.counts();
     counter!("apiserver_audit_event_total").absolute(audit.events);
     for (plugin, lost) in [("log", audit.lost_by_log), ("webhook", audit.lost_by_webhook)] {

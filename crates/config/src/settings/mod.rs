@@ -196,11 +196,13 @@ pub struct Connections {
     pub age_max: Option<Duration>,
     /// Maximum number of concurrent streams of an HTTP/2 connection.
     pub streams_max: u32,
+    /// Whether HTTP/2 connections are handed over to API servers that have fewer.
+    pub balance: bool,
 }
 
 impl Default for Connections {
     fn default() -> Connections {
-        Connections { goaway_chance: 0.0, age_max: None, streams_max: 1000 }
+        Connections { goaway_chance: 0.0, age_max: None, streams_max: 1000, balance: false }
     }
 }
 

@@ -5,8 +5,9 @@ use pintle_audit::Audit;
 use pintle_auth::Identified;
 use pintle_config::Gate;
 use pintle_context::{Received, Warnings};
-use pintle_identity::{ANONYMOUS, UNAUTHENTICATED};
+use pintle_identity::{ANONYMOUS, API_SERVER_USER, UNAUTHENTICATED};
 use pintle_meta::Status;
+use pintle_transport::ClientConnection;
 
 /// Request during its authentication, when it has no audit record yet. If its client disconnects, it is
 /// dropped, and audited without a user.
@@ -52,13 +53,27 @@ pub(super) async fn authenticate(
     )
     .await;
 
-    // CVE-2023-44487: over HTTP/2, unauthenticated clients could cause much work at little cost. They get one
-    // request for each connection.
-    let is_mitigated = server.config.feature_gates.is_enabled(Gate::UnauthenticatedHTTP2DOSMitigation);
-    if is_mitigated && received.head.version == http::Version::HTTP_2 && is_unauthenticated(&identified) {
-        received.client.last_request.cancel();
+    if received.head.version == http::Version::HTTP_2 {
+        classify_connection(server, &received.client, &identified);
     }
     identified
+}
+
+/// Applies what the user of a request means for its HTTP/2 connection.
+fn classify_connection(server: &Server, client: &ClientConnection, identified: &Result<Identified, Status>) {
+    if is_unauthenticated(identified) {
+        // CVE-2023-44487: over HTTP/2, unauthenticated clients could cause much work at little cost. They get one
+        // request for each connection.
+        if server.config.feature_gates.is_enabled(Gate::UnauthenticatedHTTP2DOSMitigation) {
+            client.last_request.cancel();
+        }
+        return;
+    }
+
+    // The loopback client and peers want this very server.
+    if identified.as_ref().is_ok_and(|identified| identified.user().name != API_SERVER_USER) {
+        server.network.movable_connections.add(&client.handover, &client.goaway);
+    }
 }
 
 /// Whether the request is anonymous, or its authentication failed.

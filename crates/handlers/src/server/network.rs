@@ -4,7 +4,7 @@ use super::Server;
 use futures_util::future::BoxFuture;
 use pintle_meta::{Status, Value};
 use pintle_resources::ResourceEndpoint;
-use pintle_transport::{Kubelets, UpgradedConnections};
+use pintle_transport::{Kubelets, MovableConnections, UpgradedConnections};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -16,6 +16,8 @@ pub struct Network {
     pub kubelets: Kubelets,
     /// Client connections that were upgraded to another protocol.
     pub upgraded_connections: UpgradedConnections,
+    /// Client connections that can be handed over to other servers.
+    pub movable_connections: MovableConnections,
     /// Client of the server itself.
     pub loopback: &'static dyn LoopbackClient,
 }

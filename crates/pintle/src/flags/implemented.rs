@@ -113,6 +113,11 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
         "Omit +pintle from the gitVersion in /version, for charts that make an image tag of it",
     ),
     (
+        "balance-connections",
+        "Make HTTP/2 clients reconnect while other API servers have fewer connections, so that a new server behind \
+         a load balancer gets its share",
+    ),
+    (
         "connection-max-age",
         "Maximum age of a client connection, after which it is closed gracefully, to spread clients over API servers; \
          0 disables it",

@@ -23,7 +23,7 @@ pub(super) fn port(flags: &FlagValues) -> Result<u16, String> {
     u16::try_from(port).map_err(|_| format!("--secure-port must be from 0 to 65535, but is {port}"))
 }
 
-/// Maximum age and streams of connections, and the probability of GOAWAY.
+/// Maximum age and streams of connections, and when they get GOAWAY.
 pub(super) fn connections(flags: &FlagValues, errors: &mut OptionErrors) -> Connections {
     let age_max = errors.take(duration(flags, "connection-max-age"));
     let streams_max = errors.take(count(flags, "http2-max-streams-per-connection"));
@@ -31,6 +31,7 @@ pub(super) fn connections(flags: &FlagValues, errors: &mut OptionErrors) -> Conn
         goaway_chance: errors.take(goaway_chance(flags.float("goaway-chance"))),
         age_max: Some(age_max).filter(|age| !age.is_zero()),
         streams_max: if streams_max == 0 { Connections::default().streams_max } else { streams_max },
+        balance: flags.bool("balance-connections"),
     }
 }
 

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use http::{HeaderValue, Request, Response, StatusCode, header};
 use hyper::body::Incoming;
 use pintle_config::{Config, Gate, Network};
-use pintle_identity::{AUTHENTICATED, User};
+use pintle_identity::{API_SERVER_USER, AUTHENTICATED, User};
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
 use pintle_tls::TlsError;
@@ -18,8 +18,6 @@ use std::time::Duration;
 const SERVER_NAME: &str = "kubernetes.default.svc";
 /// Time limit of a connection attempt, and of a request for discovery.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// Upstream: user.APIServerUser
-const API_SERVER_USER: &str = "system:apiserver";
 /// Aggregated discovery without the resources of other servers. Older servers ignore the profile.
 const ACCEPT_NO_PEER: &str =
     "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList;profile=nopeer";

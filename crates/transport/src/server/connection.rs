@@ -3,7 +3,7 @@
 use super::connection_drain::ConnectionDrain;
 use super::request_body::{Source, discardable};
 use super::request_target::{self, HEAD_MAX, HEAD_SLACK, TooLarge};
-use super::{Incoming, Response, ServeOptions, UnsentChanges, http1, http2, response};
+use super::{Handover, Incoming, Response, ServeOptions, UnsentChanges, http1, http2, response};
 use http::{HeaderValue, header};
 use http_body::Body;
 use pintle_flowcontrol::memory::{ConnectionMemory, RequestMemory};
@@ -36,6 +36,8 @@ pub struct ClientConnection {
     pub draining: CancellationToken,
     /// Cancelled to send the client to another connection. Requests that are on their way are still served.
     pub goaway: CancellationToken,
+    /// Tells watches that the client is sent to a server with less load.
+    pub handover: Arc<Handover>,
     /// Cancelled by a request after which an HTTP/2 connection must accept no other.
     pub last_request: CancellationToken,
     /// Changes in watch events that are not written yet.
@@ -90,6 +92,7 @@ pub async fn serve_connection(
         cpu: Default::default(),
         draining: drain.streams(),
         goaway: drain.goaway(),
+        handover: Default::default(),
         last_request: Default::default(),
         unsent_changes: Arc::default(),
     };

@@ -119,6 +119,7 @@ mod tests {
             cpu: Default::default(),
             draining: drain.streams(),
             goaway: drain.goaway(),
+            handover: Default::default(),
             last_request: Default::default(),
             unsent_changes: Arc::default(),
         };

@@ -8,6 +8,7 @@
 mod body;
 mod connection;
 mod connection_drain;
+mod handover;
 mod handshakes;
 mod http1;
 mod http2;
@@ -30,6 +31,7 @@ pub(crate) mod websocket;
 
 pub use body::{Body, BodyError};
 pub use connection::{ClientConnection, Handler, serve_connection};
+pub use handover::{Handover, MovableConnections};
 pub use listener::{Listener, ServeOptions, serve};
 pub use request_body::{DISCARDED_MAX, Incoming, yield_to_connection};
 pub use request_target::LongTarget;

@@ -2,13 +2,15 @@
 //!
 //! ```text
 //! endpoints/        endpoints of the Service `kubernetes`, from the keys of all API servers
-//! peer_endpoint     resources and address for other API servers
+//! peer_endpoint     resources, address and load for other API servers
 //! peers             resources and addresses of the other API servers
+//! balancing/        hands connections over to API servers that have fewer
 //! identity_lease    Lease `kube-system/apiserver-...`
 //! expired_leases    deletes identity leases of servers that are gone
 //! ```
 //! Addresses and the Lease are published when the server is ready, and removed when a shutdown begins.
 
+pub(super) mod balancing;
 mod endpoints;
 pub(super) mod expired_leases;
 mod identity_lease;
@@ -49,23 +51,25 @@ pub(super) fn start(server: &Arc<Server>) {
     }
 }
 
-/// Waits until the server is ready for the resources of its main storage cluster. Returns false if a shutdown
-/// begins before.
-async fn ready(server: &Server) -> bool {
+/// Whether the server is ready for the resources of its main storage cluster.
+fn is_ready(server: &Server) -> bool {
     let may_lack_keys = |cluster| match server.storage.key_checks.get(cluster) {
         KeyCheck::Passed => false,
         KeyCheck::Failed(_) => true,
         // A further cluster that is down must not hold up the endpoints.
         KeyCheck::Pending => server.storage.health(cluster).readiness.is_ok(),
     };
-    let is_ready = || {
-        server.lifecycle.start_hooks.have_all_passed()
-            && server.storage.health(ClusterIndex::MAIN).readiness.is_ok()
-            && server.storage.cache.is_ready()
-            && !server.storage.clusters.indexes().any(may_lack_keys)
-    };
+
+    server.lifecycle.start_hooks.have_all_passed()
+        && server.storage.health(ClusterIndex::MAIN).readiness.is_ok()
+        && server.storage.cache.is_ready()
+        && !server.storage.clusters.indexes().any(may_lack_keys)
+}
+
+/// Waits until the server [is ready](is_ready). Returns false if a shutdown begins before.
+async fn ready(server: &Server) -> bool {
     let ready = async {
-        while !is_ready() {
+        while !is_ready(server) {
             sleep(READY_POLL_INTERVAL).await;
         }
     };

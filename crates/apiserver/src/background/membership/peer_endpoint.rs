@@ -2,14 +2,14 @@
 //! kube-apiserver finds the address by a label, whatever the name of the key, and ignores the resources.
 //!
 //! The resources are published before the server is ready, so that no peer responds with 404 for an object that
-//! was created here. The address follows when it is ready.
+//! was created here. The address follows when it is ready, and so does its number of connections.
 //!
 //! Upstream: reconcilers.PeerEndpointLeaseController
 
 use super::server_key::ServerKey;
-use super::{PEER_LEASES, Renewals, ready, stopping, with_timeout};
+use super::{PEER_LEASES, Renewals, is_ready, ready, stopping, with_timeout};
 use pintle_handlers::{Server, StartHook};
-use pintle_meta::Value;
+use pintle_meta::{Map, Value};
 use pintle_resources::PeerKey;
 use std::net::{IpAddr, SocketAddr};
 use tokio::time::sleep_until;
@@ -22,6 +22,9 @@ const ID_LABEL: &str = "apiserverIdentity";
 const RESOURCES_ANNOTATION: &str = "pintle.dev/resources";
 /// Annotation with the custom resources in its `--etcd-servers-overrides`.
 const OVERRIDES_ANNOTATION: &str = "pintle.dev/custom-overrides";
+/// Annotation with the number of connections that the server could hand over. An unready server has none, because
+/// it can't take those of others.
+const CONNECTIONS_ANNOTATION: &str = "pintle.dev/connections";
 
 /// Renews the key until a shutdown begins, and then deletes it.
 pub(super) async fn run(server: &Server) {
@@ -32,9 +35,10 @@ pub(super) async fn run(server: &Server) {
 
     let mut key = ServerKey::new(server, PEER_LEASES, &key_name(server), object(server, None));
     let mut renewals = Renewals::new("peer_endpoint", "the address for other API servers");
-    let mut has_address = false;
+    let mut published_address = None;
 
     loop {
+        key.set_object(object(server, published_address));
         // Not cancelled by a shutdown: a write that is applied after the deletion would stay.
         let next = renewals.run(key.renew(server)).await;
         // Also after a failure: a server must start on storage that is full.
@@ -43,10 +47,7 @@ pub(super) async fn run(server: &Server) {
         tokio::select! {
             () = stopping(server) => break,
             () = sleep_until(next) => {}
-            true = ready(server), if !has_address => {
-                key.set_object(object(server, Some(address(server))));
-                has_address = true;
-            }
+            true = ready(server), if published_address.is_none() => published_address = Some(address(server)),
         }
     }
 
@@ -81,7 +82,15 @@ pub(super) fn parse(object: &Value) -> PeerKey {
     }
 }
 
-fn address_in(object: &Value) -> Option<SocketAddr> {
+/// Number of connections in the key of a server.
+pub(super) fn connections_in(object: &Value) -> Option<usize> {
+    // 32 bits, so that no sum overflows.
+    let count: u32 = object.text_at(&["metadata", "annotations", CONNECTIONS_ANNOTATION]).parse().ok()?;
+    usize::try_from(count).ok()
+}
+
+/// Address in the key of a server; `None` until it is first ready.
+pub(super) fn address_in(object: &Value) -> Option<SocketAddr> {
     let subset = object.items_at(&["subsets"]).first()?;
     let ip: IpAddr = subset.items_at(&["addresses"]).first()?.text_at(&["ip"]).parse().ok()?;
     let port = subset.items_at(&["ports"]).first()?["port"].as_int()?;
@@ -91,11 +100,14 @@ fn address_in(object: &Value) -> Option<SocketAddr> {
 fn object(server: &Server, address: Option<SocketAddr>) -> Value {
     let labels = Value::from([(ID_LABEL, server.config.membership.server_id().into())]);
     let overrides: Vec<&str> = server.storage.clusters.custom_overrides().map(|(prefix, _)| prefix).collect();
-    let annotations = Value::from([
-        (OVERRIDES_ANNOTATION, overrides.join(",").into()),
-        (RESOURCES_ANNOTATION, server.apis.peers.own_resources().into()),
-    ]);
-    let metadata = Value::from([("labels", labels), ("annotations", annotations)]);
+
+    let mut annotations = Map::new();
+    if is_ready(server) {
+        annotations.insert(CONNECTIONS_ANNOTATION, server.network.movable_connections.count().to_string());
+    }
+    annotations.insert(OVERRIDES_ANNOTATION, overrides.join(","));
+    annotations.insert(RESOURCES_ANNOTATION, server.apis.peers.own_resources());
+    let metadata = Value::from([("labels", labels), ("annotations", Value::Map(annotations))]);
 
     match address {
         Some(address) => {

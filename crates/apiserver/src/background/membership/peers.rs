@@ -7,7 +7,7 @@ use super::key_changes::KeyChanges;
 use super::{PEER_LEASES, READY_POLL_INTERVAL, RETRY_DELAY, peer_endpoint, server_key, with_timeout};
 use futures_util::future::join_all;
 use pintle_handlers::Server;
-use pintle_meta::{Status, Str};
+use pintle_meta::{Status, Str, Value};
 use pintle_resources::{PeerClient, PeerKey, storage_status};
 use pintle_retry::Outage;
 use pintle_storage::RangeRequest;
@@ -59,12 +59,18 @@ async fn sync_keys(server: &Server, keys_changed: &Notify) {
 
 /// Keys of all other servers, by their names.
 async fn read_keys(server: &Server) -> Result<BTreeMap<Str, PeerKey>, Status> {
+    let objects = read_objects(server).await?;
+    Ok(objects.into_iter().map(|(name, object)| (name, peer_endpoint::parse(&object))).collect())
+}
+
+/// Endpoints objects of all other servers, by the names of their keys.
+pub(super) async fn read_objects(server: &Server) -> Result<BTreeMap<Str, Value>, Status> {
     let request = RangeRequest::new(server_key::all(server, PEER_LEASES));
     let storage = server.storage.clusters.for_prefix(PEER_LEASES);
     let found = storage.range(request).await.map_err(|error| storage_status(&error))?;
 
     let own_name = peer_endpoint::key_name(server);
-    let mut keys = BTreeMap::new();
+    let mut objects = BTreeMap::new();
     for kv in found.kvs {
         let key = String::from_utf8_lossy(&kv.key);
         let name = key.rsplit('/').next().unwrap_or_default();
@@ -75,7 +81,7 @@ async fn read_keys(server: &Server) -> Result<BTreeMap<Str, PeerKey>, Status> {
 
         match server_key::decode(server, &kv) {
             Ok(object) => {
-                keys.insert(Str::from(name), peer_endpoint::parse(&object));
+                objects.insert(Str::from(name), object);
             }
             Err(status) => {
                 count_error("hostport_resolution");
@@ -83,7 +89,7 @@ async fn read_keys(server: &Server) -> Result<BTreeMap<Str, PeerKey>, Status> {
             }
         }
     }
-    Ok(keys)
+    Ok(objects)
 }
 
 async fn sync_discovery(server: &Server, keys_changed: &Notify) {

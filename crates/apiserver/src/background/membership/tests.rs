@@ -11,6 +11,7 @@ use pintle_meta::{Object, Value};
 use pintle_resources::ServedBy;
 use pintle_storage::memory::Memory;
 use pintle_storage::{KeyRange, KeyValue, Op, RangeRequest, Storage, Txn};
+use pintle_transport::Handover;
 use serde_json::json;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -45,6 +46,7 @@ impl TestServer {
         server.storage.set_health(ClusterIndex::MAIN, StorageHealth { health: Ok(()), readiness: Ok(()) });
 
         tasks.spawn(halt.clone().run_until_cancelled_owned(peers::run(Arc::clone(&server))));
+        tasks.spawn(halt.clone().run_until_cancelled_owned(balancing::run(Arc::clone(&server))));
 
         let mut loops = JoinSet::new();
         loops.spawn(endpoints::run(Arc::clone(&server)));
@@ -251,6 +253,42 @@ async fn resources_are_published_before_the_server_is_ready_and_the_address_afte
     let started = peer_endpoint::parse(&json(&read(&storage, &key).await.unwrap()));
     assert_eq!(started.address, Some(running.server.advertised_address()));
     running.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn connections_are_handed_over_only_while_a_peer_publishes_its_load() {
+    let storage = storage().await;
+    let loaded = TestServer::start(&storage, 1, |config| config.connections.balance = true).await;
+    let peer = TestServer::start(&storage, 2, |_| {}).await;
+    let set_readiness = |readiness| {
+        peer.server.storage.set_health(ClusterIndex::MAIN, StorageHealth { health: Ok(()), readiness });
+    };
+
+    sleep(RETRY_DELAY).await;
+    set_readiness(Err("no response".to_owned()));
+    sleep(2 * RENEW_INTERVAL).await;
+
+    let connections = loaded.server.network.movable_connections.clone();
+    let clients: Vec<Handover> = (0..100).map(|_| Handover::default()).collect();
+    for client in &clients {
+        connections.add(client, &CancellationToken::new());
+    }
+    sleep(SETTLE).await;
+    assert_eq!(connections.count(), 100);
+
+    // One in a hundred moves each second.
+    set_readiness(Ok(()));
+    timeout(SETTLE, clients[0].begun().cancelled()).await.unwrap();
+    sleep(Duration::from_millis(4500)).await;
+    assert_eq!(connections.count(), 95);
+
+    // Its key expires, and the round that has begun before that ends.
+    peer.kill().await;
+    sleep(3 * RENEW_INTERVAL).await;
+    let left = connections.count();
+    sleep(SETTLE).await;
+    assert_eq!(connections.count(), left);
+    loaded.stop().await;
 }
 
 #[tokio::test(start_paused = true)]

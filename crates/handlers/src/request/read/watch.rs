@@ -85,6 +85,7 @@ pub(super) async fn watch(
             }
 
             let events = WatchEvents::new(watcher, encoder, &options, timeout, draining, open, metrics)
+                .ended_by(&request.received.client.handover)
                 .listed_as(listed)
                 .selected_by(converting_selection);
 

@@ -1,4 +1,4 @@
-//! Events of a watch: those of the watch cache, bookmarks, and the end by timeout or shutdown.
+//! Events of a watch: those of the watch cache, bookmarks, and the end by timeout, shutdown or handover.
 
 use super::conversion::ConvertingSelection;
 use super::list_options::ListOptions;
@@ -10,15 +10,24 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use pintle_flowcontrol::cpu::yield_while_busy;
 use pintle_meta::Status;
+use pintle_sources::Sources;
+use pintle_transport::Handover;
 use pintle_watchcache::{Delivery, EndReason, EventFormat, WatchEvent, Watcher};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
+use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 /// Events that a busy watch sends before it yields to other tasks and checks its timer.
 const STREAK_MAX: u8 = 32;
+/// Minimum time from the handover of a connection to the end of a watch. GOAWAY has to arrive first, or the client
+/// would resume on the same connection.
+const HANDOVER_DELAY: Duration = Duration::from_secs(1);
+/// The watches of that connection end within this further time. client-go dials once for each request that finds
+/// no connection, so they must not end together.
+const HANDOVER_SPREAD: Duration = Duration::from_secs(4);
 
 /// Encoded events of one watch. What a shared event does not need is boxed, so that it touches little memory.
 pub(super) struct WatchEvents {
@@ -45,7 +54,7 @@ pub(super) struct WatchEvents {
     is_over: bool,
 }
 
-/// Timer and shutdown signal of a watch.
+/// Timer of a watch, and the signals that end it earlier.
 struct Interrupts {
     timer: WatchTimer,
     /// Completes when the server shuts down or drains the connection.
@@ -53,6 +62,9 @@ struct Interrupts {
     open: OpenWatch,
     /// Whether `draining` has completed, and the timer has the end of this watch.
     is_draining: bool,
+    /// Completes when the connection is handed over. `None` if that does not end the watch, or has set its end.
+    handover: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
+    is_handed_over: bool,
 }
 
 impl WatchEvents {
@@ -71,6 +83,8 @@ impl WatchEvents {
             draining: Box::pin(draining.cancelled_owned()),
             open,
             is_draining: false,
+            handover: None,
+            is_handed_over: false,
         };
 
         WatchEvents {
@@ -88,6 +102,15 @@ impl WatchEvents {
             is_first: true,
             is_over: false,
         }
+    }
+
+    /// Ends the watch after the handover of its connection, if its client gets bookmarks. Other clients might
+    /// resume from a revision that is too old, or not at all, like `kubectl get --watch`.
+    pub(super) fn ended_by(mut self, handover: &Handover) -> WatchEvents {
+        if self.bookmarks {
+            self.interrupts.handover = Some(Box::pin(handover.begun().cancelled_owned()));
+        }
+        self
     }
 
     /// Keeps the entry in the list of open watches until this one ends.
@@ -199,9 +222,10 @@ impl WatchEvents {
         })
     }
 
-    /// Waits for the timer or the shutdown signal, and handles it.
+    /// Waits for the timer or a signal, and handles it.
     fn poll_interrupts(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
-        let due = ready!(self.watcher.poll_interrupts(cx, |cx| self.interrupts.poll_next(cx)));
+        let due =
+            ready!(self.watcher.poll_interrupts(cx, |cx| self.interrupts.poll_next(cx, self.is_listing)));
         self.is_over = due != Some(Due::Bookmark);
 
         Poll::Ready(match due {
@@ -265,14 +289,23 @@ impl WatchEvents {
 }
 
 impl Interrupts {
-    /// Waits for the timer; `None` at the end that the shutdown signal has set.
-    fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Due>> {
+    /// Waits for the timer; `None` at the end that a signal has set.
+    fn poll_next(&mut self, cx: &mut Context<'_>, is_listing: bool) -> Poll<Option<Due>> {
         if !self.is_draining && self.draining.as_mut().poll(cx).is_ready() {
             self.is_draining = true;
             self.timer.end_at(self.open.end());
         }
 
+        // The client of a streaming list would have to start again. The timer of its next bookmark leads here.
+        let has_begun = self.handover.as_mut().is_some_and(|handover| handover.as_mut().poll(cx).is_ready());
+        if has_begun && !is_listing {
+            self.handover = None;
+            self.is_handed_over = true;
+            self.timer.end_at(Instant::now() + HANDOVER_DELAY + Sources.part_of(HANDOVER_SPREAD));
+        }
+
         let due = ready!(self.timer.poll_next(cx));
-        Poll::Ready(if self.is_draining && due == Due::End { None } else { Some(due) })
+        let ends_early = self.is_draining || self.is_handed_over;
+        Poll::Ready(if ends_early && due == Due::End { None } else { Some(due) })
     }
 }

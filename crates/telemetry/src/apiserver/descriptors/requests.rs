@@ -127,6 +127,22 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
     new("apiserver_watch_shards_total", Gauge, Alpha, "Open watches with a shard selector.")
         .with_labels(&["group", "resource"]),
     ours(
+        "pintle_connection_balance_rounds_total",
+        Counter,
+        "Decisions of --balance-connections: keep, handover, paused, or unknown if the load of a peer is.",
+    )
+    .with_labels(&["result"]),
+    ours(
+        "pintle_connection_handovers_total",
+        CounterFromStart,
+        "Connections that got GOAWAY because other API servers had fewer.",
+    ),
+    ours(
+        "pintle_movable_connections",
+        Gauge,
+        "HTTP/2 connections of authenticated clients, which --balance-connections compares and hands over.",
+    ),
+    ours(
         "pintle_watch_latency_seconds",
         Histogram(WATCH_LATENCY_SECONDS),
         "Time until a change is written to the connection of a watch: since this server committed it \

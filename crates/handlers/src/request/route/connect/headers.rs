@@ -108,6 +108,7 @@ mod tests {
             cpu: Default::default(),
             draining: tokio_util::sync::CancellationToken::new(),
             goaway: tokio_util::sync::CancellationToken::new(),
+            handover: Default::default(),
             last_request: Default::default(),
             unsent_changes: Arc::default(),
         };
