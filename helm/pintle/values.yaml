@@ -118,6 +118,15 @@ events:
 # API servers.
 apiserver:
   replicas: 2
+  # A HorizontalPodAutoscaler, with `replicas` as its minimum. It needs metrics-server.
+  autoscaling:
+    enabled: false
+    maxReplicas: 6
+    # Mean CPU use of a server above which another one is added, in thousandths of a core. Request at least that much.
+    targetMilliCPU: 1000
+  # Whether loaded servers hand connections over to new ones (docs/operations/high-availability.md#balancing-connections).
+  # It has no effect while imageTag or imageDigest is set, because earlier releases lack the flag.
+  balanceConnections: true
   # Image of the API servers. With one of these, image.digest is not used.
   imageTag: ""
   imageDigest: ""

@@ -12,6 +12,7 @@ events:
   extraArgs: {quota-backend-bytes: 8589934592}
 apiserver:
   imageTag: 0.0.9
+  autoscaling: {enabled: true}
   serviceClusterIPRange: 10.96.0.0/12,fd00:10:96::/112
   service: {type: NodePort, externalTrafficPolicy: Local}
   extraEnv: [{name: NO_PROXY, value: 10.0.0.0/8}]

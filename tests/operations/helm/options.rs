@@ -55,6 +55,45 @@ async fn own_tag_of_a_component_drops_the_common_digest() {
 }
 
 #[tokio::test]
+async fn earlier_release_gets_no_flag_to_balance_connections() {
+    if !cli::is_installed().await {
+        return;
+    }
+
+    for (values, expected) in [
+        ("--set=image.tag=0.2.0", true),
+        ("--set=image.tag=0.1.0", false),
+        ("--set=apiserver.imageTag=old", false),
+        ("--set=apiserver.balanceConnections=false", false),
+    ] {
+        let objects = template(&[values]).await;
+        assert_eq!(
+            has_flag(container(&objects, APISERVER), "--balance-connections=true"),
+            expected,
+            "{values}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn autoscaler_owns_the_replicas_unless_the_servers_are_stopped() {
+    if !cli::is_installed().await {
+        return;
+    }
+    let enabled = "--set=apiserver.autoscaling.enabled=true";
+    let replicas = |objects: &[Value]| find(objects, APISERVER.0, APISERVER.1)["spec"]["replicas"].as_int();
+
+    let objects = template(&[enabled]).await;
+    let autoscaler = find(&objects, "HorizontalPodAutoscaler", APISERVER.1);
+    assert_eq!(autoscaler["spec"]["minReplicas"].as_int(), Some(2));
+    assert_eq!(replicas(&objects), None);
+
+    let objects = template(&[enabled, "--set=apiserver.replicas=0"]).await;
+    assert!(objects.iter().all(|object| object.kind() != "HorizontalPodAutoscaler"));
+    assert_eq!(replicas(&objects), Some(0));
+}
+
+#[tokio::test]
 async fn servers_listen_on_the_families_of_their_services() {
     if !cli::is_installed().await {
         return;

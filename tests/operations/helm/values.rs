@@ -3,7 +3,7 @@
 use super::cli::{self, chart};
 
 /// Flags of Helm, and parts of the error.
-const INVALID: [(&str, &[&str]); 27] = [
+const INVALID: [(&str, &[&str]); 28] = [
     ("--set=storage.replica=3", &["/storage", "additional properties 'replica' not allowed"]),
     ("--set=storage.replicas=0", &["/storage/replicas", "minimum: got 0, want 1"]),
     ("--set-string=storage.replicas=3", &["/storage/replicas", "got string, want integer"]),
@@ -68,6 +68,10 @@ const INVALID: [(&str, &[&str]); 27] = [
     (
         r#"--set-json=kubernetesVersion="1.34",scheduler.enabled=true"#,
         &["kubernetesVersion: kube-scheduler v1.36.2 is newer than the API servers"],
+    ),
+    (
+        "--set=apiserver.autoscaling.enabled=true,apiserver.replicas=7",
+        &["apiserver.autoscaling.maxReplicas: it must be at least apiserver.replicas"],
     ),
     ("--set=ipFamilies={IPv4,IPv6}", &["ipFamilies: two families need ipFamilyPolicy"]),
     ("--set=apiserver.service.nodePort=30443", &["apiserver.service.nodePort: set apiserver.service.type"]),

@@ -45,3 +45,28 @@ different Leases, so each controller could have two leaders. */}}
 {{- fail "events.enabled: to change it, stop the API servers with apiserver.replicas=0, and move the Events and Leases (docs/install/helm.md#second-storage-cluster)" }}
 {{- end }}
 {{- end }}
+
+{{/* Not empty if the servers get --balance-connections. Earlier releases don't start with it, and the servers' own image
+is one of those during an upgrade. */}}
+{{- define "pintle.apiserver.balancesConnections" -}}
+{{- $apiserver := .Values.apiserver }}
+{{- $mayBeEarlier := or $apiserver.imageTag $apiserver.imageDigest (hasPrefix "0.1." (toString .Values.image.tag)) }}
+{{- if and (ne (toString $apiserver.balanceConnections) "false") (not $mayBeEarlier) }}true{{ end }}
+{{- end }}
+
+{{/* Not empty if an autoscaler sets the number of servers. It must not start servers that have to be stopped. */}}
+{{- define "pintle.apiserver.isAutoscaled" -}}
+{{- if and (.Values.apiserver.autoscaling).enabled .Values.apiserver.replicas (not (include "pintle.isRestoring" .)) }}true{{ end }}
+{{- end }}
+
+{{/* Replicas of the Deployment; empty if they are left to the autoscaler. An upgrade keeps the current number, because
+removing the field would reset it to 1. */}}
+{{- define "pintle.apiserver.replicas" -}}
+{{- if include "pintle.isRestoring" . }}0
+{{- else if not (include "pintle.apiserver.isAutoscaled" .) }}{{ .Values.apiserver.replicas }}
+{{- else }}
+{{- with lookup "apps/v1" "Deployment" .Release.Namespace (printf "%s-apiserver" (include "pintle.fullname" .)) }}
+{{- .spec.replicas | default $.Values.apiserver.replicas }}
+{{- end }}
+{{- end }}
+{{- end }}

@@ -60,6 +60,9 @@
 {{- $_ := set $flags "encryption-provider-config" "/etc/pintle/encryption/config" }}
 {{- $_ := set $flags "encryption-provider-config-automatic-reload" true }}
 {{- end }}
+{{- if include "pintle.apiserver.balancesConnections" . }}
+{{- $_ := set $flags "balance-connections" true }}
+{{- end }}
 {{- with .Values.kubernetesVersion }}
 {{- $_ := set $flags "emulated-version" . }}
 {{- end }}
@@ -81,7 +84,9 @@ metadata:
   labels:
     {{- include "pintle.labels" (list . "apiserver") | nindent 4 }}
 spec:
-  replicas: {{ if include "pintle.isRestoring" . }}0{{ else }}{{ $apiserver.replicas }}{{ end }}
+  {{- with include "pintle.apiserver.replicas" . }}
+  replicas: {{ . }}
+  {{- end }}
   # A server stops when another one has become ready.
   strategy:
     type: RollingUpdate
