@@ -114,8 +114,8 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
     ),
     (
         "balance-connections",
-        "Make HTTP/2 clients reconnect while other API servers have fewer connections, so that a new server behind \
-         a load balancer gets its share",
+        "Make HTTP/2 clients reconnect while other API servers have fewer connections, so that a new server \
+         behind a load balancer gets its share",
     ),
     (
         "connection-max-age",

@@ -129,7 +129,7 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
     ours(
         "pintle_connection_balance_rounds_total",
         Counter,
-        "Decisions of --balance-connections: keep, handover, paused, or unknown if the load of a peer is.",
+        "Decisions of --balance-connections: keep, handover, paused or unknown.",
     )
     .with_labels(&["result"]),
     ours(
