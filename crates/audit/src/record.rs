@@ -11,7 +11,7 @@ use super::event::{self, CommonFields, ObjectReference, RecordedResponse};
 use super::policy::{AuditDetail, Level, Stage};
 use super::recorded_body::RecordedBody;
 use super::request::AuditedRequest;
-use super::response_object::{Encoding, bytes_of, is_whole};
+use super::response_object::{Encoding, is_whole};
 use bytes::Bytes;
 use pintle_context::{AuditAnnotations, AuditContext};
 use pintle_identity::User;
@@ -182,15 +182,15 @@ impl AuditRecord {
         self.response = Some(RecordedResponse { code: response.status().as_u16(), status, object });
     }
 
-    /// Document of a response as JSON, if the level includes it and the whole body is in memory.
-    fn response_object(&self, response: &mut Response) -> Option<Bytes> {
-        if self.detail.level != Level::RequestResponse || !is_whole(response) {
+    /// Document of a response as JSON, if the level includes it and the body is one piece in memory.
+    fn response_object(&self, response: &Response) -> Option<Bytes> {
+        if self.detail.level != Level::RequestResponse {
             return None;
         }
 
         let encoding = Encoding::of(response)?;
-        let document = bytes_of(response)?;
-        encoding.to_json(&document, self.detail.omits_managed_fields, self.version)
+        let document = response.body().as_whole()?;
+        encoding.to_json(document, self.detail.omits_managed_fields, self.version)
     }
 
     /// Emits an event, and waits for the backends as their modes ask.

@@ -4,17 +4,14 @@
 //! decoded.
 
 use bytes::Bytes;
-use futures_util::FutureExt;
 use http::header::CONTENT_TYPE;
 use http_body::Body as _;
-use http_body_util::BodyExt;
 use pintle_catalog::document_type;
 use pintle_context::remove_managed_fields;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{KubernetesVersion, Object, Value};
 use pintle_schema::protobuf::Envelope;
 use pintle_schema::{decode, yaml};
-use pintle_transport::response::whole;
 use pintle_transport::{ProxiedResponse, Response};
 
 /// Beginning of documents in compact JSON.
@@ -92,16 +89,6 @@ pub(super) fn is_whole(response: &Response) -> bool {
     response.extensions().get::<ProxiedResponse>().is_none() && response.body().size_hint().exact().is_some()
 }
 
-/// Bytes of a body that is in memory as a whole. The response keeps them.
-pub(super) fn bytes_of(response: &mut Response) -> Option<Bytes> {
-    let frame = response.body_mut().frame().now_or_never()?;
-    let frame = frame?.ok()?;
-    let bytes = frame.into_data().ok()?;
-
-    *response.body_mut() = whole(bytes.clone());
-    Some(bytes)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -143,11 +130,9 @@ mod tests {
     }
 
     #[test]
-    fn response_keeps_its_body() {
+    fn proxied_response_has_no_document() {
         let mut response = pintle_transport::response::bytes(200, "application/json", "{}");
         assert!(is_whole(&response));
-        assert_eq!(bytes_of(&mut response).unwrap(), "{}");
-        assert_eq!(bytes_of(&mut response).unwrap(), "{}");
         assert_eq!(Encoding::of(&response), Some(Encoding::Json));
 
         response.extensions_mut().insert(ProxiedResponse);

@@ -1,6 +1,7 @@
 //! Events of single requests, in a log file.
 
 use super::*;
+use http_body_util::BodyExt;
 use pintle_config::{AuditDelivery, AuditLogConfig, AuditMode};
 use pintle_context::{AuditAnnotations, Query, RequestInfo};
 use pintle_meta::Value;
@@ -206,6 +207,18 @@ async fn event_that_is_still_being_encoded_at_shutdown_is_stored() {
         drop(record);
     });
     assert_eq!(log.events().await.len(), 1);
+}
+
+#[tokio::test]
+async fn response_in_chunks_stays_complete() {
+    let log = Log::start("chunks", "{level: RequestResponse}");
+    let record = log.audit.open(&mut received("/openapi/v2"), Some(&bob())).unwrap();
+    let chunks = [r#"{"paths":{"#, "}}"].map(bytes::Bytes::from);
+
+    let sent = record.responded(response::chunks(200, "application/json", Arc::new(chunks))).await;
+
+    assert_eq!(sent.into_body().collect().await.unwrap().to_bytes(), r#"{"paths":{}}"#);
+    assert_eq!(log.events().await.last().unwrap().text_at(&["stage"]), "ResponseComplete");
 }
 
 #[tokio::test]

@@ -47,6 +47,14 @@ impl Body {
         Body { data: Data::Streamed(UnsyncBoxBody::new(body)), usage: None, kept: None }
     }
 
+    /// The bytes of a body that is one piece in memory, until it is sent.
+    pub fn as_whole(&self) -> Option<&Bytes> {
+        match &self.data {
+            Data::Whole(bytes) => Some(bytes),
+            Data::Streamed(_) => None,
+        }
+    }
+
     /// Keeps `value` until the body is dropped.
     #[must_use]
     pub fn keeping(mut self, value: impl Send + 'static) -> Body {
