@@ -252,12 +252,13 @@ impl GrpcPeer {
         let reachability = Arc::clone(&self.reachability);
         let failures = self.traffic.failures.clone();
         let record_response = move |result: Result<T, Status>| -> Result<T, PeerError> {
-            let response = result.map_err(|status| {
-                failures.increment(u64::from(status.source().is_some()));
-                status::read(&status)
-            })?;
-            reachability.note(&Contact::Responded);
-            Ok(response)
+            // A status with a source was created on this side. A rejection by the member is a response.
+            if result.as_ref().is_err_and(|status| status.source().is_some()) {
+                failures.increment(1);
+            } else {
+                reachability.note(&Contact::Responded);
+            }
+            result.map_err(|status| status::read(&status))
         };
         Ok(responses.map(record_response).boxed())
     }
