@@ -8,6 +8,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use futures_util::future::select_all;
+use tokio::sync::watch;
 
 use crate::revision::Revision;
 use crate::storage::Storage;
@@ -83,6 +84,13 @@ pub struct StorageClusters {
 struct Cluster {
     storage: Arc<dyn Storage>,
     was_replaced: bool,
+    is_abandoned: Arc<watch::Sender<bool>>,
+}
+
+impl Cluster {
+    fn new(storage: Arc<dyn Storage>) -> Cluster {
+        Cluster { storage, was_replaced: false, is_abandoned: Arc::new(watch::Sender::new(false)) }
+    }
 }
 
 impl StorageClusters {
@@ -95,7 +103,7 @@ impl StorageClusters {
         prefixes: &[impl AsRef<str>],
     ) -> StorageClusters {
         let cluster = ClusterIndex(self.clusters.len());
-        self.clusters.push(Cluster { storage, was_replaced: false });
+        self.clusters.push(Cluster::new(storage));
         self.overrides.extend(prefixes.iter().map(|prefix| (prefix.as_ref().to_owned(), cluster)));
         self
     }
@@ -113,11 +121,13 @@ impl StorageClusters {
     /// Index of the cluster that has the resource with this prefix. A custom resource may not have been moved
     /// there yet: the watch cache knows its placement.
     pub fn index_of(&self, prefix: &str) -> ClusterIndex {
-        if let Some(cluster) = self.overrides.get(prefix) {
-            return *cluster;
-        }
-        if !is_custom_prefix(prefix) {
-            return ClusterIndex::MAIN;
+        match self.overrides.get(prefix) {
+            Some(&cluster) if is_custom_prefix(prefix) && self.is_abandoned(cluster) => {
+                return ClusterIndex::MAIN;
+            }
+            Some(&cluster) => return cluster,
+            None if !is_custom_prefix(prefix) => return ClusterIndex::MAIN,
+            None => {}
         }
 
         let of_group = self.custom_overrides().find(|(overridden, _)| override_covers(overridden, prefix));
@@ -127,7 +137,29 @@ impl StorageClusters {
     /// The overrides of custom resources and of their groups.
     pub fn custom_overrides(&self) -> impl Iterator<Item = (&str, ClusterIndex)> {
         let all = self.overrides.iter().map(|(prefix, cluster)| (prefix.as_str(), *cluster));
-        all.filter(|(prefix, _)| is_custom_prefix(prefix))
+        all.filter(|(prefix, cluster)| is_custom_prefix(prefix) && !self.is_abandoned(*cluster))
+    }
+
+    /// Takes the effect from the overrides of a cluster that can't be used, also in all clones. Returns false, and
+    /// does nothing, if it has built-in resources: no record would keep their objects from seeming deleted.
+    pub fn abandon(&self, cluster: ClusterIndex) -> bool {
+        let mut stored = self.overrides.iter().filter(|(_, index)| **index == cluster);
+        if cluster == ClusterIndex::MAIN || !stored.all(|(prefix, _)| is_custom_prefix(prefix)) {
+            return false;
+        }
+
+        self.clusters[cluster.0].is_abandoned.send_replace(true);
+        true
+    }
+
+    /// Waits until the cluster is [abandoned](Self::abandon).
+    pub async fn abandoned(&self, cluster: ClusterIndex) {
+        let mut changes = self.clusters[cluster.0].is_abandoned.subscribe();
+        changes.wait_for(|is_abandoned| *is_abandoned).await.expect("`self` has the sender");
+    }
+
+    fn is_abandoned(&self, cluster: ClusterIndex) -> bool {
+        *self.clusters[cluster.0].is_abandoned.borrow()
     }
 
     /// The cluster that has the resource with this prefix.
@@ -137,7 +169,8 @@ impl StorageClusters {
 
     /// Whether any resource is stored in the cluster. That of an override without effect has none.
     pub fn is_used(&self, cluster: ClusterIndex) -> bool {
-        cluster == ClusterIndex::MAIN || self.overrides.values().any(|used| *used == cluster)
+        let has_override = self.overrides.values().any(|used| *used == cluster);
+        cluster == ClusterIndex::MAIN || (has_override && !self.is_abandoned(cluster))
     }
 
     /// Whether the cluster has no resources other than those with these prefixes.
@@ -179,7 +212,7 @@ impl StorageClusters {
         let (storage, index, _) = select_all(replacements).await;
 
         let mut successors = self.clone();
-        successors.clusters[index] = Cluster { storage, was_replaced: true };
+        successors.clusters[index] = Cluster { storage, was_replaced: true, ..self.clusters[index].clone() };
         successors
     }
 
@@ -193,10 +226,7 @@ impl StorageClusters {
 /// A main cluster without overrides.
 impl From<Arc<dyn Storage>> for StorageClusters {
     fn from(storage: Arc<dyn Storage>) -> StorageClusters {
-        StorageClusters {
-            clusters: vec![Cluster { storage, was_replaced: false }],
-            overrides: BTreeMap::new(),
-        }
+        StorageClusters { clusters: vec![Cluster::new(storage)], overrides: BTreeMap::new() }
     }
 }
 

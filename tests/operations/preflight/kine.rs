@@ -63,6 +63,23 @@ async fn server_exits() {
 }
 
 #[tokio::test]
+async fn override_of_a_custom_resource_only_causes_a_warning() {
+    const CRD: &str = r#"{"metadata":{"name":"tabs.example.com"},"spec":{"group":"example.com","scope":"Cluster",
+        "names":{"plural":"tabs","kind":"Tab"},"versions":[{"name":"v1","served":true,"storage":true,
+        "schema":{"openAPIV3Schema":{"type":"object"}}}]}}"#;
+
+    let directory = Directory::new();
+    let (url, _kine) = start(&directory, KINE);
+
+    let server = Apiserver::in_memory(&[&format!("--etcd-servers-overrides=example.com/tabs#{url}")]).await;
+    server.until_logged("storage is kine; its entries", 1).await;
+
+    server.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", CRD).await;
+    server.until("/apis/example.com/v1/tabs", 200).await;
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn move_is_not_safe() {
     if !Etcd::is_installed() {
         return;

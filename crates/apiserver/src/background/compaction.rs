@@ -30,14 +30,18 @@ const POLL_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Compacts each storage cluster by its own key and revisions.
 pub(super) async fn run(server: Arc<Server>) {
-    let used = server.storage.clusters.indexes().filter(|cluster| server.storage.clusters.is_used(*cluster));
+    let all = server.storage.clusters.indexes();
     let server = &*server;
-    join_all(used.map(|cluster| server.storage.cache.restart_on_reload(move || run_for(server, cluster))))
+    join_all(all.map(|cluster| server.storage.cache.restart_on_reload(move || run_for(server, cluster))))
         .await;
 }
 
 /// Compacts at every interval, unless that is zero, and tells the watch cache of all compactions.
 async fn run_for(server: &Server, cluster: ClusterIndex) {
+    if !server.storage.clusters.is_used(cluster) {
+        return;
+    }
+
     let interval = server.config.compaction_interval;
     let storage = &**server.storage.clusters.get(cluster);
     let compacted = |revision| server.storage.cache.cluster(cluster).set_compacted(revision);

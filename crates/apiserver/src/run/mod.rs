@@ -237,6 +237,9 @@ async fn start_and_serve(
     spawn(stale_series.run(Arc::clone(&server)).boxed());
     background::start(&server, &tasks, &halt);
     spawn(replacements.clone().reload_clusters(Arc::clone(&server.storage.cache)).boxed());
+    for cluster in server.storage.clusters.indexes() {
+        spawn(restart::unload_when_abandoned(Arc::clone(&server), cluster).boxed());
+    }
     spawn(left_behind::warn(Arc::clone(&server)).boxed());
 
     tasks.spawn(watch_files(tls.clone(), halt.clone()));

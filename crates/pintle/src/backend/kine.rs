@@ -2,6 +2,7 @@
 
 use pintle_command::failure::Failure;
 use pintle_storage::etcd::Etcd;
+use pintle_storage::{ClusterIndex, StorageClusters};
 use std::time::Duration;
 
 /// Error for endpoints that lead to kine.
@@ -12,12 +13,29 @@ pub(crate) const KINE: &str = "the storage is kine, on which Pintle can't run: i
 /// Delay before storage that has not responded is asked again whether it is kine.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Returns if the storage turns out to be kine, and never otherwise. Storage may start after the server.
-pub(super) async fn reject_kine(client: &Etcd, endpoints: &[String]) -> Failure {
+/// Returns if `cluster` turns out to be kine, and never otherwise. One for custom resources is only abandoned:
+/// kube-apiserver and earlier releases ignore those overrides, and start with them.
+pub(super) async fn reject_kine(
+    storage: &StorageClusters,
+    cluster: ClusterIndex,
+    client: &Etcd,
+    endpoints: &[String],
+) -> Failure {
+    if is_kine(client).await {
+        let endpoints = endpoints.join(",");
+        if !storage.abandon(cluster) {
+            return Failure::Permanent(format!("{endpoints}: {KINE}"));
+        }
+        tracing::warn!(%endpoints, "storage is kine; its entries in --etcd-servers-overrides have no effect");
+    }
+    std::future::pending().await
+}
+
+/// Storage may start after the server.
+async fn is_kine(client: &Etcd) -> bool {
     loop {
         match client.is_kine().await {
-            Ok(true) => return Failure::Permanent(format!("{}: {KINE}", endpoints.join(","))),
-            Ok(false) => return std::future::pending().await,
+            Ok(is_kine) => return is_kine,
             // The client logs why it can't connect.
             Err(_) => tokio::time::sleep(RETRY_DELAY).await,
         }

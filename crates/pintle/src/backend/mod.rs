@@ -17,9 +17,9 @@ use futures_util::FutureExt;
 use futures_util::future::{pending, select_all};
 use pintle_command::etcd;
 use pintle_command::failure::Failure;
-use pintle_storage::StorageClusters;
 use pintle_storage::etcd::{ConfigError, Etcd};
 use pintle_storage::memory::Memory;
+use pintle_storage::{ClusterIndex, Storage, StorageClusters};
 use std::sync::Arc;
 
 /// Open storage backend.
@@ -27,7 +27,7 @@ pub(crate) struct Backend {
     storage: StorageClusters,
     node: Option<EmbeddedNode>,
     /// Clients of the remote clusters that store objects, with their endpoints.
-    clients: Vec<(Arc<Etcd>, Vec<String>)>,
+    clients: Vec<(ClusterIndex, Arc<Etcd>, Vec<String>)>,
 }
 
 impl Backend {
@@ -43,11 +43,7 @@ impl Backend {
         for cluster in &options.overrides {
             let client =
                 Etcd::new(etcd::options(&cluster.servers, &options.prefix)).map_err(invalid_override)?;
-            let client = Arc::new(client);
-            if !cluster.prefixes.is_empty() {
-                clients.push((Arc::clone(&client), cluster.servers.servers.clone()));
-            }
-            overrides.push((client, &cluster.prefixes));
+            overrides.push((Arc::new(client), cluster));
         }
 
         let mut node = None;
@@ -55,7 +51,7 @@ impl Backend {
             StorageBackend::Memory => StorageClusters::from(Arc::new(Memory::new())),
             StorageBackend::Etcd(servers) => {
                 let client = Arc::new(etcd::client(servers, &options.prefix)?);
-                clients.push((Arc::clone(&client), servers.servers.clone()));
+                clients.push((ClusterIndex::MAIN, Arc::clone(&client), servers.servers.clone()));
                 client.into()
             }
             StorageBackend::Directory(config) => {
@@ -64,8 +60,11 @@ impl Backend {
             }
         };
 
-        for (client, prefixes) in overrides {
-            storage = storage.with_override(client, prefixes);
+        for (client, cluster) in overrides {
+            storage = storage.with_override(Arc::clone(&client) as Arc<dyn Storage>, &cluster.prefixes);
+            if let Some(prefix) = cluster.prefixes.first() {
+                clients.push((storage.index_of(prefix), client, cluster.servers.servers.clone()));
+            }
         }
         Ok(Backend { storage, node, clients })
     }
@@ -81,8 +80,8 @@ impl Backend {
             Some(node) => vec![node.failure().boxed()],
             None => vec![pending().boxed()],
         };
-        for (client, endpoints) in &self.clients {
-            failures.push(kine::reject_kine(client, endpoints).boxed());
+        for (cluster, client, endpoints) in &self.clients {
+            failures.push(kine::reject_kine(&self.storage, *cluster, client, endpoints).boxed());
         }
 
         let (failure, ..) = select_all(failures).await;

@@ -71,11 +71,14 @@ impl PlacementController {
         let mut moves = Vec::new();
         for crd in crds.iter() {
             let Some(prefix) = prefix_of_crd(crd.name()) else { continue };
-            let has_override = server.storage.clusters.index_of(&prefix) != ClusterIndex::MAIN;
-            if has_override && !self.recorded.contains_key(&prefix) && !crd.is_terminating() {
+            // Read once, because the cluster may be abandoned meanwhile.
+            let cluster = server.storage.clusters.index_of(&prefix);
+            if cluster != ClusterIndex::MAIN && !self.recorded.contains_key(&prefix) && !crd.is_terminating()
+            {
                 let last = self.unmoved.get(&prefix).copied();
                 moves.push(async move {
-                    let outcome = attempt(server, &prefix, last, move_resource(server, &prefix, crd)).await;
+                    let outcome =
+                        attempt(server, cluster, last, move_resource(server, cluster, &prefix, crd)).await;
                     (prefix, outcome)
                 });
             }
@@ -161,8 +164,9 @@ async fn apply_record(
     last: Option<Obstacle>,
     revision: Revision,
 ) -> Option<(String, Obstacle)> {
+    let cluster = server.storage.clusters.index_of(&prefix);
     let found = match key {
-        Some(key) => attempt(server, &prefix, last, find_fence(server, &prefix, key)).await,
+        Some(key) => attempt(server, cluster, last, find_fence(server, cluster, &prefix, key)).await,
         None => Ok(Placement::Default),
     };
 
@@ -188,11 +192,10 @@ async fn apply_record(
 /// so that other CRDs are not held up again and again.
 async fn attempt<T>(
     server: &Server,
-    prefix: &str,
+    cluster: ClusterIndex,
     last: Option<Obstacle>,
     work: impl Future<Output = Result<T, Obstacle>>,
 ) -> Result<T, Obstacle> {
-    let cluster = server.storage.clusters.index_of(prefix);
     if cluster == ClusterIndex::MAIN {
         return Err(Obstacle::NoOverride);
     }
@@ -203,8 +206,12 @@ async fn attempt<T>(
     timeout(TIMEOUT, work).await.unwrap_or(Err(Obstacle::Outage))
 }
 
-async fn find_fence(server: &Server, prefix: &str, key: Bytes) -> Result<Placement, Obstacle> {
-    let cluster = server.storage.clusters.index_of(prefix);
+async fn find_fence(
+    server: &Server,
+    cluster: ClusterIndex,
+    prefix: &str,
+    key: Bytes,
+) -> Result<Placement, Obstacle> {
     let request = RangeRequest::new(KeyRange::key(key.clone()));
     let found = server.storage.clusters.get(cluster).range(request).await.map_err(outage)?;
     let created = found.kvs.first().ok_or(Obstacle::NoFence)?.create_revision;
@@ -221,7 +228,12 @@ async fn find_fence(server: &Server, prefix: &str, key: Bytes) -> Result<Placeme
 }
 
 /// Writes the record of a resource that has no objects. Every write to the main cluster checks that there is none.
-async fn move_resource(server: &Server, prefix: &str, crd: &Entry) -> Result<(), Obstacle> {
+async fn move_resource(
+    server: &Server,
+    cluster: ClusterIndex,
+    prefix: &str,
+    crd: &Entry,
+) -> Result<(), Obstacle> {
     let view = server.storage.cache.resource(prefix);
     let first = view.snapshot(&ListRequest::new(view.range(None), Freshness::Any).limit(1)).await;
     if first.map_err(outage)?.iter().next().is_some() {
@@ -237,7 +249,7 @@ async fn move_resource(server: &Server, prefix: &str, crd: &Entry) -> Result<(),
     let storage_prefix = &server.config.storage_prefix;
     let fence = placement_keys::fences(storage_prefix, prefix) + server.sources.uuid().as_str();
     let is_empty = Compare::not_created_after(view.range(None), Revision::ZERO);
-    let other = server.storage.clusters.for_prefix(prefix);
+    let other = server.storage.clusters.get(cluster);
     let create_fence = Txn::new().when(is_empty.clone()).then(Op::put(fence.clone(), ""));
     if !other.txn(create_fence).await.map_err(outage)?.succeeded {
         // Another server may have been faster, and have stored them.

@@ -29,8 +29,17 @@ pub(super) fn start(server: Arc<Server>) -> impl Future<Output = ()> + Send {
     }
 
     async move {
-        join_all(clusters.into_iter().map(|cluster| check_until_passed(&server, cluster))).await;
+        join_all(clusters.into_iter().map(|cluster| run(&server, cluster))).await;
     }
+}
+
+async fn run(server: &Server, cluster: ClusterIndex) {
+    tokio::select! {
+        biased;
+        () = server.storage.clusters.abandoned(cluster) => {}
+        () = check_until_passed(server, cluster) => {}
+    }
+    server.storage.key_checks.set(cluster, KeyCheck::Passed);
 }
 
 async fn check_until_passed(server: &Server, cluster: ClusterIndex) {
@@ -58,8 +67,6 @@ async fn check_until_passed(server: &Server, cluster: ClusterIndex) {
 
         sleep(backoff.next_delay().max(started.elapsed() * PAUSE_FACTOR)).await;
     }
-
-    server.storage.key_checks.set(cluster, KeyCheck::Passed);
 }
 
 /// The keys that keep the server unready. `first_revision` is that of the cluster at the first call.
