@@ -189,7 +189,7 @@ async fn write_to_the_source_during_a_move_is_not_lost() {
 
 #[test]
 fn only_resources_that_an_override_moves_are_accepted() {
-    for text in ["events", "/", "events.k8s.io/events", "example.com/widgets", "/events#http://a"] {
+    for text in ["events", "/", "events.k8s.io/events", "apps/widgets", "/events#http://a"] {
         assert!(resource(text).is_err(), "{text}");
     }
 }
