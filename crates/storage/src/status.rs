@@ -24,6 +24,8 @@ pub struct Status {
     pub size: u64,
     /// Size of the current values in bytes.
     pub size_in_use: u64,
+    /// ID of its cluster; 0 for storage in memory.
+    pub cluster: u64,
     /// ID of this member.
     pub member: u64,
     /// ID of the leader, if this member knows one.

@@ -81,6 +81,7 @@ impl Embedded {
             revision: Revision::new(self.node.revision()),
             size: size + self.node.log_bytes(),
             size_in_use: store.size_in_use(),
+            cluster: self.node.identity().cluster,
             member: self.node.identity().member,
             leader: self.node.reported_leader(),
             learner: self.node.is_learner(),

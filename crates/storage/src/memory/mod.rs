@@ -206,6 +206,7 @@ impl Storage for Memory {
                 revision: state.revision(),
                 size: state.size() as u64,
                 size_in_use: state.size_in_use() as u64,
+                cluster: 0,
                 member: MEMBER,
                 leader: Some(MEMBER),
                 learner: false,

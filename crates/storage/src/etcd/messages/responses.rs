@@ -69,6 +69,7 @@ pub fn header_revision(header: Option<&wire::ResponseHeader>) -> Result<Revision
 pub fn status(response: wire::StatusResponse) -> Result<Status, MalformedResponse> {
     Ok(Status {
         revision: header_revision(response.header.as_ref())?,
+        cluster: response.header.as_ref().map_or(0, |header| header.cluster_id),
         member: response.header.map_or(0, |header| header.member_id),
         version: Cow::Owned(response.version),
         size: count(response.db_size),
