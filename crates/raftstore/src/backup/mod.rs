@@ -5,6 +5,7 @@
 //!           or a snapshot of etcd (a bbolt file)
 //! status    verifies a backup and describes its content
 //! keys      backup > its current keys and values
+//! builder   keys in any order > backup
 //! restore   backup > data directory of one member of a new cluster
 //! export    backup > snapshot of etcd
 //! check     data directory of a stopped member > damaged files, and what a start would do
@@ -13,6 +14,7 @@
 //! These operations work only on files that no running member uses.
 
 mod backup_file;
+mod builder;
 mod check;
 mod error;
 mod export;
@@ -22,6 +24,7 @@ mod restore;
 mod status;
 
 pub use crate::etcd_snapshot::EtcdAuth;
+pub use builder::BackupBuilder;
 pub use check::{CheckReport, CheckedFile, ExpectedStart, FileCondition, check};
 pub use error::BackupError;
 pub use export::{Exported, export};
