@@ -27,6 +27,11 @@ impl KeyName {
         KeyName::new("identity", "")
     }
 
+    /// The key that a stored value names; `None` if it is not encrypted.
+    pub fn of_encrypted(stored: &[u8]) -> Option<KeyName> {
+        if stored.starts_with(ENCRYPTED.as_bytes()) { Some(KeyName::of_stored(stored)) } else { None }
+    }
+
     /// The key that a stored value names, for one that no configured key matches.
     pub(crate) fn of_stored(stored: &[u8]) -> KeyName {
         let Some(rest) = stored.strip_prefix(ENCRYPTED.as_bytes()) else { return KeyName::identity() };

@@ -41,6 +41,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         &["catalog", "flowcontrol", "identity", "meta", "schema", "storage", "telemetry", "transport"],
     ),
     ("encryption", &["catalog", "config", "meta", "schema", "sources", "storage", "transport"]),
+    // `encryption` for the names of keys in stored values, `transport` and `tls` for requests to S3.
+    ("archive", &["encryption", "meta", "sources", "storage", "tls", "transport"]),
     (
         "resources",
         &[
@@ -154,6 +156,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         "tools",
         &[
             "apiserver",
+            "archive",
             "command",
             "encryption",
             "flowcontrol",
@@ -172,6 +175,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         &[
             "admission",
             "apiserver",
+            "archive",
             "command",
             "config",
             "flowcontrol",
@@ -324,7 +328,21 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
         levels: &[
             &["ctl", "encryption", "load", "top", "trace"],
             &["apiservers"],
-            &["api_client", "manifests"],
+            &["api_client", "archive_key", "manifests"],
+        ],
+    },
+    ModuleOrder {
+        directory: "archive/src",
+        levels: &[
+            &["archiver"],
+            &["reader"],
+            &["files"],
+            &["bucket"],
+            &["format"],
+            &["keys"],
+            &["error"],
+            &["manifest"],
+            &["time"],
         ],
     },
     ModuleOrder { directory: "auth/src", levels: &[&["authorization"], &["authentication"], &["metrics"]] },

@@ -1,0 +1,92 @@
+//! Times of revisions. Storage records none, and the time of receipt is late while the archiver catches up. So it
+//! reads the current revision regularly, also while the bucket is down.
+
+use super::Archiver;
+use crate::error::Result;
+use crate::time::Timestamp;
+use std::collections::VecDeque;
+use std::convert::Infallible;
+use tokio::time::sleep;
+
+/// Most marks in memory: an hour with the default interval, far more than storage keeps of its history.
+const MARKS_MAX: usize = 4096;
+
+/// A revision that linearizable reads have returned.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Mark {
+    pub(super) revision: u64,
+    /// First response with it. The revision was committed before.
+    pub(super) committed: Timestamp,
+    /// Last request for it. All later revisions were committed afterwards.
+    pub(super) current: Timestamp,
+}
+
+/// Ascending by revision.
+#[derive(Default)]
+pub(super) struct Marks(VecDeque<Mark>);
+
+impl Marks {
+    fn add(&mut self, mark: Mark) {
+        match self.0.back_mut() {
+            Some(last) if last.revision == mark.revision => last.current = mark.current,
+            // Concurrent reads may respond in any order.
+            Some(last) if last.revision > mark.revision => {}
+            _ => self.0.push_back(mark),
+        }
+
+        if self.0.len() > MARKS_MAX {
+            self.0.pop_front();
+        }
+    }
+
+    /// The earliest time at which this revision is known to have been committed.
+    pub(super) fn committed(&self, revision: u64) -> Option<Timestamp> {
+        let below = self.0.partition_point(|mark| mark.revision < revision);
+        self.0.get(below).map(|mark| mark.committed)
+    }
+
+    /// The latest time at which storage is known to have had no revision above this one.
+    pub(super) fn complete_until(&self, revision: u64) -> Option<Timestamp> {
+        let included = self.0.partition_point(|mark| mark.revision <= revision);
+        self.0.get(included.checked_sub(1)?).map(|mark| mark.current)
+    }
+}
+
+impl Archiver {
+    pub(super) async fn mark_times(&self) -> Infallible {
+        loop {
+            sleep(self.settings.interval / 2).await;
+            // Without marks the archive's end does not advance, which the metrics show.
+            if let Err(error) = self.mark().await {
+                tracing::debug!(%error, "reading the revision for the archive failed");
+            }
+        }
+    }
+
+    pub(super) async fn mark(&self) -> Result<Mark> {
+        let current = Timestamp::now();
+        let revision = self.storage.revision().await?.get();
+        let mark = Mark { revision, committed: Timestamp::now(), current };
+
+        self.marks.lock().add(mark);
+        Ok(mark)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn marks_enclose_the_time_of_a_revision() {
+        let mut marks = Marks::default();
+        for (revision, requested) in [(5, 100), (5, 200), (9, 300), (8, 310)] {
+            marks.add(Mark { revision, committed: Timestamp(requested + 1), current: Timestamp(requested) });
+        }
+
+        let committed = [5, 6, 9, 10].map(|revision| marks.committed(revision).map(|time| time.0));
+        assert_eq!(committed, [Some(101), Some(301), Some(301), None]);
+        let complete = [4, 5, 8, 9].map(|revision| marks.complete_until(revision).map(|time| time.0));
+        assert_eq!(complete, [None, Some(200), Some(200), Some(300)]);
+    }
+}

@@ -1,0 +1,214 @@
+//! One watch of all keys, whose changes become segments.
+//!
+//! Of two archivers, the one that creates the next segment wins. The other reads that segment, drops the changes in
+//! it, and writes only when the winner has stopped.
+
+use super::snapshot::Proposal;
+use super::{Archiver, leases, measure};
+use crate::error::{Error, Result};
+use crate::format::{BATCH_BYTES, Head, Record, add_key_names};
+use crate::manifest::{Manifest, Position, Witness};
+use crate::time::Timestamp;
+use futures_util::StreamExt;
+use pintle_retry::Backoff;
+use pintle_storage::{Error as StorageError, KeyRange, Revision, WatchRequest, WatchStream, WatchUpdate};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{MissedTickBehavior, interval, timeout};
+
+/// Longest wait for storage before a segment. Received changes must reach the bucket, above all if storage is lost.
+const STORAGE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Number of intervals after which a segment without changes records that there were none.
+const IDLE_INTERVALS: u32 = 5;
+/// Attempts to create a segment while another archiver takes its number.
+const ATTEMPTS_MAX: usize = 5;
+
+pub(super) struct Session<'a> {
+    archiver: &'a Archiver,
+    watch: WatchStream,
+    /// The newest known segment.
+    head: Head,
+    /// Last revision of the watch.
+    received: u64,
+    /// Whole revisions after the head, with their times of receipt.
+    pending: Vec<Record>,
+    pending_bytes: usize,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Urgency {
+    /// The interval has passed.
+    Regular,
+    /// The segment is full, or the session ends.
+    Now,
+}
+
+impl<'a> Session<'a> {
+    pub(super) async fn open(archiver: &'a Archiver, head: Head) -> Result<Session<'a>> {
+        let received = head.last().revision;
+        let request = WatchRequest::new(KeyRange::all()).from(Revision::new(received).next());
+        let watch = archiver.storage.watch(request).await?;
+        Ok(Session { archiver, watch, head, received, pending: Vec::new(), pending_bytes: 0 })
+    }
+
+    /// Succeeds only when the archiver is stopped.
+    pub(super) async fn run(mut self, backoff: &mut Backoff) -> Result<()> {
+        let archiver = self.archiver;
+        let mut ticks = interval(archiver.settings.interval);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
+        loop {
+            let received = tokio::select! {
+                received = self.receive_until(u64::MAX) => received.map(|()| Urgency::Now),
+                _ = ticks.tick() => Ok(Urgency::Regular),
+                () = archiver.stop.cancelled() => break,
+            };
+
+            let before = self.head.last().sequence;
+            self.write(received.as_ref().copied().unwrap_or(Urgency::Now)).await?;
+            if self.head.last().sequence > before {
+                backoff.reset();
+            }
+            received?;
+        }
+
+        let caught_up = timeout(STORAGE_TIMEOUT, self.receive_current()).await;
+        self.write(Urgency::Now).await?;
+        caught_up.unwrap_or(Ok(()))
+    }
+
+    async fn receive_current(&mut self) -> Result<()> {
+        let current = self.archiver.mark().await?;
+        self.receive_until(current.revision).await
+    }
+
+    /// Receives changes up to a revision, or until the segment is full. Nothing is lost if it is dropped.
+    async fn receive_until(&mut self, revision: u64) -> Result<()> {
+        while self.received < revision && self.pending_bytes < BATCH_BYTES {
+            let update = self.watch.next().await.unwrap_or(Err(StorageError::LeaderLost))?;
+            let WatchUpdate::Events(events) = update else { continue };
+            let now = Timestamp::now();
+
+            for event in events {
+                let record = Record::of_event(event, now)?;
+                // Each revision changes a key.
+                if record.revision > self.received + 1 {
+                    return Err(Error::Skipped(self.received));
+                }
+
+                self.received = record.revision;
+                if record.revision > self.head.last().revision {
+                    self.pending_bytes += record.size();
+                    self.pending.push(record);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Creates a segment, if there is news that no other archiver takes care of.
+    async fn write(&mut self, urgency: Urgency) -> Result<()> {
+        for _ in 0..ATTEMPTS_MAX {
+            let is_standby = self.follow_others().await?;
+            let proposal = self.proposal();
+            let is_due = match urgency {
+                Urgency::Regular => !is_standby && self.has_news(IDLE_INTERVALS),
+                Urgency::Now => self.has_news(0),
+            };
+            if !is_due && proposal.is_none() {
+                return Ok(());
+            }
+
+            self.complete_pending().await;
+            let manifest = self.next_manifest(proposal.as_deref());
+            if let Some(head) = self.archiver.commit(manifest, self.pending.clone()).await? {
+                self.advance(head);
+                return Ok(());
+            }
+        }
+        Err(Error::Conflict)
+    }
+
+    /// Reads the segments of other archivers. Returns whether there were any.
+    async fn follow_others(&mut self) -> Result<bool> {
+        let archive = &self.archiver.archive;
+        let known = self.head.last().sequence;
+
+        while let Some(segment) = archive.segment_if_exists(self.head.last().sequence + 1).await? {
+            // A new span has to be compared with storage.
+            if segment.head.manifest.span().began != self.head.manifest.span().began {
+                return Err(Error::Conflict);
+            }
+            measure::observe(&segment.head.manifest);
+            self.advance(segment.head);
+        }
+        Ok(self.head.last().sequence > known)
+    }
+
+    fn advance(&mut self, head: Head) {
+        let archived = head.last().revision;
+        self.pending.retain(|record| record.revision > archived);
+        self.pending_bytes = self.pending.iter().map(Record::size).sum();
+        self.head = head;
+    }
+
+    /// The snapshot that waits for a segment. It is dropped once the archive has a newer one, or this one.
+    fn proposal(&self) -> Option<Arc<Proposal>> {
+        let mut handover = self.archiver.handover.lock();
+        handover.proposal.take_if(|proposal| !proposal.follows(&self.head.manifest));
+        handover.proposal.clone()
+    }
+
+    fn has_news(&self, idle_intervals: u32) -> bool {
+        let span = self.head.manifest.span();
+        let complete_until = self.archiver.marks.lock().complete_until(span.last.revision);
+        let idle = complete_until.unwrap_or_default().since(span.complete_until);
+        !self.pending.is_empty() || idle > self.archiver.settings.interval * idle_intervals
+    }
+
+    /// Adds the TTLs of leases, and narrows the times by the marks.
+    async fn complete_pending(&mut self) {
+        let archiver = self.archiver;
+        let added = timeout(STORAGE_TIMEOUT, leases::add_ttls(&*archiver.storage, &mut self.pending)).await;
+        if !matches!(added, Ok(Ok(()))) {
+            tracing::warn!("reading TTLs for the archive failed; a restore gives these leases a short one");
+        }
+
+        let marks = archiver.marks.lock();
+        let complete_until = self.head.manifest.span().complete_until;
+        for record in &mut self.pending {
+            record.time = record.time.min(marks.committed(record.revision).unwrap_or(record.time));
+            let earliest = marks.complete_until(record.revision - 1).unwrap_or_default();
+            record.earliest = earliest.max(complete_until).min(record.time);
+        }
+    }
+
+    fn next_manifest(&self, proposal: Option<&Proposal>) -> Manifest {
+        let mut last = Position { sequence: self.head.last().sequence + 1, ..self.head.last() };
+        if let Some(record) = self.pending.last() {
+            last.revision = record.revision;
+            last.time = record.time;
+        }
+
+        let mut manifest = self.head.successor();
+        let span = manifest.span_mut();
+        span.last = last;
+        if let Some(time) = self.archiver.marks.lock().complete_until(last.revision) {
+            span.complete_until = time;
+        }
+
+        if let Some(put) = self.pending.iter().rfind(|record| !record.is_deletion()) {
+            manifest.witness = Some(Witness::of(put, put.revision));
+        }
+
+        let mut keys = BTreeSet::new();
+        add_key_names(&self.pending, &mut keys);
+        manifest.note_keys(&keys, last);
+
+        if let Some(proposal) = proposal {
+            proposal.apply(&mut manifest);
+        }
+        manifest
+    }
+}

@@ -1,0 +1,175 @@
+//! Snapshots, and the retention that each new one allows.
+//!
+//! A snapshot is read at the exact revision with which a segment ends. It is no file of storage, so the archive has one
+//! format for Pintle and etcd.
+
+use super::{Archiver, Settings, leases, measure};
+use crate::error::Result;
+use crate::files::{part_name, snapshot_index_name};
+use crate::format::{BATCH_BYTES, Index, KeyHashes, Record, add_key_names, compress};
+use crate::manifest::{Manifest, Position, Snapshot, Witness};
+use crate::time::Timestamp;
+use futures_util::{TryStreamExt, stream};
+use pintle_encryption::KeyName;
+use pintle_sources::Sources;
+use pintle_storage::key::successor;
+use pintle_storage::{KeyRange, KeyValue, RangeRequest, Revision, ScanStream, Storage};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Number of keys in a page, from storage that has no scans. Each may have 1.5 MiB.
+const PAGE_KEYS: u64 = 256;
+
+/// A verified snapshot that no manifest has yet.
+pub(super) struct Proposal {
+    snapshot: Snapshot,
+    /// Name of the snapshot before it.
+    after: Option<String>,
+    keys: BTreeSet<KeyName>,
+    /// Its newest value.
+    pub(super) witness: Option<Witness>,
+    /// Segment of the oldest snapshot that retention needs; 0 to keep all.
+    keep_from: u64,
+}
+
+impl Proposal {
+    /// Whether the archive has got no snapshot since this one began.
+    pub(super) fn follows(&self, manifest: &Manifest) -> bool {
+        self.after.as_ref() == Some(&manifest.span().last_snapshot().name)
+    }
+
+    pub(super) fn apply(&self, manifest: &mut Manifest) {
+        manifest.span_mut().snapshots.push(self.snapshot.clone());
+        manifest.note_keys(&self.keys, self.snapshot.at);
+        manifest.drop_before(self.keep_from);
+    }
+}
+
+impl Archiver {
+    pub(super) async fn propose_snapshot(&self, manifest: &Manifest, at: Position) -> Result<Proposal> {
+        let name = format!("{:014}-{}", at.sequence, Sources.uuid());
+        let snapshot = Snapshot {
+            name: name.clone(),
+            at,
+            taken: Timestamp::now(),
+            parts: 0,
+            bytes: 0,
+            segment_bytes: manifest.segment_bytes,
+        };
+        let after = manifest.spans.last().map(|span| span.last_snapshot().name.clone());
+        let mut proposal = Proposal { snapshot, after, keys: BTreeSet::new(), witness: None, keep_from: 0 };
+
+        if let Err(error) = self.complete_proposal(manifest, &mut proposal).await {
+            if let Err(error) = self.archive.delete_snapshot(&name).await {
+                tracing::debug!(%error, "deleting an incomplete snapshot failed; retention will do it");
+            }
+            return Err(error);
+        }
+        Ok(proposal)
+    }
+
+    async fn complete_proposal(&self, manifest: &Manifest, proposal: &mut Proposal) -> Result<()> {
+        self.upload(proposal).await?;
+        if let Some(damage) = self.archive.check_snapshot(&proposal.snapshot).await? {
+            return Err(damage.into());
+        }
+
+        // All that stays depends on this snapshot, so nothing is dropped unless it is still intact.
+        let Some(oldest) = oldest_needed(manifest, &proposal.snapshot, &self.settings) else { return Ok(()) };
+        match self.archive.check_snapshot(&oldest).await? {
+            None => proposal.keep_from = oldest.at.sequence,
+            Some(damage) => {
+                measure::failure();
+                tracing::error!(%damage, "a snapshot of the archive is damaged; keeping the older ones");
+            }
+        }
+        Ok(())
+    }
+
+    async fn upload(&self, proposal: &mut Proposal) -> Result<()> {
+        let at = proposal.snapshot.at;
+        let revision = Revision::new(at.revision);
+        let scan = self.storage.scan(KeyRange::all(), revision).await?;
+        let mut batches = scan.unwrap_or_else(|| pages(Arc::clone(&self.storage), revision));
+
+        let mut index = Index::default();
+        let mut records = Vec::new();
+        let mut bytes = 0;
+        while let Some(batch) = batches.try_next().await? {
+            for kv in batch {
+                let record = Record::of_value(&kv, at.time)?;
+                bytes += record.size();
+                records.push(record);
+
+                if bytes >= BATCH_BYTES {
+                    self.upload_part(proposal, &mut index, std::mem::take(&mut records)).await?;
+                    bytes = 0;
+                }
+            }
+        }
+        self.upload_part(proposal, &mut index, records).await?;
+
+        self.archive.create(snapshot_index_name(&proposal.snapshot.name), move || Ok(index.encode())).await?;
+        Ok(())
+    }
+
+    async fn upload_part(
+        &self,
+        proposal: &mut Proposal,
+        index: &mut Index,
+        mut records: Vec<Record>,
+    ) -> Result<()> {
+        let Proposal { snapshot, keys, witness, .. } = proposal;
+        leases::add_ttls(&*self.storage, &mut records).await?;
+        add_key_names(&records, keys);
+        index.0.insert(snapshot.parts, KeyHashes::of(&records));
+
+        if let Some(newest) = records.iter().max_by_key(|record| record.revision)
+            && witness.as_ref().is_none_or(|witness| witness.mod_revision < newest.revision)
+        {
+            *witness = Some(Witness::of(newest, snapshot.at.revision));
+        }
+
+        let name = part_name(&snapshot.name, snapshot.parts);
+        let created = self.archive.create(name, move || compress(&records)).await?;
+        snapshot.parts += 1;
+        snapshot.bytes += created.size;
+        Ok(())
+    }
+}
+
+/// The oldest snapshot that retention needs, if there are older ones.
+fn oldest_needed(manifest: &Manifest, new: &Snapshot, settings: &Settings) -> Option<Snapshot> {
+    let mut snapshots = manifest.snapshots();
+    snapshots.push(new);
+
+    let horizon = new.taken.minus(settings.retention);
+    let mut oldest = snapshots.iter().rposition(|snapshot| snapshot.taken <= horizon).unwrap_or(0);
+
+    // The last quarter is for the segments until the next snapshot.
+    let size_max = settings.max_bytes.map_or(u64::MAX, |max| max / 4 * 3);
+    while oldest + 1 < snapshots.len() && manifest.size_with(&snapshots[oldest..]) > size_max {
+        oldest += 1;
+    }
+
+    if oldest > 0 { Some(snapshots[oldest].clone()) } else { None }
+}
+
+fn pages(storage: Arc<dyn Storage>, revision: Revision) -> ScanStream {
+    let next = move |rest| next_page(Arc::clone(&storage), revision, rest);
+    Box::pin(stream::try_unfold(Some(KeyRange::all()), next))
+}
+
+/// Returns a page, and the keys after it.
+async fn next_page(
+    storage: Arc<dyn Storage>,
+    revision: Revision,
+    range: Option<KeyRange>,
+) -> pintle_storage::Result<Option<(Vec<KeyValue>, Option<KeyRange>)>> {
+    let Some(range) = range else { return Ok(None) };
+    let page = storage.range(RangeRequest::new(range).at(revision).limit(PAGE_KEYS)).await?;
+
+    let last = page.kvs.last().filter(|_| page.more);
+    let rest = last.map(|last| KeyRange::starting_at(successor(&last.key)));
+    Ok(Some((page.kvs, rest)))
+}

@@ -1,0 +1,129 @@
+//! The object store behind a URL: a directory, or S3 through the HTTP client of `transport`.
+
+use crate::error::{Error, Result};
+use crate::format::FILE_BYTES_MAX;
+use http_body_util::BodyExt;
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
+use object_store::client::{
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
+};
+use object_store::local::LocalFileSystem;
+use object_store::prefix::PrefixStore;
+use object_store::{ClientOptions, ObjectStore, RetryConfig};
+use pintle_tls::{ClientFiles, ClientTls, DefaultTrust};
+use pintle_transport::{AllowedAddresses, Dialer, FetchOptions, HttpOptions, Redirects};
+use std::fs::DirBuilder;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Timeout of one request, including both bodies.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+/// Few, because the archiver retries, too, and a person waits for the other commands.
+const RETRIES_MAX: usize = 3;
+
+/// With `creates`, a missing directory is created. A bucket must exist.
+pub(crate) fn open(url: &str, creates: bool) -> Result<Arc<dyn ObjectStore>> {
+    match url.split_once("://") {
+        None if !url.is_empty() => directory(Path::new(url), creates),
+        Some(("file", path)) if path.starts_with('/') => directory(Path::new(path), creates),
+        Some(("s3", location)) => s3(location, AmazonS3Builder::from_env()),
+        _ => Err(Error::InvalidUrl),
+    }
+}
+
+fn directory(path: &Path, creates: bool) -> Result<Arc<dyn ObjectStore>> {
+    let unusable = |source| Error::Directory { path: path.to_owned(), source };
+    if creates {
+        DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(unusable)?;
+    }
+    path.read_dir().map_err(unusable)?;
+
+    Ok(Arc::new(LocalFileSystem::new_with_prefix(path)?.with_fsync(true).with_automatic_cleanup(true)))
+}
+
+fn s3(location: &str, builder: AmazonS3Builder) -> Result<Arc<dyn ObjectStore>> {
+    let (bucket, prefix) = location.split_once('/').unwrap_or((location, ""));
+    if bucket.is_empty() || location.contains(['@', '?', '#']) {
+        return Err(Error::InvalidUrl);
+    }
+    if !names_credentials(&builder) {
+        return Err(Error::NoCredentials);
+    }
+
+    let ca = std::env::var_os("AWS_CA_BUNDLE").map(|path| PathBuf::from(path).into());
+    let files = ClientFiles { ca, ..ClientFiles::default() };
+    let tls = ClientTls::load(files, DefaultTrust::SystemRoots, "http/1.1");
+    let tls = tls.map_err(|error| Error::Tls(error.to_string()))?;
+    let dialer = Dialer::new(tls, CONNECT_TIMEOUT, AllowedAddresses::Anywhere);
+    let client = Client(Arc::new(pintle_transport::HttpClient::new(dialer, HttpOptions::default())));
+
+    let retries = RetryConfig { max_retries: RETRIES_MAX, ..RetryConfig::default() };
+    let store = builder.with_bucket_name(bucket).with_retry(retries).with_http_connector(client).build()?;
+    Ok(Arc::new(PrefixStore::new(store, prefix)))
+}
+
+/// Without any of these, `object_store` asks the metadata service of the machine. A forgotten variable must not
+/// make the archiver use that identity.
+fn names_credentials(builder: &AmazonS3Builder) -> bool {
+    use AmazonS3ConfigKey as Key;
+    let has = |key: Key| builder.get_config_value(&key).is_some();
+
+    has(Key::AccessKeyId)
+        || (has(Key::WebIdentityTokenFile) && has(Key::RoleArn))
+        || has(Key::ContainerCredentialsRelativeUri)
+        || (has(Key::ContainerCredentialsFullUri) && has(Key::ContainerAuthorizationTokenFile))
+        || has(Key::MetadataEndpoint)
+}
+
+#[derive(Clone, Debug)]
+struct Client(Arc<pintle_transport::HttpClient>);
+
+impl HttpConnector for Client {
+    fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
+        Ok(HttpClient::new(self.clone()))
+    }
+}
+
+#[async_trait::async_trait]
+impl HttpService for Client {
+    async fn call(&self, request: HttpRequest) -> std::result::Result<HttpResponse, HttpError> {
+        let (head, body) = request.into_parts();
+        let request = http::Request::from_parts(head, body.collect().await?.to_bytes());
+        let options =
+            FetchOptions { redirects: Redirects::None, body_max: FILE_BYTES_MAX, compression: false };
+
+        // `Request` lets `object_store` repeat any request. That is safe, because files are only created once.
+        let fetched = timeout(REQUEST_TIMEOUT, self.0.fetch(request, options)).await;
+        let fetched = fetched.map_err(|elapsed| HttpError::new(HttpErrorKind::Timeout, elapsed))?;
+        let response = fetched.map_err(|error| HttpError::new(HttpErrorKind::Request, error))?;
+
+        let (head, body) = response.into_parts();
+        let body = body.map_err(|error| HttpError::new(HttpErrorKind::Interrupted, error))?;
+        Ok(HttpResponse::from_parts(head, body.into()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bucket_without_named_credentials_is_rejected() {
+        assert!(matches!(s3("bucket/prefix", AmazonS3Builder::new()), Err(Error::NoCredentials)));
+
+        let incomplete = AmazonS3Builder::new().with_config(AmazonS3ConfigKey::RoleArn, "role");
+        assert!(!names_credentials(&incomplete));
+        assert!(names_credentials(&AmazonS3Builder::new().with_access_key_id("id")));
+    }
+
+    #[test]
+    fn unsupported_urls_are_rejected() {
+        for url in ["", "gs://bucket", "file://relative", "s3://", "s3://id:secret@bucket"] {
+            assert!(matches!(open(url, false), Err(Error::InvalidUrl)), "{url}");
+        }
+    }
+}

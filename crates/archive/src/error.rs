@@ -1,0 +1,118 @@
+//! Errors of the archive. None contains a key, a credential or a stored value.
+
+use crate::manifest::Moment;
+use std::io;
+use std::path::PathBuf;
+
+/// Result of an operation on an archive.
+pub type Result<T> = std::result::Result<T, Error>;
+
+/// A file that is missing or damaged.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the archive's file {file} {reason}")]
+pub struct Damage {
+    /// Its name in the archive.
+    pub file: String,
+    /// What is wrong, such as "is missing".
+    pub reason: &'static str,
+}
+
+/// Why an operation on an archive failed.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The URL is not supported. It is not shown, because it may have a password.
+    #[error("the URL of an archive is a directory, file:///DIRECTORY or s3://BUCKET/PREFIX")]
+    InvalidUrl,
+    /// The environment names no source of credentials.
+    #[error(
+        "no credentials for S3\nhelp: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; for the role of an \
+         instance, set AWS_METADATA_ENDPOINT"
+    )]
+    NoCredentials,
+    /// The directory of the archive can't be used.
+    #[error("{}: {source}", path.display())]
+    Directory {
+        /// Its path.
+        path: PathBuf,
+        /// Error of the system.
+        source: io::Error,
+    },
+    /// The file of keys can't be used.
+    #[error("{}: {reason}\nhelp: each line is a key, as `openssl rand -base64 32` prints it", path.display())]
+    KeyFile {
+        /// Its path.
+        path: PathBuf,
+        /// What is wrong.
+        reason: String,
+    },
+    /// The CA bundle for S3 can't be loaded.
+    #[error("{0}\nhelp: name a CA bundle in AWS_CA_BUNDLE")]
+    Tls(String),
+    /// A request to the bucket failed.
+    #[error(transparent)]
+    Bucket(#[from] object_store::Error),
+    /// A request to storage failed.
+    #[error("storage request failed: {0}")]
+    Storage(#[from] pintle_storage::Error),
+    /// Compression, a thread or the caller's visitor failed.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    /// Two archivers could overwrite each other's files.
+    #[error("the bucket ignores conditional writes\nhelp: use a server that honors If-None-Match in a PUT")]
+    NoConditionalPut,
+    /// The file with this name has a key that is not in the file of keys.
+    #[error("the archive's file {0} is encrypted with another key\nhelp: add that key to --archive-key-file")]
+    WrongKey(String),
+    /// A later release has written the file.
+    #[error("the archive's file {file} has the format {format}\nhelp: use a later release of Pintle")]
+    UnknownFormat {
+        /// Its name in the archive.
+        file: String,
+        /// Version of its format.
+        format: u32,
+    },
+    /// A file is missing or damaged.
+    #[error(transparent)]
+    Damaged(#[from] Damage),
+    /// A file that the requested state needs is missing or damaged.
+    #[error("{damage}\n{}", restorable(last.as_ref()))]
+    Unrestorable {
+        /// The file.
+        damage: Damage,
+        /// The last earlier moment whose files are intact.
+        last: Option<Moment>,
+    },
+    /// The archive has no segment.
+    #[error("the archive is empty\nhelp: check its URL, and the log of `pintle ctl archive run`")]
+    Empty,
+    /// The target is outside of these spans, which are one per line.
+    #[error("the archive does not have this moment; it has only:\n{0}")]
+    NotArchived(String),
+    /// Several timelines have the revision. They are one per line.
+    #[error("several timelines have this revision:\n{0}\nhelp: choose one with --timeline")]
+    Ambiguous(String),
+    /// Another archiver has continued the archive in a way that this one can't follow.
+    #[error("another archiver was faster; if this repeats, check that both have the same storage cluster")]
+    Conflict,
+    /// The watch of all keys has not delivered the revision after this one.
+    #[error("storage has skipped the revision after {0}")]
+    Skipped(u64),
+}
+
+impl Error {
+    /// Whether another attempt fails, too, until the configuration or the program changes.
+    pub(crate) fn is_permanent(&self) -> bool {
+        matches!(self, Error::NoConditionalPut | Error::WrongKey(_) | Error::UnknownFormat { .. })
+    }
+}
+
+impl Damage {
+    pub(crate) fn new(file: &str, reason: &'static str) -> Damage {
+        Damage { file: file.to_owned(), reason }
+    }
+}
+
+fn restorable(last: Option<&Moment>) -> String {
+    let Some(last) = last else { return "no earlier moment can be restored".to_owned() };
+    format!("help: the last moment before it that can be restored is {last}; use {}", last.flags())
+}

@@ -1,0 +1,282 @@
+//! The files of an archive. Each is created once, if it does not exist yet, and never changed.
+//!
+//! ```text
+//! segments/BLOCK/SEQUENCE          one chain for all timelines; whoever creates the next number continues it
+//! indexes/BLOCK                    keys in the segments of a complete block; only a shortcut
+//! snapshots/SEQUENCE-UUID/PART     all keys at the end of that segment; valid once a manifest names it
+//! snapshots/SEQUENCE-UUID/index    keys in these parts
+//! ```
+//! Blocks keep listings short: the newest segment is found without listing all others.
+
+use crate::bucket;
+use crate::error::{Damage, Error, Result};
+use crate::format::{Compressed, Head, Index, Record, Segment};
+use crate::keys::{File, Keys};
+use futures_util::stream::{self, BoxStream};
+use futures_util::{StreamExt, TryStreamExt};
+use object_store::path::Path;
+use object_store::{GetOptions, ObjectStore, PutMode, PutPayload};
+use std::sync::Arc;
+use std::{fmt, io};
+
+pub(crate) const SEGMENTS: &str = "segments";
+pub(crate) const INDEXES: &str = "indexes";
+pub(crate) const SNAPSHOTS: &str = "snapshots";
+/// Number of segments in a block. It is part of the format.
+pub(crate) const BLOCK: u64 = 128;
+/// Shows whether the bucket honors conditional writes.
+const CONDITION_CHECK: &str = "condition-check";
+/// Number of files that are fetched at once.
+const READ_AHEAD: usize = 16;
+
+/// An archive and its keys. Cheap to clone.
+#[derive(Clone)]
+pub struct Archive {
+    store: Arc<dyn ObjectStore>,
+    keys: Arc<Keys>,
+    pub(crate) read_ahead: usize,
+}
+
+/// The newest segment that can be read.
+pub(crate) struct Tip {
+    pub(crate) head: Head,
+    /// Number of the next segment.
+    pub(crate) next: u64,
+    /// Set if the segment after `head` exists, but is damaged.
+    pub(crate) damage: Option<Damage>,
+}
+
+pub(crate) fn block_directory(block: u64) -> String {
+    format!("{SEGMENTS}/{block:012}")
+}
+
+pub(crate) fn segment_name(sequence: u64) -> String {
+    format!("{}/{sequence:014}", block_directory(sequence / BLOCK))
+}
+
+pub(crate) fn block_index_name(block: u64) -> String {
+    format!("{INDEXES}/{block:012}")
+}
+
+pub(crate) fn part_name(snapshot: &str, part: u64) -> String {
+    format!("{SNAPSHOTS}/{snapshot}/{part:06}")
+}
+
+pub(crate) fn snapshot_index_name(snapshot: &str) -> String {
+    format!("{SNAPSHOTS}/{snapshot}/index")
+}
+
+impl Archive {
+    /// Opens a directory, `file:///DIRECTORY` or `s3://BUCKET/PREFIX`, without a request. S3 is configured by the
+    /// variables `AWS_*`.
+    ///
+    /// # Errors
+    /// If the URL is invalid, the directory is missing, or S3 lacks credentials.
+    pub fn open(url: &str, keys: Keys) -> Result<Archive> {
+        Ok(Archive::of_store(bucket::open(url, false)?, keys))
+    }
+
+    /// Like [`open`](Self::open), but creates a missing directory.
+    ///
+    /// # Errors
+    /// Those of [`open`](Self::open).
+    pub fn open_or_create(url: &str, keys: Keys) -> Result<Archive> {
+        Ok(Archive::of_store(bucket::open(url, true)?, keys))
+    }
+
+    pub(crate) fn of_store(store: Arc<dyn ObjectStore>, keys: Keys) -> Archive {
+        Archive { store, keys: Arc::new(keys), read_ahead: READ_AHEAD }
+    }
+
+    pub(crate) async fn check_conditional_put(&self) -> Result<()> {
+        self.put_if_absent(CONDITION_CHECK, b"1".to_vec()).await?;
+        if self.put_if_absent(CONDITION_CHECK, b"2".to_vec()).await? {
+            return Err(Error::NoConditionalPut);
+        }
+        Ok(())
+    }
+
+    /// Creates a file. `encode` runs on another thread.
+    pub(crate) async fn create(
+        &self,
+        name: String,
+        encode: impl FnOnce() -> io::Result<Vec<u8>> + Send + 'static,
+    ) -> Result<Created> {
+        let keys = Arc::clone(&self.keys);
+        let own_name = name.clone();
+        let (id, file) = blocking(move || Ok(keys.encrypt(&own_name, encode()?))).await?;
+
+        let size = file.len() as u64;
+        let is_new = self.put_if_absent(&name, file).await?;
+        Ok(Created { id, size, is_new })
+    }
+
+    async fn put_if_absent(&self, name: &str, file: Vec<u8>) -> Result<bool> {
+        match self.store.put_opts(&Path::from(name), PutPayload::from(file), PutMode::Create.into()).await {
+            Ok(_) => Ok(true),
+            Err(object_store::Error::AlreadyExists { .. }) => Ok(false),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// `None` if the file does not exist. `decode` runs on another thread.
+    async fn read<T: Send + 'static>(
+        &self,
+        name: String,
+        decode: fn(&str, File) -> Option<T>,
+    ) -> Result<Option<T>> {
+        let path = Path::from(name.as_str());
+        let bytes = match self.store.get_opts(&path, GetOptions::default()).await {
+            Ok(response) => response.bytes().await?,
+            Err(object_store::Error::NotFound { .. }) => return Ok(None),
+            Err(error) => return Err(error.into()),
+        };
+
+        let keys = Arc::clone(&self.keys);
+        blocking(move || {
+            let decoded = decode(&name, keys.decrypt(&name, &bytes)?);
+            Ok(Some(decoded.ok_or_else(|| Damage::new(&name, "is malformed"))?))
+        })
+        .await
+    }
+
+    /// Reads files that must exist, in this order.
+    fn read_all<T: Send + 'static>(
+        &self,
+        names: impl Iterator<Item = String> + Send + 'static,
+        decode: fn(&str, File) -> Option<T>,
+    ) -> BoxStream<'static, Result<T>> {
+        let archive = self.clone();
+        let read = move |name: String| archive.clone().read_existing(name, decode);
+        stream::iter(names).map(read).buffered(self.read_ahead).boxed()
+    }
+
+    async fn read_existing<T: Send + 'static>(
+        self,
+        name: String,
+        decode: fn(&str, File) -> Option<T>,
+    ) -> Result<T> {
+        let file = self.read(name.clone(), decode).await?;
+        Ok(file.ok_or_else(|| Damage::new(&name, "is missing"))?)
+    }
+
+    pub(crate) async fn segment_if_exists(&self, sequence: u64) -> Result<Option<Segment>> {
+        self.read(segment_name(sequence), Segment::decode).await
+    }
+
+    pub(crate) async fn segment(&self, sequence: u64) -> Result<Segment> {
+        self.clone().read_existing(segment_name(sequence), Segment::decode).await
+    }
+
+    pub(crate) fn segments(
+        &self,
+        sequences: impl Iterator<Item = u64> + Send + 'static,
+    ) -> BoxStream<'static, Result<Segment>> {
+        self.read_all(sequences.map(segment_name), Segment::decode)
+    }
+
+    pub(crate) fn parts(
+        &self,
+        snapshot: &str,
+        parts: impl Iterator<Item = u64> + Send + 'static,
+    ) -> BoxStream<'static, Result<Compressed>> {
+        let snapshot = snapshot.to_owned();
+        self.read_all(parts.map(move |part| part_name(&snapshot, part)), decode_part)
+    }
+
+    /// Reads indexes. One that is missing or damaged is empty, so that its files are read instead.
+    pub(crate) fn indexes(&self, names: Vec<String>) -> BoxStream<'static, Result<Index>> {
+        let or_empty = |index: Result<Index>| match index {
+            Err(Error::Damaged(_)) => Ok(Index::default()),
+            other => other,
+        };
+        self.read_all(names.into_iter(), decode_index).map(or_empty).boxed()
+    }
+
+    /// `None` if the archive is empty.
+    pub(crate) async fn tip(&self) -> Result<Option<Tip>> {
+        let mut next: u64 = 0;
+        let mut damage = None;
+
+        for block in self.numbers(SEGMENTS).await?.into_iter().rev() {
+            for sequence in self.numbers(&block_directory(block)).await?.into_iter().rev() {
+                next = next.max(sequence.saturating_add(1));
+                match self.segment(sequence).await {
+                    Ok(segment) => return Ok(Some(Tip { head: segment.head, next, damage })),
+                    Err(Error::Damaged(found)) => damage = Some(found),
+                    Err(error) => return Err(error),
+                }
+            }
+        }
+        damage.map_or(Ok(None), |damage| Err(damage.into()))
+    }
+
+    /// Names of the files and directories in a directory.
+    pub(crate) async fn names(&self, directory: &str) -> Result<Vec<String>> {
+        let directory = Path::from(directory);
+        let listed = self.store.list_with_delimiter(Some(&directory)).await?;
+
+        let files = listed.objects.iter().map(|object| &object.location);
+        Ok(files.chain(&listed.common_prefixes).filter_map(Path::filename).map(str::to_owned).collect())
+    }
+
+    /// The names that are numbers, sorted.
+    pub(crate) async fn numbers(&self, directory: &str) -> Result<Vec<u64>> {
+        let names = self.names(directory).await?;
+        let mut numbers: Vec<u64> = names.iter().filter_map(|name| name.parse().ok()).collect();
+        numbers.sort_unstable();
+        Ok(numbers)
+    }
+
+    /// Another archiver may delete the same files.
+    pub(crate) async fn delete(&self, names: Vec<String>) -> Result<()> {
+        let paths: Vec<object_store::Result<Path>> = names.into_iter().map(Path::from).map(Ok).collect();
+        let mut deletions = self.store.delete_stream(stream::iter(paths).boxed());
+        loop {
+            match deletions.try_next().await {
+                Ok(None) => return Ok(()),
+                Ok(Some(_)) | Err(object_store::Error::NotFound { .. }) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+    }
+
+    pub(crate) async fn delete_snapshot(&self, snapshot: &str) -> Result<()> {
+        let directory = format!("{SNAPSHOTS}/{snapshot}");
+        let files = self.names(&directory).await?;
+        let names = files.iter().map(|file| format!("{directory}/{file}")).collect();
+        self.delete(names).await
+    }
+}
+
+impl fmt::Debug for Archive {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Archive({})", self.store)
+    }
+}
+
+/// Outcome of a conditional creation.
+pub(crate) struct Created {
+    pub(crate) id: String,
+    pub(crate) size: u64,
+    /// False if the name was taken, possibly by an earlier attempt of the same request.
+    pub(crate) is_new: bool,
+}
+
+fn decode_part(name: &str, file: File) -> Option<Compressed> {
+    Some(Compressed { file: name.to_owned(), bytes: file.content })
+}
+
+fn decode_index(_: &str, file: File) -> Option<Index> {
+    Index::decode(file.content)
+}
+
+/// Decompresses records on another thread.
+pub(crate) async fn records(compressed: Compressed) -> Result<Vec<Record>> {
+    blocking(move || Ok(compressed.decode()?)).await
+}
+
+/// Megabytes are compressed and encrypted at once, possibly in the process of an API server.
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
+    tokio::task::spawn_blocking(work).await.map_err(io::Error::other)?
+}

@@ -1,0 +1,32 @@
+//! Continuous archive of one storage cluster: snapshots and every revision, in a directory or in S3.
+//!
+//! ```text
+//! archiver   an ordinary client of storage: watch > segments; snapshots, indexes and retention beside them
+//! reader     bounds and gaps, the state at a moment, the history of keys, verification
+//! files      names of files, and their conditional creation      bucket   a directory or S3
+//! manifest   what the archive contains; each segment has one     format   content of files
+//! keys       encryption of files
+//! ```
+//!
+//! Values are opaque bytes here. The crate never writes to storage, and never changes a file.
+
+mod archiver;
+mod bucket;
+mod error;
+mod files;
+mod format;
+mod keys;
+mod manifest;
+mod reader;
+#[cfg(test)]
+mod tests;
+mod time;
+
+pub use archiver::{Settings, describe_metrics, run};
+pub use error::{Damage, Error, Result};
+pub use files::Archive;
+pub use format::Record;
+pub use keys::Keys;
+pub use manifest::{KeyUse, Moment, Position, Span};
+pub use reader::{Progress, Reader, Target};
+pub use time::{TimeError, Timestamp};
