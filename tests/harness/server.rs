@@ -19,7 +19,7 @@ pub struct Server {
 
 impl Server {
     /// Starts a server with an empty data directory, and waits until it reports that it is ready. It runs no
-    /// controllers, so that a test sees only the effects of its own requests.
+    /// controllers, so that a test sees only the effects of its own requests, and no archiver.
     pub fn start() -> Server {
         Server::start_in(Arc::new(Directory::new()))
     }
@@ -32,7 +32,7 @@ impl Server {
 
     /// Like `start`, with a data directory that a previous server may have used.
     pub fn start_in(directory: Arc<Directory>) -> Server {
-        Server::start_by(Command::new(binary::pintle()), directory, &["--no-controllers"])
+        Server::start_by(Command::new(binary::pintle()), directory, &["--no-controllers", "--no-archive"])
     }
 
     /// Like `start_in`, with these flags, and with the controllers unless one of them says otherwise.

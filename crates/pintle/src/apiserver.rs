@@ -28,7 +28,7 @@ pub(crate) fn run(values: &FlagValues) -> Result<(), Failure> {
                 tracing::info!(%address, "serving");
                 child::report_ready();
             };
-            server::serve(options, "--secure-port", ready, shutdown.signals()).await
+            server::serve(options, "--secure-port", ready, shutdown.signals(), async |_, _| {}).await
         })
     })
 }

@@ -62,7 +62,9 @@ fn run(command: CliCommand) -> Result<(), Failure> {
         CliCommand::Preflight(args) => preflight::run(&args),
         CliCommand::Storage(args) => storage::run(&args),
         CliCommand::Trace(args) => trace::run(&args),
-        CliCommand::Ctl(args) => ctl::run(&args, dev::renew_certificates),
+        CliCommand::Ctl(args) => {
+            ctl::run(&args, dev::renew_certificates, storage::metrics::start_for_archiver)
+        }
         CliCommand::Encryption(args) => encryption::run(&args),
         CliCommand::Top(args) => top::run(&args),
         CliCommand::Child(command) => {

@@ -11,17 +11,21 @@ use pintle_apiserver::{ShutdownSignals, StartError};
 use pintle_command::failure::{Failure, io_reason};
 use pintle_command::pki;
 use pintle_config::{Config, TlsFiles};
+use pintle_storage::Storage;
 use pintle_telemetry::Exporter;
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 
 /// Timeout for open requests after the storage has failed, and then for closing the storage.
 const STORAGE_FAILURE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Serves until shutdown. Calls `ready` with the listen address once requests are served. `port_flag` is the flag that
-/// selects another port, for error messages.
+/// selects another port, for error messages. `beside` runs with the main storage, and must end soon after its token is
+/// cancelled, which is after the last request.
 ///
 /// # Errors
 /// If a file can't be read, the address can't be listened on, or the storage can't be used.
@@ -30,6 +34,7 @@ pub(crate) async fn serve(
     port_flag: &str,
     ready: impl FnOnce(SocketAddr),
     stopping: ShutdownSignals,
+    beside: impl AsyncFnOnce(Arc<dyn Storage>, CancellationToken),
 ) -> Result<(), Failure> {
     // Before all else, so that all handles of metrics record.
     let exporter = telemetry::exporter();
@@ -42,7 +47,15 @@ pub(crate) async fn serve(
     let config = config(options)?;
     let backend = Backend::open(&storage).await?;
 
-    let served = serve_on(&backend, config, exporter, ready, stopping).await;
+    let stopped = CancellationToken::new();
+    let serving = async {
+        let served = serve_on(&backend, config, exporter, ready, stopping).await;
+        stopped.cancel();
+        served
+    };
+    let storage = Arc::clone(backend.storage().main());
+    let (served, ()) = tokio::join!(serving, beside(storage, stopped.clone()));
+
     match served {
         Err(StorageFailed(failure)) => {
             // The storage has failed, so closing it is best effort.

@@ -14,3 +14,4 @@ pub mod top;
 pub mod trace;
 
 mod api_client;
+mod archive_key;

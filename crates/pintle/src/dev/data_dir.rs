@@ -15,6 +15,8 @@ const HELP: &str = "choose a writable directory with --data-dir";
 const LOCK_FILE: &str = "lock";
 const GITIGNORE_FILE: &str = ".gitignore";
 const STORAGE_DIRECTORY: &str = "storage";
+/// Not `archive`, which a user may have there: `--reset` deletes it.
+const ARCHIVE_DIRECTORY: &str = "storage-archive";
 const CLUSTER_DIRECTORY: &str = "cluster";
 
 /// Locked data directory.
@@ -61,18 +63,22 @@ impl DataDir {
     /// # Errors
     /// If a file can't be removed.
     pub(super) fn reset(&self, is_cluster: bool) -> Result<(), Failure> {
-        let path = if is_cluster { self.cluster() } else { self.storage() };
+        self.remove(&self.archive(is_cluster))?;
+        self.remove(&if is_cluster { self.cluster() } else { self.storage() })
+    }
+
+    fn remove(&self, path: &Path) -> Result<(), Failure> {
         let removed = self.path.join("being-removed");
         let ignore_not_found = |result: std::io::Result<()>| match result {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                Err(Failure::file(&path, &error, "remove the directory by hand"))
+                Err(Failure::file(path, &error, "remove the directory by hand"))
             }
             Ok(()) | Err(_) => Ok(()),
         };
 
         // The rename is atomic, so an interruption never leaves half of a storage for the next start.
         ignore_not_found(std::fs::remove_dir_all(&removed))?;
-        ignore_not_found(std::fs::rename(&path, &removed))?;
+        ignore_not_found(std::fs::rename(path, &removed))?;
         ignore_not_found(std::fs::remove_dir_all(&removed))
     }
 
@@ -89,6 +95,16 @@ impl DataDir {
     /// Directory of a cluster of processes.
     pub(super) fn cluster(&self) -> PathBuf {
         self.path.join(CLUSTER_DIRECTORY)
+    }
+
+    /// Archive of the cluster of processes, or of the single server.
+    pub(super) fn archive(&self, is_cluster: bool) -> PathBuf {
+        if is_cluster { self.cluster().join(ARCHIVE_DIRECTORY) } else { self.path.join(ARCHIVE_DIRECTORY) }
+    }
+
+    /// Key of both archives.
+    pub(super) fn archive_key(&self) -> PathBuf {
+        self.pki().join("archive.key")
     }
 
     /// Policy of `--audit`.

@@ -34,6 +34,7 @@ pub fn serve_in_process(settings: InProcess, ready: impl FnOnce(SocketAddr, &Pat
         load: settings.load,
         kubeconfig: None,
         no_controllers: false,
+        no_archive: true,
         audit: false,
         front_proxy: true,
         nodes: None,

@@ -2,6 +2,7 @@
 //! directory, and then runs `pintle apiserver` with the resulting flags.
 
 mod apiserver_flags;
+mod archive;
 mod audit;
 mod cluster;
 mod credentials;
@@ -85,7 +86,7 @@ pub(crate) struct DevArgs {
     /// Store objects in memory; they are lost when the server stops, and stored objects are not changed
     #[arg(long)]
     in_memory: bool,
-    /// Delete all stored objects before the start; certificates stay
+    /// Delete all stored objects and their archive before the start; certificates stay
     #[arg(long, conflicts_with = "in_memory")]
     reset: bool,
     /// Apply manifests at the start: a file, directory, kustomization, pattern or URL, or - for standard input;
@@ -99,6 +100,9 @@ pub(crate) struct DevArgs {
     /// ClusterRoles
     #[arg(long)]
     no_controllers: bool,
+    /// Don't keep an archive of all changes in --data-dir, which covers up to a day and 128 MiB
+    #[arg(long)]
+    no_archive: bool,
     /// Record requests in audit.log in --data-dir, with the bodies of writes, except those that may have
     /// credentials
     #[arg(long)]
@@ -307,6 +311,9 @@ async fn serve(
     stopping: ShutdownSignals,
     ready: impl FnOnce(SocketAddr, &Path),
 ) -> Result<(), Failure> {
+    let archive = prepared.archive(&prepared.directory.archive(false))?;
+    let archiving = move |storage, stop| archive::run(archive, storage, stop);
+
     let stopped = stopping.begun.clone();
     let (sender, receiver) = oneshot::channel();
     let on_listening = |address: SocketAddr| {
@@ -328,7 +335,7 @@ async fn serve(
     };
 
     let (served, completed) =
-        tokio::join!(server::serve(options, "--port", on_listening, stopping), completing);
+        tokio::join!(server::serve(options, "--port", on_listening, stopping, archiving), completing);
     served.and(completed)
 }
 

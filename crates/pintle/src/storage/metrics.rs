@@ -1,12 +1,15 @@
-//! Prometheus metrics of a member, served on the client URLs and on `--listen-metrics-urls`.
+//! Prometheus metrics of a member, served on the client URLs and on `--listen-metrics-urls`; and those of an
+//! archiver.
 
 use super::health;
+use crate::logging;
 use crate::telemetry;
 use axum::Router;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, pending, try_join_all};
 use metrics::Label;
 use pintle_command::failure::{Failure, failed};
 use pintle_raftstore::node::{self, Node};
@@ -70,6 +73,24 @@ pub(super) fn beside(services: Routes, node: Node) -> Routes {
 /// Error of the listener.
 pub(super) async fn serve(listener: TcpListener, node: Node) -> Result<(), Failure> {
     axum::serve(listener, routes(node)).await.map_err(failed)
+}
+
+/// Starts the log and the metrics of `pintle ctl archive run`. The future serves the metrics, until that fails.
+pub(crate) fn start_for_archiver(urls: Vec<String>) -> BoxFuture<'static, Failure> {
+    logging::start_at(false, tracing::Level::INFO, None);
+    telemetry::exporter();
+
+    Box::pin(async move {
+        match try_join_all(urls.into_iter().map(serve_only_metrics)).await {
+            Ok(_) => pending().await,
+            Err(failure) => failure,
+        }
+    })
+}
+
+async fn serve_only_metrics(url: String) -> Result<(), Failure> {
+    let listener = bind(&url).await?;
+    axum::serve(listener, Router::new().route("/metrics", get(metrics))).await.map_err(failed)
 }
 
 fn routes(node: Node) -> Router {

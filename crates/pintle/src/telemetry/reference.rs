@@ -19,6 +19,8 @@ fn metric_reference_is_current() {
         table(process::describe, &[]),
         "## Metrics of the storage".to_owned(),
         table(storage::metrics::describe, &storage_labels),
+        "## Metrics of an archiver".to_owned(),
+        table(pintle_archive::describe_metrics, &[]),
     ];
     generated_page::assert_current("metrics.md", &blocks);
 }

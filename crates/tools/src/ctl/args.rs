@@ -1,5 +1,7 @@
 //! Commands and flags of `pintle ctl`, with the names and meanings of etcdctl and etcdutl.
 
+use super::archive::ArchiveArgs;
+use super::archive::restore::FromArchiveArgs;
 use super::key_args::{DelArgs, GetArgs, LeaseCommand, PutArgs, WatchArgs};
 use super::move_resources::MoveResourcesArgs;
 use super::print::Format;
@@ -122,6 +124,16 @@ Examples:
   pintle ctl snapshot restore backup.db --data-dir /var/lib/pintle"
     )]
     Snapshot(SnapshotCommand),
+    /// Keep a continuous archive, from which any moment can be restored
+    #[command(after_help = "\
+Examples:
+  pintle ctl archive run s3://backups/prod --archive-key-file archive.key
+  pintle ctl archive status /var/backups/prod --archive-key-file archive.key
+  pintle ctl archive verify .pintle/storage-archive \\
+      --archive-key-file .pintle/pki/archive.key
+
+`openssl rand -base64 32` prints a key. Keep a copy: without it, nothing can be restored.")]
+    Archive(ArchiveArgs),
     /// Move the objects of Kubernetes resources to another storage cluster, for --etcd-servers-overrides
     #[command(after_help = "\
 Example:
@@ -267,7 +279,7 @@ pub(super) enum SnapshotCommand {
     Rotate(SnapshotRotateArgs),
     /// Verify a backup, and print its status
     Status(SnapshotStatusArgs),
-    /// Restore a backup or an etcd snapshot to the data directory of a new member
+    /// Restore a backup, an etcd snapshot or a moment of an archive to the data directory of a new member
     #[command(after_help = "\
 Run it once for each member of the new cluster, with the same file, --initial-cluster and --initial-cluster-token.
 The revision is raised so that resourceVersions never decrease; clients have to list all objects again.
@@ -276,8 +288,10 @@ Examples:
   pintle ctl snapshot restore backup.db --data-dir /var/lib/pintle
   pintle ctl snapshot restore backup.db --data-dir /var/lib/pintle --name a \\
       --initial-advertise-peer-urls http://10.0.0.1:2380 --initial-cluster \\
-      a=http://10.0.0.1:2380,b=http://10.0.0.2:2380,c=http://10.0.0.3:2380")]
-    Restore(SnapshotRestoreArgs),
+      a=http://10.0.0.1:2380,b=http://10.0.0.2:2380,c=http://10.0.0.3:2380
+  pintle ctl snapshot restore --from s3://backups/prod --to-time 03:00 \\
+      --archive-key-file archive.key --data-dir /var/lib/pintle")]
+    Restore(Box<SnapshotRestoreArgs>),
     /// Convert a backup to an etcd snapshot for `etcdutl snapshot restore`
     #[command(after_help = "Example:\n  pintle ctl snapshot export backup.db etcd.db")]
     Export(SnapshotExportArgs),
@@ -304,7 +318,8 @@ pub(super) struct SnapshotStatusArgs {
 #[derive(Clone, Debug, Args)]
 pub(super) struct SnapshotRestoreArgs {
     /// Path of the backup or etcd snapshot
-    pub(super) file: PathBuf,
+    #[arg(required_unless_present = "from")]
+    pub(super) file: Option<PathBuf>,
     /// Path to the new data directory; must be empty if it exists
     #[arg(long, value_name = "DIR")]
     pub(super) data_dir: PathBuf,
@@ -329,6 +344,8 @@ pub(super) struct SnapshotRestoreArgs {
     /// Restore a snapshot of an etcd with authentication enabled, without its users and roles
     #[arg(long)]
     pub(super) discard_auth: bool,
+    #[command(flatten)]
+    pub(super) archive: FromArchiveArgs,
 }
 
 /// Flags of `check`.

@@ -3,8 +3,10 @@
 use super::args::ConnectionArgs;
 use super::request_error::RequestError;
 use futures_util::future::join_all;
+use pintle_command::etcd::{self, EtcdServers};
 use pintle_command::failure::{Failure, failed};
 use pintle_storage::dial::{Endpoint, MemberTls, TlsFiles, Transport, dial, error_chain};
+use pintle_storage::etcd::Etcd;
 use pintle_wire::etcdserverpb::cluster_client::ClusterClient;
 use pintle_wire::etcdserverpb::kv_client::KvClient;
 use pintle_wire::etcdserverpb::lease_client::LeaseClient;
@@ -82,6 +84,31 @@ impl Targets {
             voters.join(", ")
         )))
     }
+}
+
+/// Client of all these endpoints, for work that outlasts the failure of a member.
+pub(super) fn storage_client(
+    connection: &ConnectionArgs,
+    endpoints: &[String],
+    prefix: &str,
+) -> Result<Etcd, Failure> {
+    if connection.cert.is_some() != connection.key.is_some() {
+        return Err(failed("--cert and --key must be set together"));
+    }
+
+    let servers = EtcdServers {
+        servers: endpoints.iter().map(|endpoint| endpoint.trim().to_owned()).collect(),
+        ca: connection.cacert.clone(),
+        certificate: connection.cert.clone().zip(connection.key.clone()),
+    };
+
+    let mut options = etcd::options(&servers, prefix);
+    options.connect_timeout = connection.dial_timeout;
+    options.call_timeout = connection.dial_timeout.saturating_add(connection.command_timeout);
+    options.range_timeout = options.range_timeout.max(options.call_timeout);
+
+    Etcd::new(options)
+        .map_err(|error| Failure::with_help(error, "check the client URLs, --cacert, --cert and --key"))
 }
 
 impl Cluster {

@@ -8,6 +8,7 @@
 //! Keys and values are bytes. Only `move_resources` knows which keys belong to a Kubernetes resource.
 
 mod alarm;
+mod archive;
 mod args;
 mod boolean_flags;
 mod certs;
@@ -33,6 +34,7 @@ mod scratch_dir;
 mod snapshot;
 mod watch;
 
+pub use archive::StartTelemetry;
 pub use args::CtlArgs;
 pub use boolean_flags::without_values;
 pub use certs::RenewCertificates;
@@ -59,12 +61,12 @@ Examples:
 ///
 /// # Errors
 /// The failure, with a hint on how to fix it.
-pub fn run(args: &CtlArgs, renew: RenewCertificates) -> Result<(), Failure> {
-    dispatch(args, renew)?;
+pub fn run(args: &CtlArgs, renew: RenewCertificates, telemetry: StartTelemetry) -> Result<(), Failure> {
+    dispatch(args, renew, telemetry)?;
     print::check_written()
 }
 
-fn dispatch(args: &CtlArgs, renew: RenewCertificates) -> Result<(), Failure> {
+fn dispatch(args: &CtlArgs, renew: RenewCertificates, telemetry: StartTelemetry) -> Result<(), Failure> {
     let format = args.write_out;
     match &args.command {
         CtlCommand::Version => {
@@ -74,6 +76,9 @@ fn dispatch(args: &CtlArgs, renew: RenewCertificates) -> Result<(), Failure> {
         }
         CtlCommand::MoveResources(moved) => {
             runtime::block_on_multi_thread(move_resources::run(&args.connection, moved))
+        }
+        CtlCommand::Archive(archived) => {
+            runtime::block_on_multi_thread(archive::run(&args.connection, archived, format, telemetry))
         }
         // Commands on local files need no connection.
         CtlCommand::Check(args) => check::run(args, format),
@@ -119,6 +124,7 @@ async fn run_command(
         CtlCommand::Defrag(args) => defrag::defrag(cluster, *args).await,
         // `dispatch` runs these.
         CtlCommand::MoveResources(_)
+        | CtlCommand::Archive(_)
         | CtlCommand::Snapshot(_)
         | CtlCommand::Check(_)
         | CtlCommand::Certs(_)

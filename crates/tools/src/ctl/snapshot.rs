@@ -1,5 +1,6 @@
 //! `snapshot save`, `snapshot status` and `snapshot restore`.
 
+use super::archive;
 use super::args::{SnapshotRestoreArgs, SnapshotStatusArgs};
 use super::cluster::{Cluster, Connection};
 use super::print::{Fields, Format, Table, bytes, json, outln};
@@ -252,9 +253,14 @@ struct RestoreSummary {
     backup_revision: u64,
     records: u64,
     leases: u64,
+    /// Only from an archive, like the next field.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    timeline: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    backup_unix_millis: Option<i64>,
 }
 
-/// Restores a backup to a new data directory, and prints how to start the member.
+/// Restores a backup or an archive to a new data directory, and prints how to start the member.
 pub(super) fn restore(args: &SnapshotRestoreArgs, format: Format) -> Result<(), Failure> {
     let members = initial_members(
         &args.name,
@@ -262,7 +268,7 @@ pub(super) fn restore(args: &SnapshotRestoreArgs, format: Format) -> Result<(), 
         args.initial_cluster.as_deref().unwrap_or_default(),
     )?;
     let options = RestoreOptions {
-        backup: args.file.clone(),
+        backup: args.file.clone().unwrap_or_default(),
         directory: args.data_dir.clone(),
         name: args.name.clone(),
         members,
@@ -272,10 +278,18 @@ pub(super) fn restore(args: &SnapshotRestoreArgs, format: Format) -> Result<(), 
         discard_auth: args.discard_auth,
     };
 
-    let restored = backup::restore(&options, &mut progress::of_stages()).map_err(failed)?;
+    let (restored, moment) = match &args.archive.from {
+        Some(url) => {
+            let (restored, moment) = archive::restore::run(url, &args.archive, options)?;
+            (restored, Some(moment))
+        }
+        None => (backup::restore(&options, &mut progress::of_stages()).map_err(failed)?, None),
+    };
 
-    if !restored.hashed {
-        warn_of_missing_hash(&args.file);
+    if let Some(file) = &args.file
+        && !restored.hashed
+    {
+        warn_of_missing_hash(file);
     }
 
     let EtcdAuth { users, roles, .. } = restored.discarded_auth;
@@ -297,8 +311,13 @@ pub(super) fn restore(args: &SnapshotRestoreArgs, format: Format) -> Result<(), 
             backup_revision: restored.backed_up,
             records: restored.records,
             leases: restored.leases,
+            timeline: moment.map(|moment| moment.timeline),
+            backup_unix_millis: moment.map(|moment| moment.position.time.0),
         });
     } else {
+        if let Some(moment) = &moment {
+            outln!("{}", archive::restore::describe(&args.archive, moment));
+        }
         print_instructions(args, &restored);
     }
     Ok(())

@@ -4,6 +4,7 @@ mod client;
 mod report;
 
 use crate::api_client::KubeconfigArgs;
+use crate::archive_key::ArchiveKeyArgs;
 use clap::{Args, Subcommand};
 use client::Client;
 use pintle_command::failure::Failure;
@@ -27,6 +28,11 @@ pub struct EncryptionArgs {
     command: EncryptionCommand,
     #[command(flatten)]
     kubeconfig: KubeconfigArgs,
+    /// Directory or s3:// URL of an archive of the storage; warns of old keys that it still needs
+    #[arg(long, global = true, env = "PINTLE_ARCHIVE", hide_env_values = true, value_name = "URL")]
+    archive: Option<String>,
+    #[command(flatten)]
+    archive_key: ArchiveKeyArgs,
 }
 
 #[derive(Clone, Copy, Debug, Subcommand)]
@@ -100,6 +106,17 @@ async fn run_command(args: &EncryptionArgs) -> Result<(), Failure> {
     terminal::print(&report::status(client.config_hash(), &inventory))?;
     for warning in &inventory.warnings {
         eprintln!("warning: {warning}");
+    }
+
+    match &args.archive {
+        Some(url) => {
+            let reader = args.archive_key.reader(url).await?;
+            eprint!("{}", report::archive_warnings(reader.encryption_keys(), &inventory));
+        }
+        None if is_rewrite => eprintln!(
+            "note: backups and archives still need the old keys; --archive shows which, before you remove one"
+        ),
+        None => {}
     }
 
     let unreadable = inventory.total(ValueState::Unreadable);

@@ -1,7 +1,8 @@
 //! Output of `pintle encryption`.
 
-use pintle_command::terminal::columns;
-use pintle_encryption::Inventory;
+use pintle_archive::KeyUse;
+use pintle_command::terminal::{columns, printable};
+use pintle_encryption::{Count, Inventory, ValueState};
 
 pub(super) fn rewrite(inventory: &Inventory) -> String {
     format!("Rewritten values: {}\n{}\n", inventory.rewritten, lines(&inventory.write_failures))
@@ -24,6 +25,22 @@ pub(super) fn status(config_hash: &str, inventory: &Inventory) -> String {
     parts.join("\n")
 }
 
+/// A line for each key that an archive needs, except for those that new values get.
+pub(super) fn archive_warnings(needed: &[KeyUse], inventory: &Inventory) -> String {
+    let mut warnings = Vec::new();
+    for KeyUse { key, last } in needed {
+        let is_current = |count: &Count| count.key == *key && count.state == ValueState::Current;
+        if !inventory.counts.iter().any(is_current) {
+            let key = printable(&key.to_string());
+            warnings.push(format!(
+                "warning: the archive needs {key} for values up to {}; keep that key until this warning is gone",
+                last.time
+            ));
+        }
+    }
+    lines(&warnings)
+}
+
 fn lines(texts: &[String]) -> String {
     texts.iter().flat_map(|text| [text.as_str(), "\n"]).collect()
 }
@@ -44,7 +61,21 @@ fn table(inventory: &Inventory) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pintle_encryption::{Count, KeyName, ValueState};
+    use pintle_encryption::KeyName;
+
+    #[test]
+    fn only_old_keys_of_an_archive_get_a_warning() {
+        let key = |name: &str| KeyName { provider: "aescbc".to_owned(), name: name.to_owned() };
+        let last = serde_json::from_str(r#"{"revision": 7, "time": 0, "sequence": 1}"#).unwrap();
+        let needed = ["old", "new"].map(|name| KeyUse { key: key(name), last });
+        let count =
+            Count { resource: "secrets".to_owned(), key: key("new"), state: ValueState::Current, values: 1 };
+
+        let warnings = archive_warnings(&needed, &Inventory { counts: vec![count], ..Inventory::default() });
+
+        assert!(warnings.starts_with(r#"warning: the archive needs the aescbc key "old""#), "{warnings}");
+        assert_eq!(warnings.lines().count(), 1);
+    }
 
     #[test]
     fn status_has_a_row_for_each_key_and_the_failures() {

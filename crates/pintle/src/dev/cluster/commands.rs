@@ -4,11 +4,15 @@ use super::plan::{MemberPorts, Plan};
 use super::process::ProcessSpec;
 use super::second_storage;
 use crate::dev::{Prepared, file_flag};
+use pintle_command::etcd::{self, EtcdServers};
 use pintle_command::failure::Failure;
 use pintle_command::pki::{Authority, CertificateFiles, CertificateSpec, Renewal, make_directory};
+use pintle_storage::etcd::Etcd;
 use std::path::{Path, PathBuf};
 use time::OffsetDateTime;
 
+/// Default of `--etcd-prefix`.
+pub(super) const STORAGE_PREFIX: &str = "/registry/";
 /// Separates clusters on the same machine.
 const TOKEN: &str = "pintle-dev";
 /// Directory of the storage cluster's certificates.
@@ -53,6 +57,19 @@ impl StorageCredentials {
             member: authority.issued("member", &CertificateSpec::member(), now)?,
             client: authority.issued("client", &client, now)?,
         })
+    }
+
+    /// Client of these members, which connects in the background.
+    ///
+    /// # Errors
+    /// If a certificate can't be read.
+    pub(super) fn connect(&self, members: &[MemberPorts]) -> Result<Etcd, Failure> {
+        let servers = EtcdServers {
+            servers: endpoints(members),
+            ca: Some(self.authority.clone()),
+            certificate: Some((self.client.certificate.clone(), self.client.key.clone())),
+        };
+        etcd::client(&servers, STORAGE_PREFIX)
     }
 }
 

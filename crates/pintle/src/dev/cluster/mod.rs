@@ -16,7 +16,7 @@ pub(super) use plan::PLAN_FILE;
 
 use super::data_dir::in_use_failure;
 use super::greeting::{self, quoted};
-use super::{DevArgs, Prepared, reachable};
+use super::{DevArgs, Prepared, archive, reachable};
 use crate::server;
 use commands::StorageCredentials;
 use pintle_command::clock;
@@ -30,6 +30,7 @@ use process::{Event, ProcessSpec, last_lines, supervise};
 use std::fs::File;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 use table::{Row, Table};
 use time::OffsetDateTime;
@@ -121,6 +122,13 @@ impl Setup<'_> {
         terminal.until_all_serve(0..first_apiserver).await?;
         second_storage::move_objects(&self.plan, &self.storage).await?;
 
+        let archive = prepared.archive(&prepared.directory.archive(true))?;
+        if archive.is_some() {
+            let storage = Arc::new(self.storage.connect(&self.plan.members)?);
+            let stop = processes.archiver.stop.clone();
+            processes.archiver.supervisors.spawn(archive::run(archive, storage, stop));
+        }
+
         eprintln!("starting the API servers");
         processes.apiservers.start(apiservers, first_apiserver, &sender);
         terminal.until_all_serve(first_apiserver..count).await?;
@@ -177,6 +185,8 @@ impl Setup<'_> {
 #[derive(Default)]
 struct Processes {
     storage: ProcessGroup,
+    /// A task of this process.
+    archiver: ProcessGroup,
     apiservers: ProcessGroup,
 }
 
@@ -187,6 +197,7 @@ impl Processes {
         let in_order = async {
             // Open requests of API servers need the storage.
             self.apiservers.stop().await;
+            self.archiver.stop().await;
             self.storage.stop().await;
         };
 

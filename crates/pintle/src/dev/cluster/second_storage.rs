@@ -1,15 +1,12 @@
 //! `--second-storage`: a storage cluster for Events and Leases.
 
-use super::commands::{StorageCredentials, endpoints};
-use super::plan::{MemberPorts, Plan};
+use super::commands::{STORAGE_PREFIX, StorageCredentials, endpoints};
+use super::plan::Plan;
 use pintle_apiserver::OverriddenResource;
-use pintle_command::etcd::{self, EtcdServers};
 use pintle_command::failure::Failure;
 use pintle_tools::ctl::Transfer;
 
 const RESOURCES: [&str; 2] = ["/events", "coordination.k8s.io/leases"];
-/// Default of `--etcd-prefix`.
-const STORAGE_PREFIX: &str = "/registry/";
 
 /// Name of a member, and of its directory.
 pub(super) fn member_name(index: usize) -> String {
@@ -35,16 +32,8 @@ pub(super) async fn move_objects(plan: &Plan, credentials: &StorageCredentials) 
         return Ok(());
     }
 
-    let client = |members: &[MemberPorts]| {
-        let servers = EtcdServers {
-            servers: endpoints(members),
-            ca: Some(credentials.authority.clone()),
-            certificate: Some((credentials.client.certificate.clone(), credentials.client.key.clone())),
-        };
-        etcd::client(&servers, STORAGE_PREFIX)
-    };
-    let main = client(&plan.members)?;
-    let second = client(&plan.second_members)?;
+    let main = credentials.connect(&plan.members)?;
+    let second = credentials.connect(&plan.second_members)?;
     let resources = RESOURCES.map(|text| OverriddenResource::parse(text).expect("it has one slash"));
     let mut transfer = Transfer::new(&main, &second, STORAGE_PREFIX, &resources);
     // The main cluster may be far ahead. The API servers end watches from its revisions.

@@ -15,12 +15,12 @@ mod transfer;
 pub use transfer::Transfer;
 
 use super::args::ConnectionArgs;
+use super::cluster::storage_client;
 use super::print::outln;
 use checks::Revisions;
 use pintle_apiserver::OverriddenResource;
-use pintle_command::etcd::{self, EtcdServers, storage_prefix};
+use pintle_command::etcd::storage_prefix;
 use pintle_command::failure::{Failure, failed};
-use pintle_storage::etcd::Etcd;
 
 /// Flags of `move-resources`.
 #[derive(Clone, Debug, clap::Args)]
@@ -56,8 +56,8 @@ fn resource(text: &str) -> Result<OverriddenResource, &'static str> {
 /// Moves the objects, and prints their number.
 pub(super) async fn run(connection: &ConnectionArgs, args: &MoveResourcesArgs) -> Result<(), Failure> {
     let prefix = storage_prefix(&args.etcd_prefix);
-    let source = client(connection, &connection.endpoints, &prefix)?;
-    let target = client(connection, &args.to, &prefix)?;
+    let source = storage_client(connection, &connection.endpoints, &prefix)?;
+    let target = storage_client(connection, &args.to, &prefix)?;
     let mut transfer = Transfer {
         merges: args.merge,
         keeps_revision: args.keep_revision,
@@ -84,26 +84,6 @@ pub(super) async fn run(connection: &ConnectionArgs, args: &MoveResourcesArgs) -
         outln!("{} more existed there already, so their originals were only deleted", moved.present);
     }
     Ok(())
-}
-
-fn client(connection: &ConnectionArgs, endpoints: &[String], prefix: &str) -> Result<Etcd, Failure> {
-    if connection.cert.is_some() != connection.key.is_some() {
-        return Err(failed("--cert and --key must be set together"));
-    }
-
-    let servers = EtcdServers {
-        servers: endpoints.iter().map(|endpoint| endpoint.trim().to_owned()).collect(),
-        ca: connection.cacert.clone(),
-        certificate: connection.cert.clone().zip(connection.key.clone()),
-    };
-
-    let mut options = etcd::options(&servers, prefix);
-    options.connect_timeout = connection.dial_timeout;
-    options.call_timeout = connection.dial_timeout.saturating_add(connection.command_timeout);
-    options.range_timeout = options.range_timeout.max(options.call_timeout);
-
-    Etcd::new(options)
-        .map_err(|error| Failure::with_help(error, "check --endpoints, --to, --cacert, --cert and --key"))
 }
 
 #[cfg(test)]

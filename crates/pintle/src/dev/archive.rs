@@ -1,0 +1,44 @@
+//! The archive of `pintle dev`: a day of history, in bounded space.
+
+use super::Prepared;
+use pintle_archive::{Archive, Keys, Settings};
+use pintle_command::failure::{Failure, failed};
+use pintle_command::pki::write_atomically;
+use pintle_storage::Storage;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio_util::sync::CancellationToken;
+
+const SETTINGS: Settings = Settings {
+    interval: Duration::from_secs(2),
+    snapshot_interval: Duration::from_secs(3600),
+    retention: Duration::from_secs(24 * 3600),
+    max_bytes: Some(128 << 20),
+};
+
+impl Prepared<'_> {
+    /// Opens the archive in `directory`, and generates its key if that is missing. `None` if there is to be none.
+    pub(super) fn archive(&self, directory: &Path) -> Result<Option<Archive>, Failure> {
+        if self.args.in_memory || self.args.no_archive {
+            return Ok(None);
+        }
+
+        let key_file = self.directory.archive_key();
+        if !key_file.exists() {
+            write_atomically(&key_file, Keys::generate().as_bytes())?;
+        }
+        let keys = Keys::read(&key_file).map_err(failed)?;
+
+        let url = directory.to_str().ok_or_else(|| Failure::NotText(directory.as_os_str().to_owned()))?;
+        Archive::open_or_create(url, keys).map(Some).map_err(failed)
+    }
+}
+
+/// Archives until `stop`. A failure is only logged, because the server works without its archive.
+pub(super) async fn run(archive: Option<Archive>, storage: Arc<dyn Storage>, stop: CancellationToken) {
+    let Some(archive) = archive else { return };
+    if let Err(error) = pintle_archive::run(archive, storage, SETTINGS, stop).await {
+        tracing::error!(%error, "the archive can't be continued; --reset deletes it with all objects");
+    }
+}

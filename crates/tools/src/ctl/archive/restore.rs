@@ -1,0 +1,136 @@
+//! `snapshot restore --from`: merges an archive into a temporary backup, and restores that.
+//!
+//! Nothing is replayed into a running member, whose expiring leases would take revisions.
+
+use crate::archive_key::ArchiveKeyArgs;
+use crate::ctl::interrupt;
+use crate::ctl::progress::{self, Progress};
+use crate::ctl::scratch_dir::ScratchDir;
+use pintle_archive::{Moment, Reader, Target, Timestamp};
+use pintle_command::failure::{Failure, failed};
+use pintle_command::terminal::progress_bar;
+use pintle_raftstore::backup::{self, BackupBuilder, RestoreOptions, Restored};
+use pintle_raftstore::key_index::{ChangeId, Record, Version};
+use std::path::{Path, PathBuf};
+use tokio::runtime::Handle;
+
+const HEADING: &str = "Restore from an archive";
+const SCRATCH_HELP: &str = "choose a directory with more free space with --scratch";
+
+/// Flags of `snapshot restore` for an archive.
+#[derive(Clone, Debug, clap::Args)]
+pub(in crate::ctl) struct FromArchiveArgs {
+    /// Directory or s3:// URL of an archive, in place of FILE; restores its last revision by default
+    #[arg(long, value_name = "URL", conflicts_with = "file", help_heading = HEADING)]
+    pub(in crate::ctl) from: Option<String>,
+    /// Time to restore: 2026-12-28T03:00:00Z, the local '2026-12-28 03:00' or 03:00, or '10m ago'
+    #[arg(long, value_name = "TIME", conflicts_with = "file", help_heading = HEADING)]
+    #[arg(value_parser = Timestamp::parse)]
+    to_time: Option<Timestamp>,
+    /// Revision to restore
+    #[arg(long, value_name = "REVISION", conflicts_with_all = ["file", "to_time"], help_heading = HEADING)]
+    to_revision: Option<u64>,
+    /// Timeline to restore, as `archive status` shows it
+    #[arg(long, value_name = "NUMBER", conflicts_with = "file", help_heading = HEADING)]
+    timeline: Option<u32>,
+    /// Directory for temporary files; needs twice the size of the data [default: $TMPDIR]
+    #[arg(long, value_name = "DIR", conflicts_with = "file", help_heading = HEADING)]
+    scratch: Option<PathBuf>,
+    #[command(flatten)]
+    key: ArchiveKeyArgs,
+}
+
+impl FromArchiveArgs {
+    fn target(&self) -> Target {
+        match (self.to_time, self.to_revision) {
+            (Some(time), _) => Target::Time(time),
+            (None, Some(revision)) => Target::Revision(revision),
+            (None, None) => Target::Latest,
+        }
+    }
+}
+
+/// Restores the archive at `url`. The backup in `options` is ignored.
+pub(in crate::ctl) fn run(
+    url: &str,
+    args: &FromArchiveArgs,
+    mut options: RestoreOptions,
+) -> Result<(Restored, Moment), Failure> {
+    let scratch = ScratchDir::make(&args.scratch.clone().unwrap_or_else(std::env::temp_dir))?;
+    options.backup = scratch.path().join("archive.db");
+
+    let url = url.to_owned();
+    let args = args.clone();
+    interrupt::run(|| scratch.remove(), move || restore(&url, &args, options))?
+}
+
+/// Blocks a thread of the runtime.
+fn restore(
+    url: &str,
+    args: &FromArchiveArgs,
+    mut options: RestoreOptions,
+) -> Result<(Restored, Moment), Failure> {
+    let runtime = Handle::current();
+    let reader = runtime.block_on(args.key.reader(url))?;
+    let moment = runtime.block_on(reader.locate(args.target(), args.timeline)).map_err(failed)?;
+    runtime.block_on(write_backup(&reader, &moment, &options.backup))?;
+
+    // Clients have seen the revisions after the target, too, and those of other timelines.
+    if options.bump > 0 {
+        let undone = reader.highest_revision().saturating_sub(moment.position.revision);
+        options.bump = options.bump.saturating_add(undone);
+    }
+    let restored = backup::restore(&options, &mut progress::of_stages()).map_err(failed)?;
+    Ok((restored, moment))
+}
+
+async fn write_backup(reader: &Reader, moment: &Moment, path: &Path) -> Result<(), Failure> {
+    let unwritable = |error: std::io::Error| Failure::file(path, &error, SCRATCH_HELP);
+    let mut builder = BackupBuilder::new(path).map_err(unwritable)?;
+    let mut add = |record: pintle_archive::Record| {
+        let lease_ttl = i64::try_from(record.lease_ttl).unwrap_or_default();
+        builder.add(&stored(record), lease_ttl)
+    };
+
+    let bar = progress_bar("{msg:10} [{bar:40}] {pos}/{len} files {eta}", "reading", 0);
+    let mut show = |done: u64, total: u64| {
+        bar.set_length(total);
+        bar.set_position(done);
+    };
+    let all_keys: [&[u8]; 1] = [b""];
+    let skipped =
+        reader.state(moment, &all_keys, &mut add, &mut show).await.map_err(|error| match error {
+            pintle_archive::Error::Io(error) => unwritable(error),
+            error => failed(error),
+        })?;
+    bar.finish_and_clear();
+
+    for damage in skipped {
+        eprintln!("warning: {damage}; an earlier snapshot was used, with the same result");
+    }
+
+    let mut progress = Progress::new();
+    let finished = builder.finish(moment.position.revision, &mut |done, total| {
+        progress.show("sorting", done, total);
+    });
+    finished.map_err(|error| Failure::with_help(error, SCRATCH_HELP))
+}
+
+fn stored(record: pintle_archive::Record) -> Record {
+    let at = ChangeId { revision: record.revision, sub: 0 };
+    let version =
+        Version { at, created: record.create_revision, version: record.version, lease: record.lease };
+    Record { key: record.key, value: record.value, version }
+}
+
+/// Lines that say which moment was restored.
+pub(in crate::ctl) fn describe(args: &FromArchiveArgs, moment: &Moment) -> String {
+    let mut text = format!("State of {moment}\n");
+    if let Some(time) = args.to_time {
+        text += &match moment.uncertain_since {
+            Some(since) => format!("It has no change after {time}, and may lack changes after {since}\n"),
+            None => format!("It is the state at {time}\n"),
+        };
+    }
+    text + &format!("Restore all other members with {}\n", moment.flags())
+}
