@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "`json!` calls `serde_json::to_value`")]
 #![allow(clippy::disallowed_types, reason = "tests read and write documents of any shape")]
 
+mod archive;
 mod ctl;
 #[cfg(target_os = "linux")]
 mod deployment;

@@ -1,0 +1,124 @@
+//! Archivers, leaders and the S3 server are killed under load, and no revision is lost or changed.
+
+use super::s3::S3Server;
+use crate::support::start_members;
+use futures_util::{StreamExt, stream};
+use pintle_storage::etcd::Etcd;
+use pintle_storage::{KeyRange, LeaseId, Op, RangeRequest, Revision, Storage, Txn};
+use pintle_testkit::eventually;
+use pintle_testkit::random::Rng;
+use pintle_tests::Directory;
+use pintle_tests::member::Plan;
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+const RESTORES: usize = 100;
+/// A restored member mostly waits, so several run at once.
+const RESTORES_AT_ONCE: usize = 8;
+/// Number of revisions for which each fault lasts.
+const FAULT_REVISIONS: u64 = 50;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn restores_equal_storage_after_archivers_leaders_and_the_bucket_were_killed() {
+    let Some(mut s3) = S3Server::start() else { return };
+    let archive = s3.archive();
+    let directory = Directory::new();
+    let plan = Plan::new(3, "archived");
+    let mut members = start_members(&plan, &directory).await;
+    let storage = plan.storage();
+
+    let start_archiver = |index: usize| {
+        let log = directory.path().join(format!("archiver-{index}.log"));
+        archive.start(&plan.clients, &["--snapshot-interval=2s"], log)
+    };
+    let mut archivers = [start_archiver(0), start_archiver(1)];
+    archive.until(1).await;
+
+    let seed: u64 = rand::random();
+    let lease = storage.lease_grant(Duration::from_secs(3600), None).await.unwrap().id;
+    let mut load = JoinSet::new();
+    load.spawn(write(plan.storage(), lease, seed));
+
+    for (index, archiver) in archivers.iter_mut().enumerate() {
+        archiver.kill();
+        let current = advance(&storage).await;
+        archive.until(current).await;
+        *archiver = start_archiver(index);
+
+        let leader = leader(&storage, &plan).await;
+        members[leader].kill();
+        advance(&storage).await;
+        members[leader] = plan.start(leader, &directory.path().join(Plan::name(leader)));
+    }
+
+    // Writes go on without the bucket, and then without any archiver.
+    s3.kill();
+    advance(&storage).await;
+    s3.restart();
+    archive.until(advance(&storage).await).await;
+
+    for archiver in &mut archivers {
+        archiver.kill();
+    }
+    let last = advance(&storage).await;
+    load.shutdown().await;
+    let archiver = start_archiver(0);
+    let spans = archive.until(last).await;
+    archiver.stop().await;
+
+    assert_eq!(spans.len(), 1, "{spans:?}");
+    archive.ctl(&["archive", "verify", &archive.url]).await.assert_success();
+
+    let mut rng = Rng::new(seed);
+    let revisions: Vec<u64> = (0..RESTORES).map(|_| rng.range(1..last + 1)).collect();
+    let archive = &archive;
+    let storage = &storage;
+    let compare = move |revision: u64| async move {
+        let restored = archive.restored_keys(&["--to-revision", &revision.to_string()]).await;
+        let held = storage.range(RangeRequest::new(KeyRange::all()).at(Revision::new(revision))).await;
+        assert_eq!(restored, held.unwrap().kvs, "revision {revision}, seed {seed}");
+    };
+    stream::iter(revisions).for_each_concurrent(RESTORES_AT_ONCE, compare).await;
+}
+
+/// Puts and deletes random keys, several at a revision, until it is dropped.
+async fn write(storage: Etcd, lease: LeaseId, seed: u64) {
+    let mut rng = Rng::new(seed);
+    loop {
+        let mut txn = Txn::new();
+        for group in 0..=rng.below(3) {
+            let key = format!("/{group}/{}", rng.below(20));
+            txn = txn.then(match rng.below(20) {
+                0 => Op::delete_range(KeyRange::prefix(format!("/{group}/1"))),
+                1..=4 => Op::delete(key),
+                5..=8 => Op::put_leased(key, rng.bytes(16), lease),
+                _ => Op::put(key, rng.bytes(64)),
+            });
+        }
+
+        // A write to a killed leader may fail. Storage itself tells later what it held.
+        if let Err(error) = storage.txn(txn).await {
+            assert!(error.may_retry() || error.may_have_applied(), "{error}");
+        }
+        sleep(Duration::from_millis(5)).await;
+    }
+}
+
+/// Waits for more writes, and returns the current revision.
+async fn advance(storage: &Etcd) -> u64 {
+    let current = async || storage.revision().await.ok().map(Revision::get);
+    let before = eventually!(current().await).await;
+    eventually!(current().await.filter(|revision| *revision >= before + FAULT_REVISIONS)).await
+}
+
+/// Index of the leader, once all members respond.
+async fn leader(storage: &Etcd, plan: &Plan) -> usize {
+    plan.healthy().await;
+    eventually!({
+        let members = storage.members().await.unwrap();
+        let mut statuses = members.iter().map(|member| member.status.as_ref().ok());
+        statuses.position(|status| status.is_some_and(|status| status.leader == Some(status.member)))
+    })
+    .await
+}
