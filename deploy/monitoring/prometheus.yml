@@ -28,3 +28,8 @@ scrape_configs:
   - job_name: etcd
     static_configs:
       - targets: ["10.0.0.11:2381", "10.0.0.12:2381", "10.0.0.13:2381"]
+
+  # --listen-metrics-urls of `pintle ctl archive run`. Delete this job if you have no archive.
+  - job_name: archive
+    static_configs:
+      - targets: ["10.0.0.11:2382"]

@@ -1,7 +1,7 @@
 # Recording and alerting rules for Prometheus. The `runbook_url` of an alert says what to do about it.
 #
-# They expect the jobs of prometheus.yml: `apiserver`, `apiserver-health` and `etcd`. If Prometheus has the metrics of several
-# clusters, the label `cluster` must distinguish them.
+# They expect the jobs of prometheus.yml: `apiserver`, `apiserver-health`, `etcd` and `archive`. If Prometheus has the metrics of
+# several clusters, the label `cluster` must distinguish them.
 groups:
   - name: pintle-apiserver-recordings
     rules:
@@ -422,3 +422,41 @@ groups:
           runbook_url: docs/operations/troubleshooting.md#memory-is-short
           description: >-
             {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory limit.
+
+  - name: pintle-archive-alerts
+    rules:
+      - alert: PintleArchiverDown
+        expr: up{job="archive"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: An archiver is down.
+          runbook_url: docs/operations/troubleshooting.md#the-archive-lags
+          description: Prometheus can't scrape {{ $labels.instance }}.
+
+      # Early, because storage keeps the missing revisions for only about 5 minutes.
+      - alert: PintleArchiveLagging
+        expr: time() - pintle_archive_complete_timestamp_seconds{job="archive"} > 90
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The archive lacks recent changes.
+          runbook_url: docs/operations/troubleshooting.md#the-archive-lags
+          description: For {{ $labels.instance }}, the archive ends {{ $value | humanizeDuration }} ago.
+
+      - alert: PintleArchiveGap
+        expr: time() - pintle_archive_last_gap_timestamp_seconds{job="archive"} < 3600
+        labels: {severity: warning}
+        annotations:
+          summary: The archive has a new gap.
+          runbook_url: docs/operations/troubleshooting.md#the-archive-lags
+          description: The archive of {{ $labels.instance }} lacks revisions, which can't be restored.
+
+      - alert: PintleArchiverFails
+        expr: increase(pintle_archive_failures_total{job="archive"}[10m]) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: An archiver fails repeatedly.
+          runbook_url: docs/operations/troubleshooting.md#the-archive-lags
+          description: Segments, snapshots or deletions of {{ $labels.instance }} fail.

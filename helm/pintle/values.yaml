@@ -279,6 +279,26 @@ backup:
     # Raise it by one for each restore, and never lower it: it selects the members' data directory.
     count: 0
 
+# Continuous archive of the storage in S3 (docs/install/helm.md#continuous-archive). Its pods are placed like those of backups.
+archive:
+  enabled: false
+  # s3://BUCKET/PREFIX
+  url: ""
+  # Secret that you have created, with the encryption key in archive.key.
+  keySecretName: ""
+  # Secret that you have created, with the variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION.
+  credentialsSecretName: ""
+  # One writes, and the other takes over.
+  replicas: 2
+  # How far back a restore can go.
+  retention: 168h
+  resources:
+    requests:
+      cpu: 100m
+      memory: 256Mi
+  podAnnotations: {}
+  podLabels: {}
+
 # NetworkPolicies for incoming connections. Only pods of this release may then connect to the storage.
 # The lists have peers as in a NetworkPolicy: [{ipBlock: {cidr: 192.0.2.0/24}}].
 networkPolicy:

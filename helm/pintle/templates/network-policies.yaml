@@ -50,11 +50,16 @@ spec:
       from:
         {{- /* The hook runs before an upgrade changes this policy, so the list does not depend on values. Objects are moved
         between the clusters from a pod of a member. */}}
-        {{- include "pintle.peers" (list $ "apiserver" "backup" "events" "health-check" "storage") | trim | nindent 8 }}
+        {{- include "pintle.peers" (list $ "apiserver" "archive" "backup" "events" "health-check" "storage") | trim | nindent 8 }}
     - ports: [{port: peer}]
       from:
         {{- include "pintle.peers" (list $ .) | trim | nindent 8 }}
 {{- include "pintle.networkPolicy.metrics" (list $ "metrics") }}
+{{- end }}
+
+{{- if (.Values.archive).enabled }}
+{{- include "pintle.networkPolicy" (list . "archive") }}
+{{- include "pintle.networkPolicy.metrics" (list . "metrics") }}
 {{- end }}
 
 {{- range list "controllerManager" "scheduler" }}

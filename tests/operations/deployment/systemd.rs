@@ -7,7 +7,7 @@ use pintle_tests::program::exists;
 use pintle_tests::{Directory, pintle};
 use std::collections::BTreeMap;
 
-const UNITS: [&str; 2] = ["pintle-storage.service", "pintle-apiserver.service"];
+const UNITS: [&str; 3] = ["pintle-storage.service", "pintle-apiserver.service", "pintle-archive.service"];
 
 #[tokio::test]
 async fn units_are_valid() {

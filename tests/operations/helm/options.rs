@@ -146,7 +146,7 @@ async fn network_policies_allow_the_connections_of_the_release() {
     );
     assert_eq!(
         allowed(&objects, "pintle-storage", "client"),
-        ["apiserver", "backup", "events", "health-check", "storage"]
+        ["apiserver", "archive", "backup", "events", "health-check", "storage"]
     );
     assert_eq!(allowed(&objects, "pintle-storage", "peer"), ["storage"]);
     assert_eq!(allowed(&objects, "pintle-events", "peer"), ["events"]);

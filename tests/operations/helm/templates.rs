@@ -14,8 +14,9 @@ use std::time::Duration;
 const COMMAND_MAX: Duration = Duration::from_secs(60);
 
 /// Values, as flags of Helm, with which the chart must work.
-const VALUES: [&[&str]; 7] = [
+const VALUES: [&[&str]; 8] = [
     &[],
+    &["--set=archive.enabled=true,archive.url=s3://backups/prod,archive.keySecretName=archive-key"],
     &[ALL_VALUES],
     &["--set=certificates.source=secrets", "--set=fullnameOverride=control-plane", "--namespace=tenants"],
     &["--set=storage.replicas=1", "--set=storage.antiAffinity=preferred", "--is-upgrade"],
@@ -50,7 +51,8 @@ const VALUES: [&[&str]; 7] = [
 ];
 
 /// Pods, by the kind of their owner and the end of its name.
-const PODS: [(&str, &str); 4] = [
+const PODS: [(&str, &str); 5] = [
+    ("Deployment", "-archive"),
     ("StatefulSet", "-storage"),
     ("StatefulSet", "-events"),
     ("Deployment", "-apiserver"),

@@ -223,3 +223,23 @@ tests:
           - {labels: '{alertname="PintleApiserverHealthUnknown", cluster="c", instance="unprobed"}', value: 1}
           - {labels: '{alertname="PintleStorageMemberMissing", cluster="c"}', value: 1}
           - {labels: '{alertname="PintleStorageStateRebuilt", cluster="c", instance="m"}', value: 1}
+
+  - name: the archive lags, has a gap or fails
+    interval: 1m
+    input_series:
+      - {series: 'up{job="archive", instance="down"}', values: 0x40}
+      - {series: 'up{job="archive", instance="good"}', values: 1x40}
+      - {series: 'pintle_archive_complete_timestamp_seconds{job="archive", instance="good"}', values: 0+60x40}
+      - {series: 'pintle_archive_complete_timestamp_seconds{job="archive", instance="late"}', values: 0x40}
+      - {series: 'pintle_archive_last_gap_timestamp_seconds{job="archive", instance="good"}', values: -90000x40}
+      - {series: 'pintle_archive_last_gap_timestamp_seconds{job="archive", instance="gap"}', values: 1x40}
+      - {series: 'pintle_archive_failures_total{job="archive", instance="good"}', values: 3x40}
+      - {series: 'pintle_archive_failures_total{job="archive", instance="failing"}', values: 0+1x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing", job="archive"})
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="PintleArchiverDown", instance="down"}', value: 1}
+          - {labels: '{alertname="PintleArchiveLagging", instance="late"}', value: 1}
+          - {labels: '{alertname="PintleArchiveGap", instance="gap"}', value: 1}
+          - {labels: '{alertname="PintleArchiverFails", instance="failing"}', value: 1}

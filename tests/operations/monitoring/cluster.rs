@@ -1,7 +1,9 @@
-//! Three storage members and two API servers, with clients that write and watch.
+//! Three storage members, two API servers and an archiver, with clients that write and watch.
 
 use super::incidents;
+use crate::archive::Archive;
 use crate::support::{CONFIG_MAPS, start_members};
+use pintle_storage::suite::free_ports;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::member::Plan;
@@ -21,9 +23,12 @@ pub(crate) struct Cluster {
     pub(crate) storage: Vec<String>,
     /// Addresses of the API servers.
     pub(crate) servers: Vec<String>,
+    /// Address of the archiver's metrics.
+    pub(crate) archiver: String,
     /// `ca.crt`, `monitoring.crt` and `monitoring.key`.
     pub(crate) certificates: Directory,
     _clients: JoinSet<()>,
+    _archiver: Process,
     _members: Vec<Process>,
     _data: Directory,
 }
@@ -42,6 +47,11 @@ impl Cluster {
 
         let plan = Plan::new(3, "monitoring");
         let members = start_members(&plan, &data).await;
+
+        let archiver = format!("127.0.0.1:{}", free_ports(1).unwrap()[0]);
+        let metrics = format!("--listen-metrics-urls=http://{archiver}");
+        let log = data.path().join("archiver.log");
+        let archiving = Archive::in_directory(&data).start(&plan.clients, &[&metrics], log);
 
         let mut clients = JoinSet::new();
         let mut servers = Vec::new();
@@ -67,8 +77,10 @@ impl Cluster {
         Cluster {
             storage: plan.clients,
             servers,
+            archiver,
             certificates,
             _clients: clients,
+            _archiver: archiving,
             _members: members,
             _data: data,
         }

@@ -89,6 +89,7 @@ fn configuration(cluster: &Cluster) -> String {
         .replace("scrape_interval: 30s", "scrape_interval: 5s\n  evaluation_interval: 1s");
     let members: Vec<&str> = cluster.storage.iter().map(|url| url.trim_start_matches("http://")).collect();
     let text = replace(&text, ":6443", &cluster.servers);
+    let text = replace(&text, ":2382", &[&cluster.archiver]);
     replace(&text, ":2381", &members)
 }
 

@@ -12,11 +12,13 @@ use time::format_description::well_known::Rfc2822;
 
 /// Installed files: path, and source in `deploy/`. Files in `etc` are configuration files, which an upgrade does not
 /// overwrite.
-const FILES: [(&str, &str); 12] = [
+const FILES: [(&str, &str); 14] = [
     ("etc/needrestart/conf.d/pintle.conf", "debian/needrestart.conf"),
     ("etc/pintle/apiserver.env", "systemd/apiserver.env"),
+    ("etc/pintle/archive.env", "systemd/archive.env"),
     ("etc/pintle/storage.env", "systemd/storage.env"),
     ("lib/systemd/system/pintle-apiserver.service", "systemd/pintle-apiserver.service"),
+    ("lib/systemd/system/pintle-archive.service", "systemd/pintle-archive.service"),
     ("lib/systemd/system/pintle-storage.service", "systemd/pintle-storage.service"),
     ("usr/lib/sysusers.d/pintle.conf", "systemd/sysusers.conf"),
     ("usr/lib/tmpfiles.d/pintle.conf", "systemd/tmpfiles.conf"),

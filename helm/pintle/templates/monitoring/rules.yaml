@@ -13,6 +13,7 @@ spec:
   {{- end }}
   {{- $rules
     | replace "job=\"apiserver" (printf "job=\"%s" (include "pintle.job" (list . "apiserver")))
+    | replace "job=\"archive" (printf "job=\"%s" (include "pintle.job" (list . "archive")))
     | replace "job=\"etcd" (printf "job=\"%s" (include "pintle.job" (list . "storage")))
     | replace "runbook_url: docs/" (printf "runbook_url: %s/" (.Values.monitoring.rules.docsURL | default "docs" | trimSuffix "/"))
     | nindent 2 }}
