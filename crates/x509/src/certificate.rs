@@ -17,6 +17,8 @@ pub struct Certificate {
     pub der: Vec<u8>,
     /// 1, 2 or 3.
     pub version: i64,
+    /// Serial number: big-endian, without leading zeros.
+    pub serial_number: Vec<u8>,
     /// Issuer in DER, to build chains.
     pub issuer_der: Vec<u8>,
     /// Subject in DER, to build chains.
@@ -84,6 +86,11 @@ impl Certificate {
         }
     }
 
+    /// Whether `issuer` has signed the certificate. Does not check that it is a CA.
+    pub fn is_issued_by(&self, issuer: &Certificate) -> bool {
+        self.issuer_der == issuer.subject_der && self.check_signature(&issuer.key).is_ok()
+    }
+
     fn parse_whole(mut input: Reader<'_>) -> Result<Certificate, Error> {
         let certificate = Certificate::take(&mut input)?;
         if !input.is_empty() {
@@ -125,6 +132,7 @@ impl Certificate {
         Ok(Certificate {
             der: certificate.whole.to_vec(),
             version,
+            serial_number: der::without_leading_zeros(serial_number).to_vec(),
             issuer_der,
             subject_der,
             subject,
@@ -157,7 +165,7 @@ fn take_version(fields: &mut Reader<'_>) -> Result<i64, Error> {
 }
 
 /// Upstream: x509.parseAI
-fn algorithm_identifier(mut fields: Reader<'_>) -> Result<AlgorithmIdentifier<'_>, Error> {
+pub(crate) fn algorithm_identifier(mut fields: Reader<'_>) -> Result<AlgorithmIdentifier<'_>, Error> {
     let oid = fields.oid().ok_or("x509: malformed OID")?;
     let parameters =
         if fields.is_empty() { &[] } else { fields.any().ok_or("x509: malformed parameters")?.whole };
@@ -165,14 +173,14 @@ fn algorithm_identifier(mut fields: Reader<'_>) -> Result<AlgorithmIdentifier<'_
 }
 
 /// A name in DER, and its attributes. Go has the same error for issuer and subject.
-fn take_name(fields: &mut Reader<'_>) -> Result<(Vec<u8>, Subject), Error> {
+pub(crate) fn take_name(fields: &mut Reader<'_>) -> Result<(Vec<u8>, Subject), Error> {
     let name = fields.element(SEQUENCE).ok_or("x509: malformed issuer")?;
     let subject = Subject::of_certificate(Reader::new(name.content, fields.rules))?;
     Ok((name.whole.to_vec(), subject))
 }
 
 /// Upstream: x509.parseTime
-fn parse_time(validity: &mut Reader<'_>) -> Result<i64, Error> {
+pub(crate) fn parse_time(validity: &mut Reader<'_>) -> Result<i64, Error> {
     if validity.has(UTC_TIME) {
         let time = validity.any().and_then(|time| timestamp::utc(time.content));
         return Ok(time.ok_or("x509: malformed UTCTime")?);

@@ -203,6 +203,11 @@ pub(crate) fn positive(integer: &[u8]) -> Option<&[u8]> {
     integer.iter().position(|byte| *byte != 0).map(|first| &integer[first..])
 }
 
+/// Bytes of an unsigned integer without leading zeros; empty for 0.
+pub(crate) fn without_leading_zeros(integer: &[u8]) -> &[u8] {
+    &integer[integer.iter().take_while(|byte| **byte == 0).count()..]
+}
+
 /// Content of a BIT STRING.
 #[derive(Clone, Copy)]
 pub(crate) struct Bits<'a> {

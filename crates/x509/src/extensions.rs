@@ -39,6 +39,8 @@ pub struct Extensions {
     pub has_unhandled_critical: bool,
     /// Whether certificates below this one need policies.
     pub requires_policies: bool,
+    /// Subject key identifier, which the revocation lists of a CA repeat.
+    pub(crate) key_id: Option<Vec<u8>>,
 }
 
 /// Whether a certificate is that of a CA.
@@ -50,10 +52,10 @@ pub struct BasicConstraints {
     pub max_path_length: Option<u64>,
 }
 
-struct Extension<'a> {
-    oid: String,
-    is_critical: bool,
-    value: Reader<'a>,
+pub(crate) struct Extension<'a> {
+    pub(crate) oid: String,
+    pub(crate) is_critical: bool,
+    pub(crate) value: Reader<'a>,
 }
 
 impl Extensions {
@@ -72,6 +74,11 @@ impl Extensions {
     /// Adds an extension. Returns whether Go understands it.
     fn add(&mut self, extension: &Extension<'_>) -> Result<bool, Error> {
         let value = extension.value;
+        if extension.oid == SUBJECT_KEY_ID {
+            let mut reader = value;
+            self.key_id = reader.element(OCTET_STRING).map(|id| id.content.to_vec());
+        }
+
         match extension.oid.as_str() {
             KEY_USAGE => {
                 self.forbids_signing_certificates = forbids_signing(value).ok_or("x509: invalid key usage")?
@@ -100,7 +107,7 @@ impl Extensions {
 }
 
 /// Upstream: x509.parseExtension
-fn parse_extension_list(mut list: Reader<'_>) -> Result<Vec<Extension<'_>>, Error> {
+pub(crate) fn parse_extension_list(mut list: Reader<'_>) -> Result<Vec<Extension<'_>>, Error> {
     let mut extensions = Vec::new();
     let mut seen = HashSet::new();
     while !list.is_empty() {

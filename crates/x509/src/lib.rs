@@ -1,5 +1,5 @@
-//! PEM, certificates, certificate requests and keys, read as Go's standard library reads them, with its
-//! errors.
+//! PEM, certificates, certificate requests, revocation lists and keys, read as Go's standard library reads
+//! them, with its errors.
 //!
 //! Go programs act on the bytes that Pintle has judged: a signer issues a certificate for the subject that Go
 //! finds in a request. So this is the only reader of these formats. It does no I/O, knows no clock and
@@ -18,7 +18,10 @@ pub mod pem;
 mod private_key;
 mod public_key;
 mod request;
+mod revocation_file;
+mod revocation_list;
 mod signature;
+mod signing;
 mod small_rsa;
 mod subject;
 mod timestamp;
@@ -33,6 +36,8 @@ pub use extensions::{BasicConstraints, Extensions};
 pub use private_key::{KeyEncoding, PrivateKey};
 pub use public_key::{Curve, PublicKey};
 pub use request::CertificateRequest;
+pub use revocation_file::RevocationFile;
+pub use revocation_list::{RevocationEntry, RevocationList};
 pub use signature::SignatureError;
 pub use small_rsa::SmallRsaKey;
 pub use subject::Subject;

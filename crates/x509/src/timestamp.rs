@@ -1,6 +1,6 @@
 //! UTCTime and GeneralizedTime. Go accepts a text only if it prints the parsed time in the same way.
 
-use time::{Date, Month};
+use time::{Date, Month, OffsetDateTime};
 
 pub(crate) const UTC_TIME: u8 = 0x17;
 pub(crate) const GENERALIZED_TIME: u8 = 0x18;
@@ -34,6 +34,18 @@ pub(crate) fn generalized(mut text: &[u8]) -> Option<i64> {
         text = &fraction[digits..];
     }
     Some(minute + second - zone(text)?)
+}
+
+/// Tag and text of a Unix time in seconds: UTCTime before 2050 (RFC 5280, section 5.1.2.4).
+pub(crate) fn format(seconds: i64) -> Option<(u8, String)> {
+    let time = OffsetDateTime::from_unix_timestamp(seconds).ok()?;
+    let (hour, minute, second) = time.to_hms();
+    let rest = format!("{:02}{:02}{hour:02}{minute:02}{second:02}Z", u8::from(time.month()), time.day());
+
+    Some(match time.year() {
+        year @ 1950..2050 => (UTC_TIME, format!("{:02}{rest}", year % 100)),
+        year => (GENERALIZED_TIME, format!("{year:04}{rest}")),
+    })
 }
 
 /// Unix time in seconds of `MMDDhhmm`.
