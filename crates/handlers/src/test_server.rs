@@ -81,6 +81,7 @@ fn config() -> Config {
             key: "server.key".into(),
             named: Vec::new(),
             client_ca: None,
+            client_crl: None,
             min_version: TlsVersion::Tls12,
             cipher_suites: Vec::new(),
         },

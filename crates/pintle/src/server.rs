@@ -179,7 +179,7 @@ pub(crate) fn config(options: Options) -> Result<Config, Failure> {
 /// Files of the serving certificate. Generates a self-signed one if none is configured, in the same files as
 /// kube-apiserver.
 fn tls_files(options: &Options) -> Result<TlsFiles, Failure> {
-    let Tls { certificate, named, client_ca, min_version, cipher_suites } = options.tls.clone();
+    let Tls { certificate, named, client_ca, client_crl, min_version, cipher_suites } = options.tls.clone();
     let (certificate, key) = match certificate {
         Certificate::Files { certificate, key } => (certificate, key),
         Certificate::SelfSigned(directory) => {
@@ -190,7 +190,7 @@ fn tls_files(options: &Options) -> Result<TlsFiles, Failure> {
             files
         }
     };
-    Ok(TlsFiles { certificate, key, named, client_ca, min_version, cipher_suites })
+    Ok(TlsFiles { certificate, key, named, client_ca, client_crl, min_version, cipher_suites })
 }
 
 #[cfg(test)]

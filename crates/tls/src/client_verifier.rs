@@ -1,7 +1,7 @@
 //! Verification of client certificates by a server.
 
 use crate::AllowedClients;
-use crate::certificate::Purpose;
+use crate::certificate::{Certificate, Purpose};
 use crate::handshake::{PeerRules, verify_signature};
 use crate::verify::CaBundle;
 use rustls::client::danger::HandshakeSignatureValid;
@@ -24,7 +24,7 @@ pub enum ClientAuth {
 }
 
 /// CA bundles that verify client certificates.
-#[derive(Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Authorities {
     pub(crate) clients: Option<Arc<CaBundle>>,
     pub(crate) proxies: Option<Arc<CaBundle>>,
@@ -37,6 +37,12 @@ impl Authorities {
             first.as_ref().map(Arc::as_ptr) == other.as_ref().map(Arc::as_ptr)
         };
         is_same(&self.clients, &other.clients) && is_same(&self.proxies, &other.proxies)
+    }
+
+    /// Whether a client with this chain is revoked.
+    pub(crate) fn is_revoked(&self, chain: &[Certificate]) -> bool {
+        let Some((leaf, intermediates)) = chain.split_first() else { return false };
+        self.clients.iter().chain(&self.proxies).any(|bundle| bundle.is_revoked(leaf, intermediates))
     }
 
     /// Subjects of all CAs, each once.

@@ -111,6 +111,7 @@ fn go_text(error: &Error) -> String {
         Error::InvalidCertificate(CertificateError::UnknownIssuer) => {
             InvalidCertificate::UnknownAuthority { hint: None }.to_string()
         }
+        Error::InvalidCertificate(CertificateError::Revoked) => InvalidCertificate::Revoked.to_string(),
         Error::InvalidCertificate(CertificateError::Other(other)) => other.0.to_string(),
         other => return format!("tls: {other}"),
     };

@@ -31,6 +31,9 @@ pub enum InvalidCertificate {
         /// Start of the validity.
         not_before: i64,
     },
+    /// It or one of its issuers is on a revocation list.
+    #[error("x509: certificate is revoked")]
+    Revoked,
     /// No chain leads to a trusted CA.
     #[error("x509: certificate signed by unknown authority{}", Hint(.hint))]
     UnknownAuthority {
@@ -124,6 +127,7 @@ impl From<InvalidCertificate> for rustls::Error {
                 Error::NotValidYetContext { time: at(now), not_before: at(not_before) }
             }
             InvalidCertificate::UnknownAuthority { hint: None } => Error::UnknownIssuer,
+            InvalidCertificate::Revoked => Error::Revoked,
             other => Error::Other(OtherError(Arc::new(other))),
         })
     }

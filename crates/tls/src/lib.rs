@@ -8,6 +8,7 @@
 //! key_pair  sni                        certificates with private keys, and those for single names
 //! server  server_config  protocol      servers
 //! client_verifier  allowed_clients     verification of their clients
+//! client_trust  revoked  revocable     their CAs, revocation lists, and the end of revoked connections
 //! client  first_bytes  error_text      clients
 //! ```
 //!
@@ -17,6 +18,7 @@ mod allowed_clients;
 mod certificate;
 mod certificate_file;
 mod client;
+mod client_trust;
 mod client_verifier;
 mod error_text;
 mod first_bytes;
@@ -27,6 +29,8 @@ mod names;
 mod pem;
 mod protocol;
 mod reload;
+mod revocable;
+mod revoked;
 mod server;
 mod server_config;
 mod small_rsa;
@@ -43,6 +47,8 @@ pub use invalid_certificate::InvalidCertificate;
 pub use pem::Pem;
 pub use pintle_x509::Subject;
 pub use protocol::{TlsProtocol, TlsVersions};
+pub use revocable::{Revocable, TrackedClient};
+pub use revoked::{CRL_METRIC_LABELS, describe_crl_metrics};
 pub use server::{ServerFiles, ServerTls};
 pub use sni::NamedCertificate;
 pub use verify::CaBundle;

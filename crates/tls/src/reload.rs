@@ -62,6 +62,11 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
         self.state.lock().generation
     }
 
+    /// Whether the last read has failed or has not ended, so that the files may have another value.
+    pub(crate) fn is_stale(&self) -> bool {
+        self.state.lock().failure.is_some() || self.reading.available_permits() == 0
+    }
+
     /// The current value. Reads the files if the last read was more than a second ago. Invalid files are ignored, as
     /// they may be partly written.
     pub(crate) async fn current(self: &Arc<Self>) -> Arc<T> {

@@ -1,18 +1,25 @@
 //! TLS for servers: certificates, and CA bundles for clients. Changed files apply to new connections.
 
-use crate::client_verifier::{Authorities, ClientAuth};
+use crate::client_trust::ClientTrust;
+use crate::client_verifier::ClientAuth;
 use crate::key_pair::load_key_pair;
 use crate::reload::Reloaded;
+use crate::revocable::TrackedClient;
 use crate::server_config::{Loaded, LoadedFiles, NamedKeyPair, ServerOptions};
 use crate::sni::NamedCertificate;
 use crate::verify::CaBundle;
-use crate::{AllowedClients, TlsError, TlsProtocol, certificate_file};
+use crate::{AllowedClients, TlsError, TlsProtocol};
 use parking_lot::Mutex;
 use rustls::ServerConfig;
+use rustls::pki_types::CertificateDer;
 use rustls::sign::CertifiedKey;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
+
+/// Interval at which [`ServerTls::watch_files`] checks the files.
+const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Files and client authentication of a server.
 #[derive(Clone, Debug, Default)]
@@ -27,6 +34,8 @@ pub struct ServerFiles {
     pub client_ca: Option<PathBuf>,
     /// CA bundle that verifies the client certificates of authenticating proxies. Requires [`ClientAuth::Request`].
     pub proxy_ca: Option<PathBuf>,
+    /// File with revocation lists of these CAs and their intermediates. Requires `client_ca` or `proxy_ca`.
+    pub crl: Option<PathBuf>,
     /// Whether clients must have a certificate. Requires `client_ca`.
     pub require_client: bool,
     /// Client certificates to accept. Requires `client_ca`.
@@ -43,8 +52,7 @@ pub struct ServerTls(Arc<Source>);
 struct Source {
     key_pair: Arc<Reloaded<CertifiedKey>>,
     named: Vec<NamedKeyPair>,
-    authorities: Option<Arc<Reloaded<CaBundle>>>,
-    proxy_authorities: Option<Arc<Reloaded<CaBundle>>>,
+    trust: ClientTrust,
     options: ServerOptions,
     loaded: Mutex<Loaded>,
 }
@@ -69,6 +77,7 @@ impl ServerTls {
             named,
             client_ca,
             proxy_ca,
+            crl,
             require_client,
             allowed,
             client_auth,
@@ -91,28 +100,19 @@ impl ServerTls {
         };
         let load_named =
             |named: NamedCertificate| load_pair(named.certificate, named.key).map(|pair| (named.names, pair));
-        let load_bundle = |path: PathBuf| {
-            Reloaded::load(vec![path.clone().into()], move |pem| {
-                certificate_file::client_authorities(&path, &pem[0]).map(CaBundle::new)
-            })
-        };
 
         let key_pair = load_pair(certificate, key)?;
         let named = named.into_iter().map(load_named).collect::<Result<Vec<_>, _>>()?;
-        let authorities = client_ca.map(load_bundle).transpose()?;
-        let proxy_authorities = proxy_ca.map(load_bundle).transpose()?;
+        let trust = ClientTrust::load(client_ca, proxy_ca, crl)?;
 
         let files = LoadedFiles {
             key_pair: key_pair.last(),
             named: named.iter().map(|(_, pair)| pair.last()).collect(),
-            authorities: Authorities {
-                clients: authorities.as_ref().map(|authorities| authorities.last()),
-                proxies: proxy_authorities.as_ref().map(|authorities| authorities.last()),
-            },
+            authorities: trust.authorities(),
         };
         let options = ServerOptions { allowed, client_auth, protocol, provider };
         let loaded = Mutex::new(options.load(files, &named)?);
-        Ok(ServerTls(Arc::new(Source { key_pair, named, authorities, proxy_authorities, options, loaded })))
+        Ok(ServerTls(Arc::new(Source { key_pair, named, trust, options, loaded })))
     }
 
     /// Configuration for a new connection. Reloads changed files.
@@ -136,10 +136,7 @@ impl ServerTls {
         for (_, pair) in &source.named {
             named.push(pair.current().await);
         }
-        let authorities = Authorities {
-            clients: current(source.authorities.as_ref()).await,
-            proxies: current(source.proxy_authorities.as_ref()).await,
-        };
+        let authorities = source.trust.current().await;
         let files = LoadedFiles { key_pair, named, authorities };
 
         let mut loaded = source.loaded.lock();
@@ -155,19 +152,34 @@ impl ServerTls {
 
     /// CA bundle for clients; `None` if there is none. Does not reload it, unlike [`ServerTls::current`].
     pub fn authorities(&self) -> Option<Arc<CaBundle>> {
-        self.0.authorities.as_ref().map(|authorities| authorities.last())
+        self.0.trust.last.lock().authorities.clients.clone()
     }
 
     /// CA bundle for authenticating proxies; `None` if there is none. Does not reload it, unlike
     /// [`ServerTls::current`].
     pub fn proxy_authorities(&self) -> Option<Arc<CaBundle>> {
-        self.0.proxy_authorities.as_ref().map(|authorities| authorities.last())
+        self.0.trust.last.lock().authorities.proxies.clone()
     }
-}
 
-async fn current(authorities: Option<&Arc<Reloaded<CaBundle>>>) -> Option<Arc<CaBundle>> {
-    match authorities {
-        Some(authorities) => Some(authorities.current().await),
-        None => None,
+    /// Whether the server has a file with revocation lists.
+    pub fn has_crl(&self) -> bool {
+        self.0.trust.crl.is_some()
+    }
+
+    /// Registers a connection with the certificates of its handshake, so that their revocation closes it.
+    pub fn track(&self, chain: &[CertificateDer<'_>]) -> TrackedClient {
+        self.0.trust.track(chain, self.0.options.client_auth)
+    }
+
+    /// Reloads changed files, and never returns. New connections reload them too. This serves the open ones, whose
+    /// client certificates may have been revoked, or be signed by a CA that was removed.
+    pub async fn watch_files(self) {
+        loop {
+            if let Some(crl) = &self.0.trust.crl {
+                crl.observe();
+            }
+            tokio::time::sleep(RELOAD_INTERVAL).await;
+            self.reload().await;
+        }
     }
 }

@@ -5,8 +5,10 @@
 use crate::certificate::{Certificate, Purpose};
 use crate::invalid_certificate::InvalidCertificate;
 use crate::names;
+use crate::revoked::Revoked;
 use pintle_x509::PublicKey;
 use rustls::DistinguishedName;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Most signatures to verify per chain, as clients choose which certificates they send.
@@ -14,27 +16,54 @@ const SIGNATURES_MAX: usize = 100;
 
 /// Certificates of trusted CAs.
 #[derive(Clone, Debug, Default)]
-pub struct CaBundle(Vec<Certificate>);
+pub struct CaBundle {
+    certificates: Vec<Certificate>,
+    revoked: Option<Arc<Revoked>>,
+}
 
 impl CaBundle {
     /// Trusts these certificates.
     pub fn new(certificates: Vec<Certificate>) -> CaBundle {
-        CaBundle(certificates)
+        CaBundle { certificates, revoked: None }
+    }
+
+    /// The same CAs, but these certificates are rejected.
+    pub(crate) fn without(&self, revoked: Option<Arc<Revoked>>) -> CaBundle {
+        CaBundle { certificates: self.certificates.clone(), revoked }
+    }
+
+    /// Whether a certificate is revoked, one that was sent with it, or a CA of the bundle that has signed one of them.
+    /// This holds for an expired certificate too, whose watches may still be open.
+    pub(crate) fn is_revoked(&self, leaf: &Certificate, intermediates: &[Certificate]) -> bool {
+        let Some(revoked) = &self.revoked else { return false };
+        // Nobody can revoke a root, and it may have the serial number of a certificate that it has signed.
+        let is_revoked_ca =
+            |ca: &Certificate| ca.parsed.issuer_der != ca.parsed.subject_der && revoked.contains(&ca.parsed);
+        let has_signed = |ca: &Certificate| {
+            [leaf].into_iter().chain(intermediates).any(|child| child.parsed.is_issued_by(&ca.parsed))
+        };
+
+        revoked.contains(&leaf.parsed)
+            || intermediates.iter().any(is_revoked_ca)
+            || self.certificates.iter().any(|ca| is_revoked_ca(ca) && has_signed(ca))
     }
 
     /// Whether the bundle has no certificates.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.certificates.is_empty()
     }
 
     /// Whether both bundles have a certificate in common.
     pub fn overlaps(&self, other: &CaBundle) -> bool {
-        self.0.iter().any(|first| other.0.iter().any(|other| first.der == other.der))
+        self.certificates.iter().any(|first| other.certificates.iter().any(|other| first.der == other.der))
     }
 
     /// Subjects of the CAs, for the certificate request in a handshake.
     pub fn subjects(&self) -> Vec<DistinguishedName> {
-        self.0.iter().map(|authority| DistinguishedName::from(authority.parsed.subject_der.clone())).collect()
+        self.certificates
+            .iter()
+            .map(|authority| DistinguishedName::from(authority.parsed.subject_der.clone()))
+            .collect()
     }
 
     /// Verifies a certificate at `now`, a Unix time. Returns the Unix time in seconds until which the chain is valid.
@@ -49,10 +78,19 @@ impl CaBundle {
         now: Duration,
     ) -> Result<u64, InvalidCertificate> {
         check_certificate(leaf, now)?;
+        if self.is_revoked(leaf, intermediates) {
+            return Err(InvalidCertificate::Revoked);
+        }
 
-        let mut search =
-            Search { roots: &self.0, intermediates, purpose, now, signatures: 0, root_error: None };
-        if self.0.iter().any(|root| root.der == leaf.der) {
+        let mut search = Search {
+            roots: &self.certificates,
+            intermediates,
+            purpose,
+            now,
+            signatures: 0,
+            root_error: None,
+        };
+        if self.certificates.iter().any(|root| root.der == leaf.der) {
             return search.accept(&[leaf]);
         }
         search.build_chains(&[leaf])

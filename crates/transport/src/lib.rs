@@ -23,7 +23,7 @@ pub use kubelet::{Backend, KubeletAddress, Kubelets, Unreachable};
 pub use server::{
     Body, BodyError, ChangeOrigin, ClientConnection, DISCARDED_MAX, Handler, Handover, Incoming, Listener,
     LongRunning, LongTarget, MovableConnections, ProxiedResponse, Response, ServeOptions, ShutdownPhases,
-    UnsentChanges, UpgradedConnection, UpgradedConnections, serve, serve_connection, server_tls, watch_files,
+    UnsentChanges, UpgradedConnection, UpgradedConnections, serve, serve_connection, server_tls,
     yield_to_connection,
 };
 pub use spdy::{SPDY_PROTOCOL, SpdyFrame, SpdyReader, SpdyWriter};

@@ -427,9 +427,10 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
         directory: "tls/src",
         levels: &[
             &["client", "server"],
-            &["server_config"],
+            &["client_trust", "server_config"],
             &["client_verifier"],
             &["allowed_clients", "handshake", "key_pair", "sni", "verify"],
+            &["revocable", "revoked"],
             &["certificate_file"],
             &["certificate"],
             &["error_text", "names", "small_rsa"],
@@ -440,9 +441,10 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
     ModuleOrder {
         directory: "x509/src",
         levels: &[
-            &["bundle"],
+            &["bundle", "revocation_file"],
+            &["revocation_list"],
             &["certificate", "request"],
-            &["extensions", "signature"],
+            &["extensions", "signature", "signing"],
             &["constraints", "small_rsa"],
             &["algorithm", "private_key"],
             &["alt_names", "public_key", "subject"],

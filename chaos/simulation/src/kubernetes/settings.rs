@@ -87,6 +87,7 @@ pub(super) fn defaults(directory: &Path) -> Config {
             key: directory.join(KEY_FILE),
             named: Vec::new(),
             client_ca: None,
+            client_crl: None,
             min_version: Default::default(),
             cipher_suites: Vec::new(),
         },

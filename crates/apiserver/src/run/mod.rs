@@ -43,7 +43,7 @@ use pintle_storage::{Storage, StorageClusters};
 use pintle_telemetry::{ConfigReloads, Exporter, describe_metrics};
 use pintle_tls::TlsError;
 use pintle_transport::{
-    KubeconfigError, Kubelets, ServeOptions, ShutdownPhases, UpgradedConnections, server_tls, watch_files,
+    KubeconfigError, Kubelets, ServeOptions, ShutdownPhases, UpgradedConnections, server_tls,
 };
 use pintle_watchcache::{Config as CacheConfig, ResourceConfig, SeparatePrefix, WatchCache};
 use std::net::SocketAddr;
@@ -242,7 +242,7 @@ async fn start_and_serve(
     }
     spawn(left_behind::warn(Arc::clone(&server)).boxed());
 
-    tasks.spawn(watch_files(tls.clone(), halt.clone()));
+    spawn(tls.clone().watch_files().boxed());
     if let Some(file) = authorizers.file {
         spawn(background::authorization_config::run(Arc::clone(&server), file, authorizers.factory).boxed());
     }

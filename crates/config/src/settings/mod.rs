@@ -147,6 +147,8 @@ pub struct TlsFiles {
     pub named: Vec<NamedCertificate>,
     /// CA bundle that verifies client certificates. Without it, client certificates are ignored.
     pub client_ca: Option<PathBuf>,
+    /// Revocation lists for the certificates of clients and of the front proxy; may also be DER.
+    pub client_crl: Option<PathBuf>,
     /// Clients that only have older versions are rejected.
     pub min_version: TlsVersion,
     /// Cipher suites for TLS 1.2 by IANA name; empty for all secure ones. Those of TLS 1.3 are not

@@ -207,11 +207,12 @@ fn socket(directory: &Path) -> Option<String> {
 }
 
 fn tls(files: &ClientUrlTls) -> Result<ServerTls, Failure> {
-    let ClientUrlTls { certificate, key, trusted_ca } = files.clone();
+    let ClientUrlTls { certificate, key, trusted_ca, crl } = files.clone();
     let files = TlsFiles {
         certificate,
         key,
         client_ca: Some(trusted_ca),
+        crl,
         require_client: true,
         ..TlsFiles::default()
     };

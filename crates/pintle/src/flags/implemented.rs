@@ -165,6 +165,10 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
         "CA bundle that verifies client certificates, which the embedded storage requires (PEM)",
     ),
     (
+        "embedded-storage-client-crl-file",
+        "Revocation lists for the client certificates of the embedded storage (PEM or DER)",
+    ),
+    (
         "embedded-storage-max-cluster-version",
         "Limit of the embedded storage's cluster version, which keeps a downgrade possible; 0 means no limit",
     ),
@@ -238,6 +242,10 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
     (
         "client-ca-file",
         "CA bundle that verifies client certificates (PEM); the common name is the user, each organization a group",
+    ),
+    (
+        "client-crl-file",
+        "Revocation lists for clients and the front proxy (PEM or DER); see `pintle ctl revoke`",
     ),
     ("token-auth-file", "File with static bearer tokens (CSV): token,user,uid,\"group1,group2\""),
     (

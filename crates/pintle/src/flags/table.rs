@@ -13,7 +13,7 @@ const HIDDEN: [(&str, &str, &str); 4] = [
 ];
 
 /// Flags that kube-apiserver does not have: group, name, type, default.
-const OWN: [(&str, &str, &str, &str); 18] = [
+const OWN: [(&str, &str, &str, &str); 20] = [
     ("Generic", "controllers", "bool", "false"),
     ("Generic", "root-ca-file", "string", ""),
     ("Generic", "balance-connections", "bool", "false"),
@@ -22,6 +22,7 @@ const OWN: [(&str, &str, &str, &str); 18] = [
     ("Generic", "plain-git-version", "bool", "false"),
     // k3s adds it to kube-apiserver, and always sets it.
     ("Secure serving", "advertise-port", "int", ""),
+    ("Authentication", "client-crl-file", "string", ""),
     ("Authorization", "aggregated-cluster-roles", "bool", "false"),
     ("Admission", "default-service-accounts", "bool", "false"),
     ("Admission", "webhook-circuit-breaker", "bool", "true"),
@@ -32,6 +33,7 @@ const OWN: [(&str, &str, &str, &str); 18] = [
     ("Etcd", "embedded-storage-cert-file", "string", ""),
     ("Etcd", "embedded-storage-key-file", "string", ""),
     ("Etcd", "embedded-storage-trusted-ca-file", "string", ""),
+    ("Etcd", "embedded-storage-client-crl-file", "string", ""),
     ("Etcd", "embedded-storage-state-cache-bytes", "int", "4194304"),
     ("Etcd", "watch-history-bytes", "int", ""),
 ];

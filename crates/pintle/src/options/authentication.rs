@@ -224,6 +224,7 @@ mod tests {
             certificate,
             named: Vec::new(),
             client_ca: None,
+            client_crl: None,
             min_version: TlsVersion::Tls12,
             cipher_suites: Vec::new(),
         };

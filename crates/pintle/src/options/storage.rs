@@ -124,12 +124,18 @@ fn client_urls(flags: &FlagValues, errors: &mut OptionErrors) -> (Vec<String>, O
     let certificate = flags.path("embedded-storage-cert-file");
     let key = flags.path("embedded-storage-key-file");
     let trusted_ca = flags.path("embedded-storage-trusted-ca-file");
+    let crl = flags.path("embedded-storage-client-crl-file");
     let has_https = urls.iter().any(|url| url.starts_with("https://"));
     let tls = match (certificate, key, trusted_ca) {
         (Some(certificate), Some(key), Some(trusted_ca)) => {
-            Some(ClientUrlTls { certificate, key, trusted_ca })
+            Some(ClientUrlTls { certificate, key, trusted_ca, crl })
         }
-        (None, None, None) if !has_https => None,
+        (None, None, None) if !has_https => {
+            if crl.is_some() {
+                errors.add("--embedded-storage-client-crl-file needs --embedded-storage-trusted-ca-file");
+            }
+            None
+        }
         _ => {
             errors.add(format!(
                 "--{FLAG} with https:// needs --embedded-storage-cert-file, --embedded-storage-key-file and \

@@ -63,6 +63,7 @@ pub(super) fn read(flags: &FlagValues, errors: &mut OptionErrors, warnings: &mut
         certificate: certificate(flags, errors),
         named: flags.named_certificates("tls-sni-cert-key"),
         client_ca: flags.path("client-ca-file"),
+        client_crl: flags.path("client-crl-file"),
         min_version: if only_13 { TlsVersion::Tls13 } else { min_version },
         cipher_suites,
     }

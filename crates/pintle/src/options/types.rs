@@ -100,6 +100,8 @@ pub(crate) struct Tls {
     pub(crate) named: Vec<NamedCertificate>,
     /// CA bundle that verifies client certificates; without it client certificates are ignored.
     pub(crate) client_ca: Option<PathBuf>,
+    /// Revocation lists for the certificates of clients and of the front proxy.
+    pub(crate) client_crl: Option<PathBuf>,
     /// Minimum TLS version.
     pub(crate) min_version: TlsVersion,
     /// Cipher suites of TLS 1.2, by IANA name; all supported ones if empty.
@@ -191,6 +193,8 @@ pub(crate) struct ClientUrlTls {
     pub(crate) key: PathBuf,
     /// CA bundle that verifies client certificates.
     pub(crate) trusted_ca: PathBuf,
+    /// Revocation lists for client certificates.
+    pub(crate) crl: Option<PathBuf>,
 }
 
 /// Format, verbosity and streams of the log.

@@ -117,6 +117,9 @@ pub(crate) struct StorageArgs {
     /// CA bundle that verifies client certificates; clients without one are rejected
     #[arg(long, value_name = "FILE")]
     pub(super) trusted_ca_file: Option<PathBuf>,
+    /// Revocation lists for client certificates (PEM or DER); see `pintle ctl revoke`
+    #[arg(long, value_name = "FILE", requires = "cert_file")]
+    pub(super) client_crl_file: Option<PathBuf>,
     /// Enable client certificate authentication
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value = "false",
           default_missing_value = "true", action = ArgAction::Set, value_parser = switch)]
@@ -144,6 +147,9 @@ pub(crate) struct StorageArgs {
     /// CA bundle that verifies certificates of peers; peers without one are rejected
     #[arg(long, value_name = "FILE")]
     pub(super) peer_trusted_ca_file: Option<PathBuf>,
+    /// Revocation lists for the client certificates of peers (PEM or DER)
+    #[arg(long, value_name = "FILE", requires = "peer_cert_file")]
+    pub(super) peer_crl_file: Option<PathBuf>,
     /// Enable client certificate authentication of peers
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value = "false",
           default_missing_value = "true", action = ArgAction::Set, value_parser = switch)]

@@ -12,14 +12,24 @@ impl StorageArgs {
     pub(super) fn client_tls(&self, protocol: &TlsProtocol) -> Result<Option<ServerTls>, Failure> {
         let allowed = allowed_clients(&self.client_cert_allowed_cn, &self.client_cert_allowed_hostname);
         let ca = &self.trusted_ca_file;
-        server(&self.cert_file, &self.key_file, ca, self.client_cert_auth, allowed, protocol)
+        let crl = &self.client_crl_file;
+        server(&self.cert_file, &self.key_file, ca, crl, self.client_cert_auth, allowed, protocol)
     }
 
     /// TLS of the peer URLs.
     pub(super) fn peer_tls(&self, protocol: &TlsProtocol) -> Result<Option<ServerTls>, Failure> {
         let allowed = allowed_clients(&self.peer_cert_allowed_cn, &self.peer_cert_allowed_hostname);
         let ca = &self.peer_trusted_ca_file;
-        server(&self.peer_cert_file, &self.peer_key_file, ca, self.peer_client_cert_auth, allowed, protocol)
+        let crl = &self.peer_crl_file;
+        server(
+            &self.peer_cert_file,
+            &self.peer_key_file,
+            ca,
+            crl,
+            self.peer_client_cert_auth,
+            allowed,
+            protocol,
+        )
     }
 
     /// Logs a warning for each `http://` URL, for which TLS flags are ignored.
@@ -96,6 +106,7 @@ fn server(
     certificate: &Option<PathBuf>,
     key: &Option<PathBuf>,
     client_ca: &Option<PathBuf>,
+    crl: &Option<PathBuf>,
     require_client: bool,
     allowed: AllowedClients,
     protocol: &TlsProtocol,
@@ -106,8 +117,9 @@ fn server(
             let certificate = certificate.clone();
             let key = key.clone();
             let client_ca = client_ca.clone();
+            let crl = crl.clone();
             let files =
-                TlsFiles { certificate, key, client_ca, require_client, allowed, ..TlsFiles::default() };
+                TlsFiles { certificate, key, client_ca, crl, require_client, allowed, ..TlsFiles::default() };
             ServerTls::load_with(files, protocol.clone()).map(Some).map_err(failed)
         }
         _ => Err(failed("a certificate and its private key must be set together")),

@@ -6,7 +6,7 @@ use rustix::param::{clock_ticks_per_second, page_size};
 use rustix::process::{Resource, getrlimit};
 use std::fs;
 
-/// Describes all metrics of this module.
+/// Describes the metrics of this module, and those of revocation lists, which API servers and members share.
 pub(super) fn describe() {
     describe_counter!(
         "process_cpu_seconds_total",
@@ -22,6 +22,7 @@ pub(super) fn describe() {
     describe_gauge!("process_max_fds", "Maximum number of open file descriptors.");
     describe_gauge!("go_threads", "Threads of the operating system.");
     describe_gauge!("go_goroutines", "Asynchronous tasks (tokio), which correspond to goroutines.");
+    pintle_raftstore::serve::describe_crl_metrics();
 }
 
 /// Sets all gauges to their current values.

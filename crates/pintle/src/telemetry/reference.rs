@@ -16,7 +16,7 @@ fn metric_reference_is_current() {
         "## Metrics of the API server".to_owned(),
         table(pintle_telemetry::describe_metrics, &pintle_telemetry::metric_labels()),
         "## Metrics of every process".to_owned(),
-        table(process::describe, &[]),
+        table(process::describe, pintle_raftstore::serve::CRL_METRIC_LABELS),
         "## Metrics of the storage".to_owned(),
         table(storage::metrics::describe, &storage_labels),
         "## Metrics of an archiver".to_owned(),

@@ -91,10 +91,12 @@ pub(super) fn incoming(
 
     let (ready, mut connections) = mpsc::channel(WAITING_MAX);
     let tls = if uses_tls { tls } else { None };
+    let revoking = tls.clone().filter(ServerTls::has_crl);
     let rejections = Arc::default();
     let accepting =
         Accepting { socket, url: url.into(), tls, ready, handshakes: TaskTracker::new(), rejections, memory };
 
+    let stopped = stop.clone();
     let mut task = JoinSet::new();
     task.spawn(async move {
         tokio::select! {
@@ -102,6 +104,12 @@ pub(super) fn incoming(
             () = accepting.run() => {}
         }
     });
+
+    if let Some(tls) = revoking {
+        task.spawn(async move {
+            stopped.run_until_cancelled(tls.watch_files()).await;
+        });
+    }
 
     let connections = stream::poll_fn(move |context| connections.poll_recv(context));
     Ok((connections.map(Ok), task))
@@ -157,6 +165,7 @@ impl Accepting {
         }
 
         let config = tls.current().await;
+        let tls = tls.clone();
         let ready = self.ready.clone();
         let rejections = Arc::clone(&self.rejections);
         let url = Arc::clone(&self.url);
@@ -166,6 +175,8 @@ impl Accepting {
             let handshake = TlsAcceptor::from(config).accept(connection);
             match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
                 Ok(Ok(stream)) => {
+                    let tracked = tls.track(stream.get_ref().1.peer_certificates().unwrap_or_default());
+                    let stream = tracked.guard(stream);
                     pass_on(&ready, Connection::new(Box::new(stream), client, memory.as_ref())).await
                 }
                 Ok(Err(error)) => rejections.log(client, &url, &error),

@@ -10,7 +10,8 @@ mod request_filter;
 
 pub use listener::{ListenError, Listener};
 pub use pintle_tls::{
-    AllowedClients, ServerFiles as TlsFiles, ServerTls, TlsError, TlsProtocol, TlsVersions,
+    AllowedClients, CRL_METRIC_LABELS, ServerFiles as TlsFiles, ServerTls, TlsError, TlsProtocol,
+    TlsVersions, describe_crl_metrics,
 };
 pub use request_filter::HostWhitelist;
 

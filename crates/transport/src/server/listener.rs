@@ -8,7 +8,7 @@ use pintle_config::Connections;
 use pintle_flowcontrol::cpu::CpuScheduler;
 use pintle_identity::ClientCertificate;
 use pintle_sources::Sources;
-use pintle_tls::ServerTls;
+use pintle_tls::{Revocable, ServerTls};
 use socket2::SockRef;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -195,7 +195,7 @@ async fn connect<H: Handler>(
 /// Connection after its TLS handshake.
 struct Secured {
     /// Boxed, because each future that it passes would have room for it.
-    stream: Box<RecordSizedStream<TcpStream>>,
+    stream: Box<Revocable<RecordSizedStream<TcpStream>>>,
     certificate: Arc<ClientCertificate>,
     h2: bool,
 }
@@ -241,7 +241,8 @@ async fn secure(
     };
 
     let (_, session) = stream.get_ref();
-    let certificate = match ClientCertificate::read(session.peer_certificates().unwrap_or_default()) {
+    let chain = session.peer_certificates().unwrap_or_default();
+    let certificate = match ClientCertificate::read(chain) {
         Ok(certificate) => Arc::new(certificate),
         Err(error) => {
             tracing::debug!(%address, %error, "connection closed: invalid certificate");
@@ -249,8 +250,9 @@ async fn secure(
         }
     };
     let h2 = session.alpn_protocol() == Some(b"h2");
+    let tracked = tls.track(chain);
 
-    Some(Secured { stream: Box::new(RecordSizedStream::new(stream)), certificate, h2 })
+    Some(Secured { stream: Box::new(tracked.guard(RecordSizedStream::new(stream))), certificate, h2 })
 }
 
 #[cfg(test)]

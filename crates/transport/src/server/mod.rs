@@ -36,7 +36,7 @@ pub use listener::{Listener, ServeOptions, serve};
 pub use request_body::{DISCARDED_MAX, Incoming, yield_to_connection};
 pub use request_target::LongTarget;
 pub use response::{LongRunning, ProxiedResponse, Response};
-pub use server_tls::{server_tls, watch_files};
+pub use server_tls::server_tls;
 pub use shutdown_phases::ShutdownPhases;
 pub use unsent_changes::{ChangeOrigin, UnsentChanges};
 pub use upgraded_connections::{UpgradedConnection, UpgradedConnections};

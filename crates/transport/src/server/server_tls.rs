@@ -3,13 +3,8 @@
 use pintle_config::{ServingConfig, TlsFiles, TlsVersion};
 use pintle_tls::{ClientAuth, ServerFiles, ServerTls, TlsError, TlsProtocol, TlsVersions};
 use std::path::Path;
-use std::time::Duration;
-use tokio_util::sync::CancellationToken;
 
-/// Interval at which the files are checked.
-const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Loads the serving certificate, its key, the client CA bundle, and the CA bundle of the front proxy.
+/// Loads the serving certificate, its key, the CA bundles of clients and the front proxy, and the revocation lists.
 ///
 /// # Errors
 /// [`TlsError`] naming the file and the reason.
@@ -34,18 +29,11 @@ pub fn server_tls(
         named: files.named.clone(),
         client_ca: files.client_ca.clone(),
         proxy_ca: proxy_ca.map(Path::to_owned),
+        crl: files.client_crl.clone(),
         // A client with an unknown certificate may still authenticate with a token.
         client_auth: ClientAuth::Request,
         ..ServerFiles::default()
     };
 
     ServerTls::load_with(files, protocol)
-}
-
-/// Reloads changed files until `halt` is cancelled. New connections do this by themselves. This task serves requests on
-/// open connections, whose client certificates may be signed by a CA that was removed.
-pub async fn watch_files(tls: ServerTls, halt: CancellationToken) {
-    while halt.run_until_cancelled(tokio::time::sleep(RELOAD_INTERVAL)).await.is_some() {
-        tls.current().await;
-    }
 }

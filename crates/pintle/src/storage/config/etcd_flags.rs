@@ -183,7 +183,6 @@ const NO_EFFECT: &[(&str, FlagType, &[&str])] = &[
 
 const NO_DISCOVERY: &str = "discovery is not implemented, and the member would bootstrap a separate cluster; list the members \
                             in --initial-cluster";
-const NO_CRL: &str = "certificate revocation lists are not implemented, and revoked certificates would be accepted; replace the CA instead";
 const NO_AUTO_TLS: &str =
     "certificates are not generated, and connections would not be encrypted; set a certificate and a key";
 
@@ -193,8 +192,6 @@ const REJECTED: &[(&str, FlagType, &[&str], &str)] = &[
     ("discovery-endpoints", FlagType::Text, &[], NO_DISCOVERY),
     ("discovery-srv", FlagType::Text, &[], NO_DISCOVERY),
     ("proxy", FlagType::Text, &["off"], "the proxy mode is not implemented"),
-    ("client-crl-file", FlagType::Text, &[], NO_CRL),
-    ("peer-crl-file", FlagType::Text, &[], NO_CRL),
     ("auto-tls", FlagType::Bool, &[], NO_AUTO_TLS),
     ("peer-auto-tls", FlagType::Bool, &[], NO_AUTO_TLS),
     (

@@ -18,7 +18,8 @@ const SECTIONS: [(&str, &str); 7] = [
     ("discovery-config.client.auth", "discovery-"),
 ];
 /// Paths of keys whose flag has another name, and that name.
-const RENAMED: [(&str, &str); 5] = [
+const RENAMED: [(&str, &str); 6] = [
+    ("client-transport-security.crl-file", "client-crl-file"),
     ("client-transport-security.allowed-hostname", "client-cert-allowed-hostname"),
     ("client-transport-security.allowed-cn", "client-cert-allowed-cn"),
     ("peer-transport-security.allowed-hostname", "peer-cert-allowed-hostname"),
@@ -163,10 +164,12 @@ client-transport-security:
   cert-file: server.crt
   client-cert-auth: true
   allowed-hostname: [a, b]
+  crl-file: clients.crl
 peer-transport-security:
   cert-file: peer.crt
   client-cert-auth: false
   allowed-cn: [c]
+  crl-file: peers.crl
 ";
         let mut settings = read(text).unwrap();
         settings.sort();
@@ -175,11 +178,13 @@ peer-transport-security:
             "cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384",
             "client-cert-allowed-hostname=a,b",
             "client-cert-auth=true",
+            "client-crl-file=clients.crl",
             "log-outputs=stderr",
             "name=one",
             "peer-cert-allowed-cn=c",
             "peer-cert-file=peer.crt",
             "peer-client-cert-auth=false",
+            "peer-crl-file=peers.crl",
             "snapshot-count=10000",
             "strict-reconfig-check=true",
             "watch-progress-notify-interval=5000000000ns",

@@ -68,14 +68,13 @@ fn insecure_flags_are_rejected_unless_they_are_off() {
     for line in [
         "--auto-tls",
         "--peer-auto-tls=true",
-        "--client-crl-file=crl",
         "--discovery-srv=example.com",
         "--wal-dir=/wal",
         "--force-new-cluster",
     ] {
         assert!(read(line, &[]).unwrap_err().contains("is not supported: "), "{line}");
     }
-    for line in ["--auto-tls=false", "--client-crl-file=", "--proxy off"] {
+    for line in ["--auto-tls=false", "--wal-dir=", "--proxy off"] {
         assert_eq!(read(line, &[]).unwrap().words, [""; 0], "{line}");
     }
 }
