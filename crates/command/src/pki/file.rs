@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 /// Mode of files with private keys.
 const SECRET: u32 = 0o600;
 /// Mode of certificates and public keys.
-const PUBLIC: u32 = 0o644;
+pub(super) const PUBLIC: u32 = 0o644;
 const HELP: &str = "check the permissions and the free disk space";
 
 /// Reads a file; `None` if it does not exist.
@@ -70,7 +70,8 @@ pub fn make_directory(path: &Path, help: &str) -> Result<(), Failure> {
     builder.create(path).map_err(|error| Failure::file(path, &error, help))
 }
 
-fn write(path: &Path, bytes: &[u8], mode: u32) -> Result<(), Failure> {
+/// Writes a file atomically, with this mode.
+pub(super) fn write(path: &Path, bytes: &[u8], mode: u32) -> Result<(), Failure> {
     let temporary = temporary(path);
     let written = create(&temporary, mode).and_then(|mut file| {
         file.write_all(bytes)?;

@@ -3,18 +3,20 @@
 //! ```text
 //! Authority (ca.crt, ca.key) --issues, unless still valid--> CertificateSpec --> name.crt, name.key
 //! ```
-//! All keys are ECDSA P-256, accessible to their owner only, and never logged.
+//! All generated keys are ECDSA P-256, accessible to their owner only, and never logged.
 
 mod authority;
 mod certificate_spec;
 mod file;
 mod inspect;
+mod revoke;
 mod verify;
 
 pub use authority::{Authority, CertificateFiles, Renewal, key_pair};
 pub use certificate_spec::CertificateSpec;
 pub use file::{create_private, make_directory, write_atomically};
 pub use inspect::{CertificateInfo, certificates};
+pub use revoke::{Revocation, RevocationSummary, revoke};
 
 use crate::clock;
 use crate::failure::Failure;

@@ -5,6 +5,7 @@ use super::archive::restore::FromArchiveArgs;
 use super::key_args::{DelArgs, GetArgs, LeaseCommand, PutArgs, WatchArgs};
 use super::move_resources::MoveResourcesArgs;
 use super::print::Format;
+use super::revoke::RevokeArgs;
 use super::rotate::SnapshotRotateArgs;
 use clap::{Args, Subcommand};
 use pintle_command::go_syntax::duration;
@@ -157,6 +158,15 @@ Examples:
 
 `pintle dev` also renews certificates itself, at each start, if they expire within 30 days.")]
     Certs(CertsArgs),
+    /// Add client certificates to a revocation list
+    #[command(after_help = "\
+Examples:
+  pintle ctl revoke --crl crl.pem --issuer ca.crt --create
+  pintle ctl revoke --crl crl.pem --issuer ca.crt alice.crt
+  pintle ctl revoke --crl crl.pem --issuer ca.crt --serial 5C1F0A77E2D4B903
+
+Servers load the changed file within seconds, and close the connections of these certificates.")]
+    Revoke(RevokeArgs),
 }
 
 /// Subcommands of `alarm`.

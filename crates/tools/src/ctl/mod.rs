@@ -29,6 +29,7 @@ mod move_resources;
 mod print;
 mod progress;
 mod request_error;
+mod revoke;
 mod rotate;
 mod scratch_dir;
 mod snapshot;
@@ -83,6 +84,7 @@ fn dispatch(args: &CtlArgs, renew: RenewCertificates, telemetry: StartTelemetry)
         // Commands on local files need no connection.
         CtlCommand::Check(args) => check::run(args, format),
         CtlCommand::Certs(args) => certs::run(args, format, renew),
+        CtlCommand::Revoke(args) => revoke::run(args),
         CtlCommand::Snapshot(SnapshotCommand::Status(args)) => snapshot::status(args, format),
         CtlCommand::Snapshot(SnapshotCommand::Restore(args)) => snapshot::restore(args, format),
         CtlCommand::Snapshot(SnapshotCommand::Export(args)) => export::run(args, format),
@@ -128,6 +130,7 @@ async fn run_command(
         | CtlCommand::Snapshot(_)
         | CtlCommand::Check(_)
         | CtlCommand::Certs(_)
+        | CtlCommand::Revoke(_)
         | CtlCommand::Version => Ok(()),
     }
 }

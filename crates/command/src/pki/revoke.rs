@@ -1,0 +1,142 @@
+//! Adds certificates to a file with revocation lists. The file is replaced atomically, and only if all of it is intact.
+
+use super::file;
+use crate::failure::{Failure, failed};
+use pintle_x509::{Certificate, CertificateFile, PrivateKey, RevocationFile};
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+use time::OffsetDateTime;
+
+/// Certificates to revoke, and the files for it.
+#[derive(Debug)]
+pub struct Revocation<'a> {
+    /// File with revocation lists.
+    pub crl: &'a Path,
+    /// Whether that file may be missing.
+    pub may_create: bool,
+    /// Certificate of the CA. The file may have those of other CAs, too.
+    pub issuer: &'a Path,
+    /// Private key of the CA.
+    pub issuer_key: &'a Path,
+    /// PEM files. The first certificate of each is revoked.
+    pub certificates: &'a [PathBuf],
+    /// Serial numbers of further certificates, big-endian.
+    pub serial_numbers: Vec<Vec<u8>>,
+}
+
+/// State of a file with revocation lists, as the metrics of a server show it.
+#[derive(Debug)]
+pub struct RevocationSummary {
+    /// Whether the file was written.
+    pub is_changed: bool,
+    /// Sum of the CRL numbers.
+    pub number: i64,
+    /// Number of revoked certificates.
+    pub revoked: usize,
+}
+
+/// Revokes certificates at `now`.
+///
+/// # Errors
+/// If a file is missing or damaged, or the CA has not signed a certificate. Nothing is changed then.
+pub fn revoke(revocation: Revocation<'_>, now: OffsetDateTime) -> Result<RevocationSummary, Failure> {
+    let authorities = certificates(revocation.issuer)?;
+    let (issuer, key) = find_issuer(&authorities, revocation.issuer_key)?;
+    let mut serial_numbers = revocation.serial_numbers;
+    for path in revocation.certificates {
+        serial_numbers.push(serial_number(path, issuer)?);
+    }
+
+    // A link stays a link. The lock of the directory keeps a concurrent command from dropping these entries.
+    let path = fs::canonicalize(revocation.crl).unwrap_or_else(|_| Path::new(".").join(revocation.crl));
+    let unusable =
+        |error: io::Error| Failure::file(revocation.crl, &error, "check the path and its permissions");
+    let directory = File::open(path.parent().unwrap_or(&path)).map_err(unusable)?;
+    directory.lock().map_err(unusable)?;
+
+    let mut crl = match fs::read(&path) {
+        Ok(bytes) => RevocationFile::parse(&bytes).map_err(|error| damaged(revocation.crl, &error))?,
+        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(unusable(error)),
+        Err(_) if revocation.may_create => RevocationFile::default(),
+        Err(error) => {
+            let help = "copy the file that the servers use; if they have none yet, pass --create";
+            return Err(Failure::file(revocation.crl, &error, help));
+        }
+    };
+
+    // With the certificates of its issuers, the file can be verified without other files.
+    for authority in &authorities {
+        if !crl.certificates.iter().any(|known| known.der == authority.der) {
+            crl.certificates.push(authority.clone());
+        }
+    }
+    crl.verify(&crl.certificates).map_err(|error| damaged(revocation.crl, &error))?;
+
+    let is_changed = crl.revoke(issuer, &key, &serial_numbers, now.unix_timestamp()).map_err(failed)?;
+    if is_changed {
+        file::write(&path, &crl.encode(), file::PUBLIC)?;
+        directory.sync_all().map_err(unusable)?;
+    }
+
+    Ok(RevocationSummary {
+        is_changed,
+        number: crl.lists.iter().filter_map(|list| list.number).fold(0, i64::saturating_add),
+        revoked: crl.lists.iter().map(|list| list.entries.len()).sum(),
+    })
+}
+
+/// The CA among `authorities` whose private key is in the file, and that key.
+fn find_issuer<'a>(
+    authorities: &'a [Certificate],
+    path: &Path,
+) -> Result<(&'a Certificate, PrivateKey), Failure> {
+    let help = "pass the private key of the CA as --issuer-key";
+    let text = fs::read(path).map_err(|error| Failure::file(path, &error, help))?;
+    let keys = PrivateKey::of_file(&text).map_err(|error| invalid(path, &error, help))?;
+
+    let found = keys.into_iter().find_map(|key| {
+        let issuer = authorities.iter().find(|authority| authority.key == key.public)?;
+        Some((issuer, key))
+    });
+    found.ok_or_else(|| invalid(path, &"the key belongs to no certificate of --issuer", help))
+}
+
+fn serial_number(path: &Path, issuer: &Certificate) -> Result<Vec<u8>, Failure> {
+    let certificate = certificates(path)?.swap_remove(0);
+    if certificate.der == issuer.der {
+        return Err(invalid(
+            path,
+            &"a CA can't revoke itself",
+            "remove it from the CA bundles of the servers",
+        ));
+    }
+    if !certificate.is_issued_by(issuer) {
+        let help = "pass the CA that has signed it; `pintle ctl certs FILE` shows its name";
+        return Err(invalid(path, &"the certificate is not signed by --issuer", help));
+    }
+    Ok(certificate.serial_number)
+}
+
+/// Certificates of a PEM file; never empty.
+fn certificates(path: &Path) -> Result<Vec<Certificate>, Failure> {
+    let help = "name a PEM file with a certificate";
+    let text = fs::read(path).map_err(|error| Failure::file(path, &error, help))?;
+    let file = CertificateFile::chain(&text).map_err(|error| invalid(path, &error, help))?;
+
+    // Otherwise the next certificate of a chain, an intermediate CA, would be revoked.
+    if file.skipped > 0 {
+        return Err(invalid(path, &"a certificate is damaged", help));
+    }
+    Ok(file.certificates)
+}
+
+fn damaged(path: &Path, error: &pintle_x509::Error) -> Failure {
+    let help = "nothing was changed; restore the file from a server, or, if it has the list of another CA, \
+                append that CA's certificate to a copy of --issuer";
+    invalid(path, error, help)
+}
+
+fn invalid(path: &Path, reason: &dyn std::fmt::Display, help: &str) -> Failure {
+    Failure::File { path: path.to_owned(), reason: reason.to_string(), help: help.to_owned() }
+}
