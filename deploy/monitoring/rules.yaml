@@ -232,6 +232,37 @@ groups:
           runbook_url: docs/operations/troubleshooting.md#a-client-gets-401
           description: A client of {{ $labels.instance }} uses a certificate that expires within a day.
 
+      - alert: PintleRevocationListNotLoaded
+        expr: (pintle_crl_reload_failed{job="apiserver"} or pintle_crl_reload_failed{job="etcd"}) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A revocation list is damaged or older than before.
+          runbook_url: docs/operations/troubleshooting.md#a-revocation-list-is-not-current
+          description: >-
+            {{ $labels.instance }} can't use {{ $labels.file }}. A restart would fail, or admit revoked certificates.
+
+      - alert: PintleRevocationListsDiffer
+        expr: stddev by (cluster, job, file) (pintle_crl_number{job="apiserver"} or pintle_crl_number{job="etcd"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Servers have different revocation lists.
+          runbook_url: docs/operations/troubleshooting.md#a-revocation-list-is-not-current
+          description: Some servers of {{ $labels.job }} lack the newest {{ $labels.file }}.
+
+      - alert: PintleRevocationListExpired
+        expr: |
+          time() - (
+            pintle_crl_next_update_timestamp_seconds{job="apiserver"} or pintle_crl_next_update_timestamp_seconds{job="etcd"}
+          ) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A revocation list has expired.
+          runbook_url: docs/operations/troubleshooting.md#a-revocation-list-is-not-current
+          description: A list in {{ $labels.file }} of {{ $labels.instance }} stays in force, but its CA may have a newer one.
+
       - alert: PintleEncryptedValuesUnreadable
         expr: max by (cluster, resource) (pintle_encryption_stored_values{job="apiserver", state="unreadable"}) > 0
         for: 5m

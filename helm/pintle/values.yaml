@@ -85,6 +85,8 @@ storage:
     storageClassName: ""
   # Whether members must run on different nodes: required, or preferred for test clusters with fewer nodes.
   antiAffinity: required
+  # ConfigMap with revocation lists of the storage's CA under the key crl.pem, for clients and members.
+  crlConfigMap: ""
   # Flags of `pintle storage`, without dashes. They replace those of the chart. A list repeats the flag.
   # Example: {quota-backend-bytes: 8589934592, auto-compaction-retention: 5m}
   extraArgs: {}
@@ -160,6 +162,9 @@ apiserver:
   shutdownWatchSeconds: 10
   # Timeout of requests other than watches and connections to pods.
   requestTimeoutSeconds: 60
+  # ConfigMap that you have created, with revocation lists for client certificates under the key crl.pem
+  # (docs/guides/revocation.md). The servers read it again when it changes.
+  crlConfigMap: ""
   # Encryption at rest (docs/install/helm.md#encryption-at-rest). The keys are never values, because Helm stores and prints those.
   encryption:
     # Secret that you have created, with an EncryptionConfiguration. The servers read it again when it changes.

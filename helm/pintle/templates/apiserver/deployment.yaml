@@ -63,6 +63,9 @@
 {{- if include "pintle.apiserver.balancesConnections" . }}
 {{- $_ := set $flags "balance-connections" true }}
 {{- end }}
+{{- if $apiserver.crlConfigMap }}
+{{- $_ := set $flags "client-crl-file" "/etc/pintle/crl/crl.pem" }}
+{{- end }}
 {{- with .Values.kubernetesVersion }}
 {{- $_ := set $flags "emulated-version" . }}
 {{- end }}
@@ -150,6 +153,11 @@ spec:
               mountPath: /etc/pintle/encryption
               readOnly: true
             {{- end }}
+            {{- if $apiserver.crlConfigMap }}
+            - name: crl
+              mountPath: /etc/pintle/crl
+              readOnly: true
+            {{- end }}
             {{- include "pintle.extra" $apiserver.extraVolumeMounts | nindent 12 }}
         {{- include "pintle.extra" $apiserver.extraContainers | nindent 8 }}
       volumes:
@@ -166,5 +174,10 @@ spec:
             defaultMode: 0440
             items:
               - {key: {{ $encryption.key | default "encryption.yaml" | quote }}, path: config}
+        {{- end }}
+        {{- with $apiserver.crlConfigMap }}
+        - name: crl
+          configMap:
+            name: {{ quote . }}
         {{- end }}
         {{- include "pintle.extra" $apiserver.extraVolumes | nindent 8 }}

@@ -25,6 +25,10 @@
   "peer-cert-allowed-hostname" $host
 }}
 {{- $flags = merge $flags (include "pintle.storage.identity" $cluster | fromYaml) }}
+{{- if $values.crlConfigMap }}
+{{- $_ := set $flags "client-crl-file" "/etc/pintle/crl/crl.pem" }}
+{{- $_ := set $flags "peer-crl-file" "/etc/pintle/crl/crl.pem" }}
+{{- end }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -99,9 +103,19 @@ spec:
             - name: data
               mountPath: /var/lib/pintle
             {{- include "pintle.certificates.mounts" $certificates | trim | nindent 12 }}
+            {{- if $values.crlConfigMap }}
+            - name: crl
+              mountPath: /etc/pintle/crl
+              readOnly: true
+            {{- end }}
             {{- include "pintle.extra" $values.extraVolumeMounts | nindent 12 }}
       volumes:
         {{- include "pintle.certificates.volumes" (list $ $certificates) | trim | nindent 8 }}
+        {{- with $values.crlConfigMap }}
+        - name: crl
+          configMap:
+            name: {{ quote . }}
+        {{- end }}
         {{- include "pintle.extra" $values.extraVolumes | nindent 8 }}
   volumeClaimTemplates:
     - metadata:
