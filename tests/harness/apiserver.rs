@@ -118,6 +118,12 @@ impl Apiserver {
         dial(self.address, &self.certificate(), None, &[protocol]).await.unwrap()
     }
 
+    /// Like `tls`, with this client certificate; its key lies beside it.
+    pub async fn tls_as(&self, certificate: &Path, protocol: &str) -> Tls {
+        let identity = (certificate.to_owned(), certificate.with_extension("key"));
+        dial(self.address, &self.certificate(), Some(identity), &[protocol]).await.unwrap()
+    }
+
     /// Opens a connection with this client certificate; its key lies beside it (`name.crt`, `name.key`).
     pub async fn connect_as(&self, certificate: &Path, protocol: Protocol) -> Connection {
         self.connect_with(&self.certificate(), certificate, protocol).await

@@ -1,5 +1,7 @@
 //! Issues certificates for members and clients, and serves TLS with them.
 
+use crate::member::ctl;
+use crate::program::ProgramOutput;
 use pintle_testkit::pki::{Authority, Subject};
 use rustls::ServerConfig;
 use rustls::pki_types::pem::PemObject;
@@ -44,8 +46,22 @@ pub fn issue_clients(directory: &Path, clients: &[(&str, &str, &str)]) {
     }
 }
 
+/// Runs `pintle ctl revoke` on `crl.pem` of a directory, which it creates if it is missing. `issuer` and `names` are
+/// certificates in that directory, without `.crt`.
+pub async fn revoke(directory: &Path, issuer: &str, names: &[&str]) -> ProgramOutput {
+    let directory = directory.display();
+    let crl = format!("--crl={directory}/crl.pem");
+    let issuer = format!("--issuer={directory}/{issuer}.crt");
+    let files: Vec<String> = names.iter().map(|name| format!("{directory}/{name}.crt")).collect();
+
+    let mut words = vec!["revoke", "--create", crl.as_str(), issuer.as_str()];
+    words.extend(files.iter().map(String::as_str));
+    ctl(&words).await
+}
+
 fn authority(directory: &Path) -> Authority {
     let authority = Authority::generate();
     std::fs::write(directory.join("ca.crt"), authority.pem()).unwrap();
+    std::fs::write(directory.join("ca.key"), authority.key()).unwrap();
     authority
 }

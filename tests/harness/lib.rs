@@ -52,7 +52,7 @@ pub use crate::cluster::Cluster;
 pub use crate::etcd::Etcd;
 pub use crate::http::{Connection, JsonLines, Protocol, Reply, request, was_not_processed};
 pub use binary::{pintle, pintle_chaos, pintle_load, target, xtask};
-pub use certificates::{acceptor, issue, issue_clients};
+pub use certificates::{acceptor, issue, issue_clients, revoke};
 pub use control_plane::{ControlPlane, ControlPlaneServer, Implementation};
 pub use directory::{Directory, files_contain};
 pub use kubeadm_node::KubeadmNode;

@@ -29,6 +29,11 @@ impl Authority {
         self.0.pem()
     }
 
+    /// Its private key in PEM.
+    pub fn key(&self) -> String {
+        self.0.key().serialize_pem()
+    }
+
     /// Its certificate in DER.
     pub fn der(&self) -> Vec<u8> {
         self.0.der().to_vec()

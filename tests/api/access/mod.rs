@@ -13,6 +13,7 @@ mod oidc;
 mod policy_file;
 mod provider;
 mod public;
+mod revocation;
 mod rights;
 mod routes;
 mod service_accounts;

@@ -3,7 +3,9 @@
 use super::cluster::{Cluster, Storage, everywhere};
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};
-use pintle_tests::{Protocol, TOKEN, request};
+use pintle_tests::{Directory, Protocol, TOKEN, issue_clients, request, revoke};
+use std::time::Duration;
+use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{WebSocketStream, client_async};
@@ -43,6 +45,28 @@ async fn next_text(socket: &mut Socket) -> (u8, String) {
 
 async fn send(socket: &mut Socket, bytes: &[u8]) {
     socket.send(Message::Binary(Bytes::copy_from_slice(bytes))).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn exec_ends_when_its_certificate_is_revoked() {
+    let pki = Directory::new();
+    issue_clients(pki.path(), &[("alice", "alice", "system:masters")]);
+    revoke(pki.path(), "ca", &[]).await.assert_success();
+    let ca = pki.flag("--client-ca-file", "ca.crt");
+    let crl = pki.flag("--client-crl-file", "crl.pem");
+    let cluster = Cluster::start_with(Storage::Inside, false, &[&ca, &crl]).await;
+
+    let url = format!("wss://{}{EXEC}?command=cat&stdin=true&stdout=true", cluster.server.address());
+    let mut request = url.into_client_request().unwrap();
+    request.headers_mut().insert("sec-websocket-protocol", "v5.channel.k8s.io".parse().unwrap());
+    let tls = cluster.server.tls_as(&pki.path().join("alice.crt"), "http/1.1").await;
+    let (mut socket, _) = client_async(request, tls).await.unwrap();
+    send(&mut socket, b"\0some words").await;
+    assert_eq!(next_text(&mut socket).await, (1, "some words".to_owned()));
+
+    revoke(pki.path(), "ca", &["alice"]).await.assert_success();
+    let end = async { while let Some(Ok(_)) = socket.next().await {} };
+    timeout(Duration::from_secs(60), end).await.expect("the end of the session");
 }
 
 #[tokio::test(flavor = "multi_thread")]

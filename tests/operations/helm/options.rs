@@ -42,6 +42,20 @@ async fn common_labels_are_everywhere_but_in_immutable_fields() {
 }
 
 #[tokio::test]
+async fn revocation_lists_are_mounted() {
+    if !cli::is_installed().await {
+        return;
+    }
+    let objects = template(&["--set=apiserver.crlConfigMap=clients,storage.crlConfigMap=members"]).await;
+
+    for (owner, flag, name) in [(APISERVER, "client", "clients"), (STORAGE, "peer", "members")] {
+        assert!(has_flag(container(&objects, owner), &format!("--{flag}-crl-file=/etc/pintle/crl/crl.pem")));
+        let volumes = find(&objects, owner.0, owner.1).items_at(&["spec", "template", "spec", "volumes"]);
+        assert!(volumes.iter().any(|volume| volume.text_at(&["configMap", "name"]) == name));
+    }
+}
+
+#[tokio::test]
 async fn own_tag_of_a_component_drops_the_common_digest() {
     if !cli::is_installed().await {
         return;

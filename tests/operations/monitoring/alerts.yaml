@@ -27,6 +27,10 @@ tests:
       - {series: 'apiserver_client_certificate_expiration_seconds_bucket{job="apiserver", le="86400"}', values: 0x30}
       - {series: 'apiserver_client_certificate_expiration_seconds_bucket{job="apiserver", le="604800"}', values: 0+60x30}
       - {series: 'apiserver_client_certificate_expiration_seconds_bucket{job="apiserver", le="+Inf"}', values: 0+60x30}
+      - {series: 'pintle_crl_reload_failed{job="etcd", instance="m"}', values: 0x30}
+      - {series: 'pintle_crl_number{job="apiserver", instance="a"}', values: 3x30}
+      - {series: 'pintle_crl_number{job="apiserver", instance="b"}', values: 3x30}
+      - {series: 'pintle_crl_next_update_timestamp_seconds{job="apiserver", instance="a"}', values: 86400x30}
       - {series: 'up{job="etcd", instance="m"}', values: 1x30}
       - {series: 'etcd_server_has_leader{job="etcd", instance="m"}', values: 1x30}
       # An upgrade changes the leader once or twice.
@@ -82,6 +86,10 @@ tests:
       - {series: 'pintle_watch_latency_seconds_bucket{job="apiserver", from="commit", le="+Inf"}', values: 0+60x30}
       - {series: 'apiserver_client_certificate_expiration_seconds_bucket{job="apiserver", le="3600"}', values: 0+60x30}
       - {series: 'apiserver_client_certificate_expiration_seconds_bucket{job="apiserver", le="+Inf"}', values: 0+600x30}
+      - {series: 'pintle_crl_reload_failed{job="etcd", instance="m"}', values: 1x30}
+      - {series: 'pintle_crl_number{job="apiserver", instance="a"}', values: 3x30}
+      - {series: 'pintle_crl_number{job="apiserver", instance="b"}', values: 2x30}
+      - {series: 'pintle_crl_next_update_timestamp_seconds{job="apiserver", instance="a"}', values: 60x30}
       - {series: 'up{job="etcd", instance="m"}', values: 0x30}
       - {series: 'etcd_server_has_leader{job="etcd", instance="m"}', values: 0x30}
       - {series: 'etcd_server_leader_changes_seen_total{job="etcd", instance="m"}', values: 0+1x30}
@@ -142,6 +150,9 @@ tests:
           - {labels: '{alertname="PintleApiserverMemoryNearLimit"}', value: 1}
           - {labels: '{alertname="PintleWatchLatency"}', value: 1}
           - {labels: '{alertname="PintleClientCertificateExpiring"}', value: 1}
+          - {labels: '{alertname="PintleRevocationListNotLoaded"}', value: 1}
+          - {labels: '{alertname="PintleRevocationListsDiffer"}', value: 1}
+          - {labels: '{alertname="PintleRevocationListExpired"}', value: 1}
           - {labels: '{alertname="PintleEncryptedValuesUnreadable"}', value: 1}
           - {labels: '{alertname="PintleEncryptionFails"}', value: 1}
           - {labels: '{alertname="PintleEncryptionReloadFails"}', value: 1}

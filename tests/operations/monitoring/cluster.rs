@@ -7,7 +7,7 @@ use pintle_storage::suite::free_ports;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::member::Plan;
-use pintle_tests::{Apiserver, Connection, Directory, Protocol, issue, issue_clients, request};
+use pintle_tests::{Apiserver, Connection, Directory, Protocol, issue, issue_clients, request, revoke};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -40,6 +40,7 @@ impl Cluster {
         let path = certificates.path();
         let users = [("admin", "admin", "system:masters"), ("monitoring", "prometheus", "system:monitoring")];
         issue_clients(path, &users);
+        revoke(path, "ca", &[]).await.assert_success();
         std::fs::rename(path.join("ca.crt"), path.join("clients.crt")).unwrap();
         issue(path, &["apiserver"]);
 
@@ -59,6 +60,7 @@ impl Cluster {
             let server = Apiserver::start(&[
                 &format!("--etcd-servers={}", plan.clients.join(",")),
                 &format!("--client-ca-file={}", path.join("clients.crt").display()),
+                &format!("--client-crl-file={}", path.join("crl.pem").display()),
                 &format!("--tls-cert-file={}", path.join("apiserver.crt").display()),
                 &format!("--tls-private-key-file={}", path.join("apiserver.key").display()),
                 &format!("--encryption-provider-config={}", encryption_config.display()),

@@ -1,8 +1,13 @@
-//! TLS files with http URLs, and TLS on Unix sockets.
+//! TLS files with http URLs, TLS on Unix sockets, and revocation lists.
 
 use crate::support::start_members;
+use http_body_util::BodyExt;
+use pintle_testkit::eventually;
 use pintle_tests::member::{Plan, ctl};
-use pintle_tests::{Directory, issue, issue_clients};
+use pintle_tests::{Connection, Directory, Protocol, issue, issue_clients, request, revoke};
+use std::net::SocketAddr;
+use std::time::Duration;
+use tokio::time::timeout;
 
 /// As in etcd, TLS files are ignored for http URLs, and the log says so.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -61,4 +66,62 @@ async fn unixs_socket_admits_only_the_allowed_clients() {
     };
     put_as("client", "45s").await.assert_success();
     assert_eq!(put_as("other", "1s").await.code, Some(1));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn revoked_certificate_loses_its_streams_and_both_ports() {
+    let directory = Directory::new();
+    let pki = directory.path();
+    issue(pki, &["server", "alice", "bob"]);
+    revoke(pki, "ca", &[]).await.assert_success();
+
+    let mut plan = Plan::new(1, "revocation");
+    plan.clients[0] = plan.clients[0].replace("http:", "https:");
+    plan.peers[0] = plan.peers[0].replace("http:", "https:");
+    let flags = [
+        ("--cert-file", "server.crt"),
+        ("--key-file", "server.key"),
+        ("--trusted-ca-file", "ca.crt"),
+        ("--client-crl-file", "crl.pem"),
+        ("--peer-cert-file", "server.crt"),
+        ("--peer-key-file", "server.key"),
+        ("--peer-trusted-ca-file", "ca.crt"),
+        ("--peer-crl-file", "crl.pem"),
+    ];
+    let flags = flags.map(|(flag, file)| directory.flag(flag, file));
+    let _member = plan.start_with(0, &pki.join("data"), &flags.each_ref().map(String::as_str));
+
+    // In TLS 1.3, a client learns only with its first request that it was rejected.
+    let connect = async |url: &str, name: &str| {
+        let address: SocketAddr = url.trim_start_matches("https://").parse().unwrap();
+        let certificate = pki.join(format!("{name}.crt"));
+        let trusted = pki.join("ca.crt");
+        let mut client =
+            Connection::with_certificate(address, &trusted, &certificate, Protocol::H2).await.ok()?;
+        client.send(request("GET", "/version", &[], "")).await.ok()?;
+        Some(client)
+    };
+    let urls = [&plan.clients[0], &plan.peers[0]];
+    for url in urls {
+        eventually!(connect(url, "alice").await.is_some()).await;
+    }
+    let mut alice = connect(urls[0], "alice").await.unwrap();
+    let mut bob = connect(urls[0], "bob").await.unwrap();
+    eventually!(bob.get("/health", &[]).await.status == 200).await;
+
+    // A gRPC message with the WatchCreateRequest for the key "a".
+    let create: &'static [u8] = b"\0\0\0\0\x05\x0a\x03\x0a\x01a";
+    let watch = request("POST", "/etcdserverpb.Watch/Watch", &[("content-type", "application/grpc")], create);
+    let mut events = alice.open(watch).await.unwrap().into_body();
+    assert!(events.frame().await.unwrap().unwrap().is_data());
+
+    revoke(pki, "ca", &["alice"]).await.assert_success();
+    assert!(timeout(Duration::from_secs(60), events.collect()).await.unwrap().is_err());
+    for url in urls {
+        eventually!(connect(url, "alice").await.is_none()).await;
+        assert!(connect(url, "bob").await.is_some(), "{url}");
+    }
+
+    let revoked = format!("pintle_crl_revoked_certificates{{file=\"{}/crl.pem\"}} 1", pki.display());
+    eventually!(bob.get("/metrics", &[]).await.text().contains(&revoked)).await;
 }

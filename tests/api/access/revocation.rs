@@ -1,0 +1,203 @@
+//! `--client-crl-file`, with lists of `pintle ctl revoke` and of openssl.
+
+use pintle_testkit::eventually;
+use pintle_testkit::pki::replace_file;
+use pintle_tests::member::ctl;
+use pintle_tests::{
+    Apiserver, Directory, JsonLines, MEMORY, Protocol, issue, issue_clients, program, request, revoke,
+};
+use std::fs::read_to_string;
+use std::time::Duration;
+use tokio::time::timeout;
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+const NAMESPACES: &str = "/api/v1/namespaces";
+
+/// A root like kubeadm's, with RSA and without `cRLSign`; two intermediate CAs; the CA of a front proxy; their clients.
+const OPENSSL_PKI: &str = r#"
+printf '[req]\ndistinguished_name=dn\n[dn]\n[ca]\ndefault_ca=own\n' >conf
+printf '[own]\ndatabase=index\ndefault_md=sha256\ndefault_crl_days=1\n' >>conf
+new() {
+    name=$1 key=$2; shift 2
+    openssl req -config conf -x509 -nodes -newkey $key -subj /O=system:masters/CN=$name \
+        -keyout $name.key -out $name.crt "$@"
+}
+ec='ec -pkeyopt ec_paramgen_curve:P-384' is_ca='-addext basicConstraints=critical,CA:TRUE'
+new ca rsa:2048 $is_ca -addext keyUsage=keyCertSign,digitalSignature
+new proxy-ca ed25519 $is_ca
+for name in team lost; do new $name "$ec" $is_ca -CA ca.crt -CAkey ca.key; done
+for pair in alice:ca bob:ca carol:team dave:team erin:lost proxy:proxy-ca; do
+    new ${pair%:*} "$ec" -addext extendedKeyUsage=clientAuth -CA ${pair#*:}.crt -CAkey ${pair#*:}.key
+    cat ${pair#*:}.crt >>${pair%:*}.crt
+done
+cat ca.crt >>team.crt
+touch index
+openssl ca -config conf -cert ca.crt -keyfile ca.key -revoke alice.crt -crl_reason keyCompromise
+openssl ca -config conf -cert ca.crt -keyfile ca.key -gencrl | openssl crl -outform DER -out crl.pem
+"#;
+
+async fn shell(pki: &Directory, script: &str) -> program::ProgramOutput {
+    let mut command = tokio::process::Command::new("sh");
+    command.args(["-ec", script]).current_dir(pki.path());
+    program::run(command, "", TIMEOUT).await
+}
+
+/// Alice and Bob, and an empty list.
+async fn clients() -> Directory {
+    let pki = Directory::new();
+    issue_clients(pki.path(), &["alice", "bob"].map(|name| (name, name, "system:masters")));
+    revoke(pki.path(), "ca", &[]).await.assert_success();
+    pki
+}
+
+async fn start(pki: &Directory, flags: &[&str]) -> Apiserver {
+    let ca = pki.flag("--client-ca-file", "ca.crt");
+    let crl = pki.flag("--client-crl-file", "crl.pem");
+    Apiserver::in_memory(&[&[ca.as_str(), crl.as_str()], flags].concat()).await
+}
+
+/// Status on a new connection, for a path that anonymous clients may get too; 0 if the connection is closed.
+async fn status(server: &Apiserver, pki: &Directory, name: &str) -> u16 {
+    let mut client = server.connect_as(&pki.path().join(format!("{name}.crt")), Protocol::H1).await;
+    let reply = client.send(request("GET", "/version", &[("x-remote-user", "zed")], "")).await;
+    reply.map_or(0, |reply| reply.status)
+}
+
+async fn until_gauge(server: &Apiserver, pki: &Directory, name: &str, value: u8) {
+    let line = format!("pintle_crl_{name}{{file=\"{}/crl.pem\"}} {value}\n", pki.path().display());
+    eventually!(server.get("/metrics").await.text().contains(&line), "no {line}").await;
+}
+
+#[tokio::test]
+async fn revoked_client_loses_its_watches_and_others_keep_theirs() {
+    let pki = clients().await;
+    let server = start(&pki, &[]).await;
+
+    let mut watches = Vec::new();
+    for name in ["alice", "bob"] {
+        for protocol in Protocol::ALL {
+            let mut client = server.connect_as(&pki.path().join(format!("{name}.crt")), protocol).await;
+            let path = format!("{NAMESPACES}?watch=1&fieldSelector=metadata.name%3Dlater");
+            let response = client.open(request("GET", &path, &[], "")).await.unwrap();
+            assert_eq!(response.status(), 200);
+            watches.push((client, JsonLines::new(response)));
+        }
+    }
+
+    revoke(pki.path(), "ca", &["alice"]).await.assert_success();
+    for (_, events) in &mut watches[..2] {
+        assert!(timeout(TIMEOUT, events.next()).await.unwrap().is_err());
+    }
+    assert_eq!(status(&server, &pki, "alice").await, 401);
+
+    server.create(NAMESPACES, r#"{"metadata": {"name": "later"}}"#).await;
+    for (_, events) in &mut watches[2..] {
+        assert_eq!(events.next().await.unwrap().unwrap().text_at(&["type"]), "ADDED");
+    }
+    until_gauge(&server, &pki, "number", 2).await;
+}
+
+#[tokio::test]
+async fn damaged_or_older_file_admits_nobody_again() {
+    let pki = clients().await;
+    let path = pki.path().join("crl.pem");
+    let older = read_to_string(&path).unwrap();
+    revoke(pki.path(), "ca", &["alice"]).await.assert_success();
+    let newer = read_to_string(&path).unwrap();
+    let server = start(&pki, &[]).await;
+
+    for text in [&newer[..newer.len() - 40], older.as_str()] {
+        replace_file(&path, text);
+        until_gauge(&server, &pki, "reload_failed", 1).await;
+        assert_eq!(status(&server, &pki, "alice").await, 401);
+        assert_eq!(status(&server, &pki, "bob").await, 200);
+
+        replace_file(&path, &newer);
+        until_gauge(&server, &pki, "reload_failed", 0).await;
+    }
+}
+
+#[tokio::test]
+async fn unusable_file_stops_the_start_and_is_not_replaced() {
+    let pki = clients().await;
+    let path = pki.path().join("crl.pem");
+    let intact = read_to_string(&path).unwrap();
+
+    // Its CA has the same name and another key.
+    let stranger = Directory::new();
+    issue(stranger.path(), &["other"]);
+    revoke(stranger.path(), "ca", &[]).await.assert_success();
+    let foreign = read_to_string(stranger.path().join("crl.pem")).unwrap();
+
+    let ca = pki.flag("--client-ca-file", "ca.crt");
+    let crl = pki.flag("--client-crl-file", "crl.pem");
+    for (text, error) in [
+        (String::new(), "contains no revocation list"),
+        (format!("{intact}-----BEG"), "damaged or incomplete"),
+        (foreign[foreign.find("-----BEGIN X509").unwrap()..].to_owned(), "not signed by a trusted CA"),
+    ] {
+        replace_file(&path, &text);
+        Apiserver::run(&[MEMORY, &ca, &crl]).await.assert_failure(error);
+        revoke(pki.path(), "ca", &["bob"]).await.assert_failure(error);
+        assert_eq!(read_to_string(&path).unwrap(), text);
+    }
+
+    std::fs::copy(stranger.path().join("other.crt"), pki.path().join("other.crt")).unwrap();
+    revoke(pki.path(), "ca", &["other"]).await.assert_failure("not signed by --issuer");
+    revoke(pki.path(), "ca", &["ca"]).await.assert_failure("can't revoke itself");
+    let missing = pki.flag("--crl", "missing.pem");
+    ctl(&["revoke", &missing, &pki.flag("--issuer", "ca.crt")]).await.assert_failure("pass --create");
+}
+
+#[tokio::test]
+async fn concurrent_commands_lose_no_entry() {
+    let pki = clients().await;
+    let crl = pki.flag("--crl", "crl.pem");
+    let issuer = pki.flag("--issuer", "ca.crt");
+    let add = async |serial: &str| ctl(&["revoke", &crl, &issuer, "--serial", serial]).await.assert_success();
+
+    futures_util::future::join_all([add("0"), add("1"), add("80"), add("a:bc")]).await;
+    let output = add("000ABC").await;
+    assert!(output.contains("unchanged: CRL number 5, revoked certificates: 4"), "{output}");
+}
+
+#[tokio::test]
+async fn lists_of_openssl_intermediates_and_the_front_proxy() {
+    let pki = Directory::new();
+    if shell(&pki, "openssl version").await.code != Some(0) {
+        pintle_tests::skip("install openssl");
+        return;
+    }
+    shell(&pki, OPENSSL_PKI).await.assert_success();
+
+    let proxy_ca = pki.flag("--requestheader-client-ca-file", "proxy-ca.crt");
+    let server = start(&pki, &[&proxy_ca, "--requestheader-username-headers=X-Remote-User"]).await;
+    assert_eq!(status(&server, &pki, "alice").await, 401);
+    for name in ["carol", "erin", "proxy"] {
+        assert_eq!(status(&server, &pki, name).await, 200, "{name}");
+    }
+
+    // The file stays DER, and openssl's entry keeps its reason.
+    revoke(pki.path(), "ca", &["lost"]).await.assert_success();
+    let read = shell(&pki, "openssl crl -inform DER -in crl.pem -CAfile ca.crt -noout -text 2>&1").await;
+    let text = read.assert_success();
+    assert!(text.contains("verify OK") && text.contains("Key Compromise"), "{text}");
+
+    revoke(pki.path(), "team", &["carol"]).await.assert_success();
+    revoke(pki.path(), "proxy-ca", &["proxy"]).await.assert_success();
+    until_gauge(&server, &pki, "revoked_certificates", 4).await;
+    for name in ["alice", "carol", "erin", "proxy"] {
+        eventually!(status(&server, &pki, name).await == 401, "{name} is accepted").await;
+    }
+    for name in ["bob", "dave"] {
+        assert_eq!(status(&server, &pki, name).await, 200, "{name}");
+    }
+
+    let verify =
+        "cat team.crt proxy-ca.crt >all.crt; openssl verify -crl_check -CAfile all.crt -CRLfile crl.pem";
+    shell(&pki, &format!("{verify} dave.crt")).await.assert_success();
+    for name in ["carol", "proxy"] {
+        let rejected = shell(&pki, &format!("{verify} {name}.crt 2>&1")).await;
+        assert!(rejected.stdout.contains("certificate revoked"), "{rejected:?}");
+    }
+}
