@@ -22,7 +22,7 @@ use failure::Failure;
 use indicatif::{ProgressBar, ProgressStyle};
 use load::Measured;
 use report::Pair;
-use rows::{INTERVALS, ROWS, Row, Volume, Workload};
+use rows::{INTERVALS, Phase, ROWS, Row, Volume, Workload};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -140,16 +140,13 @@ impl Bench<'_> {
         let mut pairs = Vec::new();
 
         for row in rows {
-            let mut pair = Pair { title: row.title, etcd: Measured::default(), pintle: Measured::default() };
+            let mut pair = Pair::<Measured>::new(row.title);
             for _ in 0..self.args.repeats {
                 for kind in self.kinds() {
                     bar.set_message(format!("{}: {kind}", row.name));
                     let measured =
                         row.measure(kind, &self.programs, self.directory, self.args.nodes, time).await?;
-                    match kind {
-                        Kind::Etcd => pair.etcd.add(measured),
-                        Kind::Pintle => pair.pintle.add(measured),
-                    }
+                    pair.of(kind).get_or_insert_default().add(measured);
                     bar.inc(1);
                 }
             }
@@ -159,30 +156,26 @@ impl Bench<'_> {
         Ok(pairs)
     }
 
-    async fn state(&self) -> Result<Pair<rows::State>, Failure> {
+    async fn state(&self) -> Result<Vec<Pair<Phase>>, Failure> {
         let bar = progress(self.kinds().count() as u64);
         let volume = Volume { objects: self.args.keys, churn: self.args.churn, compactions: 3 };
-        let mut pair = Pair { title: STATE, etcd: Vec::new(), pintle: Vec::new() };
+        let mut pairs: Vec<Pair<Phase>> = Vec::new();
 
         for kind in self.kinds() {
             bar.set_message(format!("{STATE}: {kind}"));
             let state =
                 rows::measure_state(kind, &self.programs, self.directory, self.args.nodes, volume).await?;
-            match kind {
-                Kind::Etcd => pair.etcd = state,
-                Kind::Pintle => pair.pintle = state,
+
+            if pairs.is_empty() {
+                pairs.extend(state.iter().map(|phase| Pair::new(phase.title)));
+            }
+            for (pair, phase) in pairs.iter_mut().zip(state) {
+                *pair.of(kind) = Some(phase);
             }
             bar.inc(1);
         }
         bar.finish_and_clear();
-
-        // The table needs both columns, also with --only.
-        if pair.etcd.is_empty() {
-            pair.etcd = pair.pintle.clone();
-        } else if pair.pintle.is_empty() {
-            pair.pintle = pair.etcd.clone();
-        }
-        Ok(pair)
+        Ok(pairs)
     }
 
     /// Prints each row when it is measured.

@@ -2,15 +2,41 @@
 
 use crate::cluster::Kind;
 use crate::load::Measured;
-use crate::rows::{DiskUsage, Phase, State};
-use std::fmt::Write;
+use crate::rows::{DiskUsage, Phase};
 
-/// Measurements of both servers.
+/// Measurements of both servers; `None` for the one that `--only` leaves out.
 #[derive(Debug)]
 pub(crate) struct Pair<T> {
-    pub(crate) title: &'static str,
-    pub(crate) etcd: T,
-    pub(crate) pintle: T,
+    title: &'static str,
+    etcd: Option<T>,
+    pintle: Option<T>,
+}
+
+impl<T> Pair<T> {
+    pub(crate) fn new(title: &'static str) -> Pair<T> {
+        Pair { title, etcd: None, pintle: None }
+    }
+
+    pub(crate) fn of(&mut self, kind: Kind) -> &mut Option<T> {
+        match kind {
+            Kind::Etcd => &mut self.etcd,
+            Kind::Pintle => &mut self.pintle,
+        }
+    }
+
+    /// The cells of etcd and of Pintle.
+    fn cells(&self, text: impl Fn(&T) -> String) -> String {
+        let cell = |side: &Option<T>| side.as_ref().map_or("-".to_owned(), &text);
+        format!("{} | {}", cell(&self.etcd), cell(&self.pintle))
+    }
+
+    /// The cell with etcd's cost, divided by Pintle's.
+    fn ratio(&self, cost: impl Fn(&T) -> f64) -> String {
+        match (&self.etcd, &self.pintle) {
+            (Some(etcd), Some(pintle)) => format!("{:.2}", cost(etcd) / cost(pintle)),
+            _ => "-".to_owned(),
+        }
+    }
 }
 
 /// Table of throughput, latency and resources.
@@ -21,57 +47,41 @@ pub(crate) fn load(rows: &[Pair<Measured>]) -> String {
          |---|---|---|---|---|---|---|---|---|---|---|---|---|\n",
     );
 
-    for Pair { title, etcd, pintle } in rows {
-        let latencies =
-            |measured: &Measured| format!("{:.2} / {:.2}", measured.latency(0.5), measured.latency(0.99));
-        // Writing to a `String` never fails.
-        let _ = writeln!(
-            text,
-            "| {title} | {:.0} | {:.0} | {:.2} | {} | {} | {:.4} | {:.4} | **{:.2}** | {:.0} | {:.0} | {} | {} |",
-            etcd.rate(),
-            pintle.rate(),
-            pintle.rate() / etcd.rate(),
-            latencies(etcd),
-            latencies(pintle),
-            etcd.cpu_per_thousand(),
-            pintle.cpu_per_thousand(),
-            etcd.cpu_per_thousand() / pintle.cpu_per_thousand(),
-            etcd.syncs_per_thousand(),
-            pintle.syncs_per_thousand(),
-            megabytes(etcd.memory.peak),
-            megabytes(pintle.memory.peak),
-        );
+    for pair in rows {
+        let cells = [
+            pair.cells(|measured| format!("{:.0}", measured.rate())),
+            pair.ratio(|measured| 1.0 / measured.rate()),
+            pair.cells(|measured| format!("{:.2} / {:.2}", measured.latency(0.5), measured.latency(0.99))),
+            pair.cells(|measured| format!("{:.4}", measured.cpu_per_thousand())),
+            pair.ratio(Measured::cpu_per_thousand),
+            pair.cells(|measured| format!("{:.0}", measured.syncs_per_thousand())),
+            pair.cells(|measured| megabytes(measured.memory.peak).to_string()),
+        ];
+        text.push_str(&format!("| {} | {} |\n", pair.title, cells.join(" | ")));
     }
     text
 }
 
 /// Table of the benchmark `state`.
-pub(crate) fn state(pair: &Pair<State>) -> String {
+pub(crate) fn state(phases: &[Pair<Phase>]) -> String {
     let mut text = String::from(
         "| phase | seconds: etcd | pintle | ratio | CPU s: etcd | pintle | ratio | resident MB: etcd | pintle | \
          peak MB: etcd | pintle | disk MB: etcd | pintle |\n|---|---|---|---|---|---|---|---|---|---|---|---|---|\n",
     );
 
-    for (etcd, pintle) in pair.etcd.iter().zip(&pair.pintle) {
-        let elapsed = |phase: &Phase| phase.elapsed.as_secs_f64().max(0.001);
-        let cpu = |phase: &Phase| phase.cpu.as_secs_f64().max(0.01);
-        let _ = writeln!(
-            text,
-            "| {} | {:.2} | {:.2} | {:.2} | {:.2} | {:.2} | **{:.2}** | {} | {} | {} | {} | {} | {} |",
-            etcd.title,
-            elapsed(etcd),
-            elapsed(pintle),
-            elapsed(etcd) / elapsed(pintle),
-            cpu(etcd),
-            cpu(pintle),
-            cpu(etcd) / cpu(pintle),
-            megabytes(etcd.memory.resident),
-            megabytes(pintle.memory.resident),
-            megabytes(etcd.memory.peak),
-            megabytes(pintle.memory.peak),
-            megabytes(etcd.disk),
-            megabytes(pintle.disk),
-        );
+    let elapsed = |phase: &Phase| phase.elapsed.as_secs_f64().max(0.001);
+    let cpu = |phase: &Phase| phase.cpu.as_secs_f64().max(0.01);
+    for pair in phases {
+        let cells = [
+            pair.cells(|phase| format!("{:.2}", elapsed(phase))),
+            pair.ratio(elapsed),
+            pair.cells(|phase| format!("{:.2}", cpu(phase))),
+            pair.ratio(cpu),
+            pair.cells(|phase| megabytes(phase.memory.resident).to_string()),
+            pair.cells(|phase| megabytes(phase.memory.peak).to_string()),
+            pair.cells(|phase| megabytes(phase.disk).to_string()),
+        ];
+        text.push_str(&format!("| {} | {} |\n", pair.title, cells.join(" | ")));
     }
     text
 }

@@ -11,7 +11,7 @@ use crate::load::Measured;
 use Work::{Keys, Watch};
 pub(crate) use disk::{DiskUsage, INTERVALS, Workload};
 use keys::Operation::{self, Get, List, Put, ReadTxn, Txn};
-pub(crate) use state::{Phase, State, Volume, measure as measure_state};
+pub(crate) use state::{Phase, Volume, measure as measure_state};
 use std::path::Path;
 use std::time::Duration;
 
