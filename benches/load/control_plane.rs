@@ -1,4 +1,4 @@
-//! Processes of an API server and its storage, in a temporary directory. Both implementations get the same
+//! Processes of API servers and their storage, in a temporary directory. Both implementations get the same
 //! flags, and keep their defaults for flow control.
 
 use crate::client::Client;
@@ -6,7 +6,7 @@ use crate::failure::Failure;
 use pintle_benches::{Member, Process};
 use pintle_soak::Call;
 use pintle_storage::suite::free_ports;
-use pintle_transport::{ApiEndpoint, EndpointFlags};
+use pintle_transport::{ApiEndpoint, EndpointError, EndpointFlags};
 use rcgen::{CertificateParams, KeyPair, PKCS_RSA_SHA256};
 use rustix::process::{Resource, Signal, getrlimit, setrlimit};
 use rustls::ServerConfig;
@@ -40,7 +40,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 // Paths are relative to the temporary directory.
 const APISERVER_FLAGS: &[&str] = &[
     "--advertise-address=127.0.0.1",
-    "--authorization-mode=RBAC",
     "--bind-address=127.0.0.1",
     "--endpoint-reconciler-type=none",
     "--service-account-issuer=https://kubernetes.default.svc.cluster.local",
@@ -52,6 +51,26 @@ const APISERVER_FLAGS: &[&str] = &[
     "--token-auth-file=tokens.csv",
 ];
 
+// Mutual TLS of replicated storage. The self-signed certificate is its own CA.
+const MEMBER_TLS_FLAGS: &[&str] = &[
+    "--cert-file=server.crt",
+    "--client-cert-auth",
+    "--key-file=server.key",
+    "--peer-cert-file=server.crt",
+    "--peer-client-cert-auth",
+    "--peer-key-file=server.key",
+    "--peer-trusted-ca-file=server.crt",
+    "--trusted-ca-file=server.crt",
+];
+/// Further flags of the API servers of a [`Shape`], as kubeadm sets them.
+const PRODUCTION_FLAGS: &[&str] = &[
+    "--authorization-mode=Node,RBAC",
+    "--enable-admission-plugins=NodeRestriction",
+    "--etcd-cafile=server.crt",
+    "--etcd-certfile=server.crt",
+    "--etcd-keyfile=server.key",
+];
+
 /// With `--audit-policy-file=audit-policy.yaml`, all requests are logged.
 const AUDIT_POLICY: &str = "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata}]\n";
 
@@ -59,12 +78,24 @@ const AUDIT_POLICY: &str = "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{
 #[derive(Clone, Debug)]
 pub(crate) struct Deployment {
     pub(crate) apiserver: Program,
-    /// `None` for Pintle's embedded storage.
+    /// `None` for Pintle's embedded storage, or with a shape for members of the API server's program.
     pub(crate) storage: Option<Program>,
+    /// `None` for one API server, and at most one member without TLS.
+    pub(crate) shape: Option<Shape>,
     /// Command that executes the API server in its own process, such as `taskset -c 0`; or empty.
     pub(crate) wrapper: String,
-    /// Additional flags of the API server.
+    /// Additional flags of the API servers. `$name` stands for the name of each one.
     pub(crate) flags: Vec<String>,
+}
+
+/// Numbers of processes in a control plane as production has it, with mutual TLS between them. None is 0.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Shape {
+    pub(crate) apiservers: usize,
+    /// In each storage cluster.
+    pub(crate) members: usize,
+    /// 1, or 2 with Secrets in the second one.
+    pub(crate) storage_clusters: usize,
 }
 
 /// Path of an API server or a storage.
@@ -77,10 +108,11 @@ pub(crate) enum Program {
 
 /// Running control plane. Dropping it kills the processes, and then deletes their files.
 pub(crate) struct ControlPlane {
-    /// The API server is last.
-    processes: Vec<Process>,
+    apiservers: Vec<Process>,
+    members: Vec<Process>,
     directory: TempDir,
-    url: String,
+    /// One for each API server.
+    urls: Vec<String>,
     admin_token: String,
     pub(crate) certificate: Certificate,
 }
@@ -92,7 +124,7 @@ pub(crate) struct Certificate {
 }
 
 impl ControlPlane {
-    /// Starts the processes, and waits until the API server is ready.
+    /// Starts the processes, and waits until the API servers are ready.
     pub(crate) async fn start(deployment: &Deployment) -> Result<ControlPlane, Failure> {
         ControlPlane::start_with(deployment, &[]).await
     }
@@ -104,46 +136,99 @@ impl ControlPlane {
     ) -> Result<ControlPlane, Failure> {
         raise_open_files_limit()?;
 
-        let port = free_ports(1)?[0];
+        let ports = free_ports(deployment.shape.map_or(1, |shape| shape.apiservers))?;
         let private = Permissions::from_mode(0o700);
         let mut plane = ControlPlane {
-            processes: Vec::new(),
+            apiservers: Vec::new(),
+            members: Vec::new(),
             directory: tempfile::Builder::new().prefix("pintle-bench-").permissions(private).tempdir()?,
-            url: format!("https://127.0.0.1:{port}"),
+            urls: ports.iter().map(|port| format!("https://127.0.0.1:{port}")).collect(),
             admin_token: format!("{:032x}", rand::random::<u128>()),
             certificate: Certificate::generate(Ipv4Addr::LOCALHOST.into()).map_err(io::Error::other)?,
         };
         plane.write_files()?;
 
-        let storage_flag = match &deployment.storage {
-            None => "--embedded-storage=data".to_owned(),
-            Some(storage) => {
-                let mut command = storage.command(&["storage", "--disk-reserve-bytes=0"], "")?;
-                command.args(storage_flags);
+        let shape_flags = plane.start_storage(deployment, storage_flags)?;
 
-                let member = Member::new("storage".to_owned())?;
-                member.add_flags(&mut command, Path::new("data"), &[&member]);
-                plane.spawn(&member.name, command)?;
-                format!("--etcd-servers={}", member.client_url)
-            }
-        };
+        // One after the other, so that only the first one creates the default objects.
+        for (number, port) in ports.iter().enumerate() {
+            let name = format!("apiserver-{number}");
+            let mut command = deployment.apiserver.command(&["apiserver"], &deployment.wrapper)?;
+            command.args(APISERVER_FLAGS).args(&shape_flags);
+            command.args(deployment.flags.iter().map(|flag| flag.replace("$name", &name)));
+            command.arg(format!("--secure-port={port}"));
 
-        let mut apiserver = deployment.apiserver.command(&["apiserver"], &deployment.wrapper)?;
-        apiserver.args(APISERVER_FLAGS).args(&deployment.flags);
-        apiserver.arg(storage_flag).arg(format!("--secure-port={port}"));
-        plane.spawn("apiserver", apiserver)?;
-
-        plane.wait_until_ready().await?;
+            let process = plane.spawn(&name, command)?;
+            plane.apiservers.push(process);
+            plane.wait_until_ready(number).await?;
+        }
         Ok(plane)
     }
 
-    pub(crate) fn apiserver_pid(&self) -> u32 {
-        self.processes.last().expect("`start` has spawned the API server").pid()
+    /// Returns the flags of the API servers that depend on the storage and the shape.
+    fn start_storage(&mut self, deployment: &Deployment, flags: &[&str]) -> io::Result<Vec<String>> {
+        let Some(shape) = deployment.shape else {
+            let storage_flag = match &deployment.storage {
+                None => "--embedded-storage=data".to_owned(),
+                Some(program) => {
+                    let member = Member::new("storage".to_owned(), "http")?;
+                    self.start_members(program, &[&member], flags)?;
+                    format!("--etcd-servers={}", member.client_url)
+                }
+            };
+            return Ok(vec!["--authorization-mode=RBAC".to_owned(), storage_flag]);
+        };
+
+        let program = deployment.storage.as_ref().unwrap_or(&deployment.apiserver);
+        let member_flags = [MEMBER_TLS_FLAGS, flags].concat();
+        let mut apiserver_flags: Vec<String> = PRODUCTION_FLAGS.iter().copied().map(str::to_owned).collect();
+
+        for cluster in 0..shape.storage_clusters {
+            let member = |number: usize| Member::new(format!("member-{cluster}-{number}"), "https");
+            let members = (0..shape.members).map(member).collect::<io::Result<Vec<_>>>()?;
+            let members: Vec<&Member> = members.iter().collect();
+            self.start_members(program, &members, &member_flags)?;
+
+            let urls: Vec<&str> = members.iter().map(|member| member.client_url.as_str()).collect();
+            apiserver_flags.push(match cluster {
+                0 => format!("--etcd-servers={}", urls.join(",")),
+                _ => format!("--etcd-servers-overrides=/secrets#{}", urls.join(";")),
+            });
+        }
+        Ok(apiserver_flags)
     }
 
-    /// The API server, and its storage if that is another process.
+    /// The data directory of a member has its name.
+    fn start_members(&mut self, program: &Program, cluster: &[&Member], flags: &[&str]) -> io::Result<()> {
+        for member in cluster {
+            let mut command = program.command(&["storage", "--disk-reserve-bytes=0"], "")?;
+            command.args(flags);
+            member.add_flags(&mut command, Path::new(&member.name), cluster);
+
+            let process = self.spawn(&member.name, command)?;
+            self.members.push(process);
+        }
+        Ok(())
+    }
+
+    /// The first API server.
+    pub(crate) fn apiserver_pid(&self) -> u32 {
+        self.apiservers[0].pid()
+    }
+
+    pub(crate) fn apiserver_count(&self) -> usize {
+        self.apiservers.len()
+    }
+
+    /// The API servers, and then the members that are processes of their own.
     pub(crate) fn pids(&self) -> Vec<u32> {
-        self.processes.iter().map(Process::pid).collect()
+        self.apiservers.iter().chain(&self.members).map(Process::pid).collect()
+    }
+
+    /// Kills the first API server. The second one, which must exist, becomes the first.
+    pub(crate) fn kill_apiserver(&mut self) {
+        drop(self.apiservers.remove(0));
+        self.urls.remove(0);
     }
 
     /// Kubeconfig of the administrator, for looking at the server during a benchmark.
@@ -151,15 +236,15 @@ impl ControlPlane {
         self.path("kubeconfig")
     }
 
-    /// The API server with the token of the administrator.
+    /// The first API server with the token of the administrator.
     pub(crate) fn admin_endpoint(&self) -> Result<ApiEndpoint, Failure> {
         self.endpoint(Some(&self.admin_token))
     }
 
-    /// The API server with a bearer token, or for anonymous requests.
+    /// The first API server with a bearer token, or for anonymous requests.
     pub(crate) fn endpoint(&self, token: Option<&str>) -> Result<ApiEndpoint, Failure> {
         let mut flags = EndpointFlags {
-            server: self.url.clone(),
+            server: self.urls[0].clone(),
             // Verification would only take CPU time from the server.
             insecure_skip_tls_verify: true,
             ..EndpointFlags::default()
@@ -172,22 +257,32 @@ impl ControlPlane {
         Ok(ApiEndpoint::of_flags(&flags, CONNECT_TIMEOUT)?)
     }
 
-    /// Fails if a process has ended, such as for lack of memory.
-    pub(crate) fn check_running(&mut self) -> io::Result<()> {
-        self.processes.iter_mut().try_for_each(Process::check_running)
+    /// Each API server, with the credentials of `endpoint`.
+    pub(crate) fn all_endpoints(&self, endpoint: &ApiEndpoint) -> Result<Vec<ApiEndpoint>, EndpointError> {
+        self.urls.iter().map(|url| endpoint.with_server(url)).collect()
     }
 
-    /// Stops the API server, and then the storage. A process that takes too long is killed.
+    /// Fails if a process has ended, such as for lack of memory.
+    pub(crate) fn check_running(&mut self) -> io::Result<()> {
+        self.members.iter_mut().chain(&mut self.apiservers).try_for_each(Process::check_running)
+    }
+
+    /// Stops the API servers, and then the storage. A process that takes too long is killed.
     pub(crate) async fn stop(mut self) -> io::Result<()> {
-        while let Some(mut process) = self.processes.pop() {
-            process.signal(Signal::TERM)?;
-            process.wait(STOP_TIMEOUT).await?;
+        for processes in [&mut self.apiservers, &mut self.members] {
+            // All at once: the last member would wait for a quorum.
+            for process in processes.iter_mut() {
+                process.signal(Signal::TERM)?;
+            }
+            while let Some(process) = processes.pop() {
+                process.wait(STOP_TIMEOUT).await?;
+            }
         }
         Ok(())
     }
 
     fn write_files(&self) -> io::Result<()> {
-        let kubeconfig = KUBECONFIG.replace("$url", &self.url).replace("$token", &self.admin_token);
+        let kubeconfig = KUBECONFIG.replace("$url", &self.urls[0]).replace("$token", &self.admin_token);
 
         fs::write(self.kubeconfig(), kubeconfig)?;
         fs::write(self.path("tokens.csv"), format!("{},admin,1,system:masters\n", self.admin_token))?;
@@ -196,14 +291,13 @@ impl ControlPlane {
         fs::write(self.path("server.key"), &self.certificate.key_pem)
     }
 
-    fn spawn(&mut self, name: &str, mut command: Command) -> io::Result<()> {
+    fn spawn(&self, name: &str, mut command: Command) -> io::Result<Process> {
         command.current_dir(self.directory.path());
-        self.processes.push(Process::spawn(name, command, self.directory.path())?);
-        Ok(())
+        Process::spawn(name, command, self.directory.path())
     }
 
-    async fn wait_until_ready(&mut self) -> Result<(), Failure> {
-        let endpoint = self.admin_endpoint()?;
+    async fn wait_until_ready(&mut self, apiserver: usize) -> Result<(), Failure> {
+        let endpoint = self.admin_endpoint()?.with_server(&self.urls[apiserver])?;
         let readyz = Call::get("/readyz");
         let probe = async || Client::connect(&endpoint).await?.must(&readyz).await;
 

@@ -42,8 +42,11 @@ pub(crate) struct Watchers {
     writers: Pool,
     meter: Arc<Meter>,
     tally: Arc<Tally>,
-    _readers: JoinSet<()>,
-    _connections: Pool,
+    targets: Vec<WatchTarget>,
+    /// The resourceVersion before the first change.
+    since: String,
+    readers: JoinSet<()>,
+    connections: Pool,
     /// Those of stuck and slow watchers.
     _narrow_connections: Vec<Client>,
     _unread: Vec<Incoming>,
@@ -53,8 +56,8 @@ pub(crate) struct Watchers {
 ///
 /// # Errors
 /// If the server can't be reached, or rejects a request.
-pub(crate) async fn run(args: &Fanout, endpoint: &ApiEndpoint, pids: &[u32]) -> Result<Measured, Failure> {
-    Watchers::open(args, endpoint).await?.deliver(args, pids).await
+pub(crate) async fn run(args: &Fanout, endpoints: &[ApiEndpoint], pids: &[u32]) -> Result<Measured, Failure> {
+    Watchers::open(args, endpoints).await?.deliver(args, pids).await
 }
 
 impl Fanout {
@@ -69,8 +72,9 @@ impl Fanout {
 }
 
 impl Watchers {
-    /// Creates the objects, and opens all watches.
-    pub(crate) async fn open(args: &Fanout, endpoint: &ApiEndpoint) -> Result<Watchers, Failure> {
+    /// Creates the objects, and opens all watches. Watchers and writers are spread over the API servers.
+    pub(crate) async fn open(args: &Fanout, endpoints: &[ApiEndpoint]) -> Result<Watchers, Failure> {
+        let endpoint = &endpoints[0];
         let mut writer = Client::connect(endpoint).await?;
         let objects = objects(args, &mut writer).await?;
         let since = revision(&mut writer, objects[0].kind).await?;
@@ -82,14 +86,7 @@ impl Watchers {
             (0..args.narrow_watchers).map(|number| narrow(args.by, &objects[number % objects.len()])),
         );
 
-        let pool = Pool::open(endpoint, args.connections).await?;
-        let meter = Arc::new(Meter::new());
-        let tally = Arc::new(Tally::default());
         let mut readers = JoinSet::new();
-        for (body, objects) in open_all(&pool, &targets, &since, args.encoding).await? {
-            readers.spawn(read(body, args.encoding, objects, Arc::clone(&meter), Arc::clone(&tally)));
-        }
-
         let mut narrow_connections = Vec::new();
         let mut unread = Vec::new();
         for number in 0..args.stuck + args.slow {
@@ -103,17 +100,45 @@ impl Watchers {
             narrow_connections.push(client);
         }
 
-        Ok(Watchers {
+        let mut watchers = Watchers {
             sent: objects.iter().map(|_| AtomicU64::new(0)).collect(),
-            writers: Pool::open(endpoint, WRITE_CONNECTIONS.min(objects.len())).await?,
+            writers: Pool::spread(endpoints, WRITE_CONNECTIONS.min(objects.len())).await?,
             objects,
-            meter,
-            tally,
-            _readers: readers,
-            _connections: pool,
+            meter: Arc::new(Meter::new()),
+            tally: Arc::default(),
+            targets,
+            since,
+            readers,
+            connections: Pool::default(),
             _narrow_connections: narrow_connections,
             _unread: unread,
-        })
+        };
+        watchers.connect(args, endpoints).await?;
+        Ok(watchers)
+    }
+
+    /// Opens the watches of the targets on new connections.
+    async fn connect(&mut self, args: &Fanout, endpoints: &[ApiEndpoint]) -> Result<(), Failure> {
+        self.connections = Pool::spread(endpoints, args.connections).await?;
+
+        let watches = open_all(&self.connections, &self.targets, &self.since, args.encoding).await?;
+        for (body, objects) in watches {
+            let meter = Arc::clone(&self.meter);
+            self.readers.spawn(read(body, args.encoding, objects, meter, Arc::clone(&self.tally)));
+        }
+        Ok(())
+    }
+
+    /// Moves watchers that have received nothing yet to other API servers. The objects change while no watch is open,
+    /// so the next [`deliver`](Watchers::deliver) reports missed events unless each watch resumes where it was.
+    pub(crate) async fn resume(&mut self, args: &Fanout, endpoints: &[ApiEndpoint]) -> Result<(), Failure> {
+        self.readers.shutdown().await;
+        // The old and the new connections together may exceed the limit of open files.
+        self.connections = Pool::default();
+
+        self.writers = Pool::spread(endpoints, WRITE_CONNECTIONS).await?;
+        self.write_all(args).await?;
+        self.connect(args, endpoints).await
     }
 
     /// Changes the objects, and measures the delivery of their events. Counts and latencies include earlier calls.

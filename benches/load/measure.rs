@@ -5,6 +5,7 @@ use hdrhistogram::Histogram;
 use parking_lot::Mutex;
 use pintle_benches::usage;
 use std::collections::BTreeMap;
+use std::io;
 use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
@@ -58,6 +59,8 @@ pub(crate) struct Measured {
     pub(crate) bytes: u64,
     pub(crate) failures: BTreeMap<String, u64>,
     pub(crate) cpu: Option<Duration>,
+    /// The parts of `cpu`, in the order of the process IDs.
+    pub(crate) cpu_by_process: Vec<Duration>,
     /// Resident memory in bytes: at the start, maximum, at the end.
     pub(crate) resident: Option<(u64, u64, u64)>,
     pub(crate) samples: Vec<Sample>,
@@ -169,6 +172,16 @@ pub(crate) fn used(pids: &[u32]) -> Result<Option<Used>, Failure> {
     Ok(Some(sum))
 }
 
+/// CPU time of each process since it had the time in `before`.
+pub(crate) fn cpu_since(pids: &[u32], before: &[Duration]) -> io::Result<Vec<Duration>> {
+    pids.iter().zip(before).map(|(pid, before)| Ok(usage::cpu(*pid)?.saturating_sub(*before))).collect()
+}
+
+/// CPU time of each process.
+pub(crate) fn cpu_times(pids: &[u32]) -> io::Result<Vec<Duration>> {
+    pids.iter().copied().map(usage::cpu).collect()
+}
+
 /// Runs a load test, and measures it.
 ///
 /// # Errors
@@ -181,6 +194,7 @@ pub(crate) async fn measure(
     load: impl Future<Output = Result<(), Failure>>,
 ) -> Result<Measured, Failure> {
     let before = used(pids)?;
+    let cpu_before = cpu_times(pids)?;
     let started = Instant::now();
     let mut samples = Vec::new();
     let mut last = before;
@@ -224,6 +238,7 @@ pub(crate) async fn measure(
         bytes: counts.bytes,
         failures: counts.failures.clone(),
         cpu: both.map(|(before, after)| after.cpu.saturating_sub(before.cpu)),
+        cpu_by_process: cpu_since(pids, &cpu_before)?,
         resident: both.map(|(before, after)| (before.resident, peak.max(after.resident), after.resident)),
         samples,
         facts: Vec::new(),

@@ -10,19 +10,19 @@ use std::process::Command;
 pub struct Member {
     /// Its `--name`.
     pub name: String,
-    /// URL of its gRPC API, without TLS.
+    /// URL of its gRPC API.
     pub client_url: String,
     peer_url: String,
 }
 
 impl Member {
-    /// Chooses free loopback ports.
+    /// Chooses free loopback ports. The `scheme` of both URLs is `http` or `https`.
     ///
     /// # Errors
     /// If no port is free.
-    pub fn new(name: String) -> io::Result<Member> {
+    pub fn new(name: String, scheme: &str) -> io::Result<Member> {
         let ports = free_ports(2)?;
-        let url = |port: u16| format!("http://127.0.0.1:{port}");
+        let url = |port: u16| format!("{scheme}://127.0.0.1:{port}");
         Ok(Member { name, client_url: url(ports[0]), peer_url: url(ports[1]) })
     }
 

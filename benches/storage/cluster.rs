@@ -76,7 +76,7 @@ impl Cluster {
         }
         fs::create_dir_all(&directory)?;
 
-        let members = (0..nodes).map(|number| Member::new(format!("m{number}")));
+        let members = (0..nodes).map(|number| Member::new(format!("m{number}"), "http"));
         let mut cluster = Cluster {
             kind,
             programs: programs.clone(),

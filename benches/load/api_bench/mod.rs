@@ -55,6 +55,7 @@ pub(crate) async fn run(args: &ApiBenchArgs) -> Result<(), Failure> {
     let deployment = Deployment {
         apiserver: Program::Pintle(args.pintle.clone()),
         storage: None,
+        shape: None,
         wrapper: String::new(),
         // As in `pintle dev`, where each write also costs the work of the controllers that watch it.
         flags: vec!["--controllers".to_owned()],

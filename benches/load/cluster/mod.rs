@@ -95,17 +95,18 @@ struct Cluster {
     recorder: Arc<Recorder>,
 }
 
+/// The actors are spread over the API servers of `endpoints`.
 pub(crate) async fn run(
     args: &ClusterArgs,
-    endpoint: &ApiEndpoint,
+    endpoints: &[ApiEndpoint],
     pids: &[u32],
 ) -> Result<Measured, Failure> {
     // The setup may take minutes, so these fail before it.
     reserve_files(args.nodes)?;
     used(pids)?;
 
-    let layout = setup::create_objects(args, endpoint).await?;
-    let (cluster, watches) = Cluster::start(layout, endpoint).await?;
+    let layout = setup::create_objects(args, &endpoints[0]).await?;
+    let (cluster, watches) = Cluster::start(layout, endpoints).await?;
     cluster.recorder.forget_latencies();
 
     let rate = args.pod_rate.unwrap_or(args.nodes as f64 / 50.0);
@@ -151,14 +152,18 @@ fn reserve_files(nodes: usize) -> Result<(), Failure> {
 
 impl Cluster {
     /// Connects all actors, and opens their watches. The returned tasks read them.
-    async fn start(layout: Layout, endpoint: &ApiEndpoint) -> Result<(Arc<Cluster>, JoinSet<()>), Failure> {
+    async fn start(
+        layout: Layout,
+        endpoints: &[ApiEndpoint],
+    ) -> Result<(Arc<Cluster>, JoinSet<()>), Failure> {
         let recorder = Arc::new(Recorder::new());
         let arrivals = Arc::new(Arrivals::default());
-        let mut operator = Client::connect(endpoint).await?;
+        let mut operator = Client::connect(&endpoints[0]).await?;
         let since = fanout::revision(&mut operator, Kind::Pod).await?;
 
         let tasks = Mutex::new(JoinSet::new());
-        let connect = async |role, targets: Vec<Target>| {
+        let connect = async |number: usize, role, targets: Vec<Target>| {
+            let endpoint = &endpoints[number % endpoints.len()];
             let actor = Arc::new(Actor::connect(endpoint, role, &recorder).await?);
             for target in targets {
                 let actor = Arc::clone(&actor);
@@ -169,13 +174,13 @@ impl Cluster {
             Ok::<Arc<Actor>, Failure>(actor)
         };
 
-        let scheduler = connect(Role::Scheduler, informers(&SCHEDULER_WATCHES)).await?;
-        let controller = connect(Role::ReplicaSetController, Vec::new()).await?;
-        connect(Role::ControllerManager, informers(&CONTROLLER_WATCHES)).await?;
+        let scheduler = connect(0, Role::Scheduler, informers(&SCHEDULER_WATCHES)).await?;
+        let controller = connect(1, Role::ReplicaSetController, Vec::new()).await?;
+        connect(1, Role::ControllerManager, informers(&CONTROLLER_WATCHES)).await?;
 
         let start_kubelet = async |node| {
             let actor =
-                connect(Role::Kubelet(layout.node_name(node)), kubelet::watches(&layout, node)).await?;
+                connect(node, Role::Kubelet(layout.node_name(node)), kubelet::watches(&layout, node)).await?;
             Kubelet::register(actor, layout.node_name(node)).await
         };
         let kubelets = for_each(layout.nodes, CONCURRENT_STARTS, "kubelets", start_kubelet).await?;

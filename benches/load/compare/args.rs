@@ -2,8 +2,11 @@
 
 use super::rows::Row;
 use crate::args::{at_least_one, positive};
-use crate::control_plane::Program;
+use crate::cluster::ClusterArgs;
+use crate::control_plane::{Program, Shape};
+use crate::failure::Failure;
 use clap::Args;
+use clap::builder::RangedU64ValueParser;
 use std::path::{Path, PathBuf};
 
 #[derive(Args, Clone, Debug)]
@@ -14,6 +17,9 @@ With an etcd that is too old for consistent lists from the watch cache, lists ar
 
 Examples:
   pintle-load compare kube-apiserver,etcd target/release/pintle --chart cost.svg
+  pintle-load compare --members 3 --apiservers 2 --rate 200 pintle
+  pintle-load compare --members 3 --apiservers 1,2,4 pintle --rows get-pod
+  pintle-load compare --members 3 --apiservers 2 pintle --rows failover
   pintle-load compare old=/usr/bin/pintle new=target/release/pintle
   pintle-load compare embedded=pintle separate=pintle,pintle --rows renew-lease"
 )]
@@ -22,16 +28,31 @@ pub(crate) struct CompareArgs {
     /// others are Pintle. Ratios are relative to the first server
     #[arg(required = true, value_name = "SERVER", value_parser = Contender::parse)]
     pub(super) contenders: Vec<Contender>,
-    /// Rows to measure; by default all but busy-events
+    /// Rows to measure; by default all but busy-events, two-resources, cluster and failover
     #[arg(long, value_delimiter = ',')]
     rows: Vec<Row>,
+    /// Number of members of a storage cluster, with mutual TLS; adds the Node authorizer. Without STORAGE, members run
+    /// the program of the API server
+    #[arg(long, value_parser = at_least_one())]
+    members: Option<usize>,
+    /// Number of API servers, over which clients and watchers are spread; several numbers are compared
+    #[arg(long, value_delimiter = ',', default_value = "1", value_parser = at_least_one())]
+    #[arg(requires = "members")]
+    apiservers: Vec<usize>,
+    /// Number of storage clusters: 1, or 2 with Secrets in the second one; 1,2 compares both
+    #[arg(long, value_delimiter = ',', default_value = "1", value_parser = one_or_two())]
+    #[arg(requires = "members")]
+    storage_clusters: Vec<usize>,
+    /// Also measure each row of single objects at this number of requests per second
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    pub(super) rate: Option<u32>,
     /// Number of measurements of each row and server; the median counts
     #[arg(long, default_value_t = 3, value_parser = at_least_one())]
     pub(super) rounds: usize,
     /// Multiplier of the number of requests, and of the duration of watches
     #[arg(long, value_name = "FACTOR", default_value_t = 1.0, value_parser = positive)]
     pub(super) scale: f64,
-    /// Number of concurrent clients, which share 4 connections
+    /// Number of concurrent clients for each API server and storage cluster; those of a server share 4 connections
     #[arg(long, default_value_t = 64, value_parser = at_least_one())]
     pub(super) clients: usize,
     /// Number of watchers
@@ -42,7 +63,7 @@ pub(crate) struct CompareArgs {
     pub(super) pods: usize,
     /// Count the instructions of the API server with valgrind, instead of the CPU time of all processes. openraft's
     /// main task and the memory monitor are left out
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["members", "rate"])]
     pub(super) instructions: bool,
     /// Fail if the last server needs a quarter more instructions than this file lists
     #[arg(long, value_name = "FILE", requires = "instructions")]
@@ -50,6 +71,8 @@ pub(crate) struct CompareArgs {
     /// Write a chart of the ratios between the first and the last server
     #[arg(long, value_name = "FILE.svg")]
     pub(super) chart: Option<PathBuf>,
+    #[command(flatten, next_help_heading = "Options of the row cluster")]
+    pub(super) cluster: ClusterArgs,
 }
 
 /// One of the compared servers.
@@ -58,6 +81,7 @@ pub(super) struct Contender {
     pub(super) label: String,
     pub(super) apiserver: Program,
     pub(super) storage: Option<Program>,
+    pub(super) shape: Option<Shape>,
 }
 
 /// Reason why an argument names no server.
@@ -74,13 +98,61 @@ impl CompareArgs {
         if self.rows.is_empty() { Row::defaults() } else { self.rows.clone() }
     }
 
+    /// Each server in each of the shapes.
+    pub(super) fn shaped_contenders(&self) -> Vec<Contender> {
+        let Some(members) = self.members else { return self.contenders.clone() };
+
+        let mut shaped = Vec::new();
+        for contender in &self.contenders {
+            for &apiservers in &self.apiservers {
+                for &storage_clusters in &self.storage_clusters {
+                    let shape = Shape { apiservers, members, storage_clusters };
+                    let label = self.label(contender, shape);
+                    shaped.push(Contender { label, shape: Some(shape), ..contender.clone() });
+                }
+            }
+        }
+        shaped
+    }
+
+    /// Names the numbers in which the shapes differ.
+    fn label(&self, contender: &Contender, shape: Shape) -> String {
+        let mut label = contender.label.clone();
+        if self.apiservers.len() > 1 {
+            label.push_str(&format!(", servers: {}", shape.apiservers));
+        }
+        if self.storage_clusters.len() > 1 {
+            label.push_str(&format!(", clusters: {}", shape.storage_clusters));
+        }
+        label
+    }
+
+    /// Rejects rows that a shape can't run, before any server starts.
+    pub(super) fn check_rows(&self) -> Result<(), Failure> {
+        let wrong = |text: &str| Err(Failure::Wrong(text.to_owned()));
+
+        if self.rows.contains(&Row::Cluster) && self.members.is_none() {
+            return wrong("the row cluster needs the Node authorizer\nhelp: add --members 3");
+        }
+        if self.rows.contains(&Row::Failover) && self.apiservers.contains(&1) {
+            return wrong("the row failover needs two API servers\nhelp: add --members 3 --apiservers 2");
+        }
+        Ok(())
+    }
+
     /// What a reader of the results must know.
     pub(super) fn settings(&self) -> String {
         let CompareArgs { clients, watchers, pods, .. } = self;
-        format!(
-            "{clients} clients, {watchers} watchers, lists of {pods} Pods; TLS, RBAC, admission, audit, fsync"
-        )
+        let load = format!("{watchers} watchers, lists of {pods} Pods; TLS, RBAC, admission, audit, fsync");
+        let Some(members) = self.members else { return format!("{clients} clients, {load}") };
+
+        let apiservers: Vec<String> = self.apiservers.iter().map(usize::to_string).collect();
+        format!("{members} members, {} API servers with {clients} clients each, {load}", apiservers.join("/"))
     }
+}
+
+fn one_or_two() -> RangedU64ValueParser<usize> {
+    RangedU64ValueParser::new().range(1..=2)
 }
 
 impl Contender {
@@ -99,7 +171,7 @@ impl Contender {
 
         let names: Vec<&str> = paths.iter().map(|path| file_name(path)).collect();
         let label = if label.is_empty() { names.join(" + ") } else { label.to_owned() };
-        Ok(Contender { label, apiserver, storage })
+        Ok(Contender { label, apiserver, storage, shape: None })
     }
 }
 
@@ -118,6 +190,37 @@ fn file_name(path: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::args::{LoadArgs, Work};
+    use clap::Parser;
+
+    fn parse(words: &str) -> Result<CompareArgs, clap::Error> {
+        match LoadArgs::try_parse_from(format!("load compare {words}").split(' '))?.work {
+            Work::Compare(args) => Ok(args),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn each_server_runs_in_each_shape() {
+        let shaped = parse("--members 3 --apiservers 1,4 old new").unwrap().shaped_contenders();
+        let labels: Vec<&str> = shaped.iter().map(|contender| contender.label.as_str()).collect();
+
+        assert_eq!(labels, ["old, servers: 1", "old, servers: 4", "new, servers: 1", "new, servers: 4"]);
+        assert_eq!(shaped[3].shape, Some(Shape { apiservers: 4, members: 3, storage_clusters: 1 }));
+        assert_eq!(parse("pintle").unwrap().shaped_contenders()[0].shape, None);
+    }
+
+    #[test]
+    fn shapes_and_rows_that_cannot_run_are_rejected() {
+        for words in ["--apiservers 2", "--members 3 --storage-clusters 3", "--members 3 --instructions"] {
+            assert!(parse(&format!("{words} pintle")).is_err(), "{words}");
+        }
+
+        let check = |words: &str| parse(words).unwrap().check_rows().is_ok();
+        assert!(!check("--rows cluster pintle"));
+        assert!(!check("--rows failover --members 3 --apiservers 1,2 pintle"));
+        assert!(check("--rows cluster,failover --members 3 --apiservers 2 pintle"));
+    }
 
     #[test]
     fn file_names_decide_the_implementation() {
@@ -125,6 +228,7 @@ mod tests {
             label: "kube-apiserver-1.34 + pintle".to_owned(),
             apiserver: Program::Upstream("bin/kube-apiserver-1.34".into()),
             storage: Some(Program::Pintle("etcd/pintle".into())),
+            shape: None,
         };
         assert_eq!(Contender::parse("bin/kube-apiserver-1.34,etcd/pintle"), Ok(expected));
         assert_eq!(Contender::parse("new=pintle").unwrap().label, "new");

@@ -27,28 +27,30 @@ pub(super) async fn measure(
     event_size: usize,
     certificate: &Certificate,
 ) -> Result<f64, Failure> {
-    let mut provider = default_provider();
-    provider.cipher_suites = vec![cipher_suite::TLS13_AES_128_GCM_SHA256];
-    let config = certificate.server_config(provider)?;
+    let config = server_config(certificate)?;
     let listener = TcpListener::bind("127.0.0.1:0")?;
 
-    let connector = connector(certificate)?;
+    let connector = TlsConnector::from(client_config(certificate)?);
     let mut readers = JoinSet::new();
     for _ in 0..load.connections {
         readers.spawn(read(listener.local_addr()?, connector.clone()));
     }
 
     let load = load.clone();
-    let writer = spawn_blocking(move || write(&listener, config, &load, event_size));
+    let writer = spawn_blocking(move || write(&listener, &config, &load, event_size));
     while let Some(result) = readers.join_next().await {
         result.map_err(io::Error::other)??;
     }
     Ok(writer.await.map_err(io::Error::other)??)
 }
 
-fn write(listener: &TcpListener, config: ServerConfig, load: &Fanout, event_size: usize) -> io::Result<f64> {
-    let config = Arc::new(config);
-    let streams = (0..load.connections).map(|_| accept(listener, &config));
+fn write(
+    listener: &TcpListener,
+    config: &Arc<ServerConfig>,
+    load: &Fanout,
+    event_size: usize,
+) -> io::Result<f64> {
+    let streams = (0..load.connections).map(|_| accept(listener, config));
     let mut streams = streams.collect::<io::Result<Vec<_>>>()?;
 
     let watchers_each = load.all_watchers.div_ceil(load.connections);
@@ -74,7 +76,7 @@ fn write(listener: &TcpListener, config: ServerConfig, load: &Fanout, event_size
     Ok(cpu * 1e6 / writes as f64 / (watchers_each * load.connections) as f64)
 }
 
-fn accept(
+pub(super) fn accept(
     listener: &TcpListener,
     config: &Arc<ServerConfig>,
 ) -> io::Result<StreamOwned<ServerConnection, TcpStream>> {
@@ -87,19 +89,29 @@ fn accept(
     Ok(StreamOwned::new(connection, socket))
 }
 
-fn thread_cpu_seconds() -> f64 {
+pub(super) fn thread_cpu_seconds() -> f64 {
     let time = clock_gettime(ClockId::ThreadCPUTime);
     time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
 }
 
-fn connector(certificate: &Certificate) -> io::Result<TlsConnector> {
+pub(super) fn server_config(certificate: &Certificate) -> io::Result<Arc<ServerConfig>> {
+    let mut provider = default_provider();
+    provider.cipher_suites = vec![cipher_suite::TLS13_AES_128_GCM_SHA256];
+
+    let mut config = certificate.server_config(provider)?;
+    // A peer that never reads them would reset its connection at the end.
+    config.send_tls13_tickets = 0;
+    Ok(Arc::new(config))
+}
+
+pub(super) fn client_config(certificate: &Certificate) -> io::Result<Arc<ClientConfig>> {
     let certificate = CertificateDer::from_pem_slice(certificate.pem.as_bytes()).map_err(io::Error::other)?;
     let mut roots = RootCertStore::empty();
     roots.add(certificate).map_err(io::Error::other)?;
 
     let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()));
     let builder = builder.with_safe_default_protocol_versions().map_err(io::Error::other)?;
-    Ok(TlsConnector::from(Arc::new(builder.with_root_certificates(roots).with_no_client_auth())))
+    Ok(Arc::new(builder.with_root_certificates(roots).with_no_client_auth()))
 }
 
 async fn read(address: SocketAddr, connector: TlsConnector) -> io::Result<()> {

@@ -10,7 +10,7 @@ const HEADER_HEIGHT: usize = 72;
 const ROW_HEIGHT: usize = 24;
 const FOOTER_HEIGHT: usize = 68;
 /// Left edge of the bars.
-const AXIS: usize = 210;
+const AXIS: usize = 230;
 /// Length of the longest bar; its ratio follows.
 const BAR_MAX: f64 = 360.0;
 /// Center of the arrows between the two values of a row.
@@ -25,7 +25,7 @@ const STYLE: &str = "text{font:13px system-ui,sans-serif;fill:#1c2733}.title{fon
 pub(super) fn svg(results: &Results) -> String {
     let first = escaped(&results.labels[0]);
     let last = escaped(&results.labels[results.labels.len() - 1]);
-    let title = format!("How many times less {last} needs than {first}");
+    let title = format!("Cost of {first}, divided by that of {last}");
     let subtitle = "Longer is better. Times are the CPU time of all server processes for one operation.";
 
     let bottom = HEADER_HEIGHT + results.lines.len() * ROW_HEIGHT;
@@ -64,7 +64,7 @@ fn row(line: &Line, top: usize, scale: f64) -> Vec<String> {
     let last = quantity(line.values[line.values.len() - 1], line.unit);
 
     let mut elements = vec![
-        text("name", AXIS - 8, baseline, "end", line.title),
+        text("name", AXIS - 8, baseline, "end", &line.title),
         text("note", ARROWS - 12, baseline, "end", &first),
         text("note", ARROWS, baseline, "middle", "→"),
         text("note", ARROWS + 12, baseline, "start", &last),

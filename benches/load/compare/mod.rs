@@ -3,6 +3,7 @@
 //! The servers take turns within each row, so that a machine whose speed drifts affects all of them alike.
 
 mod args;
+mod bare_raft;
 mod bare_tls;
 mod baseline;
 mod callgrind;
@@ -21,34 +22,18 @@ use crate::failure::Failure;
 use crate::machine::Machine;
 use crate::progress::bar;
 use baseline::Baseline;
-use results::{Line, Results};
+use results::{Line, PER_SECOND, Results};
 use rows::{Load, Row};
-use server::Server;
+use server::{Sample, Server};
 use std::time::Duration;
 use tokio::time::sleep;
 
 /// Time for a server to return the memory of its start, or of the last row.
 const MEMORY_SETTLE: Duration = Duration::from_secs(10);
 
-/// One measurement of a row on one server.
-#[derive(Clone, Copy, Debug)]
-struct Sample {
-    cost: f64,
-    /// Only for events.
-    delivery: Option<Delivery>,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct Delivery {
-    event_size: usize,
-    /// In milliseconds.
-    p99_delay: f64,
-    /// Per second.
-    write_rate: f64,
-}
-
 pub(crate) async fn run(args: &CompareArgs, global: &LoadArgs) -> Result<(), Failure> {
     reject_flags_of_other_commands(global)?;
+    args.check_rows()?;
     let baseline = args.baseline.as_deref().map(Baseline::read).transpose()?;
 
     let results = crate::until_interrupted(compare(args)).await?;
@@ -92,18 +77,24 @@ async fn compare(args: &CompareArgs) -> Result<Results, Failure> {
 
     let machine = Machine::look();
     let mut servers = Vec::new();
-    for contender in &args.contenders {
+    for contender in args.shaped_contenders() {
         eprintln!("starting {}", contender.label);
-        servers.push(Server::start(contender, args).await?);
+        servers.push(Server::start(&contender, args).await?);
     }
 
     let idle = resident(&servers, args, "resident-idle", "memory, idle").await?;
     let mut lines = Vec::new();
-    for row in rows {
-        lines.push(measure_row(row, &mut servers, args).await?);
+    for row in &rows {
+        for load in row.loads(args) {
+            lines.push(measure_row(*row, &load, &mut servers, args).await?);
+        }
     }
     let loaded = resident(&servers, args, "resident-loaded", "memory, after this load").await?;
+    if rows.contains(&Row::Failover) {
+        lines.extend(measure_failover(&mut servers, args).await?);
+    }
 
+    let labels = servers.iter().map(|server| server.label.clone()).collect();
     // Servers that record a profile write it when they exit.
     for server in servers {
         server.stop().await?;
@@ -111,7 +102,6 @@ async fn compare(args: &CompareArgs) -> Result<Results, Failure> {
 
     lines.extend(idle);
     lines.extend(loaded);
-    let labels = args.contenders.iter().map(|contender| contender.label.clone()).collect();
     Ok(Results { labels, lines, settings: args.settings(), machine })
 }
 
@@ -120,7 +110,7 @@ async fn resident(
     servers: &[Server],
     args: &CompareArgs,
     name: &str,
-    title: &'static str,
+    title: &str,
 ) -> Result<Option<Line>, Failure> {
     if args.instructions {
         return Ok(None);
@@ -131,20 +121,23 @@ async fn resident(
     Ok(Some(Line::new(name.to_owned(), title, "MB", values)))
 }
 
-async fn measure_row(row: Row, servers: &mut [Server], args: &CompareArgs) -> Result<Line, Failure> {
-    let load = row.load(args);
+async fn measure_row(
+    row: Row,
+    load: &Load,
+    servers: &mut [Server],
+    args: &CompareArgs,
+) -> Result<Line, Failure> {
     let progress = bar((args.rounds * servers.len()) as u64, row.title());
 
     let mut samples = vec![Vec::new(); servers.len()];
     for _ in 0..args.rounds {
         for (index, server) in servers.iter_mut().enumerate() {
-            let sample = measure_once(&load, server, args).await;
-
-            // The end of a server explains other errors.
-            server.plane.check_running()?;
-            let label = &args.contenders[index].label;
-            samples[index]
-                .push(sample.map_err(|error| Failure::Wrong(format!("{} on {label}: {error}", row.name())))?);
+            let sample = match load {
+                Load::Requests(operation, rate) => server.measure_requests(*operation, *rate, args).await,
+                Load::Events(fanout) => server.measure_events(fanout).await,
+                Load::Cluster => server.measure_cluster(args).await,
+            };
+            samples[index].push(explain(sample, row, server)?);
             progress.inc(1);
         }
     }
@@ -152,40 +145,95 @@ async fn measure_row(row: Row, servers: &mut [Server], args: &CompareArgs) -> Re
 
     let medians: Vec<Sample> = samples.into_iter().map(median).collect();
     let unit = if args.instructions { "instructions" } else { "µs" };
-    let mut line =
-        Line::new(row.name(), row.title(), unit, medians.iter().map(|sample| sample.cost).collect());
+    let mut line = Line::new(row.name(), row.title(), unit, column(&medians, |sample| sample.cost.total));
+    if let Load::Requests(_, Some(rate)) = load {
+        line.name.push_str("-at-rate");
+        line.title.push_str(&format!(", {rate}/s"));
+    }
 
-    if let Load::Events(load) = &load
-        && let Some(delivery) = medians[0].delivery
-        && !args.instructions
-    {
-        line.delays = medians.iter().filter_map(|sample| Some(sample.delivery?.p99_delay)).collect();
-        line.write_rates = medians.iter().filter_map(|sample| Some(sample.delivery?.write_rate)).collect();
-        line.bare_tls =
-            Some(bare_tls::measure(load, delivery.event_size, &servers[0].plane.certificate).await?);
+    if !args.instructions {
+        add_details(&mut line, load, &medians, &servers[0]);
+        line.bare_tls = measure_limit(load, &medians[0], &servers[0], args).await?;
     }
     Ok(line)
 }
 
-async fn measure_once(load: &Load, server: &mut Server, args: &CompareArgs) -> Result<Sample, Failure> {
-    match load {
-        Load::Requests(operation) => {
-            Ok(Sample { cost: server.measure_requests(*operation, args).await?, delivery: None })
-        }
-        Load::Events(fanout) => {
-            let (cost, measured) = server.measure_events(fanout).await?;
-            let delivery = Delivery {
-                event_size: (measured.bytes / measured.count()) as usize,
-                p99_delay: measured.latency(0.99),
-                write_rate: fanout.reached_rate(&measured),
-            };
-            Ok(Sample { cost, delivery: Some(delivery) })
-        }
+fn add_details(line: &mut Line, load: &Load, samples: &[Sample], server: &Server) {
+    let detail = |name: &str, title: &str, unit: &'static str, value: fn(&Sample) -> f64| {
+        Line::new(name.to_owned(), title, unit, column(samples, value))
+    };
+
+    if server.shape.is_some() {
+        line.details.extend([
+            detail("busiest-apiserver", "busiest API server", "µs", |sample| sample.cost.busiest_apiserver),
+            detail("busiest-member", "busiest member", "µs", |sample| sample.cost.busiest_member),
+        ]);
     }
+
+    if let Load::Events(_) = load {
+        line.delays = column(samples, |sample| sample.p99);
+        line.write_rates = column(samples, |sample| sample.rate);
+    } else {
+        line.details.extend([
+            detail("p50", "latency, p50", "µs", |sample| sample.p50 * 1000.0),
+            detail("p99", "latency, p99", "µs", |sample| sample.p99 * 1000.0),
+            detail("rate", "throughput", PER_SECOND, |sample| sample.rate),
+        ]);
+    }
+}
+
+/// The CPU time of the bare messages and syncs, for events and for requests that arrive one by one.
+async fn measure_limit(
+    load: &Load,
+    sample: &Sample,
+    server: &Server,
+    args: &CompareArgs,
+) -> Result<Option<f64>, Failure> {
+    let limit = match (load, server.shape) {
+        (Load::Events(load), _) => {
+            bare_tls::measure(load, sample.event_size, &server.plane.certificate).await?
+        }
+        (Load::Requests(operation, Some(rate)), Some(shape)) => {
+            let count = operation.requests(Some(*rate), args.scale);
+            let requests = bare_raft::Requests { access: operation.access(), count, rate: *rate };
+            bare_raft::measure(requests, shape, &server.plane.certificate).await?
+        }
+        _ => return Ok(None),
+    };
+    Ok(Some(limit))
+}
+
+async fn measure_failover(servers: &mut [Server], args: &CompareArgs) -> Result<[Line; 2], Failure> {
+    let row = Row::Failover;
+    let mut seconds = Vec::new();
+    let mut memory = Vec::new();
+
+    for server in servers {
+        let failover = server.measure_failover(args).await;
+        let failover = explain(failover, row, server)?;
+        seconds.push(failover.seconds);
+        memory.push(failover.peak_memory);
+    }
+
+    Ok([
+        Line::new(row.name(), row.title(), "s", seconds),
+        Line::new("resident-watches".to_owned(), "peak memory of an API server", "MB", memory),
+    ])
+}
+
+/// Adds the row and the server to an error.
+fn explain<T>(result: Result<T, Failure>, row: Row, server: &mut Server) -> Result<T, Failure> {
+    // The end of a server explains other errors.
+    server.plane.check_running()?;
+    result.map_err(|error| Failure::Wrong(format!("{} on {}: {error}", row.name(), server.label)))
+}
+
+fn column(samples: &[Sample], value: fn(&Sample) -> f64) -> Vec<f64> {
+    samples.iter().map(value).collect()
 }
 
 /// The lower one of two in the middle, as disturbances only add to a cost.
 fn median(mut samples: Vec<Sample>) -> Sample {
-    samples.sort_by(|a, b| a.cost.total_cmp(&b.cost));
+    samples.sort_by(|a, b| a.cost.total.total_cmp(&b.cost.total));
     samples[(samples.len() - 1) / 2]
 }

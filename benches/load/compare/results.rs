@@ -3,10 +3,11 @@
 use crate::machine::Machine;
 use pintle_meta::Value;
 use pintle_meta::value::to_pretty_json;
-use std::fmt::Write;
 
 /// Number of characters of the longest bar.
 const BAR_WIDTH: f64 = 30.0;
+/// The only unit of which more is better.
+pub(super) const PER_SECOND: &str = "1/s";
 
 #[derive(Debug)]
 pub(super) struct Results {
@@ -21,11 +22,13 @@ pub(super) struct Results {
 pub(super) struct Line {
     /// Key in JSON and in a baseline.
     pub(super) name: String,
-    pub(super) title: &'static str,
+    pub(super) title: String,
     pub(super) unit: &'static str,
-    /// One for each server; less is better.
+    /// One for each server.
     pub(super) values: Vec<f64>,
-    /// For events: the CPU time of a bare TLS server.
+    /// Further quantities of the same measurement, which have no bar.
+    pub(super) details: Vec<Line>,
+    /// The CPU time of threads that only exchange the messages over TLS, and sync.
     pub(super) bare_tls: Option<f64>,
     /// For events: the 99th percentile of their delay on each server, in milliseconds.
     pub(super) delays: Vec<f64>,
@@ -34,18 +37,51 @@ pub(super) struct Line {
 }
 
 impl Line {
-    pub(super) fn new(name: String, title: &'static str, unit: &'static str, values: Vec<f64>) -> Line {
-        Line { name, title, unit, values, bare_tls: None, delays: Vec::new(), write_rates: Vec::new() }
+    pub(super) fn new(name: String, title: &str, unit: &'static str, values: Vec<f64>) -> Line {
+        Line {
+            name,
+            title: title.to_owned(),
+            unit,
+            values,
+            details: Vec::new(),
+            bare_tls: None,
+            delays: Vec::new(),
+            write_rates: Vec::new(),
+        }
     }
 
-    /// How many times more the first server needs than this one. `None` if a cost was too small to measure.
+    /// How many times better this server is than the first one. `None` if a cost was too small to measure.
     pub(super) fn ratio(&self, server: usize) -> Option<f64> {
         let ratio = self.values[0] / self.values[server];
+        let ratio = if self.unit == PER_SECOND { ratio.recip() } else { ratio };
         if ratio.is_normal() { Some(ratio) } else { None }
     }
 
     pub(super) fn last_ratio(&self) -> Option<f64> {
         self.ratio(self.values.len() - 1)
+    }
+
+    /// The cells of the table, without the bar.
+    fn cells(&self, indent: &str) -> Vec<String> {
+        let mut cells = vec![format!("{indent}{}", self.title), self.unit.to_owned(), number(self.values[0])];
+        for server in 1..self.values.len() {
+            cells.push(number(self.values[server]));
+            cells.push(self.ratio(server).map_or("-".to_owned(), |ratio| format!("{ratio:.2}")));
+        }
+        cells
+    }
+
+    fn json(&self) -> Value {
+        let floats = |values: &[f64]| values.iter().copied().map(Value::Float).collect::<Value>();
+        Value::from([
+            ("name", self.name.as_str().into()),
+            ("unit", self.unit.into()),
+            ("values", floats(&self.values)),
+            ("details", self.details.iter().map(Line::json).collect()),
+            ("bareTls", self.bare_tls.map_or(Value::Null, Value::Float)),
+            ("p99DelayMilliseconds", floats(&self.delays)),
+            ("writesPerSecond", floats(&self.write_rates)),
+        ])
     }
 }
 
@@ -57,21 +93,23 @@ impl Results {
     pub(super) fn table(&self) -> String {
         let mut rows = vec![self.header()];
         for line in &self.lines {
-            rows.push(self.cells(line));
+            rows.push([line.cells(""), vec![self.bar(line)]].concat());
+            for detail in &line.details {
+                rows.push([detail.cells("  "), vec![String::new()]].concat());
+            }
         }
 
         let mut table = align(&rows);
         for line in &self.lines {
-            if let Some(bare_tls) = line.bare_tls {
-                // Writing to a `String` never fails.
-                let _ = write!(
-                    table,
-                    "\n{}: bare TLS takes {} µs; p99 of the delay is {} ms at {} writes a second",
-                    line.title,
-                    number(bare_tls),
-                    numbers(&line.delays),
-                    numbers(&line.write_rates)
-                );
+            let Some(bare_tls) = line.bare_tls else { continue };
+            table.push_str(&format!("\n{}: bare TLS takes {} µs", line.title, number(bare_tls)));
+
+            if line.delays.is_empty() {
+                table.push_str(", with the messages and syncs of Raft");
+            } else {
+                let delays = numbers(&line.delays);
+                let rates = numbers(&line.write_rates);
+                table.push_str(&format!("; p99 of the delay is {delays} ms at {rates} writes a second"));
             }
         }
         format!("{table}\n{}\n{}\n", self.settings, self.machine)
@@ -87,39 +125,20 @@ impl Results {
         cells
     }
 
-    fn cells(&self, line: &Line) -> Vec<String> {
-        let mut cells = vec![line.title.to_owned(), line.unit.to_owned(), number(line.values[0])];
-        let mut bar = String::new();
-
-        for server in 1..self.labels.len() {
-            let ratio = line.ratio(server);
-            cells.push(number(line.values[server]));
-            cells.push(ratio.map_or("-".to_owned(), |ratio| format!("{ratio:.2}")));
-
-            let length = ratio.unwrap_or_default() / self.largest_ratio() * BAR_WIDTH;
-            bar = "█".repeat(length.min(BAR_WIDTH).round() as usize);
+    /// Shows the ratio of the last server.
+    fn bar(&self, line: &Line) -> String {
+        if self.labels.len() == 1 {
+            return String::new();
         }
 
-        cells.push(bar);
-        cells
+        let length = line.last_ratio().unwrap_or_default() / self.largest_ratio() * BAR_WIDTH;
+        "█".repeat(length.min(BAR_WIDTH).round() as usize)
     }
 
     pub(super) fn json(&self) -> Vec<u8> {
-        let floats = |values: &[f64]| values.iter().copied().map(Value::Float).collect::<Value>();
-        let line = |line: &Line| {
-            Value::from([
-                ("name", line.name.as_str().into()),
-                ("unit", line.unit.into()),
-                ("values", floats(&line.values)),
-                ("bareTls", line.bare_tls.map_or(Value::Null, Value::Float)),
-                ("p99DelayMilliseconds", floats(&line.delays)),
-                ("writesPerSecond", floats(&line.write_rates)),
-            ])
-        };
-
         to_pretty_json(&Value::from([
             ("servers", self.labels.iter().map(|label| Value::from(label.as_str())).collect()),
-            ("rows", self.lines.iter().map(line).collect()),
+            ("rows", self.lines.iter().map(Line::json).collect()),
             ("settings", self.settings.as_str().into()),
             ("machine", self.machine.to_string().into()),
         ]))
@@ -184,6 +203,15 @@ pub(super) mod tests {
         assert_eq!(lines[1], format!("get    µs   900  30.0  30.00  {}", "█".repeat(30)));
         assert_eq!(lines[2], format!("list   µs  1000   100  10.00  {}", "█".repeat(10)));
         assert_eq!(lines[3], "event  µs   5.0   0.0      -");
+    }
+
+    #[test]
+    fn details_have_no_bar_and_more_throughput_is_better() {
+        let mut results = example();
+        results.lines[0].details.push(Line::new("rate".to_owned(), "rate", PER_SECOND, vec![100.0, 400.0]));
+
+        let table = results.table();
+        assert_eq!(table.lines().nth(2), Some("  rate  1/s   100   400   4.00"));
     }
 
     #[test]

@@ -6,12 +6,14 @@ use crate::args::{By, Encoding, Fanout};
 use crate::fanout;
 use clap::ValueEnum;
 
-/// Duration of a row of events at the scale 1.
-const WATCH_SECONDS: f64 = 10.0;
+/// Duration of a row with a fixed rate at the scale 1.
+const SECONDS: f64 = 10.0;
 /// Padding that gives an event 1.5 KB.
 const EVENT_PADDING: usize = 900;
 /// Number of connections that watchers share.
 const SHARED_CONNECTIONS: usize = 12;
+/// Number of watches on a connection that fails over: about those of a kubelet.
+const FAILOVER_WATCHES: usize = 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
 pub(super) enum Row {
@@ -45,19 +47,28 @@ pub(super) enum Row {
     ListProtobuf,
     /// List by a label that no Pod has
     ListByLabel,
+    /// Create a ConfigMap or a Secret of 1 KB, which keeps two storage clusters equally busy
+    TwoResources,
+    /// Request of `pintle-load cluster`, with its events; each round adds another cluster
+    Cluster,
+    /// Kill an API server with all watchers, 10 on each connection, and resume them on the others; once, at the end
+    Failover,
 }
 
 /// What a row sends.
 #[derive(Clone, Debug)]
 pub(super) enum Load {
     Events(Fanout),
-    Requests(Operation),
+    /// With the requests per second; `None` for as many as the clients can send.
+    Requests(Operation, Option<u32>),
+    Cluster,
 }
 
 /// The request that clients repeat.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Operation {
     CreateConfigMap,
+    CreateConfigMapOrSecret,
     CreatePod(Encoding),
     PatchStatus,
     RenewLease,
@@ -70,9 +81,10 @@ pub(super) enum Operation {
 }
 
 impl Row {
-    /// The busy events need a core for the clients alone.
+    /// The busy events need a core for the clients alone, and the last rows are for certain shapes.
     pub(super) fn defaults() -> Vec<Row> {
-        Row::value_variants().iter().copied().filter(|row| *row != Row::BusyEvents).collect()
+        let optional = [Row::BusyEvents, Row::TwoResources, Row::Cluster, Row::Failover];
+        Row::value_variants().iter().copied().filter(|row| !optional.contains(row)).collect()
     }
 
     pub(super) fn is_list(self) -> bool {
@@ -101,27 +113,40 @@ impl Row {
             Row::ListJson => "list Pods, JSON",
             Row::ListProtobuf => "list Pods, protobuf",
             Row::ListByLabel => "list by a label, no match",
+            Row::TwoResources => "create a ConfigMap or a Secret",
+            Row::Cluster => "request of a cluster",
+            Row::Failover => "resume all watches after a kill",
         }
     }
 
-    pub(super) fn load(self, args: &CompareArgs) -> Load {
-        match self {
-            Row::Events => events(args, SHARED_CONNECTIONS, 30.0),
-            Row::SingleEvents => events(args, args.watchers, 15.0),
-            Row::BusyEvents => events(args, SHARED_CONNECTIONS, 1000.0),
-            Row::CreateConfigmap => Load::Requests(Operation::CreateConfigMap),
-            Row::CreatePod => Load::Requests(Operation::CreatePod(Encoding::Json)),
-            Row::CreatePodProtobuf => Load::Requests(Operation::CreatePod(Encoding::Protobuf)),
-            Row::PatchStatus => Load::Requests(Operation::PatchStatus),
-            Row::RenewLease => Load::Requests(Operation::RenewLease),
-            Row::ApplyDeployment => Load::Requests(Operation::ApplyDeployment),
-            Row::CreateCustom => Load::Requests(Operation::CreateCustom),
-            Row::ApplyCustom => Load::Requests(Operation::ApplyCustom),
-            Row::GetPod => Load::Requests(Operation::GetPod),
-            Row::ListJson => Load::Requests(Operation::List(Encoding::Json)),
-            Row::ListProtobuf => Load::Requests(Operation::List(Encoding::Protobuf)),
-            Row::ListByLabel => Load::Requests(Operation::ListByLabel),
+    /// One for each line of the results. The failover can't be repeated, and has none.
+    pub(super) fn loads(self, args: &CompareArgs) -> Vec<Load> {
+        let operation = match self {
+            Row::Events => return vec![Load::Events(events(args, SHARED_CONNECTIONS, 30.0))],
+            Row::SingleEvents => return vec![Load::Events(events(args, args.watchers, 15.0))],
+            Row::BusyEvents => return vec![Load::Events(events(args, SHARED_CONNECTIONS, 1000.0))],
+            Row::Cluster => return vec![Load::Cluster],
+            Row::Failover => return Vec::new(),
+            Row::CreateConfigmap => Operation::CreateConfigMap,
+            Row::CreatePod => Operation::CreatePod(Encoding::Json),
+            Row::CreatePodProtobuf => Operation::CreatePod(Encoding::Protobuf),
+            Row::PatchStatus => Operation::PatchStatus,
+            Row::RenewLease => Operation::RenewLease,
+            Row::ApplyDeployment => Operation::ApplyDeployment,
+            Row::CreateCustom => Operation::CreateCustom,
+            Row::ApplyCustom => Operation::ApplyCustom,
+            Row::GetPod => Operation::GetPod,
+            Row::ListJson => Operation::List(Encoding::Json),
+            Row::ListProtobuf => Operation::List(Encoding::Protobuf),
+            Row::ListByLabel => Operation::ListByLabel,
+            Row::TwoResources => Operation::CreateConfigMapOrSecret,
+        };
+
+        let mut loads = vec![Load::Requests(operation, None)];
+        if args.rate.is_some() && !self.is_list() {
+            loads.push(Load::Requests(operation, args.rate));
         }
+        loads
     }
 }
 
@@ -133,21 +158,30 @@ impl Operation {
         }
     }
 
-    /// Number of requests at the scale 1.
-    pub(super) fn requests(self) -> usize {
-        match self {
-            Operation::List(_) => 10,
-            Operation::GetPod => 20_000,
-            _ => 5000,
-        }
+    /// Number of requests of all clients, at least one.
+    pub(super) fn requests(self, rate: Option<u32>, scale: f64) -> usize {
+        let unscaled = match (self, rate) {
+            (_, Some(rate)) => f64::from(rate) * SECONDS,
+            (Operation::List(_), None) => 10.0,
+            (Operation::GetPod, None) => 20_000.0,
+            (_, None) => 5000.0,
+        };
+        ((unscaled * scale) as usize).max(1)
     }
 }
 
-fn events(args: &CompareArgs, connections: usize, rate: f64) -> Load {
-    // Even the smallest scale has one write.
-    let seconds = f64::max(WATCH_SECONDS * args.scale, 1.5 / rate);
+/// Watchers of one object each, and one write to each object.
+pub(super) fn failover(args: &CompareArgs) -> Fanout {
+    let events = events(args, args.watchers.div_ceil(FAILOVER_WATCHES), 1024.0);
+    let seconds = events.objects as f64 / events.rate;
+    Fanout { all_watchers: 0, narrow_watchers: args.watchers, seconds, ..events }
+}
 
-    Load::Events(Fanout {
+fn events(args: &CompareArgs, connections: usize, rate: f64) -> Fanout {
+    // Even the smallest scale has one write.
+    let seconds = f64::max(SECONDS * args.scale, 1.5 / rate);
+
+    Fanout {
         all_watchers: args.watchers,
         narrow_watchers: 0,
         by: By::Name,
@@ -160,5 +194,5 @@ fn events(args: &CompareArgs, connections: usize, rate: f64) -> Load {
         slow: 0,
         slow_bytes: 0,
         encoding: Encoding::Json,
-    })
+    }
 }

@@ -3,32 +3,39 @@
 use super::CompareArgs;
 use super::args::Contender;
 use super::callgrind;
-use super::counter::{Access, Counter};
-use super::rows::Operation;
+use super::counter::{Access, Cost, Counter};
+use super::rows::{self, Operation};
 use super::worker::{Worker, pod_name};
 use crate::args::Encoding::Json;
 use crate::args::Fanout;
 use crate::client::Client;
-use crate::control_plane::{ControlPlane, Deployment};
+use crate::cluster;
+use crate::control_plane::{ControlPlane, Deployment, Shape};
 use crate::failure::Failure;
-use crate::fanout;
+use crate::fanout::Watchers;
 use crate::manifests::{self, manifest};
-use crate::measure::{Measured, used};
+use crate::measure::{Measured, Meter, measure, used};
 use crate::namespaces::{create_namespace, request_token};
 use crate::pool::Pool;
 use crate::retry::retry;
 use futures_util::future::try_join_all;
+use pintle_benches::usage;
 use pintle_meta::Value;
 use pintle_transport::ApiEndpoint;
+use std::time::Duration;
+use tokio::time::{Instant, interval_at};
 
+/// For each API server.
 const CONNECTIONS: usize = 4;
 /// Namespace of the Pods that are read.
 const FILLED: &str = "filled";
 
 pub(super) struct Server {
+    pub(super) label: String,
+    pub(super) shape: Option<Shape>,
     pub(super) plane: ControlPlane,
-    /// With the token of a service account.
-    endpoint: ApiEndpoint,
+    /// The API servers, with the token of a service account.
+    endpoints: Vec<ApiEndpoint>,
     pool: Pool,
     counter: Counter,
     /// Each measurement of writes has a new namespace.
@@ -36,15 +43,50 @@ pub(super) struct Server {
     is_filled: bool,
 }
 
+/// One measurement of a row on one server.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Sample {
+    pub(super) cost: Cost,
+    /// Percentiles of the latency of requests, or of the delay of events, in milliseconds.
+    pub(super) p50: f64,
+    pub(super) p99: f64,
+    /// Requests per second; for events, their writes.
+    pub(super) rate: f64,
+    /// Mean size of an event.
+    pub(super) event_size: usize,
+}
+
+/// Result of the kill of an API server.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Failover {
+    /// Peak resident memory of that server or of another one, in MB.
+    pub(super) peak_memory: f64,
+    /// From the kill until each watcher has the event that it missed, and a new one.
+    pub(super) seconds: f64,
+}
+
+impl Sample {
+    fn new(cost: Cost, measured: &Measured) -> Sample {
+        Sample {
+            cost,
+            p50: measured.latency(0.5),
+            p99: measured.latency(0.99),
+            rate: measured.count() as f64 / measured.seconds,
+            event_size: (measured.bytes / measured.count().max(1)) as usize,
+        }
+    }
+}
+
 impl Server {
     pub(super) async fn start(contender: &Contender, args: &CompareArgs) -> Result<Server, Failure> {
         let deployment = Deployment {
             apiserver: contender.apiserver.clone(),
             storage: contender.storage.clone(),
+            shape: contender.shape,
             wrapper: if args.instructions { callgrind::WRAPPER.to_owned() } else { String::new() },
             flags: vec![
                 "--audit-policy-file=audit-policy.yaml".to_owned(),
-                "--audit-log-path=audit.log".to_owned(),
+                "--audit-log-path=$name.audit.log".to_owned(),
             ],
         };
         let plane = ControlPlane::start(&deployment).await?;
@@ -53,14 +95,26 @@ impl Server {
         let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
         admin.must(&Json.create(crds, &manifests::widget_crd())?).await?;
         let endpoint = plane.endpoint(Some(&create_user(&mut admin).await?))?;
+        let endpoints = plane.all_endpoints(&endpoint)?;
 
         // This list succeeds once the binding and the CRD are in effect.
-        let pool = Pool::open(&endpoint, CONNECTIONS).await?;
+        let pool = Pool::spread(&endpoints, endpoints.len()).await?;
         let widgets = Json.get("/apis/load.example.com/v1/widgets");
-        retry(async || pool.client(0).discard(&widgets).await).await?;
+        for number in 0..endpoints.len() {
+            retry(async || pool.client(number).discard(&widgets).await).await?;
+        }
 
         let counter = Counter::start(&plane, args).await?;
-        Ok(Server { plane, endpoint, pool, counter, namespaces: 0, is_filled: false })
+        Ok(Server {
+            label: contender.label.clone(),
+            shape: contender.shape,
+            plane,
+            endpoints,
+            pool,
+            counter,
+            namespaces: 0,
+            is_filled: false,
+        })
     }
 
     pub(super) async fn stop(self) -> Result<(), Failure> {
@@ -74,42 +128,76 @@ impl Server {
         Ok(used(&self.plane.pids())?.unwrap_or_default().resident as f64 / 1e6)
     }
 
-    /// Returns the cost of an event for one watcher, with its share of the write.
-    pub(super) async fn measure_events(&mut self, load: &Fanout) -> Result<(f64, Measured), Failure> {
-        let watchers = fanout::Watchers::open(load, &self.endpoint).await?;
+    /// The cost is that of an event for one watcher, with its share of the write.
+    pub(super) async fn measure_events(&mut self, load: &Fanout) -> Result<Sample, Failure> {
+        let watchers = Watchers::open(load, &self.endpoints).await?;
 
         let mut last = None;
         let batch = async || {
-            let measured = watchers.deliver(load, &[]).await?;
-            if let Some((reason, count)) = measured.failures.first_key_value() {
-                return Err(Failure::Wrong(format!("{count} {reason}")));
-            }
-            last = Some(measured);
-            Ok(())
+            last = Some(without_failures(watchers.deliver(load, &[]).await?)?);
+            Ok::<_, Failure>(())
         };
         let spent = self.counter.measure(&self.plane, Access::Write, batch).await?;
 
+        let measured = last.expect("each measurement runs a batch");
         let deliveries = load.writes() as f64 * load.all_watchers as f64;
-        Ok((spent / deliveries, last.expect("each measurement runs a batch")))
+        Ok(Sample { rate: load.reached_rate(&measured), ..Sample::new(spent.per(deliveries), &measured) })
     }
 
-    /// Returns the cost of a request.
+    /// The cost is that of a request. Latencies and the rate are those of the last batch.
     pub(super) async fn measure_requests(
         &mut self,
         operation: Operation,
+        rate: Option<u32>,
         args: &CompareArgs,
-    ) -> Result<f64, Failure> {
+    ) -> Result<Sample, Failure> {
         // Connections that were idle during other rows may have been closed.
-        self.pool = Pool::open(&self.endpoint, CONNECTIONS).await?;
+        self.pool = Pool::spread(&self.endpoints, CONNECTIONS * self.endpoints.len()).await?;
         let mut workers = self.workers(operation, args).await?;
-        let each = ((operation.requests() as f64 * args.scale) as usize).div_ceil(workers.len()).max(1);
+        let each = operation.requests(rate, args.scale).div_ceil(workers.len());
 
         try_join_all(workers.iter_mut().map(Worker::prepare)).await?;
-        send(&mut workers, each.div_ceil(10)).await?;
+        send(&mut workers, each.div_ceil(10), None).await?;
 
-        let batch = async || send(&mut workers, each).await;
-        let spent = self.counter.measure(&self.plane, operation.access(), batch).await?;
-        Ok(spent / (each * workers.len()) as f64)
+        let mut last = None;
+        let batch = async || {
+            last = Some(send(&mut workers, each, rate).await?);
+            Ok::<_, Failure>(())
+        };
+        // At a fixed rate, reads take long enough without being repeated.
+        let access = if rate.is_some() { Access::Write } else { operation.access() };
+        let spent = self.counter.measure(&self.plane, access, batch).await?;
+
+        let measured = last.expect("each measurement runs a batch");
+        Ok(Sample::new(spent.per(measured.count() as f64), &measured))
+    }
+
+    /// The cost is all CPU time, divided by the requests for single objects.
+    pub(super) async fn measure_cluster(&self, args: &CompareArgs) -> Result<Sample, Failure> {
+        let endpoints = self.plane.all_endpoints(&self.plane.admin_endpoint()?)?;
+        let measured = without_failures(cluster::run(&args.cluster, &endpoints, &self.plane.pids()).await?)?;
+
+        let spent = Cost::new(&measured.cpu_by_process, endpoints.len());
+        Ok(Sample::new(spent.per(measured.count() as f64), &measured))
+    }
+
+    /// Opens all watches on the first API server, kills it, and resumes them on the others without a list.
+    pub(super) async fn measure_failover(&mut self, args: &CompareArgs) -> Result<Failover, Failure> {
+        let load = rows::failover(args);
+        let mut watchers = Watchers::open(&load, &self.endpoints[..1]).await?;
+        let mut peak = usage::memory(self.plane.apiserver_pid())?.peak;
+
+        let killed_at = Instant::now();
+        self.plane.kill_apiserver();
+        self.endpoints.remove(0);
+        watchers.resume(&load, &self.endpoints).await?;
+        without_failures(watchers.deliver(&load, &[]).await?)?;
+        let seconds = killed_at.elapsed().as_secs_f64();
+
+        for pid in &self.plane.pids()[..self.endpoints.len()] {
+            peak = peak.max(usage::memory(*pid)?.peak);
+        }
+        Ok(Failover { peak_memory: peak as f64 / 1e6, seconds })
     }
 
     async fn workers(&mut self, operation: Operation, args: &CompareArgs) -> Result<Vec<Worker>, Failure> {
@@ -117,7 +205,9 @@ impl Server {
             Access::Read => self.filled_namespace(args).await?,
             Access::Write => self.new_namespace().await?,
         };
-        let clients = if matches!(operation, Operation::List(_)) { 1 } else { args.clients };
+        // With the same clients for more servers, each would share its syncs and wake-ups among fewer requests.
+        let factor = self.shape.map_or(1, |shape| shape.apiservers * shape.storage_clusters);
+        let clients = if matches!(operation, Operation::List(_)) { 1 } else { args.clients * factor };
 
         let worker = |number: usize| Worker {
             client: self.pool.client(number),
@@ -155,8 +245,27 @@ impl Server {
     }
 }
 
-async fn send(workers: &mut [Worker], requests: usize) -> Result<(), Failure> {
-    try_join_all(workers.iter_mut().map(|worker| worker.send(requests))).await.map(drop)
+/// Sends a number of `requests` from each worker. With a `rate` per second, the workers take turns.
+async fn send(workers: &mut [Worker], requests: usize, rate: Option<u32>) -> Result<Measured, Failure> {
+    let meter = Meter::new();
+    let count = workers.len();
+    let start = Instant::now();
+    let pace = |number: usize| {
+        let gap = Duration::from_secs(1) / rate?;
+        Some(interval_at(start + gap.mul_f64(number as f64), gap.mul_f64(count as f64)))
+    };
+
+    let sends =
+        workers.iter_mut().enumerate().map(|(number, worker)| worker.send(requests, pace(number), &meter));
+    let work = async { try_join_all(sends).await.map(drop) };
+    measure(String::new(), "requests", &[], &meter, work).await
+}
+
+fn without_failures(measured: Measured) -> Result<Measured, Failure> {
+    if let Some((reason, count)) = measured.failures.first_key_value() {
+        return Err(Failure::Wrong(format!("{count} {reason}")));
+    }
+    Ok(measured)
 }
 
 /// Creates a service account that RBAC allows everything, and returns its token.

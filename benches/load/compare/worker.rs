@@ -6,10 +6,12 @@ use crate::call::apply;
 use crate::client::Client;
 use crate::failure::Failure;
 use crate::manifests::status::{self, Container};
+use crate::measure::Meter;
 use crate::{manifests, objects};
 use pintle_meta::{Object, Value};
 use pintle_soak::Call;
 use std::ops::Range;
+use tokio::time::{Instant, Interval};
 
 pub(super) struct Worker {
     pub(super) client: Client,
@@ -41,15 +43,26 @@ impl Worker {
         Ok(())
     }
 
-    pub(super) async fn send(&mut self, requests: usize) -> Result<(), Failure> {
+    /// With a `pace`, each request waits for a tick.
+    pub(super) async fn send(
+        &mut self,
+        requests: usize,
+        mut pace: Option<Interval>,
+        meter: &Meter,
+    ) -> Result<(), Failure> {
         for _ in 0..requests {
+            if let Some(pace) = &mut pace {
+                pace.tick().await;
+            }
             self.turn += 1;
             let call = self.next_call()?;
 
+            let sent_at = Instant::now();
             match self.operation {
                 Operation::RenewLease => self.object = self.client.fetch(&call).await?,
                 _ => self.client.discard(&call).await?,
             }
+            meter.took(sent_at.elapsed(), 0);
         }
         Ok(())
     }
@@ -60,7 +73,10 @@ impl Worker {
         let widgets = || self.collection("/apis/load.example.com/v1", "widgets");
 
         match self.operation {
-            Operation::CreateConfigMap => {
+            Operation::CreateConfigMapOrSecret if rand::random::<bool>() => {
+                Json.create(self.collection("/api/v1", "secrets"), &manifests::secret(&new_name))
+            }
+            Operation::CreateConfigMap | Operation::CreateConfigMapOrSecret => {
                 Json.create(self.collection("/api/v1", "configmaps"), &manifests::config_map(&new_name))
             }
             Operation::CreatePod(encoding) => encoding.create(self.pods(), &manifests::pod(&new_name)),

@@ -65,6 +65,7 @@ impl FloodArgs {
         let embedded = Deployment {
             apiserver: pintle.clone(),
             storage: None,
+            shape: None,
             wrapper: self.wrapper.clone().unwrap_or_default(),
             flags: self.pintle_flags.clone(),
         };
@@ -75,6 +76,7 @@ impl FloodArgs {
             Server::KubeApiserver => Deployment {
                 apiserver: Program::Upstream(self.kube_apiserver.clone()),
                 storage: Some(Program::Upstream(self.etcd.clone())),
+                shape: None,
                 wrapper: embedded.wrapper,
                 flags: Vec::new(),
             },

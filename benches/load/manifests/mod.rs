@@ -79,6 +79,13 @@ pub(crate) fn config_map(name: &str) -> Value {
     config_map
 }
 
+/// A Secret of the size of [`config_map`].
+pub(crate) fn secret(name: &str) -> Value {
+    let mut secret = named("Secret", name);
+    set(&mut secret, &["stringData", "settings"], Alphanumeric.sample_string(&mut rand::rng(), 1000));
+    secret
+}
+
 pub(crate) fn deployment(name: &str, replicas: usize) -> Value {
     let mut deployment = named("Deployment", name);
     set(&mut deployment, &["apiVersion"], "apps/v1");

@@ -107,6 +107,7 @@ async fn run_on_own_server(program: &Path, args: &SoakArgs, global: &LoadArgs) -
     let deployment = Deployment {
         apiserver: Program::Pintle(program.to_owned()),
         storage: Some(Program::Pintle(program.to_owned())),
+        shape: None,
         wrapper: String::new(),
         flags: APISERVER_FLAGS.map(str::to_owned).into(),
     };
@@ -116,7 +117,7 @@ async fn run_on_own_server(program: &Path, args: &SoakArgs, global: &LoadArgs) -
     let target = Target {
         endpoint: plane.admin_endpoint()?,
         pids: plane.pids(),
-        data_dir: Some(plane.path("data")),
+        data_dir: Some(plane.path("storage")),
         webhook_address: Some(Ipv4Addr::LOCALHOST.into()),
     };
     let outcome = Soak::new(args, target).await?.run(&mut signals, report).await;
