@@ -24,7 +24,8 @@ pub(crate) fn run_briefly() -> Outcome {
     program::run(benchmark("pintle-load", flags)?.arg(&server))?;
 
     let flags = "compare --scale=0.001 --rounds=1 --clients=1 --watchers=2 --members=3 --apiservers=2 \
-        --rate=100 --rows=two-resources,cluster,failover --nodes=2 --pods-per-node=1 --pod-rate=1 --seconds=1";
+        --rate=100 --rows=two-resources,cluster,failover --nodes=2 --pods-per-node=1 \
+        --pod-rate=1 --seconds=1";
     program::run(benchmark("pintle-load", flags)?.arg(&server))?;
 
     program::run(&mut benchmark("storage-bench", "--rows=put-1,get-1 --seconds=1 --repeats=1 --only=pintle")?)
