@@ -34,14 +34,21 @@ use pintle_schema::{DefaultStrategy, FeatureGates, Resource, Strategy};
 use std::sync::Arc;
 
 /// Strategy of a built-in resource on a server with these gates. Defaults, reset fields and cells are needed
-/// where there is no context, so the few strategies in which they depend on a gate or on the version hold the gates.
+/// where there is no context, so the strategies in which they depend on a gate or on the version hold the gates.
 pub(crate) fn with_gates(resource: &Resource, gates: FeatureGates) -> Arc<dyn Strategy> {
     match (resource.group.as_str(), resource.names.kind.as_str()) {
         ("", "Pod") => Arc::new(core::Pod { gates }),
+        ("", "PodTemplate") => Arc::new(core::PodTemplate { gates }),
+        ("", "ReplicationController") => Arc::new(core::ReplicationController { gates }),
         ("apiextensions.k8s.io", "CustomResourceDefinition") => {
             Arc::new(apiextensions::CustomResourceDefinition { gates })
         }
+        ("apps", "DaemonSet") => Arc::new(apps::DaemonSet { gates }),
+        ("apps", "Deployment") => Arc::new(apps::Deployment { gates }),
+        ("apps", "ReplicaSet") => Arc::new(apps::ReplicaSet { gates }),
         ("apps", "StatefulSet") => Arc::new(apps::StatefulSet { gates }),
+        ("batch", "CronJob") => Arc::new(batch::CronJob { gates }),
+        ("batch", "Job") => Arc::new(batch::Job { gates }),
         ("networking.k8s.io", "ServiceCIDR") => Arc::new(networking::ServiceCidr { gates }),
         ("storage.k8s.io", "CSIDriver") => Arc::new(storage::CsiDriver { gates }),
         ("storage.k8s.io", "StorageClass") => Arc::new(storage::StorageClass { gates }),

@@ -1,6 +1,7 @@
 //! Defaults that pods and pod templates have in common.
 
 use super::image::pull_policy;
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{at_mut, definition, items_mut, set};
 use pintle_meta::Value;
 use pintle_schema::FieldMask;
@@ -37,15 +38,15 @@ pub(super) const CONTAINER_INPUTS: FieldMask = FieldMask::At(&[("imagePullPolicy
 pub(super) const VOLUME_INPUTS: FieldMask = FieldMask::Among(&[("image", FieldMask::Whole)]);
 
 /// Sets the defaults of the pod template at `path`.
-pub(super) fn default_template(object: &mut Value, path: &[&str]) {
+pub(super) fn default_template(object: &mut Value, path: &[&str], gates: FeatureGates) {
     drop_outdated(object, &[path, &["metadata"]].concat());
-    default_spec(object, &[path, &["spec"]].concat());
+    default_spec(object, &[path, &["spec"]].concat(), gates);
 }
 
 /// Sets the defaults of the pod spec at `path` that depend on other fields.
-pub(super) fn default_spec(object: &mut Value, path: &[&str]) {
+pub(super) fn default_spec(object: &mut Value, path: &[&str], gates: FeatureGates) {
     let Some(spec) = object.at(path) else { return };
-    let has_incomplete_volume = has_incomplete_volume(spec);
+    let has_incomplete_volume = has_incomplete_volume(spec, gates);
     let account = account_to_set(spec);
     let is_incomplete = CONTAINERS.map(|list| spec.items_at(&[list]).iter().any(lacks_policy));
     // Editing copies shared values, so a spec that has all defaults is left alone.
@@ -55,7 +56,9 @@ pub(super) fn default_spec(object: &mut Value, path: &[&str]) {
 
     let Some(spec) = at_mut(object, path) else { return };
     if has_incomplete_volume {
-        items_mut(spec, &["volumes"]).iter_mut().for_each(default_volume);
+        for volume in items_mut(spec, &["volumes"]) {
+            default_volume(volume, gates);
+        }
     }
 
     for (list, is_incomplete) in CONTAINERS.into_iter().zip(is_incomplete) {
@@ -110,24 +113,28 @@ fn account_to_set(spec: &Value) -> Option<Value> {
     Some(account.into())
 }
 
-fn has_incomplete_volume(spec: &Value) -> bool {
-    spec.items_at(&["volumes"]).iter().any(|volume| is_without_source(volume) || lacks_image_policy(volume))
+fn has_incomplete_volume(spec: &Value, gates: FeatureGates) -> bool {
+    spec.items_at(&["volumes"])
+        .iter()
+        .any(|volume| is_without_source(volume) || lacks_image_policy(volume, gates))
 }
 
 fn is_without_source(volume: &Value) -> bool {
     volume.as_map().is_some_and(|map| map.iter().all(|(key, value)| key == "name" || value.is_null()))
 }
 
-fn lacks_image_policy(volume: &Value) -> bool {
+fn lacks_image_policy(volume: &Value, gates: FeatureGates) -> bool {
     volume.get("image").is_some_and(|image| !image.is_null() && image.text_at(&["pullPolicy"]).is_empty())
+        && gates.is_enabled(Gate::ImageVolume)
 }
 
-fn default_volume(volume: &mut Value) {
+/// Upstream: core/v1.SetDefaults_Volume
+fn default_volume(volume: &mut Value, gates: FeatureGates) {
     if is_without_source(volume) {
         set(definition("io.k8s.api.core.v1.Volume"), volume, "emptyDir", Value::map());
     }
 
-    if lacks_image_policy(volume)
+    if lacks_image_policy(volume, gates)
         && let Some(image) = at_mut(volume, &["image"])
     {
         let policy = pull_policy(image.text_at(&["reference"]));
@@ -183,10 +190,17 @@ mod tests {
         ] {
             let mut object = Value::from([("spec", parse(spec.as_bytes()).unwrap())]);
             for _ in 0..2 {
-                default_spec(&mut object, &["spec"]);
+                default_spec(&mut object, &["spec"], FeatureGates::default());
                 assert_eq!(String::from_utf8(to_json(&object["spec"])).unwrap(), expected);
             }
         }
+    }
+
+    #[test]
+    fn image_volume_gets_no_pull_policy_without_its_gate() {
+        let mut object = parse(br#"{"spec":{"volumes":[{"image":{}},{}]}}"#).unwrap();
+        default_spec(&mut object, &["spec"], FeatureGates::default().with(Gate::ImageVolume, false));
+        assert_eq!(to_json(&object), br#"{"spec":{"volumes":[{"image":{}},{"emptyDir":{}}]}}"#);
     }
 
     #[test]
@@ -195,7 +209,7 @@ mod tests {
             br#"{"template":{"metadata":{"annotations":{"pod.beta.kubernetes.io/init-containers":"x"}}}}"#,
         )
         .unwrap();
-        default_template(&mut object, &["template"]);
+        default_template(&mut object, &["template"], FeatureGates::default());
         assert_eq!(to_json(&object), br#"{"template":{"metadata":{}}}"#);
     }
 }

@@ -2,6 +2,7 @@
 
 use super::annotations::number;
 use crate::cells::is_set;
+use crate::feature_gates::FeatureGates;
 use crate::fields::{definition, set_at};
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
@@ -18,12 +19,14 @@ pub(in crate::strategy) const GENERATION: [&str; 3] =
 const POD_SPEC: [&str; 3] = ["spec", "template", "spec"];
 
 /// apps DaemonSet.
-#[derive(Debug)]
-pub(super) struct DaemonSet;
+#[derive(Debug, Default)]
+pub(in crate::strategy) struct DaemonSet {
+    pub(in crate::strategy) gates: FeatureGates,
+}
 
 impl Strategy for DaemonSet {
     fn set_defaults(&self, _version: &str, object: &mut Value) {
-        default_template(object, &["spec", "template"]);
+        default_template(object, &["spec", "template"], self.gates);
         default_rolling_update(object);
 
         let canonical = generation(object).to_string();
@@ -107,7 +110,7 @@ mod tests {
     #[test]
     fn defaults_limits_of_rolling_update() {
         check_default(
-            &DaemonSet,
+            &DaemonSet::default(),
             "v1",
             &[
                 (
@@ -139,24 +142,24 @@ mod tests {
             let text =
                 json_text!({"metadata": {"annotations": {(quoted!("{}", GENERATION[2])): annotation}}});
             let set = parse(text.as_bytes()).unwrap();
-            assert_eq!(DaemonSet.conversion_error(&set).as_deref(), error, "{annotation}");
+            assert_eq!(DaemonSet::default().conversion_error(&set).as_deref(), error, "{annotation}");
         }
 
-        assert_eq!(DaemonSet.conversion_error(&Value::map()), None);
+        assert_eq!(DaemonSet::default().conversion_error(&Value::map()), None);
     }
 
     #[test]
     fn counts_template_changes() {
         let mut set = parse(br#"{"spec":{"template":{"spec":{}}}}"#).unwrap();
-        DaemonSet.prepare_for_create(&mut set, &ValidationContext::default());
+        DaemonSet::default().prepare_for_create(&mut set, &ValidationContext::default());
         assert_eq!(set.text_at(&GENERATION), "1");
 
         let mut same = set.clone();
-        DaemonSet.prepare_for_update(&mut same, &set, &ValidationContext::default());
+        DaemonSet::default().prepare_for_update(&mut same, &set, &ValidationContext::default());
         assert_eq!(same.text_at(&GENERATION), "1");
 
         let mut other = parse(br#"{"spec":{"template":{"spec":{"nodeName":"n"}}}}"#).unwrap();
-        DaemonSet.prepare_for_update(&mut other, &set, &ValidationContext::default());
+        DaemonSet::default().prepare_for_update(&mut other, &set, &ValidationContext::default());
         assert_eq!(other.text_at(&GENERATION), "2");
     }
 }

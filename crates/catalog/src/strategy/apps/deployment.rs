@@ -2,7 +2,7 @@
 
 use super::annotations::number;
 use crate::cells::{count_at, is_set};
-use crate::feature_gates::Gate;
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{at_mut, definition, keep_annotations, put, set_at};
 use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
 use crate::strategy::pod_features::drop_disabled;
@@ -24,12 +24,14 @@ const FIELDS: [GatedFields; 1] =
     [gated(Gate::DeploymentReplicaSetTerminatingReplicas, &["status.terminatingReplicas"])];
 
 /// apps Deployment.
-#[derive(Debug)]
-pub(super) struct Deployment;
+#[derive(Debug, Default)]
+pub(in crate::strategy) struct Deployment {
+    pub(in crate::strategy) gates: FeatureGates,
+}
 
 impl Strategy for Deployment {
     fn set_defaults(&self, _version: &str, object: &mut Value) {
-        default_template(object, &["spec", "template"]);
+        default_template(object, &["spec", "template"], self.gates);
 
         if object.text_at(&["spec", "strategy", "type"]) != "RollingUpdate" {
             return;
@@ -124,7 +126,7 @@ mod tests {
     #[test]
     fn defaults_limits_of_rolling_update_only() {
         check_default(
-            &Deployment,
+            &Deployment::default(),
             "v1",
             &[
                 (
@@ -152,14 +154,14 @@ mod tests {
         };
 
         assert_eq!(
-            Deployment.conversion_error(&with_annotation("x")).unwrap(),
+            Deployment::default().conversion_error(&with_annotation("x")).unwrap(),
             r#"failed to parse annotation[deprecated.deployment.rollback.to]=x as int64: strconv.ParseInt: parsing "x": invalid syntax"#
         );
 
         for (sent, stored) in [("+07", Some("7")), ("3", Some("3")), ("", None)] {
             let mut object = with_annotation(sent);
-            assert_eq!(Deployment.conversion_error(&object), None);
-            Deployment.prepare_for_create(&mut object, &ValidationContext::default());
+            assert_eq!(Deployment::default().conversion_error(&object), None);
+            Deployment::default().prepare_for_create(&mut object, &ValidationContext::default());
             let text = object.at(&["metadata", "annotations", ROLLBACK]).and_then(Value::as_str);
             assert_eq!(text, stored, "{sent:?}");
         }
@@ -168,7 +170,7 @@ mod tests {
     #[test]
     fn table_cells_match_kube_apiserver() {
         check(
-            &Deployment,
+            &Deployment::default(),
             &[
                 (
                     r#"{"spec":{"replicas":2,"selector":{"matchLabels":{"app":"d"}},

@@ -7,8 +7,9 @@ mod deployment;
 mod replica_set;
 mod stateful_set;
 
-pub(super) use daemon_set::GENERATION;
-pub(super) use deployment::ROLLBACK;
+pub(super) use daemon_set::{DaemonSet, GENERATION};
+pub(super) use deployment::{Deployment, ROLLBACK};
+pub(super) use replica_set::ReplicaSet;
 pub(super) use stateful_set::StatefulSet;
 
 use pintle_schema::Strategy;
@@ -17,9 +18,9 @@ use pintle_schema::Strategy;
 pub(super) fn of(kind: &str) -> Option<Box<dyn Strategy>> {
     Some(match kind {
         "ControllerRevision" => Box::new(controller_revision::ControllerRevision),
-        "DaemonSet" => Box::new(daemon_set::DaemonSet),
-        "Deployment" => Box::new(deployment::Deployment),
-        "ReplicaSet" => Box::new(replica_set::ReplicaSet),
+        "DaemonSet" => Box::new(DaemonSet::default()),
+        "Deployment" => Box::new(Deployment::default()),
+        "ReplicaSet" => Box::new(ReplicaSet::default()),
         "StatefulSet" => Box::new(StatefulSet::default()),
         _ => return None,
     })

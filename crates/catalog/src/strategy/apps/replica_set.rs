@@ -1,6 +1,6 @@
 //! ReplicaSet.
 
-use crate::feature_gates::Gate;
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
@@ -15,12 +15,14 @@ const FIELDS: [GatedFields; 1] =
     [gated(Gate::DeploymentReplicaSetTerminatingReplicas, &["status.terminatingReplicas"])];
 
 /// apps ReplicaSet.
-#[derive(Debug)]
-pub(super) struct ReplicaSet;
+#[derive(Debug, Default)]
+pub(in crate::strategy) struct ReplicaSet {
+    pub(in crate::strategy) gates: FeatureGates,
+}
 
 impl Strategy for ReplicaSet {
     fn set_defaults(&self, _version: &str, object: &mut Value) {
-        default_template(object, &["spec", "template"]);
+        default_template(object, &["spec", "template"], self.gates);
     }
 
     fn label_default(&self) -> Option<LabelDefault> {

@@ -28,7 +28,7 @@ pub(in crate::strategy) struct StatefulSet {
 
 impl Strategy for StatefulSet {
     fn set_defaults(&self, _version: &str, object: &mut Value) {
-        default_template(object, &["spec", "template"]);
+        default_template(object, &["spec", "template"], self.gates);
         default_strategy(object, self.gates);
         default_claims(object);
     }

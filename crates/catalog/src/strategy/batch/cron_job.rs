@@ -2,6 +2,7 @@
 
 use super::job::drop_scheduling;
 use crate::cells::{age, is_set, text_or};
+use crate::feature_gates::FeatureGates;
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
 use pintle_meta::Value;
@@ -15,12 +16,14 @@ const SCHEDULING: &str = "spec.jobTemplate.spec.scheduling";
 const LAST_SCHEDULE: [&str; 2] = ["status", "lastScheduleTime"];
 
 /// batch CronJob.
-#[derive(Debug)]
-pub(super) struct CronJob;
+#[derive(Debug, Default)]
+pub(in crate::strategy) struct CronJob {
+    pub(in crate::strategy) gates: FeatureGates,
+}
 
 impl Strategy for CronJob {
     fn set_defaults(&self, _version: &str, object: &mut Value) {
-        default_template(object, &TEMPLATE);
+        default_template(object, &TEMPLATE, self.gates);
     }
 
     fn defaulting_inputs(&self) -> FieldMask {
@@ -65,7 +68,7 @@ mod tests {
     #[test]
     fn table_cells_match_kube_apiserver() {
         check(
-            &CronJob,
+            &CronJob::default(),
             &[
                 (r#"{"spec":{"suspend":false},"status":{}}"#, r#"["<none>","False","<none>","",""]"#),
                 (

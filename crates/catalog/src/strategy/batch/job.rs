@@ -3,7 +3,7 @@
 mod progress;
 
 use crate::cells::{count_at, is_set};
-use crate::feature_gates::Gate;
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{definition, set_at};
 use crate::strategy::gated_fields::{GatedFields, drop_gated, gated, has, remove};
 use crate::strategy::pod_features::drop_disabled;
@@ -30,12 +30,14 @@ const UID_LABELS: [&str; 2] = ["controller-uid", UID_LABEL];
 const FIELDS: [GatedFields; 1] = [gated(Gate::JobManagedBy, &["spec.managedBy"])];
 
 /// batch Job.
-#[derive(Debug)]
-pub(super) struct Job;
+#[derive(Debug, Default)]
+pub(in crate::strategy) struct Job {
+    pub(in crate::strategy) gates: FeatureGates,
+}
 
 impl Strategy for Job {
     fn set_defaults(&self, _version: &str, object: &mut Value) {
-        default_template(object, &["spec", "template"]);
+        default_template(object, &["spec", "template"], self.gates);
         default_spec(object);
         default_labels(object);
     }
@@ -208,7 +210,7 @@ mod tests {
         ] {
             let job = json_text!({"spec": {..spec}});
             let expected = json_text!({"spec": {..expected, ..rest}});
-            check_default(&Job, "v1", &[(&job, &expected)]);
+            check_default(&Job::default(), "v1", &[(&job, &expected)]);
         }
     }
 
@@ -219,7 +221,7 @@ mod tests {
         )
         .unwrap();
 
-        Job.prepare_for_create(&mut job, &ValidationContext::default());
+        Job::default().prepare_for_create(&mut job, &ValidationContext::default());
         assert_eq!(
             String::from_utf8(to_json(&job["spec"])).unwrap(),
             r#"{"selector":{"matchLabels":{"batch.kubernetes.io/controller-uid":"u"}},"template":{"metadata":{"labels":{"batch.kubernetes.io/controller-uid":"u","batch.kubernetes.io/job-name":"j","controller-uid":"u","job-name":"x"}}}}"#
@@ -237,8 +239,8 @@ mod tests {
                 .as_bytes(),
             )
             .unwrap();
-            Job.set_defaults("v1", &mut job);
-            Job.prepare_for_create(&mut job, &ValidationContext::default());
+            Job::default().set_defaults("v1", &mut job);
+            Job::default().prepare_for_create(&mut job, &ValidationContext::default());
             job.labels().map_or(0, |labels| labels.len())
         };
 
@@ -250,8 +252,8 @@ mod tests {
     #[test]
     fn selects_by_number_of_successful_pods() {
         let job = parse(br#"{"status":{"succeeded":2}}"#).unwrap();
-        assert_eq!(Job.selectable_field(&job, "status.successful").as_deref(), Some("2"));
-        assert_eq!(Job.selectable_field(&Value::map(), "status.successful").as_deref(), Some("0"));
+        assert_eq!(Job::default().selectable_field(&job, "status.successful").as_deref(), Some("2"));
+        assert_eq!(Job::default().selectable_field(&Value::map(), "status.successful").as_deref(), Some("0"));
     }
 
     #[test]
@@ -263,7 +265,7 @@ mod tests {
 
         for old in [&with, &without] {
             let mut object = with.clone();
-            Job.prepare_for_update(&mut object, old, &ctx);
+            Job::default().prepare_for_update(&mut object, old, &ctx);
             assert_eq!(&object, old);
         }
     }

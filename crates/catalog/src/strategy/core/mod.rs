@@ -20,6 +20,8 @@ mod volumes;
 pub use service::allocation as service_allocation;
 
 pub(super) use pod::Pod;
+pub(super) use pod_template::PodTemplate;
+pub(super) use replication_controller::ReplicationController;
 
 use pintle_schema::Strategy;
 
@@ -36,8 +38,8 @@ pub(super) fn of(kind: &str) -> Option<Box<dyn Strategy>> {
         "PersistentVolume" => Box::new(persistent_volume::PersistentVolume),
         "PersistentVolumeClaim" => Box::new(persistent_volume_claim::PersistentVolumeClaim),
         "Pod" => Box::new(Pod::default()),
-        "PodTemplate" => Box::new(pod_template::PodTemplate),
-        "ReplicationController" => Box::new(replication_controller::ReplicationController),
+        "PodTemplate" => Box::new(PodTemplate::default()),
+        "ReplicationController" => Box::new(ReplicationController::default()),
         "ResourceQuota" => Box::new(resource_quota::ResourceQuota),
         "Secret" => Box::new(secret::Secret),
         "Service" => Box::new(service::Service),

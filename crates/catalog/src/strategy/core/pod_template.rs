@@ -1,5 +1,6 @@
 //! PodTemplate.
 
+use crate::feature_gates::FeatureGates;
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
 use pintle_meta::Value;
@@ -9,12 +10,14 @@ use pintle_schema::{FieldMask, Strategy, ValidationContext};
 const POD_SPEC: [&str; 2] = ["template", "spec"];
 
 /// core PodTemplate.
-#[derive(Debug)]
-pub(super) struct PodTemplate;
+#[derive(Debug, Default)]
+pub(in crate::strategy) struct PodTemplate {
+    pub(in crate::strategy) gates: FeatureGates,
+}
 
 impl Strategy for PodTemplate {
     fn set_defaults(&self, _version: &str, object: &mut Value) {
-        default_template(object, &["template"]);
+        default_template(object, &["template"], self.gates);
     }
 
     fn defaulting_inputs(&self) -> FieldMask {

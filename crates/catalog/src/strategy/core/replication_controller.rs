@@ -1,6 +1,7 @@
 //! ReplicationController: labels and selector default to the labels of the pod template.
 
 use crate::cells::count_at;
+use crate::feature_gates::FeatureGates;
 use crate::fields::{definition, set_at};
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
@@ -13,12 +14,14 @@ const TEMPLATE_LABELS: [&str; 4] = ["spec", "template", "metadata", "labels"];
 const POD_SPEC: [&str; 3] = ["spec", "template", "spec"];
 
 /// core ReplicationController.
-#[derive(Debug)]
-pub(super) struct ReplicationController;
+#[derive(Debug, Default)]
+pub(in crate::strategy) struct ReplicationController {
+    pub(in crate::strategy) gates: FeatureGates,
+}
 
 impl Strategy for ReplicationController {
     fn set_defaults(&self, _version: &str, object: &mut Value) {
-        default_template(object, &["spec", "template"]);
+        default_template(object, &["spec", "template"], self.gates);
 
         let ty = definition("io.k8s.api.core.v1.ReplicationController");
         for path in [["spec", "selector"], ["metadata", "labels"]] {
@@ -70,7 +73,7 @@ mod tests {
     #[test]
     fn labels_and_selector_default_to_template() {
         check_default(
-            &ReplicationController,
+            &ReplicationController::default(),
             "v1",
             &[
                 (
@@ -88,7 +91,7 @@ mod tests {
     #[test]
     fn table_cells_match_kube_apiserver() {
         check(
-            &ReplicationController,
+            &ReplicationController::default(),
             &[(
                 r#"{"spec":{"replicas":2,"template":{"spec":{"containers":[{"name":"c","image":"i"}]}}}}"#,
                 r#"[2,"c","i"]"#,

@@ -42,7 +42,7 @@ const POD_CONTAINER_INPUTS: FieldMask = FieldMask::At(&[
 /// Sets the defaults.
 pub(super) fn set_defaults(pod: &mut Value, gates: FeatureGates) {
     drop_outdated(pod, &["metadata"]);
-    default_spec(pod, &["spec"]);
+    default_spec(pod, &["spec"], gates);
 
     for list in CONTAINERS {
         resources::default_container_requests(pod, list);
