@@ -206,6 +206,12 @@ fn check_kind(ctx: &WriteContext, patched: &Value, patch: &Patch) -> Result<(), 
         invalid_patch(patch, patched, &text)
     })?;
 
+    let is_open = ctx.endpoint.document_schema().is_open();
+    if is_open && type_meta.kind.is_empty() {
+        let text = format!("Object 'Kind' is missing in '{}'", String::from_utf8_lossy(&to_json(patched)));
+        return Err(invalid_patch(patch, patched, &text));
+    }
+
     let group_version = match type_meta.api_version.as_str() {
         // Upstream reads it as an object of no version, which has no name either.
         "" => return Err(metadata::name_undeterminable(ctx)),
@@ -215,7 +221,6 @@ fn check_kind(ctx: &WriteContext, patched: &Value, patch: &Patch) -> Result<(), 
     let found = group_version.with_kind(kind);
 
     // Validation reports another kind of a custom object.
-    let is_open = ctx.endpoint.document_schema().is_open();
     if found == *wanted || (is_open && found.group_version() == wanted.group_version()) {
         return Ok(());
     }
