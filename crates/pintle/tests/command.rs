@@ -97,6 +97,17 @@ fn port_in_use_is_an_error_that_suggests_another_port() {
 }
 
 #[test]
+fn dev_ignores_an_empty_version_variable() {
+    let directory = TempDir::new().unwrap();
+    let data_dir = directory.path().to_str().unwrap();
+    let mut command = pintle(&["dev", "--in-memory", "--port=0", "--data-dir", data_dir]);
+    command.env("PINTLE_KUBERNETES_VERSION", "");
+
+    let dev = Process::spawn(command, PathBuf::from("/dev/null"));
+    assert!(dev.line().unwrap().starts_with("export KUBECONFIG="));
+}
+
+#[test]
 fn dev_reuses_its_data_directory_and_stops_on_sigterm() {
     let parent = TempDir::new().unwrap();
     let directory = parent.path().join("data");

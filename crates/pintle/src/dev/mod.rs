@@ -79,7 +79,7 @@ pub(crate) struct DevArgs {
     #[arg(
         long,
         value_name = "VERSION",
-        env = KubernetesVersion::VARIABLE,
+        env = version_variable(),
         value_parser = KubernetesVersion::parse_served
     )]
     kubernetes_version: Option<KubernetesVersion>,
@@ -141,6 +141,12 @@ pub(crate) struct DevArgs {
     /// Flags of `pintle apiserver` for each API server; they replace those that `pintle dev` sets
     #[arg(last = true, value_name = "FLAG")]
     apiserver_flags: Vec<String>,
+}
+
+/// Name of the variable that selects the version, unless it is empty. That counts as unset, but clap would parse it.
+fn version_variable() -> Option<&'static str> {
+    let is_empty = std::env::var_os(KubernetesVersion::VARIABLE).is_some_and(|value| value.is_empty());
+    (!is_empty).then_some(KubernetesVersion::VARIABLE)
 }
 
 impl DevArgs {
