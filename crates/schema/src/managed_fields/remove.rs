@@ -5,8 +5,8 @@ use super::shape::{FieldType, Shape, item_element};
 use crate::types::{ListType, Struct};
 use pintle_meta::{KubernetesVersion, List, Map, Value};
 
-/// `document` of type `ty` without the fields in `set`. Maps and lists that become empty stay; since
-/// Kubernetes 1.37, they become null, so that an apply can clear a struct that has required fields.
+/// `document` of type `ty` without the fields in `set`. Maps and lists that become empty turn into null, so that an
+/// apply can clear a struct that has required fields. As Kubernetes 1.35 and 1.36, they stay.
 pub(super) fn remove(ty: &Struct, document: &Value, set: &FieldSet, version: KubernetesVersion) -> Value {
     match document.as_map() {
         Some(map) if !set.is_empty() => Value::Map(remove_members(Shape::Struct(ty), map, set, version)),
@@ -63,7 +63,8 @@ fn remove_members(shape: Shape<'_>, map: &Map, set: &FieldSet, version: Kubernet
             if let Some(field_type) = shape.member(name) {
                 let rest = remove_from_value(field_type, value, &node.children, version);
                 let is_emptied = matches!(rest, Value::Map(_) | Value::List(_)) && rest.is_empty();
-                *value = if is_emptied && version >= KubernetesVersion::new(37) { Value::Null } else { rest };
+                let keeps_empty = matches!(version.minor(), 35 | 36);
+                *value = if is_emptied && !keeps_empty { Value::Null } else { rest };
             }
             true
         }
@@ -79,7 +80,7 @@ mod tests {
     use pintle_meta::value::{parse, to_json};
 
     #[test]
-    fn maps_that_become_empty_stay_until_1_37() {
+    fn maps_that_become_empty_stay_only_in_1_35_and_1_36() {
         let document = parse(
             br#"{"metadata":{"labels":{"a":"b"}},"spec":{"set":["p"],"items":[{"name":"i","size":1}]}}"#,
         );
@@ -91,8 +92,11 @@ mod tests {
 
         let leaves = r#"{"f:metadata":{"f:labels":{"f:a":{}}},"f:spec":{"f:set":{"v:\"p\"":{}}}}"#;
         let empty = r#"{"metadata":{"labels":{}},"spec":{"set":[],"items":[{"name":"i","size":1}]}}"#;
-        assert_eq!(without(leaves, 36), empty);
-        assert_eq!(without(leaves, 37), empty.replace("{}", "null").replace("[]", "null"));
+        let null = empty.replace("{}", "null").replace("[]", "null");
+        assert_eq!(
+            [34, 35, 36, 37].map(|minor| without(leaves, minor)),
+            [null.as_str(), empty, empty, null.as_str()]
+        );
 
         let containers = r#"{"f:metadata":{"f:labels":{}},"f:spec":{"f:set":{},"f:items":{"k:{\"name\":\"i\"}":{"f:size":{}}}}}"#;
         assert_eq!(without(containers, 36), r#"{"metadata":{},"spec":{"items":[{"name":"i"}]}}"#);
