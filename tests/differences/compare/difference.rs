@@ -35,15 +35,16 @@ pub(super) struct Known {
 }
 
 impl Known {
-    pub(super) fn read(version: &str) -> Fallible<Known> {
+    pub(super) fn read(version: &str, has_later_gates: bool) -> Fallible<Known> {
         let mut patterns = Vec::new();
         let mut whole = Vec::new();
         for [scope, pattern, _reason] in data::table("known.txt")? {
-            let versions = scope.trim_end_matches(" whole");
-            if versions != "all" && !versions.split(',').any(|listed| listed == version) {
+            let has = |word: &str| scope.split([' ', ',']).any(|listed| listed == word);
+            let is_for_version = has("all") || has(version);
+            if !is_for_version || (has_later_gates && has("default-gates")) {
                 continue;
             }
-            if versions != scope {
+            if has("whole") {
                 whole.push(pattern.clone());
             }
             patterns.push(pattern);

@@ -65,6 +65,10 @@ impl Response {
         }
 
         flatten("field ", &body, &mut lines);
+        if entries.items_at(&[]).is_empty() {
+            // So that a row of known.txt can tell the loss of all managers from the loss of one.
+            lines.push("managed: none".to_owned());
+        }
         for entry in entries.items_at(&[]) {
             flatten(&format!("managed {}", manager(entry)), entry, &mut lines);
         }

@@ -52,7 +52,7 @@ impl Servers {
         if let Err(error) = KubernetesVersion::parse_served(&version) {
             return Err(format!("Pintle can't act as kube-apiserver {version}: {error}").into());
         }
-        let known = Known::read(&version)?;
+        let known = Known::read(&version, args.later_gates)?;
         let storage = plane.start_storage(Pintle).await;
 
         let gates = feature_gates(&version)?;

@@ -68,6 +68,8 @@ celVersion: ["'1.2.3'", "'v1.02'", "'1.2.3-a.1+b'", self.s]
 celNamedFormat: [dns1123Label, dns1035LabelPrefix, qualifiedName, labelValue, uri, uuid, byte, date, datetime]
 celQuantity: ["quantity('1Ki')", "quantity('1500m')", "quantity('100E')", quantity($celString), $celQuantity.add($celInt),
   $celQuantity.sub($celQuantity)]
+# kube-apiserver fails if the right side of `==` is a result of `add` or `sub`.
+celParsedQuantity: ["quantity('1Ki')", "quantity('1500m')", "quantity('100E')", quantity($celString)]
 celDuration: ["duration('90m')", "duration('-1.5s')", duration($celString), ($celTime - $celTime)]
 celTime: ["timestamp('2001-02-03T04:05:06.007Z')", "timestamp('2001-12-31T23:00:00-02:00')", timestamp($celInt), ($celTime + $celDuration)]
 celInts:
@@ -113,7 +115,7 @@ celBool:
   - cidr($celAddress).containsIP($celAddress)
   - cidr($celAddress).containsCIDR($celAddress)
   - (url($celUrl) == url($celString))
-  - ($celQuantity == $celQuantity)
+  - ($celQuantity == $celParsedQuantity)
   - matches($celString, $celPattern)
   - $celQuantity.isInteger()
   - (type($celAny) == int)
