@@ -53,9 +53,13 @@ pub(super) fn check(checked: &Checked) -> Vec<Issue> {
                 (call.target.map(|target| ast.kind(target)), ast.kind(*argument))
             && values.iter().all(|value| !value.optional)
         {
-            let types: Vec<&Type> = values.iter().map(|value| checked.ty(value.value)).collect();
-            if let Some((culprit, message)) = crate::library::format::check(text, &types) {
-                report(culprit.map_or(id, |index| values[index].value), message);
+            let subject = |index: usize, clause: char| {
+                let value = values[index].value;
+                let part = if clause == 's' { unprintable(checked, value).unwrap_or(value) } else { value };
+                (part, checked.ty(part))
+            };
+            if let Some((culprit, message)) = crate::library::format::check(text, values.len(), subject) {
+                report(culprit.unwrap_or(id), message);
             }
         }
 
@@ -74,6 +78,22 @@ pub(super) fn check(checked: &Checked) -> Vec<Issue> {
 
     check_homogeneous_aggregates(checked, ast.root, &mut report);
     issues
+}
+
+/// First part of an expression that `%s` does not accept, also inside literal lists and maps.
+///
+/// Upstream: cel-go/ext.stringFormatChecker.verifyString
+fn unprintable(checked: &Checked, id: ExprId) -> Option<ExprId> {
+    if !crate::library::format::is_printable(checked.ty(id)) {
+        return Some(id);
+    }
+
+    let search = |part: ExprId| unprintable(checked, part);
+    match checked.ast.kind(id) {
+        ExprKind::List(elements) => elements.iter().map(|element| element.value).find_map(search),
+        ExprKind::Map(entries) => entries.iter().flat_map(|entry| [entry.key, entry.value]).find_map(search),
+        _ => None,
+    }
 }
 
 /// Reports lists and maps whose elements differ in their types. Arguments of `format` may.

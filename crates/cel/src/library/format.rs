@@ -63,34 +63,45 @@ fn parse(
     Ok(arg_index)
 }
 
-/// Error of a literal text for values of these types, with the position of the value that causes it.
-pub(crate) fn check(text: &str, types: &[&Type]) -> Option<(Option<usize>, String)> {
+/// Error of a literal text for `count` values, with the expression that causes it. `subject` returns the expression
+/// that a clause must fit, and its type, for the value at an index.
+pub(crate) fn check<'a, Id>(
+    text: &str,
+    count: usize,
+    subject: impl Fn(usize, char) -> (Id, &'a Type),
+) -> Option<(Option<Id>, String)> {
     let mut culprit = None;
-    let parsed = parse(text, types.len(), |_, placeholder| {
+    let parsed = parse(text, count, |_, placeholder| {
         let Some((index, clause, _)) = placeholder else { return Ok(()) };
-        let fits = match (clause, types[index]) {
+        let (id, ty) = subject(index, clause);
+        let fits = match (clause, ty) {
             (_, ty) if ty.is_dyn_or_error() => true,
-            ('s', ty) => !matches!(ty, Type::Object(_) | Type::Abstract(..)),
+            ('s', ty) => is_printable(ty),
             ('d' | 'o', ty) => matches!(ty, Type::Int | Type::Uint),
             ('f' | 'e', ty) => matches!(ty, Type::Double | Type::String),
             ('b', ty) => matches!(ty, Type::Int | Type::Uint | Type::Bool),
             (_, ty) => matches!(ty, Type::Int | Type::Uint | Type::String | Type::Bytes),
         };
         if !fits {
-            culprit = Some(index);
-            return Err(wrong_type(clause, types[index]));
+            culprit = Some(id);
+            return Err(wrong_type(clause, ty));
         }
         Ok(())
     });
 
     match parsed {
         Err(error) => Some((culprit, error.to_string())),
-        Ok(used) if used == types.len() => None,
+        Ok(used) if used == count => None,
         Ok(used) => Some((
             None,
-            format!("too many arguments supplied to string.format (expected {used}, got {})", types.len()),
+            format!("too many arguments supplied to string.format (expected {used}, got {count})"),
         )),
     }
+}
+
+/// Whether `%s` accepts a value of this type.
+pub(crate) fn is_printable(ty: &Type) -> bool {
+    !matches!(ty, Type::Object(_) | Type::Abstract(..))
 }
 
 fn wrong_type(clause: char, ty: &Type) -> EvalError {
