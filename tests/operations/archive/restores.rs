@@ -1,7 +1,7 @@
 //! Restores to a time, new timelines, and the archives of etcd and `pintle dev`.
 
 use super::Archive;
-use crate::support::{all_keys, put};
+use crate::support::{all_keys, json_output, put};
 use pintle_storage::{Op, Storage, Txn};
 use pintle_tests::member::{Plan, start_single};
 use pintle_tests::{Directory, Etcd, Server, files_contain};
@@ -34,6 +34,17 @@ async fn restore_to_a_time_begins_a_timeline_above_all_revisions() {
     let refused = archive.restore(&plan, &data, &["--to-time", "1h ago"]).await;
     refused.assert_failure("does not have this moment");
     assert!(!data.exists());
+
+    // Members of different moments must reject each other, although they have the same token.
+    let targets: [&[&str]; 3] = [&["--to-time", &time], &["--to-time", &time], &[]];
+    let mut clusters = Vec::new();
+    for (index, target) in targets.into_iter().enumerate() {
+        let data = directory.path().join(format!("member-{index}"));
+        let output = archive.restore(&plan, &data, &[target, &["-w", "json"]].concat()).await;
+        clusters.push(json_output(output)["clusterId"].as_u64().unwrap());
+    }
+    assert_eq!(clusters[0], clusters[1]);
+    assert_ne!(clusters[0], clusters[2]);
 
     let output = archive.restore(&plan, &data, &["--to-time", &time, "--bump-revision=10"]).await;
     let output = output.assert_success();

@@ -81,6 +81,7 @@ impl Simulation {
                 bump,
                 mark_compacted: bump > 0,
                 discard_auth: false,
+                id_from_content: false,
             };
 
             let host = &mut self.hosts[address];

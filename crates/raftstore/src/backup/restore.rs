@@ -45,6 +45,9 @@ pub struct RestoreOptions {
     pub mark_compacted: bool,
     /// Whether a snapshot of etcd is restored even though it has authentication enabled.
     pub discard_auth: bool,
+    /// Whether the cluster ID depends on the content of the backup. Needed if different backups get the same new
+    /// revision.
+    pub id_from_content: bool,
 }
 
 /// Summary of a restored member.
@@ -119,7 +122,11 @@ impl NewMember {
 
         let InitialMembers { member, token, members } =
             InitialMembers::of(options, &content, &header.metadata)?;
-        let ids: Vec<u64> = members.keys().copied().collect();
+        let mut ids: Vec<u64> = members.keys().copied().collect();
+        if options.id_from_content {
+            ids.push(u64::from_be_bytes(content.digest.as_chunks::<8>().0[0]));
+        }
+
         let raft_state =
             InitialRaftState::of(members).map_err(|error| damaged(&options.backup, &error.to_string()))?;
 

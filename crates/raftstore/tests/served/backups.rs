@@ -77,6 +77,7 @@ pub(crate) fn restore_options(
         bump: BUMP,
         mark_compacted: true,
         discard_auth: false,
+        id_from_content: false,
     }
 }
 

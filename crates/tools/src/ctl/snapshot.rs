@@ -276,6 +276,8 @@ pub(super) fn restore(args: &SnapshotRestoreArgs, format: Format) -> Result<(), 
         bump: args.bump_revision,
         mark_compacted: args.mark_compacted,
         discard_auth: args.discard_auth,
+        // All moments of an archive get the same new revision.
+        id_from_content: args.archive.from.is_some(),
     };
 
     let (restored, moment) = match &args.archive.from {
