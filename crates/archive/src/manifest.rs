@@ -14,6 +14,9 @@ pub(crate) const KEY_NAMES_MAX: usize = 256;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Manifest {
+    /// Random ID of the archive. Another one may have the same key, and has the same names of segments.
+    #[serde(default)]
+    pub(crate) archive: String,
     /// ID of the file of the previous segment.
     pub(crate) previous: String,
     /// Size of all earlier segments in bytes, including deleted ones.

@@ -37,8 +37,12 @@ struct Setup {
 
 impl Setup {
     fn new() -> Setup {
+        Setup::with_key(&Keys::generate())
+    }
+
+    fn with_key(key: &str) -> Setup {
         let bucket = Arc::new(InMemory::new());
-        let archive = Archive::of_store(bucket.clone(), Keys::parse(&Keys::generate()).unwrap());
+        let archive = Archive::of_store(bucket.clone(), Keys::parse(key).unwrap());
         let storage = Arc::new(Memory::new());
         Setup { bucket, archive, storage, archivers: JoinSet::new(), stop: CancellationToken::new() }
     }
@@ -264,6 +268,31 @@ async fn damage_names_the_last_moment_that_can_be_restored() {
     setup.start(SETTINGS).await;
     let reader = setup.stop().await;
     setup.assert_restores(&reader, latest).await;
+}
+
+#[tokio::test]
+async fn segments_of_another_archive_with_the_same_key_are_not_restored() {
+    let key = Keys::generate();
+    let mut other = Setup::with_key(&key);
+    other.start(SETTINGS).await;
+    let copied = other.put_archived("a", "other").await;
+    other.stop().await;
+
+    let mut setup = Setup::with_key(&key);
+    setup.start(SETTINGS).await;
+    for _ in 0..copied {
+        setup.put_archived("a", "own").await;
+    }
+    let reader = setup.stop().await;
+
+    for sequence in 1..=copied {
+        let path = Path::from(segment_name(sequence));
+        let file = other.bucket.get(&path).await.unwrap().bytes().await.unwrap();
+        setup.bucket.put(&path, PutPayload::from(file)).await.unwrap();
+    }
+
+    let outcome = state(&reader, Target::Revision(2), b"").await;
+    assert!(matches!(outcome, Err(Error::Unrestorable { .. })), "{outcome:?}");
 }
 
 #[tokio::test]

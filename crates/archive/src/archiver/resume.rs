@@ -8,6 +8,7 @@ use crate::error::{Error, Result};
 use crate::files::{Tip, segment_name};
 use crate::format::{Head, Record, Segment};
 use crate::manifest::{Manifest, Position, Span};
+use pintle_sources::Sources;
 use pintle_storage::{Error as StorageError, KeyRange, RangeRequest, Revision};
 use tokio::time::sleep;
 
@@ -27,7 +28,8 @@ impl Archiver {
         let cluster = self.storage.status().await?.cluster;
 
         let Some(Tip { head, next, damage }) = tip else {
-            return self.begin_span(Manifest::default(), 1, 1, cluster).await;
+            let manifest = Manifest { archive: Sources.uuid(), ..Manifest::default() };
+            return self.begin_span(manifest, 1, 1, cluster).await;
         };
         let Span { timeline, last, .. } = *head.manifest.span();
         let is_intact = damage.is_none() && skipped_after != Some(last.revision);

@@ -25,7 +25,7 @@ impl Reader {
 
         for blocks in blocks.chunks(INDEXES_AT_ONCE) {
             let candidates = self.segments_with(key, blocks, &sequences).await?;
-            let mut segments = self.archive.segments(candidates.into_iter());
+            let mut segments = self.segments(candidates.into_iter());
 
             while let Some(segment) = segments.try_next().await? {
                 if segment.hashes.may_have(key) {
@@ -61,7 +61,7 @@ impl Reader {
         }
 
         let before = self.last_segment_within(span, Target::Time(since)).await?;
-        let mut segments = self.archive.segments(before.sequence + 1..=span.last.sequence);
+        let mut segments = self.segments(before.sequence + 1..=span.last.sequence);
 
         while let Some(segment) = segments.try_next().await? {
             for change in records(segment.records).await? {

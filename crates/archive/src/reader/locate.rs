@@ -113,7 +113,7 @@ impl Reader {
 
         while within.sequence + 1 < beyond {
             let middle = within.sequence.midpoint(beyond);
-            match self.archive.segment(middle).await {
+            match self.segment(middle).await {
                 Ok(segment) if target.includes(segment.head.last()) => within = segment.head.last(),
                 // Damage after the target does not matter. If it is before, the search ends in front of it.
                 Ok(_) | Err(Error::Damaged(_)) => beyond = middle,
@@ -124,7 +124,7 @@ impl Reader {
     }
 
     async fn changes_in(&self, sequence: u64) -> Result<Vec<Record>> {
-        let segment = self.archive.segment(sequence).await?;
+        let segment = self.segment(sequence).await?;
         records(segment.records).await
     }
 }

@@ -12,7 +12,10 @@ pub use locate::Target;
 
 use crate::error::{Damage, Error, Result};
 use crate::files::Archive;
+use crate::format::Segment;
 use crate::manifest::{KeyUse, Manifest, Span};
+use futures_util::StreamExt;
+use futures_util::stream::BoxStream;
 
 /// Called with the finished and the total number of files.
 pub type Progress<'a> = &'a mut (dyn FnMut(u64, u64) + Send);
@@ -61,6 +64,27 @@ impl Reader {
     pub fn size(&self) -> u64 {
         self.manifest.size_with(&self.manifest.snapshots())
     }
+
+    async fn segment(&self, sequence: u64) -> Result<Segment> {
+        check_archive(self.archive.segment(sequence).await?, &self.manifest.archive)
+    }
+
+    fn segments(
+        &self,
+        sequences: impl Iterator<Item = u64> + Send + 'static,
+    ) -> BoxStream<'static, Result<Segment>> {
+        let archive = self.manifest.archive.clone();
+        let checked = move |segment: Result<Segment>| check_archive(segment?, &archive);
+        self.archive.segments(sequences).map(checked).boxed()
+    }
+}
+
+/// Segments of another archive continue each other, so their links don't show that they were copied here.
+fn check_archive(segment: Segment, archive: &str) -> Result<Segment> {
+    if segment.head.manifest.archive != archive {
+        return Err(Damage::new(&segment.records.file, "belongs to another archive").into());
+    }
+    Ok(segment)
 }
 
 /// An empty prefix matches all keys.

@@ -100,7 +100,7 @@ impl Reader {
     }
 
     async fn merge_segments(&self, merge: &mut Merge<'_>, oldest: u64, newest: u64) -> Result<()> {
-        let mut segments = self.archive.segments((oldest..=newest).rev());
+        let mut segments = self.segments((oldest..=newest).rev());
         let mut later: Option<Head> = None;
 
         while let Some(segment) = segments.try_next().await? {

@@ -79,7 +79,7 @@ impl Reader {
         newest: u64,
         on_segment: &mut (dyn FnMut() + Send),
     ) -> Result<Chain> {
-        let mut segments = self.archive.segments(oldest..=newest);
+        let mut segments = self.segments(oldest..=newest);
         let mut intact: Option<Head> = None;
 
         let reading = async {
@@ -113,7 +113,7 @@ impl Archive {
     }
 }
 
-/// Fails if a bucket has let a segment be replaced, or has files of two archives.
+/// Fails if a bucket has let a segment be replaced.
 pub(super) fn check_link(earlier: &Head, later: &Head) -> Result<()> {
     if later.manifest.previous == earlier.id {
         return Ok(());
