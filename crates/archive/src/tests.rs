@@ -336,6 +336,30 @@ async fn retention_deletes_files_and_releases_encryption_keys() {
 }
 
 #[tokio::test]
+async fn snapshots_go_on_if_an_old_key_is_removed_early() {
+    let old = Keys::generate();
+    let new = Keys::generate();
+    let mut setup = Setup::with_key(&old);
+    let often = Settings { snapshot_interval: Duration::ZERO, ..SETTINGS };
+    setup.start(often).await;
+    setup.until(|reader| reader.spans()[0].snapshot_count() > 1).await;
+    setup.stop().await;
+
+    setup.archive = Archive::of_store(setup.bucket.clone(), Keys::parse(&format!("{new}{old}")).unwrap());
+    let revision = setup.apply(Op::put("a", "")).await;
+    setup.start(SETTINGS).await;
+    setup.stop().await;
+
+    // At first, retention needs a snapshot with the old key.
+    setup.archive = Archive::of_store(setup.bucket.clone(), Keys::parse(&new).unwrap());
+    setup.start(Settings { retention: POLL, ..often }).await;
+    setup.until(|reader| reader.spans()[0].first().revision == revision).await;
+
+    let reader = setup.stop().await;
+    setup.assert_restores(&reader, revision).await;
+}
+
+#[tokio::test]
 async fn archiver_with_another_key_writes_no_segment() {
     let mut setup = Setup::new();
     setup.start(SETTINGS).await;

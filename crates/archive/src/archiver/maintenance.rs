@@ -138,9 +138,9 @@ impl Archiver {
         for sequence in sequences {
             match segments.next().await.transpose() {
                 Ok(segment) => index.0.extend(segment.map(|segment| (sequence, segment.hashes))),
-                Err(Error::Damaged(damage)) => {
+                Err(error @ (Error::Damaged(_) | Error::WrongKey(_))) => {
                     measure::failure();
-                    tracing::error!(%damage, "a segment of the archive is lost; taking a new snapshot");
+                    tracing::error!(%error, "a segment of the archive is lost; taking a new snapshot");
                     done.damaged = sequence;
                 }
                 Err(error) => return Err(error),

@@ -4,7 +4,7 @@
 //! format for Pintle and etcd.
 
 use super::{Archiver, Settings, leases, measure};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::files::{part_name, snapshot_index_name};
 use crate::format::{BATCH_BYTES, Index, KeyHashes, Record, add_key_names, compress};
 use crate::manifest::{Manifest, Position, Snapshot, Witness};
@@ -76,13 +76,19 @@ impl Archiver {
 
         // All that stays depends on this snapshot, so nothing is dropped unless it is still intact.
         let Some(oldest) = oldest_needed(manifest, &proposal.snapshot, &self.settings) else { return Ok(()) };
-        match self.archive.check_snapshot(&oldest).await? {
-            None => proposal.keep_from = oldest.at.sequence,
-            Some(damage) => {
-                measure::failure();
-                tracing::error!(%damage, "a snapshot of the archive is damaged; keeping the older ones");
+        let error = match self.archive.check_snapshot(&oldest).await {
+            Ok(None) => {
+                proposal.keep_from = oldest.at.sequence;
+                return Ok(());
             }
-        }
+            Ok(Some(damage)) => Error::Damaged(damage),
+            // After the removal of a key, the new snapshot is needed all the more.
+            Err(error @ Error::WrongKey(_)) => error,
+            Err(error) => return Err(error),
+        };
+
+        measure::failure();
+        tracing::error!(%error, "a snapshot of the archive can't be read; keeping the older ones");
         Ok(())
     }
 
