@@ -2,6 +2,7 @@
 
 use crate::error::{Error, Result};
 use crate::format::FILE_BYTES_MAX;
+use bytes::Bytes;
 use http_body_util::BodyExt;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::client::{
@@ -103,8 +104,19 @@ impl HttpService for Client {
 
         let (head, body) = response.into_parts();
         let body = body.map_err(|error| HttpError::new(HttpErrorKind::Interrupted, error))?;
+        let body = if head.status.is_success() { body } else { without_details(body) };
         Ok(HttpResponse::from_parts(head, body.into()))
     }
+}
+
+/// Cuts an error of S3 off after its message. The rest may repeat the session token, and errors are logged.
+fn without_details(mut body: Bytes) -> Bytes {
+    const END: &[u8] = b"</Message>";
+
+    if let Some(at) = body.windows(END.len()).position(|window| window == END) {
+        body.truncate(at + END.len());
+    }
+    body
 }
 
 #[cfg(test)]
@@ -118,6 +130,15 @@ mod tests {
         let incomplete = AmazonS3Builder::new().with_config(AmazonS3ConfigKey::RoleArn, "role");
         assert!(!names_credentials(&incomplete));
         assert!(names_credentials(&AmazonS3Builder::new().with_access_key_id("id")));
+    }
+
+    #[test]
+    fn error_does_not_repeat_the_session_token() {
+        let reason = "<Error><Code>ExpiredToken</Code><Message>The provided token has expired.</Message>";
+        let body = format!("{reason}<Token-0>secret</Token-0></Error>");
+
+        assert_eq!(without_details(body.into()), reason);
+        assert_eq!(without_details("Bad Gateway".into()), "Bad Gateway");
     }
 
     #[test]
