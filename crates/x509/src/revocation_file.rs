@@ -10,6 +10,8 @@ use std::collections::HashSet;
 
 /// PEM label of revocation lists.
 const X509_CRL: &str = "X509 CRL";
+/// Start of the line with the number of lists. Without it, a file that is cut off between two lists looks intact.
+const LIST_COUNT: &str = "# Number of revocation lists below:";
 
 /// Content of a file with revocation lists.
 #[derive(Debug, Default)]
@@ -34,7 +36,8 @@ impl RevocationFile {
 
         // Each block has four groups of dashes. Others are what is left of a damaged one.
         let blocks = pem::file_blocks(bytes);
-        if String::from_utf8_lossy(bytes).matches("-----").count() != 4 * blocks.len() {
+        let text = String::from_utf8_lossy(bytes);
+        if text.matches("-----").count() != 4 * blocks.len() {
             return Err("a PEM block is damaged or incomplete".into());
         }
 
@@ -49,6 +52,15 @@ impl RevocationFile {
 
         if file.lists.is_empty() {
             return Err("the file contains no revocation list".into());
+        }
+
+        // Concatenated files have several such lines.
+        let counts =
+            text.lines().filter_map(|line| line.strip_prefix(LIST_COUNT)?.trim().parse::<usize>().ok());
+        if file.lists.len() < counts.fold(0, usize::saturating_add) {
+            return Err(
+                format!("the file is cut off: it has fewer lists than the line {LIST_COUNT:?} says").into()
+            );
         }
         Ok(file)
     }
@@ -125,6 +137,7 @@ impl RevocationFile {
 
         let certificates = self.certificates.iter().map(|issuer| pem::encode(CERTIFICATE, &issuer.der));
         let lists = self.lists.iter().map(|list| pem::encode(X509_CRL, &list.der));
-        certificates.chain(lists).collect::<String>().into_bytes()
+        let blocks: String = certificates.chain(lists).collect();
+        format!("{LIST_COUNT} {}\n{blocks}", self.lists.len()).into_bytes()
     }
 }

@@ -129,9 +129,13 @@ async fn unusable_file_stops_the_start_and_is_not_replaced() {
     revoke(stranger.path(), "ca", &[]).await.assert_success();
     let foreign = read_to_string(stranger.path().join("crl.pem")).unwrap();
 
+    let two_files = intact.repeat(2);
+    let without_last_list = &two_files[..two_files.rfind("-----BEGIN X509").unwrap()];
+
     let ca = pki.flag("--client-ca-file", "ca.crt");
     let crl = pki.flag("--client-crl-file", "crl.pem");
     for (text, error) in [
+        (without_last_list.to_owned(), "the file is cut off"),
         (String::new(), "contains no revocation list"),
         (format!("{intact}-----BEG"), "damaged or incomplete"),
         (foreign[foreign.find("-----BEGIN X509").unwrap()..].to_owned(), "not signed by a trusted CA"),
