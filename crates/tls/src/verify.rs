@@ -6,7 +6,7 @@ use crate::certificate::{Certificate, Purpose};
 use crate::invalid_certificate::InvalidCertificate;
 use crate::names;
 use crate::revoked::Revoked;
-use pintle_x509::PublicKey;
+use pintle_x509::{PublicKey, SignatureError};
 use rustls::DistinguishedName;
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,8 +37,7 @@ impl CaBundle {
     pub(crate) fn is_revoked(&self, leaf: &Certificate, intermediates: &[Certificate]) -> bool {
         let Some(revoked) = &self.revoked else { return false };
         // Nobody can revoke a root, and it may have the serial number of a certificate that it has signed.
-        let is_revoked_ca =
-            |ca: &Certificate| ca.parsed.issuer_der != ca.parsed.subject_der && revoked.contains(&ca.parsed);
+        let is_revoked_ca = |ca: &Certificate| revoked.contains(&ca.parsed) && !is_root(ca);
         let has_signed = |ca: &Certificate| {
             [leaf].into_iter().chain(intermediates).any(|child| child.parsed.is_issued_by(&ca.parsed))
         };
@@ -111,6 +110,13 @@ impl CaBundle {
         names::verify_hostname(leaf.parsed.extensions.names.as_ref(), &leaf.subject().common_name, name)?;
         self.verify(leaf, intermediates, Purpose::ServerAuth, now).map(|_until| ())
     }
+}
+
+/// Whether a CA has signed itself. An intermediate CA may have the name of its issuer, too.
+fn is_root(ca: &Certificate) -> bool {
+    // Old roots have signatures that can't be verified. No chain has such an intermediate.
+    ca.parsed.issuer_der == ca.parsed.subject_der
+        && matches!(ca.parsed.check_signature(&ca.parsed.key), Ok(()) | Err(SignatureError::Insecure(_)))
 }
 
 /// Checks that apply to every certificate in a chain.

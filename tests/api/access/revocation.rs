@@ -13,7 +13,8 @@ use tokio::time::timeout;
 const TIMEOUT: Duration = Duration::from_secs(60);
 const NAMESPACES: &str = "/api/v1/namespaces";
 
-/// A root like kubeadm's, with RSA and without `cRLSign`; two intermediate CAs; the CA of a front proxy; their clients.
+/// A root like kubeadm's, with RSA and without `cRLSign`; two intermediate CAs, one with the name of the root; the
+/// CA of a front proxy; their clients.
 const OPENSSL_PKI: &str = r#"
 printf '[req]\ndistinguished_name=dn\n[dn]\n[ca]\ndefault_ca=own\n' >conf
 printf '[own]\ndatabase=index\ndefault_md=sha256\ndefault_crl_days=1\n' >>conf
@@ -25,7 +26,8 @@ new() {
 ec='ec -pkeyopt ec_paramgen_curve:P-384' is_ca='-addext basicConstraints=critical,CA:TRUE'
 new ca rsa:2048 $is_ca -addext keyUsage=keyCertSign,digitalSignature
 new proxy-ca ed25519 $is_ca
-for name in team lost; do new $name "$ec" $is_ca -CA ca.crt -CAkey ca.key; done
+new team "$ec" $is_ca -CA ca.crt -CAkey ca.key
+new lost "$ec" $is_ca -CA ca.crt -CAkey ca.key -subj /O=system:masters/CN=ca
 for pair in alice:ca bob:ca carol:team dave:team erin:lost proxy:proxy-ca; do
     new ${pair%:*} "$ec" -addext extendedKeyUsage=clientAuth -CA ${pair#*:}.crt -CAkey ${pair#*:}.key
     cat ${pair#*:}.crt >>${pair%:*}.crt
