@@ -94,7 +94,7 @@ impl Exporter {
         };
 
         let registry = &self.0.registry;
-        registry.visit_counters(|key, count| add(key, Value::Counter(count.load(Ordering::Relaxed))));
+        registry.visit_counters(|key, count| add(key, Value::Counter(count.value())));
         registry
             .visit_gauges(|key, bits| add(key, Value::Gauge(f64::from_bits(bits.load(Ordering::Relaxed)))));
         registry.visit_histograms(|key, histogram| add(key, Value::Histogram(Arc::clone(histogram))));
@@ -132,7 +132,7 @@ impl Exporter {
         registry.retain_gauges(|key, gauge| is_live(key, Arc::strong_count(gauge)));
         registry.retain_counters(|key, counter| {
             is_live(key, Arc::strong_count(counter))
-                || expiring.keep(&mut previous, key, counter.load(Ordering::Relaxed), now)
+                || expiring.keep(&mut previous, key, counter.value(), now)
         });
         registry.retain_histograms(|key, histogram| {
             is_live(key, Arc::strong_count(histogram))
@@ -147,7 +147,7 @@ impl Exporter {
 
     /// Sets all counters and histograms to 0. Gauges describe the present, and stay.
     pub fn reset(&self) {
-        self.0.registry.visit_counters(|_, counter| counter.store(0, Ordering::Relaxed));
+        self.0.registry.visit_counters(|_, counter| counter.reset());
         self.0.registry.visit_histograms(|_, histogram| histogram.reset());
     }
 

@@ -12,6 +12,7 @@ mod expiry;
 mod exporter;
 mod number;
 mod selection;
+mod sharded;
 mod storage;
 mod text;
 

@@ -1,6 +1,7 @@
-//! Values of series. Histograms have fixed buckets: recording takes two atomic operations and no memory.
+//! Values of series. Histograms have fixed buckets: recording takes two atomic operations, and stores no sample.
 
-use metrics::{GaugeFn, HistogramFn, Key};
+use crate::sharded::Sharded;
+use metrics::{CounterFn, GaugeFn, HistogramFn, Key};
 use metrics_util::registry::Storage;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -17,13 +18,13 @@ const DEFAULT_BOUNDS: &[f64] = &[0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 
 pub(crate) struct BucketStorage(pub(crate) HashMap<&'static str, &'static [f64]>);
 
 impl Storage<Key> for BucketStorage {
-    type Counter = Arc<AtomicU64>;
+    type Counter = Arc<ShardedCounter>;
     /// Bits of a floating-point number.
     type Gauge = Arc<AtomicU64>;
     type Histogram = Arc<BucketHistogram>;
 
     fn counter(&self, _: &Key) -> Self::Counter {
-        Arc::default()
+        Arc::new(ShardedCounter::new())
     }
 
     fn gauge(&self, _: &Key) -> Self::Gauge {
@@ -36,37 +37,67 @@ impl Storage<Key> for BucketStorage {
     }
 }
 
+/// Counter of one series.
+#[derive(Debug)]
+pub(crate) struct ShardedCounter(Sharded);
+
+impl ShardedCounter {
+    fn new() -> ShardedCounter {
+        ShardedCounter(Sharded::new(1))
+    }
+
+    pub(crate) fn value(&self) -> u64 {
+        self.0.total(0)
+    }
+
+    pub(crate) fn reset(&self) {
+        self.0.reset();
+    }
+}
+
+impl CounterFn for ShardedCounter {
+    fn increment(&self, value: u64) {
+        self.0.of_thread()[0].fetch_add(value, Ordering::Relaxed);
+    }
+
+    fn absolute(&self, value: u64) {
+        let mut copies = self.0.copies(0);
+        let first = copies.next().expect("the first copy always exists");
+        let in_others: u64 = copies.map(|count| count.load(Ordering::Relaxed)).sum();
+        first.fetch_max(value.saturating_sub(in_others), Ordering::Relaxed);
+    }
+}
+
+/// Position of the sum of a histogram among its numbers, and that of its first bucket.
+const SUM: usize = 0;
+const FIRST_BUCKET: usize = 1;
+
 /// Histogram of one series.
 #[derive(Debug)]
 pub(crate) struct BucketHistogram {
     /// Upper bounds, ascending.
     pub(crate) bounds: &'static [f64],
-    /// Values at or below each bound and above the one before it; the last is for values above all bounds.
-    counts: Box<[AtomicU64]>,
-    /// Bits of the sum of all values.
-    sum: AtomicU64,
+    /// Bits of the sum of all values. Then the count of the values at or below each bound and above the one before
+    /// it; the last is for values above all bounds.
+    numbers: Sharded,
 }
 
 impl BucketHistogram {
     fn new(bounds: &'static [f64]) -> BucketHistogram {
-        let counts = (0..=bounds.len()).map(|_| AtomicU64::new(0)).collect();
-        BucketHistogram { bounds, counts, sum: AtomicU64::new(0) }
+        BucketHistogram { bounds, numbers: Sharded::new(FIRST_BUCKET + bounds.len() + 1) }
     }
 
     /// Counts of all buckets; not cumulative.
     pub(crate) fn counts(&self) -> impl Iterator<Item = u64> {
-        self.counts.iter().map(|count| count.load(Ordering::Relaxed))
+        (0..=self.bounds.len()).map(|bucket| self.numbers.total(FIRST_BUCKET + bucket))
     }
 
     pub(crate) fn sum(&self) -> f64 {
-        f64::from_bits(self.sum.load(Ordering::Relaxed))
+        self.numbers.copies(SUM).map(|bits| f64::from_bits(bits.load(Ordering::Relaxed))).sum()
     }
 
     pub(crate) fn reset(&self) {
-        for count in &self.counts {
-            count.store(0, Ordering::Relaxed);
-        }
-        self.sum.store(0, Ordering::Relaxed);
+        self.numbers.reset();
     }
 }
 
@@ -77,8 +108,9 @@ impl HistogramFn for BucketHistogram {
 
     fn record_many(&self, value: f64, count: usize) {
         let bucket = self.bounds.partition_point(|bound| *bound < value);
-        self.counts[bucket].fetch_add(count as u64, Ordering::Relaxed);
-        GaugeFn::increment(&self.sum, value * count as f64);
+        let numbers = self.numbers.of_thread();
+        numbers[FIRST_BUCKET + bucket].fetch_add(count as u64, Ordering::Relaxed);
+        GaugeFn::increment(&numbers[SUM], value * count as f64);
     }
 }
 
@@ -110,5 +142,19 @@ mod tests {
             }
         });
         assert_eq!((histogram.counts().sum::<u64>(), histogram.sum()), (40_000, 20_000.0));
+
+        histogram.reset();
+        assert_eq!((histogram.counts().sum::<u64>(), histogram.sum()), (0, 0.0));
+    }
+
+    #[test]
+    fn busy_counter_can_be_raised_to_a_value_but_not_lowered() {
+        let counter = ShardedCounter::new();
+        (0..1000).for_each(|_| counter.increment(1));
+
+        for (value, expected) in [(10, 1000), (1500, 1500), (1200, 1500)] {
+            counter.absolute(value);
+            assert_eq!(counter.value(), expected);
+        }
     }
 }
