@@ -195,12 +195,13 @@ impl AuditRecord {
 
     /// Emits an event, and waits for the backends as their modes ask.
     async fn emit(&mut self, stage: Stage) {
+        let deadline = self.deadline;
         // Only the first event can stop a request. The backends count and log those that they lose.
-        let _ = self.store(&[stage]).wait(self.deadline).await;
+        let _ = self.store(&[stage]).wait(deadline).await;
     }
 
     /// Stores the events of these stages, after the first event if that is not stored yet.
-    fn store(&mut self, stages: &[Stage]) -> Receipts {
+    fn store(&mut self, stages: &[Stage]) -> Receipts<'_> {
         let received = self.received.take();
         let later = stages.iter().filter_map(|stage| self.event(*stage));
         let events: Vec<Bytes> = received.into_iter().chain(later).collect();

@@ -138,16 +138,13 @@ impl Backends {
     }
 
     /// Passes events of one request to all backends, in order.
-    pub(super) fn store(&self, events: &[Bytes], reservation: Reservation) -> Receipts {
+    pub(super) fn store(&self, events: &[Bytes], reservation: Reservation) -> Receipts<'_> {
         self.events.fetch_add(events.len() as u64, Ordering::Relaxed);
 
-        let store = |backend: &Option<Backend>, room| match backend {
-            Some(backend) => backend.store(events, room),
-            None => Receipt::Done,
-        };
+        let Reservation { log, webhook } = reservation;
         Receipts {
-            log: store(&self.log, reservation.log),
-            webhook: store(&self.webhook, reservation.webhook),
+            log: self.log.as_ref().map_or(Receipt::Done, |backend| backend.store(events, log)),
+            webhook: self.webhook.as_ref().map_or(Receipt::Done, |backend| backend.store(events, webhook)),
         }
     }
 
@@ -275,7 +272,7 @@ impl Backend {
         Backend { mode: delivery.mode, max_event_size, queue, lost }
     }
 
-    fn store(&self, events: &[Bytes], room: Room) -> Receipt {
+    fn store(&self, events: &[Bytes], room: Room) -> Receipt<'_> {
         let limit = self.max_event_size.unwrap_or(usize::MAX);
         if events.iter().all(|event| event.len() <= limit) {
             return self.store_as_they_are(events, room);
@@ -293,7 +290,7 @@ impl Backend {
         }
     }
 
-    fn store_as_they_are(&self, events: &[Bytes], room: Room) -> Receipt {
+    fn store_as_they_are(&self, events: &[Bytes], room: Room) -> Receipt<'_> {
         let mut last = Receipt::Done;
         for event in events {
             let (stored, receipt) = Receipt::new(self.mode, &self.queue);
@@ -317,7 +314,7 @@ impl Backend {
         truncate::without_objects(event, usize::MAX).unwrap_or_else(|| event.clone())
     }
 
-    fn lose(&self, events: usize, reason: &str) -> Receipt {
+    fn lose(&self, events: usize, reason: &str) -> Receipt<'_> {
         self.lost.add(events, reason);
         if self.mode == AuditMode::BlockingStrict { Receipt::Lost } else { Receipt::Done }
     }

@@ -21,6 +21,8 @@ pub(super) struct Queue {
     changed: Notify,
     /// Whether a request has waited in vain since the last stored batch.
     is_late: AtomicBool,
+    /// Whether the bytes have reached their limit. It is written under the lock, and read without it.
+    is_full: AtomicBool,
 }
 
 #[derive(Debug, Default)]
@@ -75,11 +77,16 @@ impl Queue {
             state: Mutex::default(),
             changed: Notify::new(),
             is_late: AtomicBool::new(false),
+            is_full: AtomicBool::new(false),
         }
     }
 
     /// Room for the events of a request that begins now.
     pub(super) fn reserve(&self) -> Room {
+        if !self.is_full.load(Ordering::Relaxed) {
+            return Room::Reserved;
+        }
+
         let state = self.state.lock();
         if state.bytes < self.max_bytes { Room::Reserved } else { Room::Deferred(state.epoch) }
     }
@@ -101,6 +108,9 @@ impl Queue {
         state.limited_bytes += limited_bytes;
         state.waiting_bytes += event.len();
         state.waiting.push_back(QueuedEvent { event, limited_bytes, queued: Instant::now(), stored });
+        if state.bytes >= self.max_bytes {
+            self.is_full.store(true, Ordering::Relaxed);
+        }
 
         // The reader waits for the first event, and then for a batch.
         if state.waiting.len() == 1 || self.has_batch(&state) {
@@ -222,6 +232,7 @@ impl Drop for Batch {
         state.limited_bytes -= limited_bytes;
         if state.bytes < self.queue.max_bytes {
             state.epoch += 1;
+            self.queue.is_full.store(false, Ordering::Relaxed);
         }
     }
 }

@@ -1,12 +1,10 @@
 //! Results of storing an event, for requests that wait for them.
 
 use super::queue::Queue;
-use futures_util::future::join;
 use pintle_config::AuditMode;
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout_at};
 
 /// Maximum time for which a request waits for a backend in the mode `blocking`. Its event stays queued.
 const BLOCKING_MAX: Duration = Duration::from_secs(1);
@@ -15,22 +13,22 @@ const STRICT_MAX: Duration = Duration::from_secs(30);
 
 /// Result of one backend.
 #[derive(Debug)]
-pub(crate) enum Receipt {
+pub(crate) enum Receipt<'a> {
     /// Nothing to wait for.
     Done,
     /// Not stored, and the request must not continue.
     Lost,
     /// Waits for some time. The sender is dropped if the event is lost.
-    Blocking(oneshot::Receiver<()>, Arc<Queue>),
+    Blocking(oneshot::Receiver<()>, &'a Queue),
     /// Waits until the event is stored.
     Strict(oneshot::Receiver<()>),
 }
 
 /// Results of all backends.
 #[derive(Debug)]
-pub(crate) struct Receipts {
-    pub(super) log: Receipt,
-    pub(super) webhook: Receipt,
+pub(crate) struct Receipts<'a> {
+    pub(super) log: Receipt<'a>,
+    pub(super) webhook: Receipt<'a>,
 }
 
 /// Reason why a request must not continue.
@@ -44,54 +42,69 @@ pub enum NotStored {
     DeadlineExceeded,
 }
 
-impl Receipt {
+impl<'a> Receipt<'a> {
     /// Receipt for an event of `queue`, and where to confirm it; nothing if the request does not wait for it.
     /// After one request has waited in vain, only the strict mode makes others wait, so that a dead backend
     /// does not slow all down.
-    pub(super) fn new(mode: AuditMode, queue: &Arc<Queue>) -> (Option<oneshot::Sender<()>>, Receipt) {
+    pub(super) fn new(mode: AuditMode, queue: &'a Queue) -> (Option<oneshot::Sender<()>>, Receipt<'a>) {
         let (sender, receiver) = oneshot::channel();
         match mode {
             AuditMode::BlockingStrict => (Some(sender), Receipt::Strict(receiver)),
-            AuditMode::Blocking if !queue.is_late() => {
-                (Some(sender), Receipt::Blocking(receiver, Arc::clone(queue)))
-            }
+            AuditMode::Blocking if !queue.is_late() => (Some(sender), Receipt::Blocking(receiver, queue)),
             AuditMode::Blocking | AuditMode::Batch => (None, Receipt::Done),
         }
     }
 
-    /// Returns whether the request may continue.
-    async fn wait(self) -> bool {
+    /// Returns whether the request may continue. The time for the backend counts from `begun`.
+    async fn wait(self, begun: Instant, deadline: Option<Instant>) -> Result<bool, NotStored> {
         match self {
-            Receipt::Done => true,
-            Receipt::Lost => false,
+            Receipt::Done => Ok(true),
+            Receipt::Lost => Ok(false),
             Receipt::Blocking(stored, queue) => {
-                if timeout(BLOCKING_MAX, stored).await.is_err() {
+                if confirmation(stored, begun + BLOCKING_MAX, deadline).await?.is_none() {
                     queue.set_late();
                 }
-                true
+                Ok(true)
             }
-            Receipt::Strict(stored) => matches!(timeout(STRICT_MAX, stored).await, Ok(Ok(()))),
+            Receipt::Strict(stored) => {
+                let is_stored = confirmation(stored, begun + STRICT_MAX, deadline).await?;
+                Ok(is_stored == Some(true))
+            }
         }
     }
 }
 
-impl Receipts {
+/// Whether an event is stored or lost; `None` if the backend has not said so by `limit`. One timer serves both
+/// times, because all timers of a process share a lock.
+async fn confirmation(
+    stored: oneshot::Receiver<()>,
+    limit: Instant,
+    deadline: Option<Instant>,
+) -> Result<Option<bool>, NotStored> {
+    let earlier_deadline = deadline.filter(|deadline| *deadline < limit);
+
+    match timeout_at(earlier_deadline.unwrap_or(limit), stored).await {
+        Ok(confirmed) => Ok(Some(confirmed.is_ok())),
+        Err(_) if earlier_deadline.is_some() => Err(NotStored::DeadlineExceeded),
+        Err(_) => Ok(None),
+    }
+}
+
+impl Receipts<'_> {
     /// Waits as the modes of the backends ask, until the `deadline` of the request.
     pub(crate) async fn wait(self, deadline: Option<Instant>) -> Result<(), NotStored> {
         if matches!(self, Receipts { log: Receipt::Done, webhook: Receipt::Done }) {
             return Ok(());
         }
 
-        // Boxed, so that requests that don't wait don't reserve memory for the timers.
+        // Boxed, so that requests that don't wait don't reserve memory for the timer.
         Box::pin(self.wait_for_both(deadline)).await
     }
 
     async fn wait_for_both(self, deadline: Option<Instant>) -> Result<(), NotStored> {
-        let both = join(self.log.wait(), self.webhook.wait());
-        let (log, webhook) = match deadline {
-            Some(deadline) => timeout_at(deadline, both).await.map_err(|_| NotStored::DeadlineExceeded)?,
-            None => both.await,
-        };
+        let begun = Instant::now();
+        let log = self.log.wait(begun, deadline).await?;
+        let webhook = self.webhook.wait(begun, deadline).await?;
 
         if log && webhook { Ok(()) } else { Err(NotStored::Failed) }
     }
@@ -100,6 +113,29 @@ impl Receipts {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::sync::Arc;
+
+    async fn may_continue(receipt: Receipt<'_>) -> bool {
+        receipt.wait(Instant::now(), None).await.unwrap()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn two_silent_backends_share_the_wait_and_the_deadline_ends_it() {
+        let half = BLOCKING_MAX / 2;
+        for (time_left, wait, outcome) in
+            [(STRICT_MAX, BLOCKING_MAX, Ok(())), (half, half, Err(NotStored::DeadlineExceeded))]
+        {
+            let queues = [Queue::new(1, 1, 1), Queue::new(1, 1, 1)];
+            let (_silent_log, log) = Receipt::new(AuditMode::Blocking, &queues[0]);
+            let (_silent_webhook, webhook) = Receipt::new(AuditMode::Blocking, &queues[1]);
+            let receipts = Receipts { log, webhook };
+
+            let begun = Instant::now();
+            assert_eq!(receipts.wait(Some(begun + time_left)).await, outcome);
+            assert_eq!(begun.elapsed(), wait);
+            assert!(queues.iter().all(|queue| queue.is_late() == outcome.is_ok()));
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn only_strict_mode_stops_requests() {
@@ -112,17 +148,17 @@ mod tests {
 
             let (lost, receipt) = Receipt::new(mode, &queue);
             drop(lost);
-            assert_eq!(receipt.wait().await, continues, "{mode:?}");
+            assert_eq!(may_continue(receipt).await, continues, "{mode:?}");
 
             let (stored, receipt) = Receipt::new(mode, &queue);
             if let Some(stored) = stored {
                 stored.send(()).unwrap();
             }
-            assert!(receipt.wait().await);
+            assert!(may_continue(receipt).await);
 
             let (_silent, receipt) = Receipt::new(mode, &queue);
             let begun = Instant::now();
-            assert_eq!(receipt.wait().await, continues, "{mode:?}");
+            assert_eq!(may_continue(receipt).await, continues, "{mode:?}");
             assert_eq!(begun.elapsed(), wait, "{mode:?}");
         }
     }
@@ -136,7 +172,7 @@ mod tests {
         for _ in 0..10 {
             let (stored, receipt) = Receipt::new(AuditMode::Blocking, &queue);
             silent.push(stored);
-            assert!(receipt.wait().await);
+            assert!(may_continue(receipt).await);
         }
         assert_eq!(begun.elapsed(), BLOCKING_MAX);
 
