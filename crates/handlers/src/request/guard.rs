@@ -1,9 +1,13 @@
 //! Ends the work on a request at its deadline, and keeps a panic in it from other requests.
 
 use futures_util::FutureExt;
+use futures_util::future::{Either, select};
 use std::any::Any;
+use std::future::pending;
 use std::panic::AssertUnwindSafe;
-use tokio::time::Instant;
+use std::pin::pin;
+use tokio::task::coop::unconstrained;
+use tokio::time::{Instant, sleep_until};
 
 /// Outcome of the work on a request.
 #[derive(Debug, PartialEq)]
@@ -18,18 +22,20 @@ pub(super) enum Outcome<T> {
 
 /// Runs the work on a request until `deadline`, and catches a panic.
 pub(super) async fn guard<T>(deadline: Option<Instant>, work: impl Future<Output = T>) -> Outcome<T> {
-    let work = AssertUnwindSafe(work).catch_unwind();
-    let done = match deadline {
-        Some(deadline) => match tokio::time::timeout_at(deadline, work).await {
-            Ok(done) => done,
-            Err(_elapsed) => return Outcome::TimedOut,
-        },
-        None => work.await,
-    };
+    let work = pin!(AssertUnwindSafe(work).catch_unwind());
+    // The timer is only made if the work has to wait, because it writes counters that all threads share.
+    let timer = pin!(async move {
+        match deadline {
+            // Work that uses up the budget of its task in each poll must still end.
+            Some(deadline) => unconstrained(sleep_until(deadline)).await,
+            None => pending::<()>().await,
+        }
+    });
 
-    match done {
-        Ok(output) => Outcome::Completed(output),
-        Err(panic) => Outcome::Panicked(panic_message(&*panic)),
+    match select(work, timer).await {
+        Either::Left((Ok(output), _)) => Outcome::Completed(output),
+        Either::Left((Err(panic), _)) => Outcome::Panicked(panic_message(&*panic)),
+        Either::Right(_) => Outcome::TimedOut,
     }
 }
 
@@ -54,6 +60,19 @@ mod tests {
             guard(None, async { panic!("on purpose") }).await,
             Outcome::<()>::Panicked("on purpose".to_owned())
         );
-        assert_eq!(guard(soon, std::future::pending::<()>()).await, Outcome::TimedOut);
+        assert_eq!(guard(soon, pending::<()>()).await, Outcome::TimedOut);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn work_that_uses_up_the_budget_of_its_task_times_out() {
+        let past = Instant::now();
+        tokio::time::sleep(Duration::from_secs(1)).await;
+
+        let busy = async {
+            for _ in 0..10_000 {
+                tokio::task::coop::consume_budget().await;
+            }
+        };
+        assert_eq!(guard(Some(past), busy).await, Outcome::TimedOut);
     }
 }
