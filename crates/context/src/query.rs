@@ -5,8 +5,10 @@ use pintle_meta::Str;
 use std::sync::Arc;
 
 /// Decoded parameters in order. Clones share them.
+///
+/// An empty query is `None`, because all empty `Arc` slices of a process count their references in one place.
 #[derive(Clone, Debug, Default)]
-pub struct Query(Arc<[(Str, Str)]>);
+pub struct Query(Option<Arc<[(Str, Str)]>>);
 
 impl Query {
     /// Parses a query string. Drops parameters with a semicolon or an invalid escape, as Go does.
@@ -18,7 +20,7 @@ impl Query {
         let is_valid = |pair: &&str| !pair.is_empty() && !pair.contains(';') && escapes_are_valid(pair);
         let pairs = text.split('&').filter(is_valid);
         let decoded = pairs.flat_map(|pair| form_urlencoded::parse(pair.as_bytes()));
-        Query(decoded.map(|(name, value)| (Str::from(&*name), Str::from(&*value))).collect())
+        Query(Some(decoded.map(|(name, value)| (Str::from(&*name), Str::from(&*value))).collect()))
     }
 
     /// Query of a request: the one in its extensions if it is decoded already.
@@ -34,7 +36,8 @@ impl Query {
 
     /// All values of `key`, in order.
     pub fn all(&self, key: &str) -> impl Iterator<Item = &str> {
-        self.0.iter().filter(move |(name, _)| name.as_str() == key).map(|(_, value)| value.as_str())
+        let pairs = self.0.as_deref().unwrap_or_default();
+        pairs.iter().filter(move |(name, _)| name.as_str() == key).map(|(_, value)| value.as_str())
     }
 
     /// Boolean parameter `key`: true if it is present and neither `false` nor `0`.

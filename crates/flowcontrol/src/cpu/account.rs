@@ -59,9 +59,8 @@ impl CpuAccount {
         let earliest = clock.saturating_sub(virtual_cost(CREDIT_MAX, shares));
         let latest = clock.saturating_add(virtual_cost(DEBT_MAX, shares));
 
-        time.fetch_max(earliest, Relaxed);
-        time.fetch_add(virtual_cost(cost.min(DEBT_MAX), shares), Relaxed);
-        time.fetch_min(latest, Relaxed);
+        let added = virtual_cost(cost.min(DEBT_MAX), shares);
+        time.update(Relaxed, Relaxed, |time| time.max(earliest).saturating_add(added).min(latest));
     }
 
     /// Forgets what the flow has used. Only a change is written, so that threads can share the cache line.

@@ -31,13 +31,8 @@ impl Load {
         let added = cost.saturating_mul(HIGH_FRACTION) / self.threads;
 
         // An empty bucket saves no credit: it begins to fill when the work began.
-        self.empty_at.fetch_max(now - cost, Relaxed);
-        let before = self.empty_at.fetch_add(added, Relaxed);
-
-        let latest = now + nanos(LEVEL_MAX);
-        if before + added > latest {
-            self.empty_at.fetch_min(latest, Relaxed);
-        }
+        let fill = |empty_at: u64| (empty_at.max(now - cost) + added).min(now + nanos(LEVEL_MAX));
+        self.empty_at.update(Relaxed, Relaxed, fill);
     }
 
     pub(super) fn is_high(&self, now: u64) -> bool {

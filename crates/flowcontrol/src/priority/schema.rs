@@ -4,7 +4,6 @@ use super::level::Level;
 use super::seats::Seats;
 use super::{Distinguisher, LevelSpec, Request, SchemaSpec};
 use crate::Rejection;
-use bytes::Bytes;
 use metrics::{Counter, Gauge, Histogram, Label, counter, gauge, histogram};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -13,9 +12,9 @@ use std::time::Duration;
 #[derive(Debug)]
 pub struct Schema {
     /// UID of the FlowSchema; empty for a mandatory one whose object is missing.
-    pub uid: Bytes,
+    pub uid: String,
     /// UID of its level, likewise.
-    pub level_uid: Bytes,
+    pub level_uid: String,
     pub(super) spec: SchemaSpec,
     pub(super) level: Arc<Level>,
     /// Shares of the level.
@@ -46,8 +45,8 @@ impl Schema {
         seats: Arc<Seats>,
     ) -> Schema {
         Schema {
-            uid: Bytes::from(spec.uid.clone()),
-            level_uid: Bytes::from(level_spec.uid.clone()),
+            uid: spec.uid.clone(),
+            level_uid: level_spec.uid.clone(),
             spec,
             level,
             shares: level_spec.shares,

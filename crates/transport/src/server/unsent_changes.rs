@@ -55,7 +55,10 @@ impl UnsentChanges {
             ChangeOrigin::Cache => nanos & !COMMIT_BIT,
         };
 
-        self.oldest.fetch_min(packed, Ordering::Relaxed);
+        // Most events of a write are about the same change, and a load costs much less.
+        if packed < self.oldest.load(Ordering::Relaxed) {
+            self.oldest.fetch_min(packed, Ordering::Relaxed);
+        }
     }
 
     /// Records that all data of the connection is written.

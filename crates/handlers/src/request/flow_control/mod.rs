@@ -110,7 +110,8 @@ pub(super) fn finish(
 fn add_uids(schema: &Schema, response: &mut Response) {
     let headers = response.headers_mut();
     for (name, uid) in [(SCHEMA_UID, &schema.uid), (LEVEL_UID, &schema.level_uid)] {
-        let uid = HeaderValue::from_maybe_shared(uid.clone()).unwrap_or(HeaderValue::from_static(""));
+        // A copy, because all threads would count references in one place.
+        let uid = HeaderValue::from_str(uid).unwrap_or(HeaderValue::from_static(""));
         // That of an extension API server comes second.
         let of_extension = headers.insert(&name, uid);
         if let Some(of_extension) = of_extension {

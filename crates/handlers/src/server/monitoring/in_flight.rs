@@ -43,7 +43,10 @@ impl InFlight {
 
         // A later second is a larger number, whatever the count is.
         let packed = (self.second(now) << COUNT_BITS) | count.min(COUNT_MAX);
-        counts.maximum.fetch_max(packed, Ordering::Relaxed);
+        // `fetch_max` takes the cache line from other processors even if it changes nothing.
+        if packed > counts.maximum.load(Ordering::Relaxed) {
+            counts.maximum.fetch_max(packed, Ordering::Relaxed);
+        }
 
         InFlightGuard(Arc::clone(counts))
     }
