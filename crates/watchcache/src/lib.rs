@@ -50,6 +50,7 @@ mod filter;
 mod freshness;
 mod informer;
 mod label_hint;
+mod latch;
 mod outage;
 mod placement;
 mod progress;

@@ -407,7 +407,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
             &["budget"],
             &["resource"],
             &["config", "encodings", "event", "filter"],
-            &["clock_map", "placement", "ttl_cache"],
+            &["clock_map", "latch", "placement", "ttl_cache"],
             &["caches", "current_revision", "entry", "error", "freshness", "label_hint", "outage", "stats"],
         ],
     },

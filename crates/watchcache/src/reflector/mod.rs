@@ -27,6 +27,7 @@ use pintle_storage::{Event, KeyRange, KeyValue, Op, Result, Revision, Storage, T
 use tokio::sync::{Notify, watch};
 
 use crate::event::EndReason;
+use crate::latch::Latch;
 use crate::resource::{LoadedResource, ResourceCache, Retention};
 use resources::ResourcesByPrefix;
 use synced_revision::SyncedRevision;
@@ -43,6 +44,7 @@ pub(crate) struct Reflector {
     pub(crate) synced: SyncedRevision,
     sees_all_revisions: AtomicBool,
     status: watch::Sender<ReflectorStatus>,
+    loaded: Latch,
     /// Locked, shared, while events are published, so that resources are registered between two updates.
     resources: RwLock<ResourcesByPrefix>,
 }
@@ -50,7 +52,7 @@ pub(crate) struct Reflector {
 /// Connection status of a reflector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ReflectorStatus {
-    /// The initial list is not complete.
+    /// The initial list is not complete. A reflector never returns to this status.
     Loading,
     /// The watch is connected.
     Live,
@@ -73,6 +75,7 @@ impl Reflector {
             synced: SyncedRevision::new(waiter_added),
             sees_all_revisions: AtomicBool::new(true),
             status: watch::Sender::new(ReflectorStatus::Loading),
+            loaded: Latch::default(),
             resources: RwLock::new(ResourcesByPrefix::new(base, unregistered)),
         }
     }
@@ -88,7 +91,7 @@ impl Reflector {
     }
 
     pub(crate) fn is_loading(&self) -> bool {
-        *self.status.borrow() == ReflectorStatus::Loading
+        !self.loaded.holds(|| *self.status.borrow() != ReflectorStatus::Loading)
     }
 
     pub(crate) fn resource(&self, prefix: &[u8]) -> Option<Arc<ResourceCache>> {

@@ -22,6 +22,7 @@ use super::watcher_state::WatcherState;
 use crate::entry::{IndexedField, ValueBuffers};
 use crate::event::EndReason;
 use crate::label_hint::LabelHint;
+use crate::latch::Latch;
 use crate::stats::{ResourceStats, Stats};
 
 /// Most changes that a read at a past revision undoes. Beyond that, storage is faster.
@@ -35,8 +36,10 @@ pub(crate) struct ResourceCache {
     pub(crate) retention: Retention,
     state: RwLock<State>,
     pub(crate) filters: SharedFilters,
-    /// False while values are missing after the resource was registered.
+    /// False while values are missing after the resource was registered. It is only cleared before any view
+    /// of the resource exists.
     pub(super) all_loaded: watch::Sender<bool>,
+    seen_all_loaded: Latch,
     /// Number of lists that could use the index of labels.
     pub(crate) label_lookups: AtomicU64,
     pub(crate) range_counts: RangeCounts,
@@ -100,6 +103,7 @@ impl ResourceCache {
             state: RwLock::new(state),
             filters: SharedFilters::default(),
             all_loaded: watch::Sender::new(true),
+            seen_all_loaded: Latch::default(),
             label_lookups: AtomicU64::new(0),
             range_counts: RangeCounts::default(),
             usage: Usage::default(),
@@ -216,7 +220,7 @@ impl ResourceCache {
 
     /// Whether the values of all objects are loaded now.
     pub(crate) fn is_all_loaded(&self) -> bool {
-        *self.all_loaded.borrow()
+        self.seen_all_loaded.holds(|| *self.all_loaded.borrow())
     }
 
     /// Counts events that storage sent.
