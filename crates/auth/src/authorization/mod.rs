@@ -29,8 +29,8 @@ pub use rbac::{PolicyRule, Rbac};
 pub(crate) use webhook::Webhook;
 
 use crate::metrics::{AuthorizationResult, record_authorization};
+use arc_swap::ArcSwap;
 use impersonation::Acting;
-use parking_lot::RwLock;
 use pintle_context::{Received, Tracer};
 use pintle_identity::{ANONYMOUS, MASTERS, User};
 use pintle_meta::Status;
@@ -46,17 +46,17 @@ const REASON: &str = "authorization.k8s.io/reason";
 ///
 /// Upstream: union.unionAuthzHandler
 #[derive(Debug, Default)]
-pub struct Authorization(RwLock<Arc<Vec<Arc<dyn Authorizer>>>>);
+pub struct Authorization(ArcSwap<Vec<Arc<dyn Authorizer>>>);
 
 impl Authorization {
     /// The first of `authorizers` that has an opinion decides.
     pub fn new(authorizers: Vec<Arc<dyn Authorizer>>) -> Authorization {
-        Authorization(RwLock::new(Arc::new(authorizers)))
+        Authorization(ArcSwap::from_pointee(authorizers))
     }
 
     /// Replaces all authorizers. Running checks end with the old ones.
     pub fn replace(&self, authorizers: Vec<Arc<dyn Authorizer>>) {
-        *self.0.write() = Arc::new(authorizers);
+        self.0.store(Arc::new(authorizers));
     }
 
     /// Decision of all authorizers.
@@ -65,7 +65,7 @@ impl Authorization {
             return Evaluation::allow("");
         }
 
-        let authorizers = Arc::clone(&self.0.read());
+        let authorizers = self.0.load();
         let first = ask(&authorizers, attributes).await;
         // Anonymous users must not cause reads of storage.
         if first.decision != Decision::NoOpinion || attributes.user.name == ANONYMOUS {
@@ -83,14 +83,14 @@ impl Authorization {
             return true;
         }
 
-        let authorizers = Arc::clone(&self.0.read());
+        let authorizers = self.0.load();
         ask(&authorizers, attributes).await.decision == Decision::Allow
     }
 
     /// Rules of all authorizers that apply to a user in a namespace.
     pub async fn rules(&self, user: &User, namespace: &str) -> UserRules {
         let mut all = UserRules::default();
-        let authorizers = Arc::clone(&self.0.read());
+        let authorizers = self.0.load();
 
         for authorizer in authorizers.iter() {
             let UserRules { rules, is_incomplete, errors } = authorizer.rules(user, namespace).await;

@@ -4,7 +4,6 @@ use super::{Attributes, Authorization, Decision, Evaluation};
 use pintle_context::{Sensitivity, Tracer, Verdict};
 use pintle_identity::MASTERS;
 use std::fmt;
-use std::sync::Arc;
 
 /// What a user wants to do: `list pods in namespace a`.
 struct Action<'a>(&'a Attributes<'a>);
@@ -30,7 +29,7 @@ impl Authorization {
             return;
         }
 
-        let authorizers = Arc::clone(&self.0.read());
+        let authorizers = self.0.load();
         let is_explained =
             authorizers.iter().any(|authorizer| authorizer.explain(attributes, evaluation, &mut step));
         if is_explained {

@@ -9,6 +9,7 @@ mod measured_request;
 pub use labels::{DryRun, EndpointLabels, Scope, SystemClient, VerbLabel};
 pub use measured_request::MeasuredRequest;
 
+use arc_swap::ArcSwap;
 use foldhash::HashMap;
 use metrics::{Counter, Gauge, Histogram, Label, counter, gauge, histogram};
 use parking_lot::RwLock;
@@ -72,7 +73,7 @@ pub struct EndpointMetrics {
     sli_duration: Option<Histogram>,
     response_sizes: Option<Histogram>,
     /// By response code. There are few, and most requests have the first one.
-    totals: RwLock<Vec<(TotalKey, Counter)>>,
+    totals: ArcSwap<Vec<(TotalKey, Counter)>>,
     watch_events: OnceLock<(Counter, Histogram)>,
 }
 
@@ -193,7 +194,7 @@ impl EndpointMetrics {
             duration,
             sli_duration,
             response_sizes,
-            totals: RwLock::default(),
+            totals: ArcSwap::default(),
             watch_events: OnceLock::new(),
             labels,
         }
@@ -210,7 +211,7 @@ impl EndpointMetrics {
         waited: Duration,
         response_bytes: u64,
     ) {
-        self.total(code, client).increment(1);
+        self.add_responses(code, client, 1);
         self.duration.record(duration);
 
         if let Some(sli_duration) = &self.sli_duration {
@@ -221,20 +222,12 @@ impl EndpointMetrics {
         }
     }
 
-    /// Counter of responses with this code. Creating it exports 0.
-    pub fn total(&self, code: u16, client: Option<SystemClient>) -> Counter {
+    /// Adds to the number of responses with this code. Adding 0 exports its series.
+    pub fn add_responses(&self, code: u16, client: Option<SystemClient>, count: u64) {
         let key = (code, client);
-        let find = |totals: &[(TotalKey, Counter)]| {
-            totals.iter().find(|(known, _)| *known == key).map(|(_, total)| total.clone())
-        };
-        if let Some(found) = find(&self.totals.read()) {
-            return found;
-        }
-
-        let mut totals = self.totals.write();
-        // Another request may have created it meanwhile.
-        if let Some(found) = find(&totals) {
-            return found;
+        if let Some((_, total)) = self.totals.load().iter().find(|(known, _)| *known == key) {
+            total.increment(count);
+            return;
         }
 
         let own = [Label::from_static_parts("dry_run", self.dry_run), Label::new("code", code.to_string())];
@@ -245,8 +238,11 @@ impl EndpointMetrics {
         }
 
         let total = counter!("apiserver_request_total", labels);
-        totals.push((key, total.clone()));
-        total
+        total.increment(count);
+
+        // If another request adds the same key meanwhile, both handles are of one series.
+        let added = [(key, total)];
+        self.totals.rcu(|totals| Arc::new([totals.as_slice(), added.as_slice()].concat()));
     }
 
     /// Records that the server gave up a request.

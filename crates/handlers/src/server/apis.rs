@@ -1,7 +1,7 @@
 //! The APIs that a server serves: built-in resources, those of CRDs, and those of extension API servers.
 
 use super::Server;
-use parking_lot::RwLock;
+use arc_swap::{ArcSwap, Guard};
 use pintle_config::Config;
 use pintle_resources::{Aggregation, ClusterServices, Conversions, Crds, Peers, Placements, ServedResources};
 use pintle_sources::Sources;
@@ -21,7 +21,7 @@ pub struct Apis {
     pub aggregation: Aggregation,
     /// Other API servers on the same storage.
     pub peers: Peers,
-    served: RwLock<Arc<ServedResources>>,
+    served: ArcSwap<ServedResources>,
     /// Announces changes of `served`. Its lock lets one writer at a time make the next state, while readers
     /// go on.
     served_changes: watch::Sender<()>,
@@ -44,7 +44,7 @@ impl Apis {
             conversions: Conversions::new(services, cache.caches()),
             aggregation,
             peers: Peers::new(config, &built_in),
-            served: RwLock::new(Arc::new(built_in)),
+            served: ArcSwap::from_pointee(built_in),
             served_changes: watch::Sender::new(()),
         }
     }
@@ -53,14 +53,19 @@ impl Apis {
 impl Server {
     /// Resources served now. A request calls this once, so that it sees one state from start to end.
     pub fn served(&self) -> Arc<ServedResources> {
-        Arc::clone(&self.apis.served.read())
+        self.apis.served.load_full()
+    }
+
+    /// Like [`served`](Self::served), but counts no reference. It gets slower while a thread holds many results.
+    pub(crate) fn borrow_served(&self) -> Guard<Arc<ServedResources>> {
+        self.apis.served.load()
     }
 
     /// Replaces the served resources by what `change` makes of them.
     pub fn change_served(&self, change: impl FnOnce(&ServedResources) -> ServedResources) {
         self.apis.served_changes.send_modify(|()| {
             let changed = Arc::new(change(&self.served()));
-            *self.apis.served.write() = changed;
+            self.apis.served.store(changed);
         });
     }
 

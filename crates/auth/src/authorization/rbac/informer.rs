@@ -52,7 +52,9 @@ async fn sync_index(shared: &Shared) -> Result<Infallible, InformerError> {
         }
 
         index.revision = revision;
-        shared.index.send_replace(Some(Arc::new(index.clone())));
+        let complete = Arc::new(index.clone());
+        shared.index.store(Some(Arc::clone(&complete)));
+        shared.published.send_replace(Some(complete));
 
         // Waits for an event, or for a request that needs a newer revision.
         while pending.is_empty() && *wanted.borrow_and_update() <= revision {

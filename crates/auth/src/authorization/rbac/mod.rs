@@ -19,6 +19,7 @@ pub use index::Index;
 pub use policy_rule::{PolicyRule, compact};
 
 use super::{Attributes, Authorizer, Evaluation, UserRules};
+use arc_swap::ArcSwapOption;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use pintle_context::Step;
@@ -51,7 +52,9 @@ struct Shared {
     /// ClusterRoles, Roles, ClusterRoleBindings and RoleBindings.
     resources: [CachedResource; 4],
     /// `None` until all roles and bindings were read.
-    index: watch::Sender<Option<Arc<Index>>>,
+    index: ArcSwapOption<Index>,
+    /// Gets each index after `index`, for those who wait for one.
+    published: watch::Sender<Option<Arc<Index>>>,
     /// Newest revision that somebody waits for.
     wanted: watch::Sender<Revision>,
     /// The index, once it is loaded, has every write that completed before this time.
@@ -75,7 +78,8 @@ impl Rbac {
         let resource = |plural| CachedResource::new(cache, GROUP, plural);
         Rbac(Arc::new(Shared {
             resources: ["clusterroles", "roles", "clusterrolebindings", "rolebindings"].map(resource),
-            index: watch::Sender::new(None),
+            index: ArcSwapOption::empty(),
+            published: watch::Sender::new(None),
             wanted: watch::Sender::new(Revision::default()),
             complete_at: Mutex::new(Instant::now()),
         }))
@@ -86,8 +90,8 @@ impl Rbac {
     /// # Errors
     /// [`NotCurrent`] if that takes too long.
     pub async fn index(&self) -> Result<Arc<Index>, NotCurrent> {
-        if let Some(index) = &*self.0.index.borrow() {
-            return Ok(Arc::clone(index));
+        if let Some(index) = self.0.index.load_full() {
+            return Ok(index);
         }
         self.wait_for(LOAD_TIMEOUT, |_| true).await
     }
@@ -126,10 +130,10 @@ impl Rbac {
     /// An index that is complete up to `revision`.
     async fn reach(&self, revision: Revision) -> Result<Arc<Index>, NotCurrent> {
         let has_revision = |index: &Arc<Index>| index.revision >= revision;
-        if let Some(index) = &*self.0.index.borrow()
-            && has_revision(index)
+        if let Some(index) = self.0.index.load_full()
+            && has_revision(&index)
         {
-            return Ok(Arc::clone(index));
+            return Ok(index);
         }
 
         self.0.wanted.send_if_modified(|wanted| {
@@ -145,7 +149,7 @@ impl Rbac {
         limit: Duration,
         is_enough: impl Fn(&Arc<Index>) -> bool,
     ) -> Result<Arc<Index>, NotCurrent> {
-        let mut indexes = self.0.index.subscribe();
+        let mut indexes = self.0.published.subscribe();
         let changed = indexes.wait_for(|index| index.as_ref().is_some_and(&is_enough));
 
         match timeout(limit, changed).await {
@@ -158,6 +162,11 @@ impl Rbac {
 impl Authorizer for Rbac {
     fn authorize<'a>(&'a self, attributes: &'a Attributes<'a>) -> BoxFuture<'a, Evaluation> {
         Box::pin(async move {
+            // Unlike `index`, this counts no reference.
+            if let Some(index) = &*self.0.index.load() {
+                return index.authorize(attributes);
+            }
+
             match self.index().await {
                 Ok(index) => index.authorize(attributes),
                 Err(NotCurrent) => Evaluation::loading("roles and role bindings are not loaded yet"),
@@ -166,7 +175,7 @@ impl Authorizer for Rbac {
     }
 
     fn explain(&self, attributes: &Attributes<'_>, evaluation: &Evaluation, step: &mut Step<'_>) -> bool {
-        let index = self.0.index.borrow().clone();
+        let index = self.0.index.load_full();
         index.is_some_and(|index| explain::explain(&index, attributes, evaluation, step))
     }
 

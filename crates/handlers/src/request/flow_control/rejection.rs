@@ -31,7 +31,7 @@ pub(super) fn complete(
     let is_plain = content_type.is_some_and(|ty| ty.as_bytes().starts_with(b"text/plain"));
     if is_plain {
         let metrics = unrouted::endpoint_metrics(server, head);
-        metrics.total(429, None).increment(1);
+        metrics.add_responses(429, None, 1);
         metrics.terminated(429);
     }
 }

@@ -4,6 +4,7 @@
 //! Upstream: apiserver.crdHandler
 
 use crate::server::Server;
+use arc_swap::Guard;
 use pintle_context::RequestInfo;
 use pintle_meta::Status;
 use pintle_resources::{ResourceEndpoint, ServedResources};
@@ -18,8 +19,11 @@ use std::sync::Arc;
 ///
 /// # Errors
 /// 503 until the CRDs are loaded, and errors of storage.
-pub(super) async fn served(server: &Server, info: &RequestInfo) -> Result<Arc<ServedResources>, Status> {
-    let served = server.served();
+pub(super) async fn served(
+    server: &Server,
+    info: &RequestInfo,
+) -> Result<Guard<Arc<ServedResources>>, Status> {
+    let served = server.borrow_served();
     let is_write = matches!(info.verb.as_str(), "create" | "update" | "patch");
     let must_wait = match served.resource(&info.group, &info.version, &info.resource) {
         Some((resource, _)) => {
@@ -32,7 +36,7 @@ pub(super) async fn served(server: &Server, info: &RequestInfo) -> Result<Arc<Se
     }
 
     let has_crd = Box::pin(server.apis.crds.wait_for(&info.group, &info.resource)).await?;
-    Ok(if has_crd { server.served() } else { served })
+    Ok(if has_crd { server.borrow_served() } else { served })
 }
 
 /// Checks that a custom resource with an override is still where this server reads it. Another server may have moved

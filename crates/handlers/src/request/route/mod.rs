@@ -65,7 +65,10 @@ pub(crate) async fn route(
     }
 
     let served = custom::served(&server, info).await?;
-    let (endpoint, verb) = match find(&served, &request, &warnings) {
+    let found = find(&served, &request, &warnings);
+    drop(served);
+
+    let (endpoint, verb) = match found {
         Ok(Some(found)) => found,
         Err(status) if status.code != 404 => return Err(status),
         missing => match peers::of_resource(&server, &request)? {
