@@ -160,16 +160,28 @@ impl CpuScheduler {
         result
     }
 
-    /// Starts a dispatcher, unless each thread or each waiter has one. Call it when a waiter may have become
-    /// able to run.
-    pub(super) fn add_dispatcher(&self) {
-        let mut state = self.0.state.lock();
-        if state.dispatchers >= state.queue.len().min(self.0.threads) {
-            return;
-        }
-        state.dispatchers += 1;
-        drop(state);
+    /// Changes the state so that a waiter may become able to run. Then starts a dispatcher, unless each thread or
+    /// each waiter has one.
+    pub(super) fn update_and_dispatch<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+        let (result, needs_dispatcher) = self.update(|state| {
+            let result = change(state);
+            let needs_dispatcher = state.dispatchers < state.queue.len().min(self.0.threads);
+            state.dispatchers += usize::from(needs_dispatcher);
+            (result, needs_dispatcher)
+        });
 
+        if needs_dispatcher {
+            self.spawn_dispatcher();
+        }
+        result
+    }
+
+    /// Like [`update_and_dispatch`](Self::update_and_dispatch), after an earlier change.
+    pub(super) fn add_dispatcher(&self) {
+        self.update_and_dispatch(|_| ());
+    }
+
+    fn spawn_dispatcher(&self) {
         // The task needs no owner: it ends when no waiter can run.
         drop(self.0.runtime.spawn(self.clone().dispatch()));
     }

@@ -78,7 +78,7 @@ impl Turns {
         // Work that ends after a few polls keeps its rank: it may hold a quota, or an object that gets
         // outdated. Work in slices goes to the end of its lane.
         let since = if matches!(lane, Lane::Short | Lane::Long) { began } else { now };
-        let ticket = scheduler.update(|state| {
+        let ticket = scheduler.update_and_dispatch(|state| {
             let ticket = state.queue.ticket(lane, scheduler.since_start(since));
             state.queue.insert(payer.account, payer.shares, ticket, context.waker().clone());
             ticket
@@ -92,7 +92,6 @@ impl Turns {
             since: now,
             has_left: false,
         });
-        scheduler.add_dispatcher();
         Poll::Pending
     }
 }
@@ -177,7 +176,6 @@ pub(super) struct BlockingPermit {
 
 impl Drop for BlockingPermit {
     fn drop(&mut self) {
-        self.scheduler.update(|state| state.free_blocking[self.pool as usize] += 1);
-        self.scheduler.add_dispatcher();
+        self.scheduler.update_and_dispatch(|state| state.free_blocking[self.pool as usize] += 1);
     }
 }
