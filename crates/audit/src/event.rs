@@ -329,7 +329,7 @@ fn write_time(out: &mut Vec<u8>, time: MicroTime) {
 }
 
 /// Appends a text field, unless it is empty.
-#[inline]
+#[inline(always)]
 fn write_text(out: &mut Vec<u8>, name: &str, text: &str) {
     if !text.is_empty() {
         write_key(out, name);
@@ -337,8 +337,9 @@ fn write_text(out: &mut Vec<u8>, name: &str, text: &str) {
     }
 }
 
-/// Appends the name of a field that needs no escapes, after a comma if it is not the first one.
-#[inline]
+/// Appends the name of a field that needs no escapes, after a comma if it is not the first one. Inlined, the
+/// copy of a constant name needs no call.
+#[inline(always)]
 fn write_key(out: &mut Vec<u8>, name: &str) {
     separate(out);
     out.push(b'"');
