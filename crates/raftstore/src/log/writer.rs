@@ -23,6 +23,8 @@ use tokio::task::JoinSet;
 const COMMITTED_BYTES: usize = 32;
 /// Entries are compressed together until they have this many bytes. To read one of them, all are decompressed.
 const GROUP_BYTES: usize = 128 << 10;
+/// Smaller groups stay plain. A sync writes a whole page anyway, and zstd would be a seventh of a lone write's work.
+const GROUP_BYTES_MIN: usize = 4 << 10;
 
 /// A command that changes the log.
 #[derive(Debug)]
@@ -315,6 +317,7 @@ impl WriterState {
     fn end_group(&mut self, batch: &mut Batch) {
         if let Some(start) = batch.group.take()
             && self.compression.is_on()
+            && batch.record.len() - start.offset >= GROUP_BYTES_MIN
             && let Some(offset) = batch.record.compress(start.offset, &mut self.compressor)
         {
             for entry in &mut batch.entries[start.entries..] {
