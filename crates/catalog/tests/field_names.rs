@@ -19,7 +19,8 @@ const OTHER_FORMATS: &[&str] = &[
     "schema/src/openapi/",
     // Kubeconfig files and the output of credential plugins.
     "transport/src/kubeconfig/",
-    // Reports of `pintle trace`.
+    // Aggregated discovery, and reports of `pintle trace`.
+    "tools/src/discovery.rs",
     "tools/src/trace/",
     // These read no Kubernetes objects.
     "cel/",

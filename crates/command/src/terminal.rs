@@ -1,7 +1,7 @@
 //! Output of commands. Users of the cluster choose names, which must not control the terminal.
 
 use crate::failure::Failure;
-use console::{Alignment, measure_text_width, pad_str};
+use console::{Alignment, Style, measure_text_width, pad_str};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use std::io::{ErrorKind, Write};
 
@@ -40,6 +40,16 @@ fn controls_terminal(character: char) -> bool {
         '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}'
     );
     character.is_control() || is_layout
+}
+
+/// A line of a diff, [`printable`], and in the color of its sign on a terminal.
+pub fn diff_line(line: &str) -> String {
+    let color = match line.chars().next() {
+        Some('+') => Style::new().green(),
+        Some('-') => Style::new().red(),
+        _ => Style::new().dim(),
+    };
+    color.apply_to(printable(line)).to_string()
 }
 
 /// A line for each row, with columns as kubectl aligns them. The cells must be [`printable`].

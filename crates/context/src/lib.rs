@@ -30,6 +30,6 @@ pub use stages::{
 };
 pub use trace::{
     Change, FinishedTrace, ListedWatch, Note, ObjectRef, OpenWatches, Purpose, RecordedStep, Sensitivity,
-    Step, Trace, Tracer, Traces, Verdict, WatchClient,
+    Step, Trace, Tracer, Traces, Verdict, WatchClient, changed_parts, mask_secret,
 };
 pub use warnings::Warnings;

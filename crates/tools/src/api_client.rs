@@ -1,10 +1,12 @@
-//! Requests of the commands `dev`, `encryption`, `preflight`, `top` and `trace` to an API server.
+//! Requests of commands to an API server.
 
 use bytes::Bytes;
 use clap::Args;
 use http::header::USER_AGENT;
 use http::{HeaderValue, Request, Response, StatusCode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use pintle_command::terminal::printable;
+use pintle_meta::names;
 use pintle_meta::value::parse;
 use pintle_transport::{
     ApiEndpoint, EndpointError, FetchOptions, HttpClient, HttpOptions, KubeconfigChoice, Redirects,
@@ -21,6 +23,9 @@ const AGENT: &str = concat!("pintle/", env!("CARGO_PKG_VERSION"));
 
 const FETCH: FetchOptions =
     FetchOptions { redirects: Redirects::None, body_max: 16 << 20, compression: false };
+
+/// Characters that are escaped in a segment of a path.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b':');
 
 /// Flags that choose the API server and the credentials.
 #[derive(Debug, Args)]
@@ -154,4 +159,20 @@ impl ApiClient {
     pub(crate) fn failed(&self, reason: impl std::fmt::Display) -> ApiError {
         ApiError::Request { url: self.url().to_owned(), reason: reason.to_string() }
     }
+}
+
+/// A name that can't be a part of a path.
+#[derive(Debug, thiserror::Error)]
+#[error("{segment:?} {reason}")]
+pub(crate) struct InvalidSegment {
+    segment: String,
+    reason: String,
+}
+
+/// Escapes are not enough: the server decodes a path before it splits it, so a slash would lead to a subresource.
+pub(crate) fn segment(text: &str) -> Result<String, InvalidSegment> {
+    if let Some(reason) = names::path_segment_name(text).into_iter().next() {
+        return Err(InvalidSegment { segment: text.to_owned(), reason });
+    }
+    Ok(utf8_percent_encode(text, ESCAPED).to_string())
 }

@@ -15,3 +15,4 @@ pub mod trace;
 
 mod api_client;
 mod archive_key;
+mod discovery;

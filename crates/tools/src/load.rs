@@ -1,16 +1,15 @@
 //! `pintle dev --load`: applies manifests to a server that has just started, as `kubectl apply --server-side` does.
 
-use crate::api_client::{ApiClient, ApiError};
+use crate::api_client::{ApiClient, ApiError, InvalidSegment, segment};
 use crate::manifests::{self, Manifest, Phase};
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, WARNING};
 use http::request::Builder;
 use http::{HeaderValue, Request, Response, StatusCode};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use pintle_command::terminal::printable;
 use pintle_meta::value::parse;
-use pintle_meta::{Object, ObjectMut, Value, names};
+use pintle_meta::{Object, ObjectMut, Value};
 use pintle_transport::EndpointError;
 use std::collections::HashMap;
 use std::path::Path;
@@ -25,8 +24,6 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// Metadata in the output of `kubectl get` that would not fit this server.
 const FOREIGN_METADATA: [&str; 3] = ["uid", "resourceVersion", "managedFields"];
 const FIELD_MANAGER: &str = "pintle-dev";
-/// Characters that are escaped in a segment of a path.
-const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b':');
 
 /// What happens to an object that exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,8 +50,8 @@ pub enum LoadError {
 enum ApplyError {
     #[error("{api_version} has no such kind; is its CustomResourceDefinition missing?")]
     UnknownKind { api_version: String },
-    #[error("{segment:?} {reason}")]
-    InvalidSegment { segment: String, reason: String },
+    #[error(transparent)]
+    InvalidSegment(#[from] InvalidSegment),
     #[error(transparent)]
     Api(#[from] ApiError),
 }
@@ -208,14 +205,6 @@ async fn resource_list(client: &ApiClient, path: &str) -> Result<Value, ApiError
 fn is_resource_of(resource: &Value, kind: &str) -> bool {
     let is_subresource = resource.text_at(&["name"]).contains('/');
     resource.text_at(&["kind"]) == kind && !is_subresource
-}
-
-/// Escapes are not enough: the server decodes a path before it splits it, so a slash would lead to a subresource.
-fn segment(text: &str) -> Result<String, ApplyError> {
-    if let Some(reason) = names::path_segment_name(text).into_iter().next() {
-        return Err(ApplyError::InvalidSegment { segment: text.to_owned(), reason });
-    }
-    Ok(utf8_percent_encode(text, ESCAPED).to_string())
 }
 
 fn body(object: &Value) -> Bytes {

@@ -328,6 +328,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
         levels: &[
             &["ctl", "encryption", "load", "top", "trace"],
             &["apiservers"],
+            &["discovery"],
             &["api_client", "archive_key", "manifests"],
         ],
     },

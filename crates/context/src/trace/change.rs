@@ -53,14 +53,7 @@ impl Change {
             return Some(Change::Secret);
         }
 
-        let difference = Difference::of(before.as_map()?, after.as_map()?, 0);
-        let mut before = Value::Map(difference.before);
-        let mut after = Value::Map(difference.after);
-        if secrecy == Secrecy::Masked {
-            mask(&mut before, "(hidden)");
-            mask(&mut after, "(hidden, new)");
-        }
-
+        let (before, after) = changed_parts(&before, &after, secrecy == Secrecy::Masked)?;
         let before = to_json(&before);
         let after = to_json(&after);
         if before.len() + after.len() > SIZE_MAX {
@@ -75,6 +68,20 @@ impl Change {
             Change::TooLarge | Change::Secret => 0,
         }
     }
+}
+
+/// The parts of two objects that differ, as in [`Change::Parts`]. `masks_secret` hides the values of a Secret.
+/// `None` unless both are maps.
+pub fn changed_parts(before: &Value, after: &Value, masks_secret: bool) -> Option<(Value, Value)> {
+    let difference = Difference::of(before.as_map()?, after.as_map()?, 0);
+    let mut before = Value::Map(difference.before);
+    let mut after = Value::Map(difference.after);
+
+    if masks_secret {
+        mask_secret(&mut before, "(hidden)");
+        mask_secret(&mut after, "(hidden, new)");
+    }
+    Some((before, after))
 }
 
 impl Difference {
@@ -140,7 +147,8 @@ fn without_managed_fields(object: &Value) -> Value {
     object
 }
 
-fn mask(secret: &mut Value, text: &str) {
+/// Replaces the values of a Secret, and of its annotations and labels, by `text`.
+pub fn mask_secret(secret: &mut Value, text: &str) {
     for path in SECRET_MAPS {
         if secret.at(path).is_none() {
             continue;

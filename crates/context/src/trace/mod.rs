@@ -15,7 +15,7 @@ mod store;
 #[cfg(test)]
 mod tests;
 
-pub use change::Change;
+pub use change::{Change, changed_parts, mask_secret};
 pub use open_watches::{ListedWatch, OpenWatches, WatchClient};
 pub use record::{Note, ObjectRef, RecordedStep, Sensitivity, Trace, Verdict};
 pub use step::{Step, Tracer};

@@ -2,6 +2,7 @@
 
 use super::rejection::Rejection;
 use crate::api_client::ApiError;
+use crate::discovery::UnknownResource;
 use crate::manifests::ManifestError;
 use http::StatusCode;
 use pintle_command::failure::Failure;
@@ -22,6 +23,8 @@ pub(super) enum TraceFailure {
     Forbidden(ApiError),
     #[error("{problem}\nhelp: {help}")]
     Input { problem: String, help: String },
+    #[error(transparent)]
+    Unknown(#[from] UnknownResource),
     #[error("{0}\nhelp: give -f a file or directory with Kubernetes objects in valid YAML or JSON")]
     Manifests(#[from] ManifestError),
     #[error(

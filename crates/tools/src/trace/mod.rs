@@ -1,6 +1,5 @@
 //! `pintle trace`: sends a dry run or a read, and prints its way through the API server.
 
-mod discovery;
 mod failure;
 mod fold;
 mod rejection;
@@ -8,10 +7,10 @@ mod report;
 mod requests;
 
 use crate::api_client::{ApiClient, ApiError, KubeconfigArgs};
+use crate::discovery::Discovery;
 use crate::manifests::Manifest;
 use bytes::Bytes;
 use clap::{Args, Subcommand, ValueEnum};
-use discovery::Discovery;
 use failure::TraceFailure;
 use http::{HeaderValue, Request, StatusCode};
 use pintle_command::failure::Failure;
@@ -114,7 +113,7 @@ pub fn run(args: &TraceArgs) -> Result<(), Failure> {
 
 async fn run_command(args: &TraceArgs, manifests: &[Manifest]) -> Result<(), Failure> {
     let client = ApiClient::new(&args.kubeconfig).map_err(TraceFailure::from)?;
-    let discovery = Discovery::read(&client).await?;
+    let discovery = Discovery::read(&client).await.map_err(TraceFailure::from)?;
 
     let requests = match &args.verb {
         Some(Verb::Get(get)) => vec![requests::read(args, get, &discovery, client.namespace())?],

@@ -2,7 +2,7 @@
 
 use super::fold::{FoldedSteps, fold, fold_diff};
 use console::{Style, style};
-use pintle_command::terminal::{printable, printable_json};
+use pintle_command::terminal::{diff_line, printable, printable_json};
 use pintle_meta::Value;
 use pintle_meta::value::to_pretty_json;
 
@@ -71,12 +71,7 @@ fn add_step(lines: &mut Vec<String>, step: &Value, all_steps: bool) {
     let folded = if all_steps { None } else { fold_diff(step) };
     let diff = folded.unwrap_or_else(|| step.texts_at(&["diff"]).map(str::to_owned).collect());
     for line in &diff {
-        let color = match line.chars().next() {
-            Some('+') => Style::new().green(),
-            Some('-') => Style::new().red(),
-            _ => Style::new().dim(),
-        };
-        lines.push(format!("    {}", color.apply_to(printable(line))));
+        lines.push(format!("    {}", diff_line(line)));
     }
 }
 

@@ -1,7 +1,7 @@
 //! The requests to trace. Each write is a dry run.
 
-use super::discovery::{ApiResource, Discovery};
 use super::{GetArgs, ObjectArgs, TraceArgs, TraceFailure, Verb};
+use crate::discovery::{ApiResource, Discovery};
 use crate::manifests::{self, Manifest};
 use bytes::Bytes;
 use http::Request;

@@ -3,10 +3,9 @@
 //! Without a query it lists the last ones, and makes the server sample further requests. `?id=` or
 //! `?auditID=` returns one with its steps, as far as the viewer may read the objects that they quote.
 
-mod diff;
 mod viewer;
 
-use super::{hidden_names, only_get};
+use super::{diff, hidden_names, only_get};
 use crate::server::Server;
 use pintle_auth::Authorized;
 use pintle_context::{Change, FinishedTrace, RecordedStep, Sensitivity};

@@ -1,17 +1,25 @@
 //! The resources of a server, from aggregated discovery.
 
-use super::{TraceFailure, document};
-use crate::api_client::ApiClient;
+use crate::api_client::{ApiClient, ApiError};
 use crate::manifests::Manifest;
 use http::Request;
 use http::header::ACCEPT;
 use pintle_command::terminal::printable;
+use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
 
 const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 
+/// The server has no such resource or kind.
+#[derive(Debug, thiserror::Error)]
+#[error("{problem}\nhelp: {help}")]
+pub(crate) struct UnknownResource {
+    problem: String,
+    help: String,
+}
+
 #[derive(Default)]
-pub(super) struct Discovery {
+pub(crate) struct Discovery {
     /// In the server's order of preference.
     resources: Vec<ApiResource>,
     /// APIServices whose resources the server does not know.
@@ -19,23 +27,24 @@ pub(super) struct Discovery {
 }
 
 /// A resource in one version.
-pub(super) struct ApiResource {
+pub(crate) struct ApiResource {
     group: String,
     /// Group and version.
-    pub(super) api_version: String,
+    pub(crate) api_version: String,
     kind: String,
-    pub(super) plural: String,
+    pub(crate) plural: String,
     singular: String,
     short_names: Vec<String>,
-    pub(super) is_namespaced: bool,
+    pub(crate) is_namespaced: bool,
 }
 
 impl Discovery {
-    pub(super) async fn read(client: &ApiClient) -> Result<Discovery, TraceFailure> {
+    pub(crate) async fn read(client: &ApiClient) -> Result<Discovery, ApiError> {
         let mut discovery = Discovery::default();
         for path in ["/api", "/apis"] {
             let body = client.body(Request::get(path).header(ACCEPT, AGGREGATED)).await?;
-            for group in document(path, &body)?.items_at(&["items"]) {
+            let document = parse(&body).map_err(|error| client.failed(error))?;
+            for group in document.items_at(&["items"]) {
                 discovery.add(group);
             }
         }
@@ -54,7 +63,7 @@ impl Discovery {
     }
 
     /// The resource of an object.
-    pub(super) fn of_manifest(&self, manifest: &Manifest) -> Result<&ApiResource, TraceFailure> {
+    pub(crate) fn of_manifest(&self, manifest: &Manifest) -> Result<&ApiResource, UnknownResource> {
         let api_version = manifest.object.api_version();
         let kind = manifest.object.kind();
 
@@ -72,14 +81,14 @@ impl Discovery {
             }
             None => self.help_for_unknown(),
         };
-        Err(TraceFailure::input(problem, help))
+        Err(UnknownResource { problem, help })
     }
 
     /// The resource with a name as kubectl takes it: `deployments`, `Deployment`, `deploy`, `deploy.apps`,
     /// `deploy.v1.apps`, or with the start of its group, `netpol.networking`.
     ///
     /// Upstream: restmapper.shortcutExpander.expandResourceShortcut
-    pub(super) fn named(&self, text: &str) -> Result<&ApiResource, TraceFailure> {
+    pub(crate) fn named(&self, text: &str) -> Result<&ApiResource, UnknownResource> {
         let lower_case = text.to_lowercase();
         let (name, group) = lower_case.split_once('.').unwrap_or((&lower_case, ""));
 
@@ -96,16 +105,16 @@ impl Discovery {
         }
 
         let help = if text.contains(',') {
-            "name one resource: `pintle trace get pods web`".to_owned()
+            "name one resource, such as `pods`".to_owned()
         } else {
             self.help_for_unknown()
         };
-        Err(TraceFailure::input(format!("the server has no resource {text:?}"), help))
+        Err(UnknownResource { problem: format!("the server has no resource {text:?}"), help })
     }
 
     fn help_for_unknown(&self) -> String {
-        let help = "`kubectl api-resources` lists what it has; apply a CustomResourceDefinition before you trace its \
-                    objects";
+        let help =
+            "`kubectl api-resources` lists what it has; a custom resource needs its CustomResourceDefinition";
         if self.unavailable.is_empty() {
             return help.to_owned();
         }
