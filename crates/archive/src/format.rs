@@ -56,7 +56,11 @@ impl Record {
         self.version == 0
     }
 
-    pub(crate) fn of_value(kv: &KeyValue, time: Timestamp) -> io::Result<Record> {
+    /// A version that storage has returned.
+    ///
+    /// # Errors
+    /// If a layer of encryption could not decrypt it.
+    pub fn of_value(kv: &KeyValue, time: Timestamp) -> io::Result<Record> {
         Ok(Record {
             key: kv.key.clone(),
             value: kv.bytes().map_err(|reason| io::Error::other(reason.to_owned()))?.clone(),
@@ -69,7 +73,11 @@ impl Record {
         })
     }
 
-    pub(crate) fn of_event(event: Event, time: Timestamp) -> io::Result<Record> {
+    /// A change that a watch has delivered.
+    ///
+    /// # Errors
+    /// Those of [`of_value`](Self::of_value).
+    pub fn of_event(event: Event, time: Timestamp) -> io::Result<Record> {
         match event {
             Event::Put { kv, .. } => Record::of_value(&kv, time),
             Event::Delete { key, revision, .. } => {
@@ -79,7 +87,7 @@ impl Record {
     }
 
     /// Size in a file, before compression.
-    pub(crate) fn size(&self) -> usize {
+    pub fn size(&self) -> usize {
         RECORD_FRAME + self.key.len() + self.value.len()
     }
 

@@ -28,5 +28,5 @@ pub use files::Archive;
 pub use format::Record;
 pub use keys::Keys;
 pub use manifest::{KeyUse, Moment, Position, Span};
-pub use reader::{Progress, Reader, Target};
+pub use reader::{Progress, Reader, Target, is_at_limit};
 pub use time::{TimeError, Timestamp};

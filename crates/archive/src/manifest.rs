@@ -38,7 +38,8 @@ pub struct Span {
     pub last: Position,
     /// All revisions after the last were committed after this time.
     pub complete_until: Timestamp,
-    pub(crate) cluster: u64,
+    /// ID of the storage cluster.
+    pub cluster: u64,
     /// Sequence number of the segment that began it.
     pub(crate) began: u64,
     /// Oldest first, and at least one.

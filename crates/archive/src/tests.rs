@@ -147,6 +147,9 @@ async fn two_archivers_keep_each_revision_and_the_history_of_keys() {
     for revision in span.first().revision..=span.last.revision {
         setup.assert_restores(&reader, revision).await;
     }
+    for revision in [span.first().revision, changed, deleted, span.last.revision - 9, span.last.revision] {
+        assert_has_values(&setup, &reader, revision).await;
+    }
     assert!(reader.verify(&mut |_, _| {}).await.unwrap().is_empty());
     assert_eq!(state(&reader, Target::Latest, b"rare").await.unwrap()[0].lease_ttl, 3600);
 
@@ -154,6 +157,20 @@ async fn two_archivers_keep_each_revision_and_the_history_of_keys() {
     assert_eq!(revisions(&reader.versions(span, b"rare", 1).await.unwrap()), [changed]);
     let versions = reader.versions(span, b"paged/7", 10).await.unwrap();
     assert_eq!((versions.len(), versions[0].revision, versions[0].is_deletion()), (2, deleted, true));
+}
+
+async fn assert_has_values(setup: &Setup, reader: &Reader, revision: u64) {
+    let keys = ["busy/3", "missing", "paged/7", "rare"].map(Bytes::from);
+    let position = reader.locate(Target::Revision(revision), None).await.unwrap().position;
+    let mut found = Vec::new();
+    let mut keep = |record: Record| found.push((record.key, record.revision));
+    reader.values(&reader.spans()[0], position, keys.clone().into(), &mut keep).await.unwrap();
+    found.sort();
+
+    let all = setup.storage.range(RangeRequest::new(KeyRange::all()).at(Revision::new(revision))).await;
+    let wanted = all.unwrap().kvs.into_iter().filter(|kv| keys.contains(&kv.key));
+    let expected: Vec<(Bytes, u64)> = wanted.map(|kv| (kv.key, kv.mod_revision.get())).collect();
+    assert_eq!(found, expected, "revision {revision}");
 }
 
 #[tokio::test]

@@ -11,6 +11,13 @@ use std::ops::{ControlFlow, RangeInclusive};
 
 /// Number of indexes that are read before their segments, so that a limit saves reading the older ones.
 const INDEXES_AT_ONCE: usize = 64;
+/// Size in bytes from which no further versions of a key are read.
+const VERSIONS_BYTES_MAX: usize = 16 << 20;
+
+/// Whether [`Reader::versions`] stops after these: there are `limit` of them, or they have 16 MiB.
+pub fn is_at_limit(versions: &[Record], limit: usize) -> bool {
+    versions.len() >= limit || versions.iter().map(Record::size).sum::<usize>() >= VERSIONS_BYTES_MAX
+}
 
 impl Reader {
     /// Up to `limit` versions and deletions of a key in a span of this reader, newest first. The oldest may be the
@@ -31,7 +38,7 @@ impl Reader {
                 if segment.hashes.may_have(key) {
                     versions.extend(of_key(&records(segment.records).await?, key));
                 }
-                if versions.len() >= limit {
+                if is_at_limit(&versions, limit) {
                     versions.truncate(limit);
                     return Ok(versions);
                 }

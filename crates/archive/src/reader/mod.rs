@@ -6,8 +6,10 @@
 mod history;
 mod locate;
 mod state;
+mod values;
 mod verify;
 
+pub use history::is_at_limit;
 pub use locate::Target;
 
 use crate::error::{Damage, Error, Result};
