@@ -16,5 +16,5 @@ pub use run::{OverriddenResource, SERVER_KEY_PREFIXES, SplitRbacError, assign_pr
 
 pub use inspect::{InspectedValue, ValueInspector, ValueRemark, VersionChange};
 
-pub use pintle_handlers::{ShutdownSignals, top};
+pub use pintle_handlers::{ShutdownSignals, history, top};
 pub use pintle_resources::placement_keys;

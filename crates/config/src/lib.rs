@@ -8,10 +8,10 @@ mod settings;
 pub use api_enablement::{RuntimeConfig, RuntimeConfigKeyError};
 pub use pintle_catalog::feature_gates::{FeatureGates, Gate, GateFlag, default_gates};
 pub use settings::{
-    AdmissionConfig, AggregationConfig, AuditConfig, AuditDelivery, AuditLogConfig, AuditMode, AuditThrottle,
-    AuditTruncate, AuditWebhookConfig, AuthenticationConfig, AuthorizationConfig, AuthorizationMode,
-    AuthorizationWebhookConfig, Build, Cidr, ConcurrencyConfig, Config, ConfigurationKind, Connecting,
-    Connections, ControllersConfig, DeletionConfig, Egress, EgressSelector, EncryptionConfig,
+    AdmissionConfig, AggregationConfig, ArchiveConfig, AuditConfig, AuditDelivery, AuditLogConfig, AuditMode,
+    AuditThrottle, AuditTruncate, AuditWebhookConfig, AuthenticationConfig, AuthorizationConfig,
+    AuthorizationMode, AuthorizationWebhookConfig, Build, Cidr, ConcurrencyConfig, Config, ConfigurationKind,
+    Connecting, Connections, ControllersConfig, DeletionConfig, Egress, EgressSelector, EncryptionConfig,
     EndpointReconciler, ExpiryConfig, FailurePolicy, FrontProxyConfig, KubeletClient, MembershipConfig,
     NamedCertificate, Network, OidcConfig, ServiceAccountConfig, ServingConfig, StoredAs, TcpProxy, TlsFiles,
     TlsVersion, TokenWebhookConfig, after_json_object, check_single_document, unknown_fields, warn_ignored,

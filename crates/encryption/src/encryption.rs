@@ -13,7 +13,7 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use pintle_config::{Config, EncryptionConfig};
 use pintle_meta::GroupResource;
-use pintle_storage::Storage;
+use pintle_storage::{ClusterIndex, Storage};
 use std::sync::Arc;
 use tokio::sync::Notify;
 
@@ -78,6 +78,11 @@ impl Encryption {
     pub fn wrap(self: &Arc<Self>, storage: Arc<dyn Storage>) -> Arc<dyn Storage> {
         self.clusters.lock().push(Arc::clone(&storage));
         Arc::new(EncryptedStorage::new(storage, Arc::clone(self)))
+    }
+
+    /// A [wrapped](Self::wrap) cluster without the layer, for a reader that decrypts few of the values that it gets.
+    pub fn unwrapped(&self, cluster: ClusterIndex) -> Option<Arc<dyn Storage>> {
+        self.clusters.lock().get(cluster.get()).cloned()
     }
 
     /// Decrypts the stored value of a key, which includes the storage prefix.

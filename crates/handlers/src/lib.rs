@@ -1,6 +1,9 @@
 //! The life of a request (`request/`), and the state that all requests share (`server`).
 //!
 //! It calls the stages of the crates below it in order, and starts no loop of its own.
+
+// The future of a request for history reaches through all layers of the archive.
+#![recursion_limit = "256"]
 #![cfg_attr(test, allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests use `json!`"))]
 
 mod request;
@@ -13,8 +16,8 @@ pub use request::route::build_info;
 pub use request::write::clients::controller::{ControllerAuthorizer, ControllerClient};
 pub use request::write::clients::managed_loopback::ManagedLoopback;
 pub use server::{
-    AccessControl, Allocations, Apis, Flows, KeyCheck, Lifecycle, Monitoring, Network, Server, ServerStorage,
-    ShutdownSignals, StartHook, StorageHealth, key_prefixes,
+    AccessControl, Allocations, Apis, Flows, History, KeyCheck, Lifecycle, Monitoring, Network, Server,
+    ServerStorage, ShutdownSignals, StartHook, StorageHealth, key_prefixes,
 };
 pub use test_server::test_server;
 
@@ -22,6 +25,13 @@ pub use test_server::test_server;
 pub mod allocator {
     pub use crate::request::write::stages::allocator::{
         Owner, ip_address, is_managed, parent, repair_node_ports,
+    };
+}
+
+/// The documents of `/debug/history`, for `pintle history` and `pintle undelete`.
+pub mod history {
+    pub use crate::request::route::history::{
+        ChangeAction, ChangesReport, DeletedObject, DeletedReport, ObjectChange,
     };
 }
 

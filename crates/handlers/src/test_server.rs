@@ -113,6 +113,7 @@ fn config() -> Config {
         stored_as: StoredAs::Json,
         storage_in_process: true,
         encryption: Default::default(),
+        archive: None,
         compaction_interval: Duration::ZERO,
         storage_size_interval: Duration::ZERO,
         object_count_interval: Duration::ZERO,

@@ -135,6 +135,7 @@ pub(crate) fn config(options: Options) -> Result<Config, Failure> {
         membership: options.membership,
         expiry: options.expiry,
         encryption: options.encryption,
+        archive: options.archive,
         authentication: options.authentication,
         authorization: options.authorization,
         audit: options.audit,

@@ -105,7 +105,7 @@ impl Discovery {
         }
 
         let help = if text.contains(',') {
-            "name one resource, such as `pods`".to_owned()
+            "name one resource: `pintle trace get pods web`".to_owned()
         } else {
             self.help_for_unknown()
         };

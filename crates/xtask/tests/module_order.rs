@@ -105,6 +105,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         "handlers",
         &[
             "admission",
+            "archive",
             "audit",
             "auth",
             "catalog",

@@ -123,6 +123,7 @@ pub(super) fn defaults(directory: &Path) -> Config {
         stored_as: StoredAs::Protobuf,
         expiry: Default::default(),
         encryption: Default::default(),
+        archive: None,
         storage_in_process: false,
         compaction_interval: Duration::from_secs(300),
         storage_size_interval: Duration::from_secs(30),

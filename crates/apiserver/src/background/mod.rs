@@ -17,6 +17,7 @@ mod controllers;
 mod crds;
 mod encryption;
 mod flow_control;
+mod history;
 mod leader;
 mod legacy_tokens;
 mod membership;
@@ -55,6 +56,7 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     spawn(storage_metrics::sizes(shared()).boxed());
     spawn(storage_metrics::counts(shared()).boxed());
     spawn(accounts::run(shared()).boxed());
+    spawn(history::run(shared()).boxed());
     spawn(cleanup::drop_unused_values(shared()).boxed());
     spawn(cleanup::forget_replaced_resources(shared()).boxed());
     spawn(crds::run(shared()).boxed());

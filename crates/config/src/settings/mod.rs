@@ -106,6 +106,8 @@ pub struct Config {
     pub stored_as: StoredAs,
     /// `--encryption-provider-config*`.
     pub encryption: EncryptionConfig,
+    /// The archive that requests for history read.
+    pub archive: Option<ArchiveConfig>,
     /// Time to live of objects that expire.
     pub expiry: ExpiryConfig,
     /// Whether storage runs in this process. Each value then has its own buffer, which can be kept without a
@@ -134,6 +136,15 @@ pub struct Config {
     pub set_log_verbosity: Option<fn(i32)>,
     /// Origin of this build.
     pub build: Build,
+}
+
+/// The continuous archive of the main storage cluster.
+#[derive(Clone, Debug)]
+pub struct ArchiveConfig {
+    /// A directory, or `s3://BUCKET/PREFIX`.
+    pub url: String,
+    /// File with its keys.
+    pub key_file: PathBuf,
 }
 
 /// TLS files, all PEM, and options.

@@ -17,6 +17,10 @@ impl Prepared<'_> {
         if self.args.front_proxy {
             flags.extend(front_proxy_flags(&self.credentials)?);
         }
+        if self.args.has_archive() {
+            flags.push(file_flag("archive-url", &self.directory.archive(self.args.cluster().is_some()))?);
+            flags.push(file_flag("archive-key-file", &self.directory.archive_key())?);
+        }
         if self.args.audit {
             flags.extend(audit::flags(&self.directory, audit_log)?);
         }

@@ -20,7 +20,7 @@ const SETTINGS: Settings = Settings {
 impl Prepared<'_> {
     /// Opens the archive in `directory`, and generates its key if that is missing. `None` if there is to be none.
     pub(super) fn archive(&self, directory: &Path) -> Result<Option<Archive>, Failure> {
-        if self.args.in_memory || self.args.no_archive {
+        if !self.args.has_archive() {
             return Ok(None);
         }
 

@@ -150,6 +150,10 @@ fn version_variable() -> Option<&'static str> {
 }
 
 impl DevArgs {
+    fn has_archive(&self) -> bool {
+        !self.in_memory && !self.no_archive
+    }
+
     /// Number of storage members and API servers, if a cluster of processes is requested.
     fn cluster(&self) -> Option<(usize, usize)> {
         if self.nodes.is_none() && self.apiservers.is_none() && !self.second_storage {

@@ -8,7 +8,7 @@ use pintle_sources::Sources;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-/// Everybody may load the page. The token may read all objects, and see the requests of all users.
+/// Everybody may load the page. The token may read all objects and their history, and see the requests of all users.
 pub(super) const ROLES: &str = "
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -25,7 +25,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: 'pintle-dev:ui'}
 rules:
-- {verbs: [get], nonResourceURLs: [/ui/state, /debug/top, /debug/trace]}
+- {verbs: [get], nonResourceURLs: [/ui/state, /debug/history, /debug/top, /debug/trace]}
 - {verbs: [list, watch], apiGroups: ['*'], resources: ['*']}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

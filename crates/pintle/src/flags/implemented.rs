@@ -177,6 +177,12 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
         "Size of the disk cache of the embedded storage, in bytes; it may be exceeded by this size or by 32 MiB, whichever is more",
     ),
     (
+        "archive-url",
+        "Archive of the storage for `pintle history` and `pintle undelete`: a directory or s3://BUCKET/PREFIX; it is \
+         only read",
+    ),
+    ("archive-key-file", "File with the keys of --archive-url, one per line"),
+    (
         "watch-history-bytes",
         "Fixed memory for past events in the watch cache, from which watches resume at an older resourceVersion, in \
          bytes. Without it: 64 MiB, and up to a quarter of the memory budget for the events of the last minute",

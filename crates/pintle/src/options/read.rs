@@ -6,7 +6,7 @@ use super::{
     storage, tls, tracing_config,
 };
 use crate::flags::{FlagValues, support};
-use pintle_config::ControllersConfig;
+use pintle_config::{ArchiveConfig, ControllersConfig};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -65,6 +65,7 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
         shutdown_watch_grace_period: errors.take(duration(flags, "shutdown-watch-termination-grace-period")),
         storage: storage::read(flags, &mut errors, &mut warnings),
         encryption: encryption::read(flags, &mut warnings),
+        archive: errors.take(archive(flags)),
         log: log::read(flags, &mut errors),
         tracing: tracing_config::read(flags, &mut errors, &mut warnings),
     };
@@ -74,6 +75,16 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
     }
 
     if errors.0.is_empty() { Ok((options, warnings)) } else { Err(errors) }
+}
+
+fn archive(flags: &FlagValues) -> Result<Option<ArchiveConfig>, String> {
+    match (flags.text("archive-url"), flags.path("archive-key-file")) {
+        ("", None) => Ok(None),
+        ("", Some(_)) | (_, None) => {
+            Err("--archive-url and --archive-key-file must be set together".to_owned())
+        }
+        (url, Some(key_file)) => Ok(Some(ArchiveConfig { url: url.to_owned(), key_file })),
+    }
 }
 
 pub(super) fn duration(flags: &FlagValues, flag: &str) -> Result<Duration, String> {

@@ -85,6 +85,8 @@ pub(crate) struct Options {
     pub(crate) storage: StorageOptions,
     /// Encryption at rest.
     pub(crate) encryption: pintle_config::EncryptionConfig,
+    /// The archive that requests for history read.
+    pub(crate) archive: Option<pintle_config::ArchiveConfig>,
     /// Format, verbosity and streams of the log.
     pub(crate) log: LogOptions,
     /// Export of spans; `None` if tracing is off.

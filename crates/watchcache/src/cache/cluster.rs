@@ -89,6 +89,11 @@ impl ClusterCache {
         self.reflectors.iter().all(|reflector| *reflector.status().borrow() == ReflectorStatus::Live)
     }
 
+    /// The highest revision that a storage watch has delivered.
+    pub fn synced_revision(&self) -> Revision {
+        self.reflectors.iter().map(|reflector| reflector.synced.get()).max().unwrap_or_default()
+    }
+
     /// Waits until [`is_ready`](Self::is_ready), without a timeout.
     pub async fn wait_ready(&self) {
         // One reflector can lose its connection while another is awaited, so all are checked again.

@@ -101,6 +101,15 @@ pub(crate) fn reserve_for_object(head: &Parts, info: &RequestInfo, stored: &[u8]
     Ok(())
 }
 
+/// Reserves memory for stored values of this size, which a read decodes one by one and copies to its response.
+///
+/// # Errors
+/// 429 if there is no room for them.
+pub(crate) fn reserve_for_values(head: &Parts, bytes: usize) -> Result<(), Status> {
+    let Some(memory) = memory_of(head) else { return Ok(()) };
+    memory.try_reserve(Part::Objects, 3 * bytes).map_err(too_many_requests)
+}
+
 /// Reserves memory for the document that a write is about to admit. YAML aliases, copies in a JSON patch and
 /// the defaults of a CRD can make it a hundred times as large as the body.
 ///

@@ -9,7 +9,7 @@ pub(crate) use body::read_body;
 pub(crate) use content_type::content_type;
 pub(crate) use memory::{
     memory_of, reserve_for_document, reserve_for_message, reserve_for_object, reserve_for_response,
-    reserve_memory,
+    reserve_for_values, reserve_memory,
 };
 
 use crate::request::respond;

@@ -15,6 +15,7 @@ mod discovery;
 mod front_proxy;
 mod health;
 mod hidden_names;
+pub(crate) mod history;
 mod index;
 mod issuer;
 mod known_apis;

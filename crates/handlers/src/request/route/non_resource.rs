@@ -51,6 +51,7 @@ static ROUTER: LazyLock<Router> = LazyLock::new(|| {
         .merge(subtree("/debug/flags", handler(debug_flags::respond)))
         .route("/debug/admission/webhooks", handler(debug_webhooks::respond))
         .route("/debug/top", handler(super::top::respond))
+        .route("/debug/history", handler(super::history::respond))
         .route("/debug/encryption", handler(debug_encryption::respond))
         .route(pintle_context::TRACE_PATH, handler(super::debug_trace::respond))
         .route(UI_PATH, handler(ui::respond))

@@ -1,9 +1,11 @@
 //! Storage as one server sees it.
 
+mod history;
 mod key_checks;
 pub mod key_prefixes;
 mod shared_leases;
 
+pub use history::History;
 pub use key_checks::KeyCheck;
 
 use key_checks::KeyChecks;
@@ -25,6 +27,8 @@ pub struct ServerStorage {
     pub encryption: Arc<Encryption>,
     /// Whether `encryption` had the keys of the stored values at the start.
     pub key_checks: KeyChecks,
+    /// What the requests for history share.
+    pub history: History,
     /// Storage leases of objects that expire.
     pub(crate) shared_leases: SharedLeases,
     /// In the order of `clusters`.
@@ -58,6 +62,7 @@ impl ServerStorage {
     ) -> ServerStorage {
         ServerStorage {
             key_checks: KeyChecks::new(&clusters),
+            history: History::new(&clusters),
             shared_leases: SharedLeases::new(expiry),
             health: clusters.indexes().map(|_| RwLock::default()).collect(),
             clusters,

@@ -1,0 +1,181 @@
+//! One write as people read it: what it did, its field managers, and its diff.
+
+use super::HistoryRequest;
+use super::objects::{Location, Unreadable};
+use super::report::{ChangeAction, ObjectChange};
+use crate::request::route::diff;
+use pintle_archive::Record;
+use pintle_context::changed_parts;
+use pintle_meta::value::to_json;
+use pintle_meta::{Object, ObjectMut, Value};
+use std::time::Duration;
+
+/// Uncertainty up to which a time counts as exact.
+const EXACT_WITHIN: Duration = Duration::from_secs(5);
+/// Metadata that changes with every write.
+const BOOKKEEPING: [&str; 3] = ["resourceVersion", "generation", "managedFields"];
+/// Resources that the controller manager derives from the status of Pods.
+const DERIVED_FROM_STATUS: [&str; 2] = ["endpointslices", "services/endpoints"];
+/// Unchanged lines that stay at each end of a longer run of them.
+const CONTEXT_LINES: usize = 6;
+/// Size of a diff in bytes, after which it is cut off.
+const DIFF_BYTES_MAX: usize = 256 * 1024;
+
+/// Whether a creation or a deletion has the whole object as its diff.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Detail {
+    WholeObjects,
+    OnlyUpdates,
+}
+
+/// `None` if the write has changed nothing that is shown. `earlier` is the record of the key before it, if known.
+pub(super) async fn describe(
+    request: &HistoryRequest<'_>,
+    location: Location<'_>,
+    earlier: Option<&Record>,
+    record: &Record,
+    detail: Detail,
+) -> Option<ObjectChange> {
+    let earlier = earlier.filter(|earlier| {
+        !earlier.is_deletion() && (record.is_deletion() || earlier.create_revision == record.create_revision)
+    });
+    let action = match (record.version, earlier) {
+        (0, _) => ChangeAction::Deleted,
+        (1, _) => ChangeAction::Created,
+        (_, None) if detail == Detail::WholeObjects => ChangeAction::Existed,
+        _ => ChangeAction::Changed,
+    };
+
+    let mut change = ObjectChange {
+        revision: record.revision,
+        time: record.time,
+        is_time_exact: record.time.since(record.earliest) <= EXACT_WITHIN,
+        object: location.title(),
+        action,
+        managers: Vec::new(),
+        diff: Vec::new(),
+        problem: None,
+    };
+    if action == ChangeAction::Changed && earlier.is_none() {
+        change.problem = Some("the version before it is not available".to_owned());
+        return Some(change);
+    }
+
+    let (before, after) = match decode_both(request, location, earlier, record).await {
+        Ok(both) => both,
+        Err(error) => return Some(ObjectChange { problem: Some(error.to_string()), ..change }),
+    };
+    change.managers = managers(&before, &after);
+
+    let shows_status = request.query.flag("status");
+    if action == ChangeAction::Changed || detail == Detail::WholeObjects {
+        let masks_secret = location.is_secret() && !request.query.flag("secrets");
+        change.diff = diff_of(&before, &after, shows_status, masks_secret);
+    }
+    if action != ChangeAction::Changed {
+        return Some(change);
+    }
+
+    if before.deletion_timestamp().is_none() && after.deletion_timestamp().is_some() {
+        change.action = ChangeAction::Terminating;
+    }
+    let is_derived = detail == Detail::OnlyUpdates
+        && DERIVED_FROM_STATUS.contains(&location.prefix)
+        && change.managers == ["kube-controller-manager"];
+    if change.diff.is_empty() || (is_derived && !shows_status) { None } else { Some(change) }
+}
+
+/// A missing version is an empty map.
+async fn decode_both(
+    request: &HistoryRequest<'_>,
+    location: Location<'_>,
+    earlier: Option<&Record>,
+    record: &Record,
+) -> Result<(Value, Value), Unreadable> {
+    let before = match earlier {
+        Some(earlier) => request.objects.decode(location, earlier).await?,
+        None => Value::map(),
+    };
+    if record.is_deletion() {
+        return Ok((before, Value::map()));
+    }
+    Ok((before, request.objects.decode(location, record).await?))
+}
+
+/// The managers whose entries are new, or have a new time. A write that only removes fields leaves none, and so
+/// does the second write of a manager within a second.
+fn managers(before: &Value, after: &Value) -> Vec<String> {
+    let is_new = |entry: &&Value| {
+        let is_same = |old: &Value| {
+            ["manager", "operation", "subresource", "time"]
+                .into_iter()
+                .all(|field| old[field] == entry[field])
+        };
+        !before.meta_list("managedFields").iter().any(is_same)
+    };
+
+    let entries = after.meta_list("managedFields").iter().filter(is_new);
+    let mut names: Vec<String> = entries.map(|entry| entry.text_at(&["manager"]).to_owned()).collect();
+    names.sort();
+    names.dedup();
+    names
+}
+
+fn diff_of(before: &Value, after: &Value, shows_status: bool, masks_secret: bool) -> Vec<String> {
+    let shown = |object: &Value| {
+        let mut object = object.clone();
+        for field in BOOKKEEPING {
+            object.remove_meta(field);
+        }
+        if !shows_status {
+            object.take_at(&["status"]);
+        }
+        object
+    };
+
+    let (before, after) =
+        changed_parts(&shown(before), &shown(after), masks_secret).expect("objects are maps");
+    shortened(&diff::lines(&to_json(&before), &to_json(&after)))
+}
+
+/// Folds long runs of unchanged lines, such as those of a file in a ConfigMap, and cuts off the end of a large diff.
+fn shortened(lines: &[String]) -> Vec<String> {
+    let mut folded = Vec::new();
+    for run in lines.chunk_by(|line, next| line.starts_with(' ') && next.starts_with(' ')) {
+        if run.len() <= 2 * CONTEXT_LINES + 1 {
+            folded.extend_from_slice(run);
+            continue;
+        }
+
+        folded.extend_from_slice(&run[..CONTEXT_LINES]);
+        folded.push(format!("  ({} unchanged lines)", run.len() - 2 * CONTEXT_LINES));
+        folded.extend_from_slice(&run[run.len() - CONTEXT_LINES..]);
+    }
+
+    let mut bytes = 0;
+    let too_much = folded.iter().position(|line| {
+        bytes += line.len();
+        bytes > DIFF_BYTES_MAX
+    });
+    if let Some(end) = too_much {
+        folded.truncate(end);
+        folded.push("  (the rest is too large to show)".to_owned());
+    }
+    folded
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn change_in_a_long_text_stays_visible() {
+        let mut lines = vec!["  same".to_owned(); 100];
+        lines.extend(["- old".to_owned(), format!("+ {}", "x".repeat(DIFF_BYTES_MAX))]);
+
+        let shown = shortened(&lines);
+
+        assert_eq!(shown[CONTEXT_LINES], "  (88 unchanged lines)");
+        assert_eq!(shown[2 * CONTEXT_LINES + 1..], ["- old", "  (the rest is too large to show)"]);
+    }
+}

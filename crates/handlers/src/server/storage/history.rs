@@ -1,0 +1,84 @@
+//! What the requests to `/debug/history` share: their number, and the times of recent revisions. Storage records
+//! no times, and the archive lacks the last seconds or does not exist.
+
+use parking_lot::Mutex;
+use pintle_archive::{Archive, Keys, Timestamp};
+use pintle_config::ArchiveConfig;
+use pintle_storage::{ClusterIndex, Revision, StorageClusters};
+use std::collections::VecDeque;
+use std::io;
+use std::time::Duration;
+use tokio::sync::Semaphore;
+
+/// Most requests at once. So a bucket that hangs blocks no more seats of flow control than these.
+const REQUESTS_MAX: usize = 4;
+/// Most marks of a cluster: more than an hour, far more than storage keeps by default.
+const MARKS_MAX: usize = 4096;
+
+/// State of the requests for history.
+pub struct History {
+    pub(crate) requests: Semaphore,
+    /// In the order of the clusters; each ascending.
+    marks: Vec<Mutex<VecDeque<Mark>>>,
+}
+
+/// When the server first saw a revision.
+#[derive(Clone, Copy)]
+struct Mark {
+    revision: u64,
+    time: Timestamp,
+}
+
+impl History {
+    /// Time between two calls of [`mark`](Self::mark) for a cluster.
+    pub const MARK_INTERVAL: Duration = Duration::from_secs(1);
+
+    pub(super) fn new(clusters: &StorageClusters) -> History {
+        let marks = clusters.indexes().map(|_| Mutex::default()).collect();
+        History { requests: Semaphore::new(REQUESTS_MAX), marks }
+    }
+
+    /// Reads the keys of an archive, and opens it without a request. Each request for history does that again, so
+    /// a new key needs no restart.
+    ///
+    /// # Errors
+    /// If the keys, the URL or the credentials can't be used.
+    pub async fn open_archive(config: &ArchiveConfig) -> pintle_archive::Result<Archive> {
+        let config = config.clone();
+        let open = move || Archive::open(&config.url, Keys::read(&config.key_file)?);
+        tokio::task::spawn_blocking(open).await.map_err(io::Error::other)?
+    }
+
+    /// Records that a cluster has reached this revision.
+    pub fn mark(&self, cluster: ClusterIndex, revision: Revision) {
+        let revision = revision.get();
+        let mut marks = self.marks[cluster.get()].lock();
+        match marks.back().copied() {
+            Some(last) if last.revision == revision => return,
+            // The cluster was restored.
+            Some(last) if last.revision > revision => marks.clear(),
+            _ => {}
+        }
+
+        marks.push_back(Mark { revision, time: Timestamp::now() });
+        if marks.len() > MARKS_MAX {
+            marks.pop_front();
+        }
+    }
+
+    /// The times between which a revision was committed. The first is 0 if it is unknown.
+    pub(crate) fn times_of(&self, cluster: ClusterIndex, revision: u64) -> (Timestamp, Timestamp) {
+        let marks = self.marks[cluster.get()].lock();
+        let earlier = marks.partition_point(|mark| mark.revision < revision);
+
+        let latest = marks.get(earlier).map_or_else(Timestamp::now, |mark| mark.time);
+        let earliest = if earlier == 0 { Timestamp(0) } else { latest.minus(History::MARK_INTERVAL) };
+        (earliest, latest)
+    }
+
+    /// The last revision that was certainly committed at this time; 0 if none is known.
+    pub(crate) fn revision_at(&self, cluster: ClusterIndex, time: Timestamp) -> u64 {
+        let marks = self.marks[cluster.get()].lock();
+        marks.iter().rfind(|mark| mark.time <= time).map_or(0, |mark| mark.revision)
+    }
+}
