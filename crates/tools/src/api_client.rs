@@ -21,8 +21,9 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(90);
 
 const AGENT: &str = concat!("pintle/", env!("CARGO_PKG_VERSION"));
 
+/// The largest response is a page of history: 16 MiB of stored values as JSON.
 const FETCH: FetchOptions =
-    FetchOptions { redirects: Redirects::None, body_max: 16 << 20, compression: false };
+    FetchOptions { redirects: Redirects::None, body_max: 128 << 20, compression: false };
 
 /// Characters that are escaped in a segment of a path.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b':');

@@ -6,7 +6,7 @@ use http::Request;
 use http::header::ACCEPT;
 use pintle_command::terminal::printable;
 use pintle_meta::value::parse;
-use pintle_meta::{Object, Value};
+use pintle_meta::{GroupResource, Object, Value};
 
 const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 
@@ -84,6 +84,14 @@ impl Discovery {
         Err(UnknownResource { problem, help })
     }
 
+    /// The resource of a kind in this version, or else in another one of its group.
+    pub(crate) fn of_kind(&self, api_version: &str, kind: &str) -> Option<&ApiResource> {
+        let group = api_version.split_once('/').map_or("", |(group, _)| group);
+        let versions =
+            self.resources.iter().filter(|resource| resource.group == group && resource.kind == kind);
+        versions.min_by_key(|resource| resource.api_version != api_version)
+    }
+
     /// The resource with a name as kubectl takes it: `deployments`, `Deployment`, `deploy`, `deploy.apps`,
     /// `deploy.v1.apps`, or with the start of its group, `netpol.networking`.
     ///
@@ -140,6 +148,11 @@ impl ApiResource {
             short_names: resource.texts_at(&["shortNames"]).map(str::to_owned).collect(),
             is_namespaced: resource.text_at(&["scope"]) == "Namespaced",
         }
+    }
+
+    /// `deployments.apps`, or `pods`.
+    pub(crate) fn full_name(&self) -> String {
+        GroupResource::new(self.group.as_str(), self.plural.as_str()).to_string()
     }
 
     /// `group` may begin with a version: `v1.apps`, or `v1.` for the core group. Without one, any group will do.

@@ -1,6 +1,6 @@
-//! The commands that are clients of a cluster: `ctl` of its storage; `encryption`, `top`, `trace` and the `load` of
-//! `pintle dev` of its API servers. Each command has its arguments, its examples and `run`; `pintle` parses the
-//! command line, and calls it.
+//! The commands that are clients of a cluster: `ctl` of its storage; `encryption`, `history`, `top`, `trace`,
+//! `undelete` and the `load` of `pintle dev` of its API servers. Each command has its arguments, its examples and
+//! `run`; `pintle` parses the command line, and calls it.
 //!
 //! It starts no server, and does not know their flags.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
@@ -8,11 +8,14 @@
 pub mod apiservers;
 pub mod ctl;
 pub mod encryption;
+pub mod history;
 pub mod load;
 pub mod manifests;
 pub mod top;
 pub mod trace;
+pub mod undelete;
 
 mod api_client;
 mod archive_key;
 mod discovery;
+mod history_client;

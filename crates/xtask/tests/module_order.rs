@@ -152,7 +152,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         ],
     ),
     ("command", &["meta", "raftstore", "storage", "x509"]),
-    // `apiserver` for the documents of `/debug/top` and the keys of resources, `raftstore` for backups.
+    // `apiserver` for the documents of `/debug` and the keys of resources, `raftstore` for backups.
     (
         "tools",
         &[
@@ -327,8 +327,8 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
     ModuleOrder {
         directory: "tools/src",
         levels: &[
-            &["ctl", "encryption", "load", "top", "trace"],
-            &["apiservers"],
+            &["ctl", "encryption", "history", "load", "top", "trace", "undelete"],
+            &["apiservers", "history_client"],
             &["discovery"],
             &["api_client", "archive_key", "manifests"],
         ],

@@ -11,8 +11,10 @@ use clap::{Args, Command};
 use console::Term;
 use pintle_tools::ctl::{self, CtlArgs};
 use pintle_tools::encryption::{self, EncryptionArgs};
+use pintle_tools::history::{self, HistoryArgs};
 use pintle_tools::top::{self, TopArgs};
 use pintle_tools::trace::{self, TraceArgs};
+use pintle_tools::undelete::{self, UndeleteArgs};
 
 /// Columns that every example fits into. Help is never wrapped at fewer, because a command with a line break in
 /// it can't be copied; the line that a narrower terminal folds can.
@@ -45,7 +47,7 @@ pub(super) fn command(flags: &FlagTable) -> Command {
         .subcommands(subcommands(flags))
 }
 
-fn subcommands(flags: &FlagTable) -> [Command; 10] {
+fn subcommands(flags: &FlagTable) -> [Command; 12] {
     [
         subcommand::<DevArgs>("dev")
             .about("Run a development server with generated certificates and kubeconfig")
@@ -74,6 +76,14 @@ fn subcommands(flags: &FlagTable) -> [Command; 10] {
         subcommand::<TopArgs>("top")
             .about("Show which clients load the API servers, and which objects fill their storage")
             .after_help(top::EXAMPLES),
+        subcommand::<HistoryArgs>("history")
+            .about(
+                "Show the changes of an object or in a namespace, with their times, field managers and diffs",
+            )
+            .after_help(history::EXAMPLES),
+        subcommand::<UndeleteArgs>("undelete")
+            .about("Bring back a deleted namespace, CRD or other object; prints a plan first")
+            .after_help(undelete::EXAMPLES),
         subcommand::<CompletionArgs>("completion")
             .about("Print a script that completes commands and flags in bash, zsh or fish")
             .alias("completions")

@@ -20,8 +20,10 @@ use pintle_meta::KubernetesVersion;
 use pintle_raftstore::node::ETCD_VERSION;
 use pintle_tools::ctl::{self, CtlArgs};
 use pintle_tools::encryption::EncryptionArgs;
+use pintle_tools::history::HistoryArgs;
 use pintle_tools::top::TopArgs;
 use pintle_tools::trace::TraceArgs;
+use pintle_tools::undelete::UndeleteArgs;
 use std::ffi::OsString;
 use std::path::Path;
 
@@ -46,6 +48,10 @@ pub(crate) enum CliCommand {
     Encryption(EncryptionArgs),
     /// `pintle top`.
     Top(TopArgs),
+    /// `pintle history`.
+    History(HistoryArgs),
+    /// `pintle undelete`.
+    Undelete(UndeleteArgs),
     /// A command in a child process of `pintle dev`.
     Child(Box<CliCommand>),
 }
@@ -134,6 +140,8 @@ fn of_matches(
         Some(("trace", matches)) => CliCommand::Trace(args(matches)?),
         Some(("encryption", matches)) => CliCommand::Encryption(args(matches)?),
         Some(("top", matches)) => CliCommand::Top(args(matches)?),
+        Some(("history", matches)) => CliCommand::History(args(matches)?),
+        Some(("undelete", matches)) => CliCommand::Undelete(args(matches)?),
         Some(("completion", matches)) => {
             CliCommand::Print(completion::script(&args(matches)?, definition::command(flags)))
         }
