@@ -1,16 +1,23 @@
-//! Gives revisions the times that `pintle history` shows. It sends no request to storage.
+//! Gives revisions the times that `pintle history` shows, and reports an unusable archive early. It sends no request
+//! to storage or to the bucket.
 
 use pintle_handlers::{History, Server};
 use std::sync::Arc;
 
 pub(super) async fn run(server: Arc<Server>) {
-    // Not an error of the start: the server works without its archive.
+    tokio::join!(check_archive(&server), mark_times(&server));
+}
+
+/// Not an error of the start, because the server works without its archive.
+async fn check_archive(server: &Server) {
     if let Some(archive) = &server.config.archive
-        && let Err(error) = History::open_archive(archive).await
+        && let Err(error) = server.storage.history.open_archive(archive).await
     {
         tracing::warn!(%error, "the archive can't be opened; history has only what storage has not compacted");
     }
+}
 
+async fn mark_times(server: &Server) {
     loop {
         for cluster in server.storage.clusters.indexes() {
             let cache = server.storage.cache.cluster(cluster);

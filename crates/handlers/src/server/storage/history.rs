@@ -7,6 +7,7 @@ use pintle_config::ArchiveConfig;
 use pintle_storage::{ClusterIndex, Revision, StorageClusters};
 use std::collections::VecDeque;
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
@@ -18,6 +19,8 @@ const MARKS_MAX: usize = 4096;
 /// State of the requests for history.
 pub struct History {
     pub(crate) requests: Semaphore,
+    /// Threads that open the archive. On a file system that hangs, they outlast their requests.
+    openers: Arc<Semaphore>,
     /// In the order of the clusters; each ascending.
     marks: Vec<Mutex<VecDeque<Mark>>>,
 }
@@ -35,7 +38,11 @@ impl History {
 
     pub(super) fn new(clusters: &StorageClusters) -> History {
         let marks = clusters.indexes().map(|_| Mutex::default()).collect();
-        History { requests: Semaphore::new(REQUESTS_MAX), marks }
+        History {
+            requests: Semaphore::new(REQUESTS_MAX),
+            openers: Arc::new(Semaphore::new(REQUESTS_MAX)),
+            marks,
+        }
     }
 
     /// Reads the keys of an archive, and opens it without a request. Each request for history does that again, so
@@ -43,9 +50,14 @@ impl History {
     ///
     /// # Errors
     /// If the keys, the URL or the credentials can't be used.
-    pub async fn open_archive(config: &ArchiveConfig) -> pintle_archive::Result<Archive> {
+    pub async fn open_archive(&self, config: &ArchiveConfig) -> pintle_archive::Result<Archive> {
+        let permit = Arc::clone(&self.openers).acquire_owned().await.expect("the semaphore is never closed");
         let config = config.clone();
-        let open = move || Archive::open(&config.url, Keys::read(&config.key_file)?);
+
+        let open = move || {
+            let _permit = permit;
+            Archive::open(&config.url, Keys::read(&config.key_file)?)
+        };
         tokio::task::spawn_blocking(open).await.map_err(io::Error::other)?
     }
 

@@ -41,6 +41,7 @@ const SCRIPT: &str = concat!(
     include_str!("objects/managers.js"),
     include_str!("objects/yaml.js"),
     include_str!("objects/load.js"),
+    include_str!("objects/history.js"),
     include_str!("objects/pane.js"),
     include_str!("objects/table.js"),
     include_str!("objects/resource-list.js"),

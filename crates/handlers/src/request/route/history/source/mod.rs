@@ -7,7 +7,7 @@ mod stored;
 pub(super) use stored::storage_failure;
 
 use super::coverage::{Coverage, Period, Point};
-use crate::server::{History, Server};
+use crate::server::Server;
 use pintle_archive::{Error, Moment, Reader, Record, Span, Target, Timestamp};
 use pintle_meta::Status;
 use pintle_storage::{ClusterIndex, Storage};
@@ -135,7 +135,7 @@ async fn open_reader(
     }
 
     let unreadable = |error: Error| NoArchive::Failed(archive_failure(error));
-    let archive = History::open_archive(config).await.map_err(unreadable)?;
+    let archive = server.storage.history.open_archive(config).await.map_err(unreadable)?;
     let reader = archive.reader().await.map_err(unreadable)?;
 
     // The rights of this cluster must not open the history of another one.

@@ -1,4 +1,4 @@
-// The pane with the selected object: its owners, its field managers and its YAML.
+// The pane with the selected object: its owners, its field managers, its history and its YAML.
 
 const YAML_LINES_MAX = 5000;
 // The style sheet has as many.
@@ -11,6 +11,7 @@ function openPane(resource, selection) {
   paneTarget = { resource, selection, isStale: false, isLoading: false };
   byId("object-title").replaceChildren(wrapping(selection.object));
   showPaneNote("Loading…");
+  clearHistory(false);
   reloadPane();
 }
 
@@ -18,6 +19,7 @@ function closePane() {
   paneTarget = null;
   byId("object-title").replaceChildren("Object");
   showPaneNote("Choose an object to see it here.");
+  clearHistory(true);
 }
 
 // One request runs at a time, however often the object changes.
@@ -25,6 +27,7 @@ async function reloadPane() {
   const target = paneTarget;
   if (!target) return;
 
+  reloadHistory(() => paneTarget);
   target.isStale = true;
   if (target.isLoading) return;
 
@@ -108,3 +111,5 @@ function yamlRow(line, previous, managers) {
   label.dataset.color = managers.indexOf(line.managers[0]) % MANAGER_COLORS;
   return element("div", {}, text, label);
 }
+
+byId("history").addEventListener("toggle", () => reloadHistory(() => paneTarget));

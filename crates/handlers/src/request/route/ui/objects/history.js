@@ -1,0 +1,59 @@
+// The timeline of the selected object, which may be deleted. It is requested only while it is open.
+
+let isHistoryStale = false;
+let isHistoryLoading = false;
+
+function clearHistory(isHidden) {
+  byId("history").hidden = isHidden;
+  byId("history-note").textContent = "Loading…";
+  byId("history-changes").replaceChildren();
+}
+
+// A request may read the archive, so there is a pause after each, however often the object changes.
+async function reloadHistory(currentTarget) {
+  isHistoryStale = true;
+  if (isHistoryLoading) return;
+
+  isHistoryLoading = true;
+  while (isHistoryStale && byId("history").open && currentTarget()) {
+    isHistoryStale = false;
+    const target = currentTarget();
+    const { changes, notes } = await loadHistory(target);
+
+    if (target === currentTarget()) {
+      byId("history-note").textContent = notes.join(" ");
+      byId("history-changes").replaceChildren(...changes.reverse().map(historyItem));
+    }
+    await sleep(POLL_MS);
+  }
+  isHistoryLoading = false;
+}
+
+async function loadHistory({ resource, selection }) {
+  const [name, namespace = ""] = selection.object.split("/").reverse();
+  const query = new URLSearchParams({ resource: resource.name, namespace, name });
+
+  try {
+    const report = await getJson(`/debug/history?${query}`);
+    const summary = report.changes.length === 0 ? ["The available history has no change of it."] : [];
+    return { changes: report.changes, notes: [...summary, ...report.notes] };
+  } catch (error) {
+    return { changes: [], notes: [error.message] };
+  }
+}
+
+function historyItem(change) {
+  const date = new Date(change.time);
+  const time = `${change.isTimeExact ? "" : "before "}${date.toLocaleDateString()} ${formatClock(date)}`;
+  const managers = change.managers.length > 0 ? ` by ${printable(change.managers.join(", "))}` : "";
+  const facts = element("span", { className: "quiet" }, ` · ${time} · revision ${change.revision}`);
+  const title = element("p", {}, element("b", {}, change.action), managers, facts);
+
+  return element("li", {}, title, change.problem, ...change.diff.map(historyLine));
+}
+
+function historyLine(line) {
+  const code = element("code", {}, printable(line));
+  code.dataset.mark = line[0];
+  return code;
+}
