@@ -293,6 +293,10 @@ archive:
   keySecretName: ""
   # Secret that you have created, with the variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION.
   credentialsSecretName: ""
+  # Whether the API servers read the archive, for `pintle history` and `pintle undelete`.
+  history: true
+  # Their credentials in place of credentialsSecretName. They only list and get.
+  historyCredentialsSecretName: ""
   # One writes, and the other takes over.
   replicas: 2
   # How far back a restore can go.

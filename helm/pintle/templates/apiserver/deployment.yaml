@@ -66,6 +66,12 @@
 {{- if $apiserver.crlConfigMap }}
 {{- $_ := set $flags "client-crl-file" "/etc/pintle/crl/crl.pem" }}
 {{- end }}
+{{- $archive := .Values.archive | default dict }}
+{{- $readsArchive := and $archive.enabled $archive.history }}
+{{- if $readsArchive }}
+{{- $_ := set $flags "archive-url" $archive.url }}
+{{- $_ := set $flags "archive-key-file" "/etc/pintle/archive/archive.key" }}
+{{- end }}
 {{- with .Values.kubernetesVersion }}
 {{- $_ := set $flags "emulated-version" . }}
 {{- end }}
@@ -114,6 +120,10 @@ spec:
           command: [pintle, apiserver]
           args:
             {{- include "pintle.flags" (list $flags $apiserver.extraArgs) | trim | nindent 12 }}
+          {{- with and $readsArchive ($archive.historyCredentialsSecretName | default $archive.credentialsSecretName) }}
+          envFrom:
+            - secretRef: {name: {{ quote . }}}
+          {{- end }}
           env:
             - name: POD_IP
               valueFrom:
@@ -158,6 +168,11 @@ spec:
               mountPath: /etc/pintle/crl
               readOnly: true
             {{- end }}
+            {{- if $readsArchive }}
+            - name: archive-key
+              mountPath: /etc/pintle/archive
+              readOnly: true
+            {{- end }}
             {{- include "pintle.extra" $apiserver.extraVolumeMounts | nindent 12 }}
         {{- include "pintle.extra" $apiserver.extraContainers | nindent 8 }}
       volumes:
@@ -179,5 +194,11 @@ spec:
         - name: crl
           configMap:
             name: {{ quote . }}
+        {{- end }}
+        {{- if $readsArchive }}
+        - name: archive-key
+          secret:
+            secretName: {{ quote $archive.keySecretName }}
+            defaultMode: 0440
         {{- end }}
         {{- include "pintle.extra" $apiserver.extraVolumes | nindent 8 }}
