@@ -8,6 +8,7 @@ mod cluster;
 mod envtest;
 mod failures;
 mod flags;
+mod history;
 mod load;
 mod starts;
 mod tour;

@@ -107,6 +107,7 @@ async fn page_works_with_the_keyboard_and_shows_markup_as_text() {
     object_is_chosen_with_the_keyboard(&mut browser, &server).await;
     untraced_request_has_its_stages(&mut browser).await;
     pane_follows_the_object_and_names_its_managers(&mut browser, &server).await;
+    history_is_a_timeline(&mut browser).await;
     ages_advance(&mut browser).await;
     namespace_filters_the_list(&mut browser).await;
     secret_has_hidden_values_and_a_link_to_its_owner(&mut browser, &server).await;
@@ -178,6 +179,16 @@ async fn pane_follows_the_object_and_names_its_managers(browser: &mut Browser, s
         browser.until(&format!("{row}?.querySelector('.manager').title == '{manager}'")).await;
     }
     browser.screenshot("ui-objects.png").await;
+}
+
+async fn history_is_a_timeline(browser: &mut Browser) {
+    click(browser, "#history summary", "History").await;
+    for text in ["changed by waiter", "created by cook", MARKUP] {
+        browser.until(&shows("history-changes", text)).await;
+    }
+
+    browser.until("document.images.length == 0").await;
+    click(browser, "#history summary", "History").await;
 }
 
 /// Each poll moves the page's clock on by ten days.

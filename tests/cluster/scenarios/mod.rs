@@ -7,6 +7,7 @@ mod migration;
 mod pods;
 mod restore;
 mod systemd;
+mod undelete;
 mod versions;
 
 use crate::cluster::{Cluster, Topology};
@@ -26,6 +27,8 @@ pub(crate) enum Scenario {
     Versions,
     /// The restore of a backup, under running kubelets
     Restore,
+    /// A namespace with a Helm release and custom objects is deleted and undeleted
+    Undelete,
     /// The Helm chart: installation, restarts, backup and restore
     Chart,
     /// The upgrade of the Helm chart from an earlier release
@@ -37,7 +40,9 @@ pub(crate) enum Scenario {
 impl Scenario {
     pub(crate) fn topology(self) -> Topology {
         match self {
-            Scenario::Pods => Topology { control_planes: 1, workers: 0, implementation: Pintle },
+            Scenario::Pods | Scenario::Undelete => {
+                Topology { control_planes: 1, workers: 0, implementation: Pintle }
+            }
             Scenario::HighAvailability | Scenario::Restore => {
                 Topology { control_planes: 3, workers: 0, implementation: Pintle }
             }
@@ -64,6 +69,7 @@ impl Scenario {
             Scenario::Migration => migration::run(cluster).await,
             Scenario::Versions => versions::run(cluster).await,
             Scenario::Restore => restore::run(cluster).await,
+            Scenario::Undelete => undelete::run(cluster).await,
             Scenario::Chart => chart::run(cluster).await,
             Scenario::ChartUpgrade => chart_upgrade::run(cluster).await,
             Scenario::Systemd => systemd::run(cluster).await,

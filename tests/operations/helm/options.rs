@@ -56,6 +56,20 @@ async fn revocation_lists_are_mounted() {
 }
 
 #[tokio::test]
+async fn apiservers_get_the_archive() {
+    if !cli::is_installed().await {
+        return;
+    }
+    let archive = "--set=archive.enabled=true,archive.url=s3://backups/prod,archive.keySecretName=key";
+    let credentials = "--set=archive.credentialsSecretName=write,archive.historyCredentialsSecretName=read";
+    let objects = template(&[archive, credentials]).await;
+
+    let apiserver = container(&objects, APISERVER);
+    assert!(has_flag(apiserver, "--archive-url=s3://backups/prod"));
+    assert_eq!(apiserver.items_at(&["envFrom"])[0].text_at(&["secretRef", "name"]), "read");
+}
+
+#[tokio::test]
 async fn own_tag_of_a_component_drops_the_common_digest() {
     if !cli::is_installed().await {
         return;

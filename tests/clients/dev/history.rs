@@ -1,0 +1,194 @@
+//! `pintle history` and `pintle undelete` with `pintle dev` as it comes: with its controllers and its archive.
+
+use pintle_meta::{Object, Value};
+use pintle_tests::program::{self, ProgramOutput};
+use pintle_tests::{Cluster, Directory, Server, pintle};
+use serde_json::{Value as Json, json};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::process::Command;
+
+const TIMEOUT: Duration = Duration::from_secs(180);
+const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
+const VOLUMES: &str = "/api/v1/persistentvolumes";
+const SHOP: &str = "/api/v1/namespaces/shop";
+const JOBS: &str = "/apis/batch/v1/namespaces/shop/jobs";
+const WIDGETS: &str = "/apis/example.com/v1/namespaces/shop/widgets";
+/// `hunter2`
+const PASSWORD: &str = "aHVudGVyMg==";
+
+type Dev = Cluster<Server>;
+
+async fn run_as(dev: &Dev, kubeconfig: &str, line: &str) -> ProgramOutput {
+    let mut command = Command::new(pintle());
+    command.args(line.split(' ')).arg("--kubeconfig").arg(dev.server.kubeconfig().with_file_name(kubeconfig));
+    program::run(command, "", TIMEOUT).await
+}
+
+/// The output of a command of the administrator, with single spaces.
+async fn run(dev: &Dev, line: &str) -> String {
+    let output = run_as(dev, "kubeconfig", line).await.assert_success();
+    output.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+#[track_caller]
+fn assert_has(output: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(output.contains(part), "no {part:?} in {output}");
+    }
+}
+
+async fn until_gone(dev: &mut Dev, path: &str) {
+    dev.until(path, |response| response["code"].as_int() == Some(404)).await;
+}
+
+async fn delete(dev: &mut Dev, path: &str) {
+    dev.ok("DELETE", path, "").await;
+    until_gone(dev, path).await;
+}
+
+fn service(address: &str) -> Json {
+    json!({"metadata": {"name": "web"}, "spec": {"clusterIP": address, "ports": [{"port": 80}]}})
+}
+
+/// One test, because the start of the server costs more than its steps.
+#[tokio::test]
+async fn changes_are_shown_and_deletions_are_undone() {
+    let (server, client) = Server::start_with(Arc::new(Directory::new()), &[]).with_admin().await;
+    let mut dev = Cluster { server, client };
+
+    fill_namespace(&mut dev).await;
+    last_changes_are_shown_without_noise_and_secrets(&mut dev).await;
+    namespace_comes_back(&mut dev).await;
+    object_comes_back_with_its_dependents(&mut dev).await;
+    crd_comes_back_with_its_objects(&mut dev).await;
+    both_commands_have_only_the_rights_of_the_caller(&mut dev).await;
+}
+
+async fn fill_namespace(dev: &mut Dev) {
+    let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
+    let version = json!({"name": "v1", "served": true, "storage": true, "schema": schema});
+    let names = json!({"plural": "widgets", "kind": "Widget"});
+    let spec = json!({"group": "example.com", "scope": "Namespaced", "names": names, "versions": [version]});
+    dev.ok("POST", CRDS, &json!({"metadata": {"name": "widgets.example.com"}, "spec": spec})).await;
+    dev.ok("POST", "/api/v1/namespaces", &json!({"metadata": {"name": "shop"}})).await;
+    dev.until(WIDGETS, |list| list.kind() == "WidgetList").await;
+
+    let widget =
+        json!({"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "big"}, "size": 1});
+    let widget = dev.ok("POST", WIDGETS, &widget).await;
+    let owner = json!({"apiVersion": "example.com/v1", "kind": "Widget", "name": "big", "uid": widget.uid()});
+    let annotations = json!({"kubectl.kubernetes.io/last-applied-configuration": PASSWORD});
+    let metadata = json!({"name": "db", "ownerReferences": [owner], "annotations": annotations});
+    dev.ok("POST", &format!("{SHOP}/secrets"), &json!({"metadata": metadata, "data": {"key": PASSWORD}}))
+        .await;
+
+    let pod = json!({"spec": {"restartPolicy": "Never", "containers": [{"name": "a", "image": "a"}]}});
+    dev.ok("POST", JOBS, &json!({"metadata": {"name": "import"}, "spec": {"template": pod}})).await;
+    dev.ok("POST", &format!("{SHOP}/services"), &service("10.0.0.77")).await;
+
+    let size = json!({"storage": "1Gi"});
+    let spec =
+        json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": size}, "volumeName": "disk"});
+    let claim = json!({"metadata": {"name": "data"}, "spec": spec});
+    let claim = dev.ok("POST", &format!("{SHOP}/persistentvolumeclaims"), &claim).await;
+    let spec = json!({
+        "accessModes": ["ReadWriteOnce"], "capacity": size, "hostPath": {"path": "/data"},
+        "claimRef": {"namespace": "shop", "name": "data", "uid": claim.uid()},
+    });
+    dev.ok("POST", VOLUMES, &json!({"metadata": {"name": "disk"}, "spec": spec})).await;
+}
+
+async fn last_changes_are_shown_without_noise_and_secrets(dev: &mut Dev) {
+    let leases = "/apis/coordination.k8s.io/v1/namespaces/shop/leases";
+    dev.ok("POST", leases, &json!({"metadata": {"name": "leader"}})).await;
+    dev.ok("PATCH", &format!("{WIDGETS}/big"), &json!({"status": {"phase": "Polished"}})).await;
+    dev.ok("PATCH", &format!("{WIDGETS}/big?fieldManager=tuner"), &json!({"size": 2})).await;
+
+    let of_namespace = run(dev, "history -n shop").await;
+    assert_has(&of_namespace, &["secrets/db created", "widgets.example.com/big changed by tuner"]);
+    assert_has(&of_namespace, &["- size: 1 + size: 2"]);
+    assert!(!of_namespace.contains("leader") && !of_namespace.contains("Polished"), "{of_namespace}");
+    assert_has(&run(dev, "history widget big -n shop --status").await, &["phase: Polished"]);
+
+    let hidden = run(dev, "history secret/db -n shop").await;
+    assert!(hidden.contains("key: (hidden") && !hidden.contains(PASSWORD), "{hidden}");
+    assert_has(&run(dev, "history secret/db -n shop --show-secrets").await, &[PASSWORD]);
+}
+
+async fn namespace_comes_back(dev: &mut Dev) {
+    run_as(dev, "kubeconfig", "undelete namespace/shop").await.assert_failure("from before a deletion");
+    delete(dev, SHOP).await;
+    dev.ok("POST", "/api/v1/namespaces/default/services", &service("10.0.0.77")).await;
+    assert_has(&run(dev, "history job/import -n shop").await, &["jobs.batch/import deleted", "- kind: Job"]);
+
+    let plan = run(dev, "undelete namespace/shop").await;
+    assert_has(&plan, &["create Namespace shop", "create Widget shop/big create Secret shop/db"]);
+    assert_has(&plan, &["--rebind-volumes binds its retained volume disk"]);
+    assert_eq!(dev.status("GET", SHOP, "").await, 404);
+
+    let created = run(dev, "undelete namespace/shop --apply --rebind-volumes").await;
+    assert_has(&created, &["created Job shop/import", "created Service shop/web with a new ClusterIP"]);
+    let widget = assert_widget_owns_secret(dev).await;
+    assert!(widget.meta_list("managedFields").iter().any(|entry| entry.text_at(&["manager"]) == "tuner"));
+    assert_eq!((widget["size"].as_int(), widget.get("status")), (Some(2), None));
+
+    let claim = dev.ok("GET", &format!("{SHOP}/persistentvolumeclaims/data"), "").await;
+    let volume = dev.ok("GET", &format!("{VOLUMES}/disk"), "").await;
+    assert_eq!(volume.text_at(&["spec", "claimRef", "uid"]), claim.uid());
+
+    let changed = dev.ok("PATCH", &format!("{WIDGETS}/big"), &json!({"size": 3})).await;
+    assert_has(&run(dev, "undelete namespace/shop --apply --rebind-volumes").await, &["Created 0 of"]);
+    assert_eq!(dev.ok("GET", &format!("{WIDGETS}/big"), "").await, changed);
+}
+
+/// Returns the Widget.
+async fn assert_widget_owns_secret(dev: &mut Dev) -> Value {
+    let widget = dev.ok("GET", &format!("{WIDGETS}/big"), "").await;
+    let secret = dev.ok("GET", &format!("{SHOP}/secrets/db"), "").await;
+
+    assert_eq!(secret.text_at(&["data", "key"]), PASSWORD);
+    assert_eq!(secret.owner_references()[0].text_at(&["uid"]), widget.uid());
+    widget
+}
+
+async fn object_comes_back_with_its_dependents(dev: &mut Dev) {
+    dev.ok("PATCH", &format!("{WIDGETS}/big"), &json!({"status": {"phase": "Worn"}})).await;
+    delete(dev, &format!("{WIDGETS}/big")).await;
+    until_gone(dev, &format!("{SHOP}/secrets/db")).await;
+
+    assert_has(&run(dev, "undelete widget/big -n shop --apply --status").await, &["Created 2 of 2"]);
+    assert_eq!(assert_widget_owns_secret(dev).await.text_at(&["status", "phase"]), "Worn");
+}
+
+async fn crd_comes_back_with_its_objects(dev: &mut Dev) {
+    delete(dev, &format!("{CRDS}/widgets.example.com")).await;
+    assert_has(&run(dev, "history widgets.example.com/big -n shop").await, &["big deleted", "- size: 3"]);
+
+    assert_has(&run(dev, "undelete crd/widgets.example.com --apply").await, &["Created 2 of 2"]);
+    assert_eq!(dev.ok("GET", &format!("{WIDGETS}/big"), "").await["size"].as_int(), Some(3));
+}
+
+async fn both_commands_have_only_the_rights_of_the_caller(dev: &mut Dev) {
+    const VIEWER: &str = "viewer.kubeconfig";
+    delete(dev, &format!("{SHOP}/services/web")).await;
+    run_as(dev, VIEWER, "history svc/web -n shop").await.assert_failure("cannot get path");
+
+    let rule = json!({"verbs": ["get"], "nonResourceURLs": ["/debug/history"]});
+    let role = json!({"metadata": {"name": "history"}, "rules": [rule]});
+    dev.ok("POST", &format!("{RBAC}/clusterroles"), &role).await;
+    let binding = json!({
+        "metadata": {"name": "history"}, "roleRef": {"kind": "ClusterRole", "name": "history"},
+        "subjects": [{"kind": "User", "name": "viewer"}],
+    });
+    dev.ok("POST", &format!("{RBAC}/clusterrolebindings"), &binding).await;
+
+    let visible = run_as(dev, VIEWER, "history -n shop").await.assert_success();
+    assert!(visible.contains("services/web deleted") && !visible.contains("secrets/"), "{visible}");
+    run_as(dev, VIEWER, "history secret/db -n shop").await.assert_failure("is forbidden");
+
+    let refused = run_as(dev, VIEWER, "undelete svc/web -n shop --apply").await;
+    refused.assert_failure("can't be brought back");
+    assert_has(&refused.stdout, &["cannot create resource"]);
+}

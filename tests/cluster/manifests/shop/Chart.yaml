@@ -1,0 +1,4 @@
+# The release of the scenario `undelete`.
+apiVersion: v2
+name: shop
+version: 1.0.0
