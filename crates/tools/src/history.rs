@@ -82,7 +82,7 @@ async fn run_command(args: &HistoryArgs) -> Result<(), Failure> {
         }
     }
 
-    notes.insert(0, summary(args, &client.namespace, count));
+    notes.insert(0, summary(args, &parameters, count));
     terminal::print(&(notes.join("\n") + "\n"))
 }
 
@@ -112,14 +112,18 @@ fn change_text(change: &ObjectChange) -> String {
 }
 
 /// It never says that nothing has changed: the notes after it name what history lacks.
-fn summary(args: &HistoryArgs, namespace: &str, count: usize) -> String {
+fn summary(args: &HistoryArgs, parameters: &[(&str, String)], count: usize) -> String {
+    let place = match parameters.iter().find(|(name, _)| *name == "namespace") {
+        Some((_, namespace)) if !namespace.is_empty() => format!(" in the namespace {namespace}"),
+        _ => String::new(),
+    };
     let subject = if args.object.is_empty() {
-        format!("in the namespace {namespace} since {}", args.since)
+        format!("since {}", args.since)
     } else {
         format!("of {}", args.object.join("/"))
     };
     let noun = if count == 1 { "change" } else { "changes" };
     let status = if args.status { "" } else { ", without those of the status" };
 
-    printable(&format!("The available history has {count} {noun} {subject}{status}."))
+    printable(&format!("The available history has {count} {noun} {subject}{place}{status}."))
 }

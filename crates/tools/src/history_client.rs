@@ -126,7 +126,7 @@ fn with_help(error: ApiError) -> Failure {
         ApiError::Status { code, .. } => match *code {
             StatusCode::UNAUTHORIZED => "check the credentials in the kubeconfig",
             StatusCode::FORBIDDEN => {
-                "you need the verb get on the non-resource URL /debug/history, and the right to read the object"
+                "you need the verb get on the non-resource URL /debug/history, and on the object"
             }
             StatusCode::NOT_FOUND => "name a Pintle API server of this release with --server",
             StatusCode::GONE => "check the name and --namespace; `pintle history` lists recent deletions",

@@ -13,7 +13,7 @@ async fn check_archive(server: &Server) {
     if let Some(archive) = &server.config.archive
         && let Err(error) = server.storage.history.open_archive(archive).await
     {
-        tracing::warn!(%error, "the archive can't be opened; history has only what storage has not compacted");
+        tracing::warn!(%error, "the archive can't be opened; history ends at the last compaction");
     }
 }
 

@@ -49,7 +49,7 @@ pub(super) async fn of_object(request: &HistoryRequest<'_>) -> Result<ChangesRep
     if let Some(oldest) = versions.last().filter(|_| is_at_limit(&versions, limit)) {
         complete_after = oldest.revision;
         let count = versions.len();
-        report.notes.push(format!("Only the last {count} versions were read, with those of the status."));
+        report.notes.push(format!("Only the last {count} versions were read; a higher limit may show more."));
     }
     report.notes.extend(source.coverage.notes(complete_after, u64::MAX));
     if first_visible > 0 {

@@ -42,8 +42,8 @@ impl<'a> Viewer<'a> {
         let by_get = self.first_allowed(get, cluster).await?;
         let by_list = if by_get == Some(0) { None } else { self.first_allowed(list, cluster).await? };
 
-        let why = "its history needs the right to get or list it; for an earlier namespace of that name, or in \
-                   another storage cluster, in all namespaces";
+        let why = "its history needs the right to get or list it; for an earlier namespace of that name, \
+                   or in another storage cluster, in all namespaces";
         let first = by_get.into_iter().chain(by_list).min();
         first.ok_or_else(|| Status::forbidden(&object.resource(), object.name, why))
     }
