@@ -71,7 +71,9 @@ fn find_external_data(set: &str, report_missing: fn(String)) -> Option<PathBuf> 
     let path = directory.join(set);
     if !path.exists() {
         let directory = directory.display();
-        report_missing(format!("{EXTERNAL_DATA} is {directory}, which lacks {set}; see {EXTERNAL_DATA_PAGE}"));
+        report_missing(format!(
+            "{EXTERNAL_DATA} is {directory}, which lacks {set}; see {EXTERNAL_DATA_PAGE}"
+        ));
         return None;
     }
     Some(path)
