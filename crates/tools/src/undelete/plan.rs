@@ -16,7 +16,7 @@ const OWNERS_MAX: usize = 32;
 
 /// One object, and what becomes of it.
 pub(super) struct Step {
-    /// As it was, apart from a claim's lost volume.
+    /// As it was, apart from a claim's lost volume and a volume's reclaim policy.
     pub(super) object: Value,
     pub(super) is_custom: bool,
     /// Path to create it at.
@@ -148,6 +148,10 @@ async fn compare_with_cluster(
             Some(_) => State::Failed("it is still being deleted; wait until it is gone".to_owned()),
             None => State::Exists(live.uid().to_owned()),
         };
+    }
+
+    if step.is("PersistentVolume") && live.is_none() {
+        step.remarks.extend(rules::retain_volume(&mut step.object).map(str::to_owned));
     }
 
     // A claim that an earlier run has created may still wait for its volume.

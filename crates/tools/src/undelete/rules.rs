@@ -131,6 +131,23 @@ pub(super) fn for_create(deleted: &Value, is_custom: bool, keeps_status: bool) -
     object
 }
 
+/// Keeps the controller from erasing the disk of a PersistentVolume, which it would do at once if the claim is gone
+/// or has a new UID. Returns a remark if the policy was another one.
+///
+/// Upstream: persistentvolume.PersistentVolumeController.syncVolume
+pub(super) fn retain_volume(volume: &mut Value) -> Option<&'static str> {
+    if volume.text_at(&["spec", "claimRef", "uid"]).is_empty() {
+        return None;
+    }
+
+    let policy = volume.entry_at(&["spec", "persistentVolumeReclaimPolicy"])?;
+    if policy.as_str() == Some("Retain") {
+        return None;
+    }
+    *policy = "Retain".into();
+    Some("with the reclaim policy Retain, so that its data is not erased")
+}
+
 /// Removes from a Service the ClusterIPs or node ports that the server has rejected with `status`. Returns a remark
 /// if there were any.
 pub(super) fn remove_taken_addresses(service: &mut Value, status: &Value) -> Option<&'static str> {
@@ -206,6 +223,17 @@ mod tests {
 
         assert!(skip_reason(&job, false, &[]).is_some());
         assert_eq!(skip_reason(&job, true, &[]), None);
+    }
+
+    #[test]
+    fn volume_of_a_former_claim_is_not_reclaimed() {
+        let mut volume = object(r#"{"spec":{"persistentVolumeReclaimPolicy":"Delete"}}"#);
+        assert_eq!(retain_volume(&mut volume), None);
+
+        *volume.entry_at(&["spec", "claimRef", "uid"]).unwrap() = "former".into();
+        assert!(retain_volume(&mut volume).is_some());
+        assert_eq!(volume.text_at(&["spec", "persistentVolumeReclaimPolicy"]), "Retain");
+        assert_eq!(retain_volume(&mut volume), None);
     }
 
     #[test]
