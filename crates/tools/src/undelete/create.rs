@@ -98,7 +98,7 @@ impl Creator<'_> {
         if response.status() == StatusCode::CONFLICT
             && let Some(live) = get(self.client, &step.path).await?
         {
-            step.remarks.extend(rules::remark_on_race(&step.object).map(str::to_owned));
+            step.yield_to(&live);
             return Ok(State::Exists(live.uid().to_owned()));
         }
         if !response.status().is_success() {

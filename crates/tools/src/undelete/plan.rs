@@ -48,6 +48,20 @@ impl Step {
         }
     }
 
+    /// Gives up what was planned for the object, because somebody else has created `live` in its place.
+    pub(super) fn yield_to(&mut self, live: &Value) {
+        // The controller frees a volume whose claim is bound to another one, so any claim could get its data.
+        let volume_name = ["spec", "volumeName"];
+        if live.text_at(&volume_name) != self.object.text_at(&volume_name) {
+            self.volume = None;
+        }
+
+        if self.volume.is_none() {
+            self.remarks.clear();
+        }
+        self.remarks.extend(rules::remark_on_race(&self.object).map(str::to_owned));
+    }
+
     fn is(&self, kind: &str) -> bool {
         !self.is_custom && self.object.kind() == kind
     }
@@ -191,4 +205,33 @@ async fn plan_volume(client: &HistoryClient, claim: &mut Step, args: &UndeleteAr
         claim.object.take_at(&["spec", "volumeName"]);
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn claim(volume: &str) -> Value {
+        Value::from([("spec", Value::from([("volumeName", volume.into())]))])
+    }
+
+    #[test]
+    fn volume_is_not_handed_to_a_faster_claim_that_does_not_name_it() {
+        let mut step = Step {
+            object: claim("disk"),
+            is_custom: false,
+            collection: String::new(),
+            path: String::new(),
+            state: State::Missing,
+            remarks: vec!["with its retained volume disk".to_owned()],
+            volume: Some("disk".to_owned()),
+        };
+
+        step.yield_to(&claim("disk"));
+        assert!(step.volume.is_some());
+
+        step.yield_to(&claim(""));
+        assert_eq!(step.volume, None);
+        assert!(!step.remarks.concat().contains("retained"), "{:?}", step.remarks);
+    }
 }
