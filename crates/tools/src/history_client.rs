@@ -30,6 +30,15 @@ pub(crate) struct NamespaceArgs {
     kubeconfig: KubeconfigArgs,
 }
 
+/// Why a text is no time of history.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum InvalidTime {
+    #[error(transparent)]
+    Unreadable(#[from] TimeError),
+    #[error("{0} is in the future; add the date, or use a duration such as 2h")]
+    Future(Timestamp),
+}
+
 /// Parameters of a request.
 pub(crate) type Parameters = Vec<(&'static str, String)>;
 
@@ -98,9 +107,13 @@ impl HistoryClient {
     }
 }
 
-/// Reads a time, or a duration before now.
-pub(crate) fn parse_time(text: &str) -> Result<Timestamp, TimeError> {
-    Timestamp::parse(text).or_else(|error| Timestamp::parse(&format!("{text} ago")).map_err(|_| error))
+/// Reads a past time, or a duration before now.
+pub(crate) fn parse_time(text: &str) -> Result<Timestamp, InvalidTime> {
+    let as_age = |error: TimeError| Timestamp::parse(&format!("{text} ago")).map_err(|_| error);
+    let time = Timestamp::parse(text).or_else(as_age)?;
+
+    // Somebody who types 23:00 after midnight must not be told that nothing has changed.
+    if time > Timestamp::now() { Err(InvalidTime::Future(time)) } else { Ok(time) }
 }
 
 /// Adds the notes of a page to those of the pages before.
@@ -135,4 +148,15 @@ fn with_help(error: ApiError) -> Failure {
         },
     };
     Failure::with_help(error, help)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_past_times_are_accepted() {
+        assert!(parse_time("2h").is_ok());
+        assert!(matches!(parse_time("9999-01-01T00:00:00Z"), Err(InvalidTime::Future(_))));
+    }
 }
