@@ -21,14 +21,24 @@ pub struct History {
     pub(crate) requests: Semaphore,
     /// Threads that open the archive. On a file system that hangs, they outlast their requests.
     openers: Arc<Semaphore>,
-    /// In the order of the clusters; each ascending.
-    marks: Vec<Mutex<VecDeque<Mark>>>,
+    /// In the order of the clusters.
+    marks: Vec<Mutex<Marks>>,
+}
+
+/// The marks of one cluster.
+#[derive(Default)]
+struct Marks {
+    ascending: VecDeque<Mark>,
+    /// When the revision was last looked at. That pauses while the server has no connection to storage.
+    checked: Timestamp,
 }
 
 /// When the server first saw a revision.
 #[derive(Clone, Copy)]
 struct Mark {
     revision: u64,
+    /// When it last saw the one before.
+    earliest: Timestamp,
     time: Timestamp,
 }
 
@@ -63,34 +73,61 @@ impl History {
 
     /// Records that a cluster has reached this revision.
     pub fn mark(&self, cluster: ClusterIndex, revision: Revision) {
-        let revision = revision.get();
-        let mut marks = self.marks[cluster.get()].lock();
-        match marks.back().copied() {
-            Some(last) if last.revision == revision => return,
-            // The cluster was restored.
-            Some(last) if last.revision > revision => marks.clear(),
-            _ => {}
-        }
-
-        marks.push_back(Mark { revision, time: Timestamp::now() });
-        if marks.len() > MARKS_MAX {
-            marks.pop_front();
-        }
+        self.marks[cluster.get()].lock().add(revision.get(), Timestamp::now());
     }
 
     /// The times between which a revision was committed. The first is 0 if it is unknown.
     pub(crate) fn times_of(&self, cluster: ClusterIndex, revision: u64) -> (Timestamp, Timestamp) {
-        let marks = self.marks[cluster.get()].lock();
-        let earlier = marks.partition_point(|mark| mark.revision < revision);
-
-        let latest = marks.get(earlier).map_or_else(Timestamp::now, |mark| mark.time);
-        let earliest = if earlier == 0 { Timestamp(0) } else { latest.minus(History::MARK_INTERVAL) };
-        (earliest, latest)
+        self.marks[cluster.get()].lock().times_of(revision)
     }
 
     /// The last revision that was certainly committed at this time; 0 if none is known.
     pub(crate) fn revision_at(&self, cluster: ClusterIndex, time: Timestamp) -> u64 {
         let marks = self.marks[cluster.get()].lock();
-        marks.iter().rfind(|mark| mark.time <= time).map_or(0, |mark| mark.revision)
+        marks.ascending.iter().rfind(|mark| mark.time <= time).map_or(0, |mark| mark.revision)
+    }
+}
+
+impl Marks {
+    fn add(&mut self, revision: u64, time: Timestamp) {
+        let earliest = std::mem::replace(&mut self.checked, time);
+        match self.ascending.back().copied() {
+            Some(last) if last.revision == revision => return,
+            // The cluster was restored.
+            Some(last) if last.revision > revision => self.ascending.clear(),
+            _ => {}
+        }
+
+        self.ascending.push_back(Mark { revision, earliest, time });
+        if self.ascending.len() > MARKS_MAX {
+            self.ascending.pop_front();
+        }
+    }
+
+    fn times_of(&self, revision: u64) -> (Timestamp, Timestamp) {
+        let earlier = self.ascending.partition_point(|mark| mark.revision < revision);
+        match self.ascending.get(earlier) {
+            Some(mark) if earlier == 0 => (Timestamp(0), mark.time),
+            Some(mark) => (mark.earliest, mark.time),
+            None => (self.checked, Timestamp::now()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn revisions_of_an_outage_have_its_whole_duration() {
+        let mut marks = Marks::default();
+        for (revision, time) in [(5, 1000), (5, 2000), (6, 3000), (9, 60_000)] {
+            marks.add(revision, Timestamp(time));
+        }
+
+        assert_eq!(marks.times_of(5), (Timestamp(0), Timestamp(1000)));
+        assert_eq!(marks.times_of(6), (Timestamp(2000), Timestamp(3000)));
+        assert_eq!(marks.times_of(7), (Timestamp(3000), Timestamp(60_000)));
+        assert_eq!(marks.times_of(10).0, Timestamp(60_000));
     }
 }
