@@ -6,7 +6,7 @@ use super::report::{ChangeAction, ObjectChange};
 use crate::request::route::diff;
 use pintle_archive::Record;
 use pintle_context::changed_parts;
-use pintle_meta::value::to_json;
+use pintle_meta::value::{INDENTED_LEVELS_MAX, to_json};
 use pintle_meta::{Object, ObjectMut, Value};
 use std::time::Duration;
 
@@ -20,6 +20,9 @@ const DERIVED_FROM_STATUS: [&str; 2] = ["endpointslices", "services/endpoints"];
 const CONTEXT_LINES: usize = 6;
 /// Size of a diff in bytes, after which it is cut off.
 const DIFF_BYTES_MAX: usize = 256 * 1024;
+/// Most memory for the lines of a diff besides their text, and that for one line without indentation, in bytes.
+const LAYOUT_BYTES_MAX: usize = 16 << 20;
+const LINE_BYTES: usize = 64;
 
 /// Whether a creation or a deletion has the whole object as its diff.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -135,7 +138,28 @@ fn diff_of(before: &Value, after: &Value, shows_status: bool, masks_secret: bool
 
     let (before, after) =
         changed_parts(&shown(before), &shown(after), masks_secret).expect("objects are maps");
+    if layout_bytes(&before, 0) + layout_bytes(&after, 0) > LAYOUT_BYTES_MAX {
+        return vec!["  (too large to show)".to_owned()];
+    }
     shortened(&diff::lines(&to_json(&before), &to_json(&after)))
+}
+
+/// Estimates what lines and their indentation add to a value as YAML. That can be a hundred times its size.
+fn layout_bytes(value: &Value, depth: usize) -> usize {
+    let indentation = 2 * depth;
+    // A text may be folded after each word.
+    let of_text =
+        |text: &str| text.matches('\n').count() * LINE_BYTES + text.split_whitespace().count() * indentation;
+
+    let below: usize = match value {
+        Value::List(_) | Value::Map(_) if depth >= INDENTED_LEVELS_MAX => 0,
+        Value::List(items) => items.iter().map(|item| layout_bytes(item, depth + 1)).sum(),
+        Value::Map(members) => {
+            members.iter().map(|(key, member)| of_text(key.as_str()) + layout_bytes(member, depth + 1)).sum()
+        }
+        other => other.as_str().map_or(0, of_text),
+    };
+    LINE_BYTES + indentation + below
 }
 
 /// Folds long runs of unchanged lines, such as those of a file in a ConfigMap, and cuts off the end of a large diff.
@@ -167,6 +191,14 @@ fn shortened(lines: &[String]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn small_object_that_is_huge_as_yaml_has_no_diff() {
+        let mut object = Value::map();
+        *object.entry_at(&["spec"; 90]).unwrap() = "a\n".repeat(100_000).into();
+
+        assert_eq!(diff_of(&Value::map(), &object, false, false), ["  (too large to show)"]);
+    }
 
     #[test]
     fn change_in_a_long_text_stays_visible() {
