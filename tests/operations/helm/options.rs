@@ -66,7 +66,8 @@ async fn apiservers_get_the_archive() {
 
     let apiserver = container(&objects, APISERVER);
     assert!(has_flag(apiserver, "--archive-url=s3://backups/prod"));
-    assert_eq!(apiserver.items_at(&["envFrom"])[0].text_at(&["secretRef", "name"]), "read");
+    let secret = &apiserver.items_at(&["envFrom"])[0]["secretRef"];
+    assert_eq!((secret.text_at(&["name"]), secret["optional"].as_bool()), ("read", Some(true)));
 }
 
 #[tokio::test]

@@ -122,7 +122,7 @@ spec:
             {{- include "pintle.flags" (list $flags $apiserver.extraArgs) | trim | nindent 12 }}
           {{- with and $readsArchive ($archive.historyCredentialsSecretName | default $archive.credentialsSecretName) }}
           envFrom:
-            - secretRef: {name: {{ quote . }}}
+            - secretRef: {name: {{ quote . }}, optional: true}
           {{- end }}
           env:
             - name: POD_IP
@@ -199,6 +199,8 @@ spec:
         - name: archive-key
           secret:
             secretName: {{ quote $archive.keySecretName }}
+            # The API server works without its archive, so a missing Secret must not keep it from starting.
+            optional: true
             defaultMode: 0440
         {{- end }}
         {{- include "pintle.extra" $apiserver.extraVolumes | nindent 8 }}
