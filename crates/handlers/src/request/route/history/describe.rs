@@ -117,7 +117,11 @@ fn managers(before: &Value, after: &Value) -> Vec<String> {
         !before.meta_list("managedFields").iter().any(is_same)
     };
 
-    let entries = after.meta_list("managedFields").iter().filter(is_new);
+    // The entry of a scale has no time. Any other writer of the replicas would have taken its place.
+    let is_scaled = before["spec"]["replicas"] != after["spec"]["replicas"];
+    let has_scaled = |entry: &Value| is_scaled && entry.text_at(&["subresource"]) == "scale";
+
+    let entries = after.meta_list("managedFields").iter().filter(|entry| is_new(entry) || has_scaled(entry));
     let mut names: Vec<String> = entries.map(|entry| entry.text_at(&["manager"]).to_owned()).collect();
     names.sort();
     names.dedup();
@@ -198,6 +202,19 @@ mod tests {
         *object.entry_at(&["spec"; 90]).unwrap() = "a\n".repeat(100_000).into();
 
         assert_eq!(diff_of(&Value::map(), &object, false, false), ["  (too large to show)"]);
+    }
+
+    #[test]
+    fn repeated_scale_has_its_manager() {
+        let scaled_to = |replicas: i64| {
+            let entry = Value::from([("manager", "kubectl".into()), ("subresource", "scale".into())]);
+            let mut object = Value::from([("spec", Value::from([("replicas", replicas.into())]))]);
+            object.set_meta("managedFields", Value::from_iter([entry]));
+            object
+        };
+
+        assert_eq!(managers(&scaled_to(3), &scaled_to(4)), ["kubectl"]);
+        assert!(managers(&scaled_to(3), &scaled_to(3)).is_empty());
     }
 
     #[test]
