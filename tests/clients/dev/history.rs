@@ -122,6 +122,7 @@ async fn namespace_comes_back(dev: &mut Dev) {
     delete(dev, SHOP).await;
     dev.ok("POST", "/api/v1/namespaces/default/services", &service("10.0.0.77")).await;
     assert_has(&run(dev, "history job/import -n shop").await, &["jobs.batch/import deleted", "- kind: Job"]);
+    assert_has(&run(dev, "undelete job/import -n shop").await, &["its namespace is deleted"]);
 
     let plan = run(dev, "undelete namespace/shop").await;
     assert_has(&plan, &["create Namespace shop", "create Widget shop/big create Secret shop/db"]);

@@ -110,7 +110,29 @@ pub(super) async fn make(
             step.state = State::Failed(format!("{api_version} has no such kind now; undelete its CRD first"));
         }
     }
+
+    if let Some(root) = steps.first_mut() {
+        check_namespace(client, root).await?;
+    }
     Ok(steps)
+}
+
+/// Fails a step whose namespace is known to be deleted.
+async fn check_namespace(client: &HistoryClient, step: &mut Step) -> Result<(), StepError> {
+    let namespace = step.object.namespace().to_owned();
+    if namespace.is_empty() {
+        return Ok(());
+    }
+
+    let path = format!("/api/v1/namespaces/{}", segment(&namespace)?);
+    let is_deleted = match get(client, &path).await {
+        Err(ApiError::Status { code: StatusCode::FORBIDDEN, .. }) => false,
+        other => other?.is_none(),
+    };
+    if is_deleted {
+        step.state = State::Failed(format!("its namespace is deleted; undelete namespace/{namespace}"));
+    }
+    Ok(())
 }
 
 /// Each object directly follows its owner, so that an operator has little time to create a new Secret or claim.
