@@ -122,7 +122,7 @@ impl Exporter {
     /// Removes the series that are stale and have no handle, so that nothing records into a removed one. A gauge
     /// ends at once. A counter or histogram ends when four scrapes have shown its last value, or after five
     /// minutes, if it was stale at each call until then. `is_stale` runs under a lock, as in
-    /// [`retain`](Self::retain).
+    /// [`retain`](Self::retain). Only a series that is busy between two calls gets memory for each thread.
     pub fn expire(&self, now: Instant, is_stale: impl Fn(&Key) -> bool) {
         let is_live = |key: &Key, references: usize| references > 1 || !is_stale(key) || self.is_merged(key);
         let registry = &self.0.registry;
@@ -138,6 +138,9 @@ impl Exporter {
             is_live(key, Arc::strong_count(histogram))
                 || expiring.keep(&mut previous, key, histogram.counts().sum(), now)
         });
+
+        registry.visit_counters(|_, counter| counter.begin_period());
+        registry.visit_histograms(|_, histogram| histogram.begin_period());
     }
 
     /// A merged series belongs to no single object, so it does not end with one.

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering};
 
 /// Number of copies. More threads than this share them.
 const SHARDS: usize = 16;
-/// Updates after which a series gets its copies. Most series never have as many, and stay small.
+/// Updates within one period after which a series gets its copies, for good. Those of a histogram take about 4 KB.
 const BUSY_AFTER: u32 = 256;
 /// Unused numbers between two copies: a cache line.
 const GAP: usize = 8;
@@ -16,7 +16,7 @@ const GAP: usize = 8;
 #[derive(Debug)]
 pub(crate) struct Sharded {
     first: Box<[AtomicU64]>,
-    /// Updates of `first`.
+    /// Updates of `first` in this period.
     updates: AtomicU32,
     shards: OnceLock<Box<[AtomicU64]>>,
 }
@@ -36,6 +36,11 @@ impl Sharded {
         let shards = self.shards.get_or_init(|| zeros(SHARDS * self.stride()));
         let start = (thread_number() % SHARDS) * self.stride();
         &shards[start..start + self.first.len()]
+    }
+
+    /// Counts updates anew. Otherwise a series with a few updates an hour would get its copies within days.
+    pub(crate) fn begin_period(&self) {
+        self.updates.store(0, Ordering::Relaxed);
     }
 
     /// The number at `index` in each copy. The first one always exists.
@@ -72,4 +77,28 @@ fn thread_number() -> usize {
         static NUMBER: usize = NEXT.fetch_add(1, Ordering::Relaxed);
     }
     NUMBER.with(|number| *number)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_updates_of_one_period_make_a_series_busy() {
+        let series = Sharded::new(1);
+        let add = |updates: u32| {
+            for _ in 0..updates {
+                series.of_thread()[0].fetch_add(1, Ordering::Relaxed);
+            }
+        };
+
+        add(BUSY_AFTER);
+        series.begin_period();
+        add(BUSY_AFTER);
+        assert_eq!(series.copies(0).count(), 1);
+
+        add(1);
+        assert_eq!(series.copies(0).count(), 1 + SHARDS);
+        assert_eq!(series.total(0), u64::from(2 * BUSY_AFTER + 1));
+    }
 }

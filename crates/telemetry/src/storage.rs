@@ -53,6 +53,10 @@ impl ShardedCounter {
     pub(crate) fn reset(&self) {
         self.0.reset();
     }
+
+    pub(crate) fn begin_period(&self) {
+        self.0.begin_period();
+    }
 }
 
 impl CounterFn for ShardedCounter {
@@ -98,6 +102,10 @@ impl BucketHistogram {
 
     pub(crate) fn reset(&self) {
         self.numbers.reset();
+    }
+
+    pub(crate) fn begin_period(&self) {
+        self.numbers.begin_period();
     }
 }
 
