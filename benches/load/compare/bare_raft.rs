@@ -1,8 +1,8 @@
 //! The limit of a single write or consistent read: threads that only exchange its messages over TLS, and sync a log.
 //!
-//! A request passes an API server and the leader, which asks each follower. Members sync a write, and the leader
-//! sends its event to each API server. The threads block on their sockets, and share an address space, so any real
-//! servers need more. Like theirs, the CPU time lacks that of the kernel's own threads.
+//! A request passes an API server and the leader, which asks a majority for a read. All members sync a write, and the
+//! leader sends its event to each API server. The threads block on their sockets, and share an address space, so any
+//! real servers need more. Like theirs, the CPU time lacks that of the kernel's own threads.
 
 use super::bare_tls::{accept, client_config, server_config, thread_cpu_seconds};
 use super::counter::Access;
@@ -96,7 +96,7 @@ impl Launcher {
         };
 
         let mut leader = member()?;
-        for _ in 1..shape.members {
+        for _ in 0..asked_followers(self.requests.access, shape.members) {
             leader.callees.push(self.start(member()?)?);
         }
         if is_write {
@@ -170,6 +170,14 @@ impl Link {
     }
 }
 
+/// With the leader, half of the members are a majority.
+fn asked_followers(access: Access, members: usize) -> usize {
+    match access {
+        Access::Read => members / 2,
+        Access::Write => members - 1,
+    }
+}
+
 fn create_log() -> io::Result<File> {
     let mut log = tempfile::tempfile()?;
     // Entry by entry: one large write may be cached in large pages, which a sync writes whole.
@@ -185,6 +193,12 @@ fn create_log() -> io::Result<File> {
 mod tests {
     use super::*;
     use std::net::Ipv4Addr;
+
+    #[test]
+    fn read_needs_a_majority_and_write_reaches_all() {
+        assert_eq!([1, 2, 3, 5].map(|members| asked_followers(Access::Read, members)), [0, 1, 1, 2]);
+        assert_eq!([1, 2, 3, 5].map(|members| asked_followers(Access::Write, members)), [0, 1, 2, 4]);
+    }
 
     #[tokio::test]
     async fn all_nodes_finish_their_reads_and_writes() {
