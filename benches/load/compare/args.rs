@@ -147,7 +147,9 @@ impl CompareArgs {
         let Some(members) = self.members else { return format!("{clients} clients, {load}") };
 
         let apiservers: Vec<String> = self.apiservers.iter().map(usize::to_string).collect();
-        format!("{members} members, {} API servers with {clients} clients each, {load}", apiservers.join("/"))
+        let apiservers = apiservers.join("/");
+        let factor = if self.storage_clusters.contains(&2) { " per storage cluster" } else { "" };
+        format!("{members} members, {apiservers} API servers with {clients} clients each{factor}, {load}")
     }
 }
 
@@ -208,6 +210,14 @@ mod tests {
         assert_eq!(labels, ["old, servers: 1", "old, servers: 4", "new, servers: 1", "new, servers: 4"]);
         assert_eq!(shaped[3].shape, Some(Shape { apiservers: 4, members: 3, storage_clusters: 1 }));
         assert_eq!(parse("pintle").unwrap().shaped_contenders()[0].shape, None);
+    }
+
+    #[test]
+    fn settings_say_that_a_second_storage_cluster_has_its_own_clients() {
+        let settings = |words: &str| parse(words).unwrap().settings();
+
+        assert!(settings("--members 3 pintle").contains("64 clients each, "));
+        assert!(settings("--members 3 --storage-clusters 1,2 pintle").contains("each per storage cluster, "));
     }
 
     #[test]
