@@ -63,6 +63,28 @@ async fn server_without_the_flag_is_unready_until_the_values_are_deleted() {
 }
 
 #[tokio::test]
+async fn key_of_an_uncached_custom_resource_is_needed() {
+    let directory = Directory::new();
+    let storage = format!("--embedded-storage={}", directory.path().join("data").display());
+    let config = ConfigFile(directory.path().join("keys.yaml"));
+    let use_key = |name: &str| config.set_rules(&[("widgets.example.com", key("aesgcm", name))]);
+    let config_flag = config.flag();
+    let flags = [storage.as_str(), config_flag.as_str(), RELOAD, "--watch-cache-sizes=widgets.example.com#0"];
+
+    use_key("right");
+    let mut api = Cluster::start_with(&flags).await;
+    define_widgets(&mut api).await;
+    let widget = json!({"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "a"}});
+    api.ok("POST", WIDGETS, &widget.to_string()).await;
+    drop(api);
+
+    use_key("wrong");
+    let api = start_unready(&flags, "informer-sync").await;
+    use_key("right");
+    api.server.until("/readyz", 200).await;
+}
+
+#[tokio::test]
 async fn damaged_bootstrap_objects_do_not_stop_the_start() {
     const DAMAGED: [(&str, &str); 7] = [
         ("flowschemas/probes", "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas/probes"),

@@ -1,5 +1,5 @@
 //! Keeps a starting server unready while it lacks a key of the stored values, so that a rollout stops at the
-//! first such server. If the watch cache could decrypt all values, nothing is read.
+//! first such server. If the watch cache has all resources but Events, and could decrypt them, nothing is read.
 
 use super::retry::prefixes;
 use futures_util::future::join_all;
@@ -8,7 +8,7 @@ use pintle_handlers::{KeyCheck, Server};
 use pintle_meta::GroupResource;
 use pintle_resources::ResourceEndpoint;
 use pintle_retry::{Backoff, Outage};
-use pintle_storage::{ClusterIndex, ClusterRevision, Revision};
+use pintle_storage::{ClusterIndex, ClusterRevision, Revision, is_custom_prefix};
 use pintle_watchcache::{Error, Freshness};
 use std::sync::Arc;
 use std::time::Duration;
@@ -75,7 +75,8 @@ async fn check(
     cluster: ClusterIndex,
     first_revision: &mut Option<Revision>,
 ) -> Result<Vec<MissingKey>, Error> {
-    if !server.storage.encryption.has_met_undecryptable() {
+    let has_met_undecryptable = server.storage.encryption.has_met_undecryptable();
+    if !has_met_undecryptable && server.config.uncached_prefixes.is_empty() {
         return Ok(Vec::new());
     }
 
@@ -91,7 +92,7 @@ async fn check(
         }
     }
 
-    if missing.is_empty() {
+    if has_met_undecryptable && missing.is_empty() {
         load_recovered(server, cluster, revision).await?;
     }
     Ok(missing)
@@ -129,7 +130,7 @@ async fn is_needed(server: &Server, cluster: ClusterIndex, resource: &GroupResou
     if let Some(prefix) = endpoint.as_ref().and_then(ResourceEndpoint::storage_prefix) {
         let view = server.storage.cache.resource(prefix);
         return view.cluster() == cluster
-            && view.is_cached()
+            && (view.is_cached() || is_custom_prefix(prefix))
             && served.is_served(&resource.group, &resource.resource);
     }
 
