@@ -80,7 +80,7 @@ async fn override_of_a_custom_resource_only_causes_a_warning() {
 }
 
 #[tokio::test]
-async fn move_is_not_safe() {
+async fn move_is_only_safe_if_kine_has_no_built_in_resource() {
     if !Etcd::is_installed() {
         return;
     }
@@ -91,4 +91,9 @@ async fn move_is_not_safe() {
     let flag = format!("--etcd-servers-overrides=/events#{url}");
     let ended = installation.preflight(&["--output=json", "--allow-warnings"], &[&flag]).await;
     assert_messages(&report(&ended), "error", &["the storage is kine"]);
+
+    let flag = format!("--etcd-servers-overrides=example.com/tabs#{url}");
+    let ended = installation.preflight(&["--output=json", "--allow-warnings"], &[&flag]).await;
+    assert_messages(&report(&ended), "error", &[]);
+    assert!(ended.stdout.contains("is kine; its entries"), "{ended:#?}");
 }

@@ -2,13 +2,14 @@
 
 use super::etcd_auth::{self, AuthState};
 use super::progress;
+use super::report::{Area, Report};
 use crate::backend::kine::KINE;
 use crate::options::{StorageBackend, StorageOptions};
 use pintle_command::etcd::{self, EtcdServers};
 use pintle_raftstore::backup::BackupKeys;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::key::successor;
-use pintle_storage::{KeyRange, RangeRequest, RangeResponse, Storage};
+use pintle_storage::{KeyRange, RangeRequest, RangeResponse, Storage, is_custom_prefix};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
@@ -27,6 +28,34 @@ pub(super) fn etcd_clusters(storage: &StorageOptions) -> Vec<&EtcdServers> {
     let StorageBackend::Etcd(main) = &storage.backend else { return Vec::new() };
     let overrides = storage.overrides.iter().map(|cluster| &cluster.servers);
     std::iter::once(main).chain(overrides).collect()
+}
+
+/// Removes the clusters that an API server would abandon: those that are kine, and have only custom resources.
+pub(super) fn without_abandoned(
+    storage: &StorageOptions,
+    runtime: &Handle,
+    report: &mut Report,
+) -> StorageOptions {
+    let _entered = runtime.enter();
+    // `Source::etcd` reports a cluster that can't be asked.
+    let is_kine = |servers: &EtcdServers| {
+        let _bar = progress::waiting("connecting");
+        etcd::client(servers, &storage.prefix)
+            .is_ok_and(|client| runtime.block_on(client.is_kine()) == Ok(true))
+    };
+
+    let mut used = storage.clone();
+    used.overrides.retain(|cluster| {
+        let has_only_custom = cluster.prefixes.iter().all(|prefix| is_custom_prefix(prefix));
+        let is_abandoned = has_only_custom && is_kine(&cluster.servers);
+        if is_abandoned {
+            let name = cluster.servers.servers.join(",");
+            let message = format!("{name} is kine; its entries in --etcd-servers-overrides have no effect");
+            report.warning(Area::Storage, message, "remove them");
+        }
+        !is_abandoned
+    });
+    used
 }
 
 /// Storage cluster or snapshot, with its name for the report.

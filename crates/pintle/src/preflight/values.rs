@@ -1,7 +1,7 @@
 //! Stored values, read as the API server would read them, and what else a storage cluster holds.
 
 use super::report::{Area, Finding, Report, Severity};
-use super::source::{NamedSource, Source, etcd_clusters};
+use super::source::{NamedSource, Source, etcd_clusters, without_abandoned};
 use super::{left_behind, progress, skew};
 use crate::options::StorageOptions;
 use pintle_apiserver::{ValueInspector, ValueRemark, VersionChange};
@@ -37,6 +37,13 @@ pub(super) fn check(
         return Ok(());
     };
     let mut scan = Scan { inspector, runtime: runtime.handle(), remarks: BTreeMap::new(), values: 0 };
+
+    let used = if snapshots.is_empty() {
+        without_abandoned(storage, runtime.handle(), report)
+    } else {
+        storage.clone()
+    };
+    let storage = &used;
 
     let scanned = open(storage, snapshots, runtime.handle()).and_then(|sources| {
         scan.read_all(&sources, &storage.prefix)?;
