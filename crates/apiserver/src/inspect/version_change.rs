@@ -226,7 +226,7 @@ mod tests {
     fn field_counts_if_only_the_new_version_drops_it() {
         let spec = json!({
             "containers": [{"name": "a", "image": "a"}],
-            "volumes": [{"name": "a", "image": {"reference": "a"}}],
+            "volumes": [{"name": "a", "image": {"reference": "a", "pullPolicy": "Always"}}],
         });
 
         let expected = ValueRemark::NoLongerAccepted("spec.volumes".to_owned());
