@@ -33,7 +33,8 @@ fn apply(store: &Store, command: Bytes) {
 
 #[test]
 fn compacting_most_revisions_frees_disk_space() {
-    for (kept, size_max) in [(1, 20 * MEBIBYTE), (41, 80 * MEBIBYTE)] {
+    // The size of sled's copy depends on the timing of its flushes, and reaches twice that of the data.
+    for (kept, size_max) in [(1, 20 * MEBIBYTE), (41, 100 * MEBIBYTE)] {
         let directory = TempDir::new().unwrap();
         let store = open(directory.path());
         let mut model = Model::new();
@@ -48,6 +49,7 @@ fn compacting_most_revisions_frees_disk_space() {
         store.wait_for_compaction_gc();
         let size = store.size().unwrap();
         assert!(size < size_max, "{size} bytes for {kept} MiB");
+        assert!(directory.path().join("state-2").is_dir(), "the state was not copied");
 
         apply(&store, model.put(key(1), Bytes::from_static(b"after")));
         drop(store);
