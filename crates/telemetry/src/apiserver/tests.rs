@@ -70,7 +70,9 @@ fn every_metric_is_served_or_listed() {
 
     let is_published = |name: &str| published.iter().any(|row| row.name == name);
     let unpublished = descriptors().map(|descriptor| descriptor.name).filter(|name| !is_published(name));
-    let expected: BTreeSet<_> = pintle_only().into_iter().chain(MISSING_IN_TABLE).collect();
+    // Members have revocation lists too, so `pintle-tls` defines their metrics.
+    let own = pintle_only().into_iter().filter(|name| !name.starts_with("pintle_crl_"));
+    let expected: BTreeSet<_> = own.chain(MISSING_IN_TABLE).collect();
     assert_eq!(unpublished.collect::<BTreeSet<_>>(), expected);
 
     for pattern in patterns {
