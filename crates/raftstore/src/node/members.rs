@@ -82,7 +82,19 @@ impl Node {
     /// # Errors
     /// [`NodeError`].
     pub async fn remove_member(&self, id: u64) -> Result<()> {
-        self.inner.change(Change::Remove(id)).await
+        let was_leader = self.inner.consensus.leadership().leader == Some(id);
+        let outcome = self.inner.change(Change::Remove(id)).await;
+
+        // A leader that removes itself may step down before it responds. Its successor knows the outcome.
+        let is_unknown = matches!(outcome, Err(NodeError::Storage(Error::Unknown(_))));
+        if was_leader
+            && is_unknown
+            && let Ok(members) = self.members(true).await
+            && members.iter().all(|member| member.id != id)
+        {
+            return Ok(());
+        }
+        outcome
     }
 
     /// Changes the peer URLs of a member.
