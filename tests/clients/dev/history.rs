@@ -63,6 +63,7 @@ async fn changes_are_shown_and_deletions_are_undone() {
     namespace_comes_back(&mut dev).await;
     object_comes_back_with_its_dependents(&mut dev).await;
     crd_comes_back_with_its_objects(&mut dev).await;
+    recreated_namespace_is_filled_only_with_consent(&mut dev).await;
     both_commands_have_only_the_rights_of_the_caller(&mut dev).await;
 }
 
@@ -169,6 +170,22 @@ async fn crd_comes_back_with_its_objects(dev: &mut Dev) {
 
     assert_has(&run(dev, "undelete crd/widgets.example.com --apply").await, &["Created 2 of 2"]);
     assert_eq!(dev.ok("GET", &format!("{WIDGETS}/big"), "").await["size"].as_int(), Some(3));
+}
+
+async fn recreated_namespace_is_filled_only_with_consent(dev: &mut Dev) {
+    const LAB: &str = "/api/v1/namespaces/lab";
+    let namespace = json!({"metadata": {"name": "lab"}});
+    dev.ok("POST", "/api/v1/namespaces", &namespace).await;
+    dev.ok("POST", &format!("{LAB}/secrets"), &json!({"metadata": {"name": "db"}})).await;
+    delete(dev, LAB).await;
+    dev.ok("POST", "/api/v1/namespaces", &namespace).await;
+
+    let refused = run_as(dev, "kubeconfig", "undelete namespace/lab --apply").await;
+    refused.assert_failure("pass --into-recreated-namespace");
+    assert_eq!(dev.status("GET", &format!("{LAB}/secrets/db"), "").await, 404);
+
+    let filled = run(dev, "undelete namespace/lab --apply --into-recreated-namespace").await;
+    assert_has(&filled, &["exists Namespace lab", "created Secret lab/db"]);
 }
 
 async fn both_commands_have_only_the_rights_of_the_caller(dev: &mut Dev) {

@@ -25,14 +25,18 @@ const MERGE_PATCH: &str = "application/merge-patch+json";
 
 struct Creator<'a> {
     client: &'a HistoryClient,
-    restores_status: bool,
+    args: &'a UndeleteArgs,
+    /// Former UID of the Namespace that its objects wait for. Until it is back, its name may be somebody else's.
+    awaited_namespace: Option<String>,
     /// For the former UID of each planned object, the current one; `None` while it is missing.
     uids: HashMap<String, Option<String>>,
 }
 
 /// Afterwards no step is missing.
 pub(super) async fn all(client: &HistoryClient, steps: &mut [Step], args: &UndeleteArgs) {
-    let mut creator = Creator { client, restores_status: args.status, uids: HashMap::new() };
+    let namespace = steps.first().filter(|root| root.is("Namespace") && !args.into_recreated_namespace);
+    let awaited_namespace = namespace.map(|root| root.object.uid().to_owned());
+    let mut creator = Creator { client, args, awaited_namespace, uids: HashMap::new() };
     for step in steps.iter() {
         creator.record(step);
     }
@@ -80,7 +84,12 @@ impl Creator<'_> {
     }
 
     async fn create(&self, step: &mut Step) -> Result<State, StepError> {
-        let keeps_status = self.restores_status && step.is_custom;
+        let namespace = self.awaited_namespace.as_ref().and_then(|uid| self.uids.get(uid));
+        if matches!(namespace, Some(None)) && !step.is("Namespace") {
+            return Err(StepError::NamespaceMissing);
+        }
+
+        let keeps_status = self.args.status && step.is_custom;
         let mut object = rules::for_create(&step.object, step.is_custom, keeps_status);
         let mut remarks = Vec::new();
         self.set_owners(&mut object, &mut remarks).await?;
@@ -98,6 +107,7 @@ impl Creator<'_> {
         if response.status() == StatusCode::CONFLICT
             && let Some(live) = get(self.client, &step.path).await?
         {
+            step.check_tenant(&live, self.args)?;
             step.yield_to(&live);
             return Ok(State::Exists(live.uid().to_owned()));
         }

@@ -49,6 +49,9 @@ pub struct UndeleteArgs {
     /// Take the objects of this time, in place of those before the last deletion: 20m, 03:00 or RFC 3339
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     at: Option<Timestamp>,
+    /// Put the objects of a deleted namespace, including its Secrets, into a new one that has its name
+    #[arg(long)]
+    into_recreated_namespace: bool,
     /// Bind retained PersistentVolumes to the new claims
     #[arg(long)]
     rebind_volumes: bool,
@@ -64,6 +67,13 @@ pub struct UndeleteArgs {
 enum StepError {
     #[error("its owner {0} was not created")]
     OwnerMissing(String),
+    #[error("its namespace was not created")]
+    NamespaceMissing,
+    #[error(
+        "the namespace {0} was created again, and may belong to somebody else now; to put the earlier \
+         objects into it, including Secrets, pass --into-recreated-namespace"
+    )]
+    NamespaceRecreated(String),
     #[error(transparent)]
     InvalidSegment(#[from] InvalidSegment),
     #[error(transparent)]

@@ -62,7 +62,16 @@ impl Step {
         self.remarks.extend(rules::remark_on_race(&self.object).map(str::to_owned));
     }
 
-    fn is(&self, kind: &str) -> bool {
+    /// Fails if `live` only has the name of this Namespace: it must not get the Secrets of an earlier tenant.
+    pub(super) fn check_tenant(&self, live: &Value, args: &UndeleteArgs) -> Result<(), StepError> {
+        let is_recreated = self.is("Namespace") && !rules::is_same_namespace(&self.object, live);
+        if is_recreated && !args.into_recreated_namespace {
+            return Err(StepError::NamespaceRecreated(self.object.name().to_owned()));
+        }
+        Ok(())
+    }
+
+    pub(super) fn is(&self, kind: &str) -> bool {
         !self.is_custom && self.object.kind() == kind
     }
 }
@@ -182,7 +191,10 @@ async fn compare_with_cluster(
     if let Some(live) = &live {
         step.state = match live.deletion_timestamp() {
             Some(_) => State::Failed("it is still being deleted; wait until it is gone".to_owned()),
-            None => State::Exists(live.uid().to_owned()),
+            None => {
+                step.check_tenant(live, args)?;
+                State::Exists(live.uid().to_owned())
+            }
         };
     }
 

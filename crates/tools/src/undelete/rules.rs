@@ -35,6 +35,10 @@ const BINDING_ANNOTATIONS: [&str; 3] = [
     "volume.kubernetes.io/selected-node",
 ];
 
+/// Annotation of an undeleted Namespace, with the UID of the deleted one. It is a part of the create, so an
+/// interrupted run leaves it too.
+const UNDELETED_FROM: &str = "pintle.dev/undeleted-from";
+
 /// Why an object is not created. `built_in` has all planned objects that are not custom ones.
 pub(super) fn skip_reason(object: &Value, is_custom: bool, built_in: &[Value]) -> Option<&'static str> {
     if object.deletion_timestamp().is_some() {
@@ -106,6 +110,11 @@ pub(super) fn for_create(deleted: &Value, is_custom: bool, keeps_status: bool) -
 
     match deleted.kind() {
         _ if is_custom => {}
+        "Namespace" => {
+            if let Some(annotation) = object.entry_at(&["metadata", "annotations", UNDELETED_FROM]) {
+                *annotation = deleted.uid().into();
+            }
+        }
         "Job" if deleted["spec"]["manualSelector"].as_bool() != Some(true) => {
             object.take_at(&["spec", "selector"]);
             for label in JOB_LABELS {
@@ -129,6 +138,11 @@ pub(super) fn for_create(deleted: &Value, is_custom: bool, keeps_status: bool) -
         _ => {}
     }
     object
+}
+
+/// Whether the Namespace `live` is `former`, or was created by an undelete of it.
+pub(super) fn is_same_namespace(former: &Value, live: &Value) -> bool {
+    live.uid() == former.uid() || live.text_at(&["metadata", "annotations", UNDELETED_FROM]) == former.uid()
 }
 
 /// Keeps the controller from erasing the disk of a PersistentVolume, which it would do at once if the claim is gone
@@ -215,6 +229,21 @@ mod tests {
 
             assert_eq!(skip_reason(&dependent, false, &[]).is_some(), is_skipped, "{kind} of {api_version}");
         }
+    }
+
+    #[test]
+    fn namespace_is_continued_only_by_its_own_undelete() {
+        let first = object(r#"{"kind":"Namespace","metadata":{"uid":"1"}}"#);
+        let mut undeleted = for_create(&first, false, false);
+        undeleted.set_meta("uid", Value::from("2"));
+        // As from an exported manifest.
+        let mut copy = undeleted.clone();
+        copy.set_meta("uid", Value::from("3"));
+
+        assert!(is_same_namespace(&first, &first));
+        assert!(is_same_namespace(&first, &undeleted));
+        assert!(!is_same_namespace(&undeleted, &copy));
+        assert!(is_same_namespace(&undeleted, &for_create(&undeleted, false, false)));
     }
 
     #[test]
