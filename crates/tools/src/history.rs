@@ -1,11 +1,13 @@
 //! `pintle history`: prints the changes of an object or in a namespace. The API server makes the diffs.
 
-use crate::history_client::{HistoryClient, NamespaceArgs, add_notes, parse_time};
+use crate::api_client::{ApiError, segment};
+use crate::history_client::{HistoryClient, NamespaceArgs, add_notes, collection_path, get, parse_time};
 use clap::Args;
 use console::style;
+use http::StatusCode;
 use pintle_apiserver::history::{ChangeAction, ChangesReport, ObjectChange};
 use pintle_archive::Timestamp;
-use pintle_command::failure::Failure;
+use pintle_command::failure::{Failure, failed};
 use pintle_command::runtime;
 use pintle_command::terminal::{self, diff_line, printable};
 use tokio::runtime::Builder;
@@ -48,7 +50,7 @@ pub struct HistoryArgs {
 /// Prints the changes, oldest first, and then what may be missing.
 ///
 /// # Errors
-/// If the server does not return them.
+/// If the server does not return them, or if there are none and the object or namespace does not exist.
 pub fn run(args: &HistoryArgs) -> Result<(), Failure> {
     runtime::block_on(&mut Builder::new_current_thread(), run_command(args))
 }
@@ -83,7 +85,37 @@ async fn run_command(args: &HistoryArgs) -> Result<(), Failure> {
     }
 
     notes.insert(0, summary(args, &parameters, count));
-    terminal::print(&(notes.join("\n") + "\n"))
+    terminal::print(&(notes.join("\n") + "\n"))?;
+
+    if count == 0 {
+        check_name(&client, args).await?;
+    }
+    Ok(())
+}
+
+/// Fails if the object or namespace is known not to exist, so that a mistyped name does not pass for a quiet one.
+async fn check_name(client: &HistoryClient, args: &HistoryArgs) -> Result<(), Failure> {
+    let object = args.object.join("/");
+    let (resource, name) = object.split_once('/').unwrap_or(("namespaces", client.namespace.as_str()));
+    // A note of the server names a resource that it does not have.
+    let Ok(resource) = client.discovery.named(resource) else { return Ok(()) };
+
+    let namespace = if resource.is_namespaced { client.namespace.as_str() } else { "" };
+    let collection = collection_path(&resource.api_version, namespace, &resource.plural).map_err(failed)?;
+    let path = format!("{collection}/{}", segment(name).map_err(failed)?);
+
+    match get(client, &path).await {
+        Ok(Some(_)) | Err(ApiError::Status { code: StatusCode::FORBIDDEN, .. }) => Ok(()),
+        Ok(None) if object.is_empty() => Err(Failure::with_help(
+            format!("the namespace {name:?} does not exist, and history has nothing of it in that time"),
+            "check --namespace; for a deleted one, go further back with --since",
+        )),
+        Ok(None) => Err(Failure::with_help(
+            format!("{object:?} does not exist, and history has no version of it"),
+            "check the name and --namespace",
+        )),
+        Err(error) => Err(failed(error)),
+    }
 }
 
 fn change_text(change: &ObjectChange) -> String {

@@ -1,6 +1,6 @@
-//! Requests to `/debug/history`, for `pintle history` and `pintle undelete`.
+//! Requests to `/debug/history` and for live objects, for `pintle history` and `pintle undelete`.
 
-use crate::api_client::{ApiClient, ApiError, KubeconfigArgs};
+use crate::api_client::{ApiClient, ApiError, InvalidSegment, KubeconfigArgs, segment};
 use crate::discovery::Discovery;
 use clap::Args;
 use http::StatusCode;
@@ -9,6 +9,8 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use pintle_archive::{TimeError, Timestamp};
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::{printable, progress_bar};
+use pintle_meta::Value;
+use pintle_meta::value::parse;
 use serde::de::DeserializeOwned;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -123,6 +125,32 @@ pub(crate) fn add_notes(notes: &mut Vec<String>, of_page: Vec<String>) {
         if !notes.contains(&line) {
             notes.push(line);
         }
+    }
+}
+
+/// Path of the objects of a resource. `namespace` is empty for a cluster-scoped one.
+pub(crate) fn collection_path(
+    api_version: &str,
+    namespace: &str,
+    plural: &str,
+) -> Result<String, InvalidSegment> {
+    let root = match api_version.split_once('/') {
+        Some((group, version)) => format!("/apis/{}/{}", segment(group)?, segment(version)?),
+        None => format!("/api/{}", segment(api_version)?),
+    };
+
+    if namespace.is_empty() {
+        return Ok(format!("{root}/{}", segment(plural)?));
+    }
+    Ok(format!("{root}/namespaces/{}/{}", segment(namespace)?, segment(plural)?))
+}
+
+/// `None` if the object does not exist.
+pub(crate) async fn get(client: &HistoryClient, path: &str) -> Result<Option<Value>, ApiError> {
+    match client.api.get(path).await {
+        Ok(body) => parse(&body).map(Some).map_err(|error| client.api.failed(error)),
+        Err(ApiError::Status { code: StatusCode::NOT_FOUND, .. }) => Ok(None),
+        Err(error) => Err(error),
     }
 }
 

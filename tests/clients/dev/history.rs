@@ -60,6 +60,7 @@ async fn changes_are_shown_and_deletions_are_undone() {
 
     fill_namespace(&mut dev).await;
     last_changes_are_shown_without_noise_and_secrets(&mut dev).await;
+    mistyped_names_are_errors(&dev).await;
     namespace_comes_back(&mut dev).await;
     object_comes_back_with_its_dependents(&mut dev).await;
     crd_comes_back_with_its_objects(&mut dev).await;
@@ -116,6 +117,13 @@ async fn last_changes_are_shown_without_noise_and_secrets(dev: &mut Dev) {
     let hidden = run(dev, "history secret/db -n shop").await;
     assert!(hidden.contains("key: (hidden") && !hidden.contains(PASSWORD), "{hidden}");
     assert_has(&run(dev, "history secret/db -n shop --show-secrets").await, &[PASSWORD]);
+}
+
+async fn mistyped_names_are_errors(dev: &Dev) {
+    run_as(dev, "kubeconfig", "history -n shpo").await.assert_failure(r#"namespace "shpo" does not exist"#);
+    run_as(dev, "kubeconfig", "history svc/wbe -n shop").await.assert_failure(r#""svc/wbe" does not exist"#);
+
+    assert_has(&run(dev, "history -n shop --since 0s").await, &["in the namespace shop"]);
 }
 
 async fn namespace_comes_back(dev: &mut Dev) {

@@ -2,9 +2,9 @@
 //! served, and a quota or a ServiceAccount to take effect.
 
 use super::plan::{State, Step};
-use super::{StepError, UndeleteArgs, collection_path, get, rules};
+use super::{StepError, UndeleteArgs, rules};
 use crate::api_client::{ApiError, segment};
-use crate::history_client::HistoryClient;
+use crate::history_client::{HistoryClient, collection_path, get};
 use crate::manifests::request_body;
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;

@@ -10,17 +10,14 @@ mod create;
 mod plan;
 mod rules;
 
-use crate::api_client::{ApiError, InvalidSegment, segment};
+use crate::api_client::{ApiError, InvalidSegment};
 use crate::history_client::{HistoryClient, NamespaceArgs, add_notes, parse_time};
 use clap::Args;
-use http::StatusCode;
 use pintle_apiserver::history::DeletedReport;
 use pintle_archive::Timestamp;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::runtime;
 use pintle_command::terminal::{self, columns, printable};
-use pintle_meta::Value;
-use pintle_meta::value::parse;
 use plan::{State, Step};
 use tokio::runtime::Builder;
 
@@ -172,26 +169,4 @@ fn summary(steps: &[Step], applies: bool) -> String {
 
 fn count(steps: &[Step], condition: impl Fn(&State) -> bool) -> usize {
     steps.iter().filter(|step| condition(&step.state)).count()
-}
-
-/// Path of the objects of a resource. `namespace` is empty for a cluster-scoped one.
-fn collection_path(api_version: &str, namespace: &str, plural: &str) -> Result<String, InvalidSegment> {
-    let root = match api_version.split_once('/') {
-        Some((group, version)) => format!("/apis/{}/{}", segment(group)?, segment(version)?),
-        None => format!("/api/{}", segment(api_version)?),
-    };
-
-    if namespace.is_empty() {
-        return Ok(format!("{root}/{}", segment(plural)?));
-    }
-    Ok(format!("{root}/namespaces/{}/{}", segment(namespace)?, segment(plural)?))
-}
-
-/// `None` if the object does not exist.
-async fn get(client: &HistoryClient, path: &str) -> Result<Option<Value>, ApiError> {
-    match client.api.get(path).await {
-        Ok(body) => parse(&body).map(Some).map_err(|error| client.api.failed(error)),
-        Err(ApiError::Status { code: StatusCode::NOT_FOUND, .. }) => Ok(None),
-        Err(error) => Err(error),
-    }
 }

@@ -1,8 +1,8 @@
 //! Orders the objects, and finds out which of them are missing. It only reads.
 
-use super::{StepError, UndeleteArgs, collection_path, get, rules};
+use super::{StepError, UndeleteArgs, rules};
 use crate::api_client::{ApiError, segment};
-use crate::history_client::HistoryClient;
+use crate::history_client::{HistoryClient, collection_path, get};
 use crate::manifests::Manifest;
 use http::StatusCode;
 use pintle_apiserver::history::DeletedObject;
