@@ -31,7 +31,8 @@ Examples:
   pintle trace get pods -n shop --as system:serviceaccount:shop:frontend
   pintle trace delete deploy/web --as jane
 
-Nothing is stored. The exit status is 1 if a request is rejected.
+Writes and deletes are dry runs, but an extension API server that ignores dryRun
+really performs them. The exit status is 1 if a request is rejected.
 You need the verb get on the non-resource URL /debug/trace.";
 
 /// Arguments of `pintle trace`.

@@ -414,3 +414,12 @@ async fn viewer_sees_only_names_of_what_they_may_read(fixture: &mut Fixture) {
         assert_lacks(seen.text(), &["takeover"]);
     }
 }
+
+#[tokio::test]
+async fn help_warns_of_servers_that_ignore_a_dry_run() {
+    let mut command = Command::new(pintle());
+    command.args(["trace", "--help"]);
+
+    let help = program::run(command, "", TIMEOUT).await.assert_success();
+    assert!(help.contains("extension API server that ignores dryRun"), "{help}");
+}
