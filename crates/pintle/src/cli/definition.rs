@@ -68,7 +68,7 @@ fn subcommands(flags: &FlagTable) -> [Command; 12] {
             )
             .after_help(ctl::EXAMPLES),
         subcommand::<TraceArgs>("trace")
-            .about("Show what the API server does with a request, stage by stage; stores nothing")
+            .about("Show what the API server does with a request, stage by stage")
             .after_help(trace::EXAMPLES),
         subcommand::<EncryptionArgs>("encryption")
             .about("Count stored values by their encryption key, or rewrite them with the current one")
