@@ -22,7 +22,7 @@ metric() { curl -sf http://127.0.0.1:23810/metrics | awk -v name="pintle_archive
 ticks() { awk '{ print $14 + $15 }' "/proc/$1/stat"; }
 megabytes() { awk -v name="$2:" '$1 == name { printf "%.0f MB", $2 * 1.024 / 1000 }' "/proc/$1/status"; }
 revision() { pintle ctl get / -w json | grep -o '"revision":[0-9]*' | cut -d: -f2; }
-timed() { command time -f "  $1: %e s, peak of the command %M KiB" "${@:2}" 2>&1 >output; }
+timed() { { command time -f "  $1: %e s, peak of the command %M KiB" "${@:2}" >output; } 2>&1; }
 is_archived() { [[ $(metric revision | cut -d. -f1) -ge $1 ]]; }
 
 retry() {
