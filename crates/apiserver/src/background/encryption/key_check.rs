@@ -135,7 +135,10 @@ async fn is_needed(server: &Server, cluster: ClusterIndex, resource: &GroupResou
     }
 
     // Its CRD may not be synced yet, or be unreadable itself.
-    let crd = server.apis.crds.cached().get("", &resource.to_string(), Freshness::Any).await;
+    let crds = server.apis.crds.cached();
+    let found = crds.view().get(&crds.key("", &resource.to_string()), Freshness::Any).await;
+    let has_no_crd = found.is_ok_and(|found| found.entry.is_none());
+
     let overridden = server.storage.clusters.index_of(&format!("{}/{}", resource.group, resource.resource));
-    [ClusterIndex::MAIN, overridden].contains(&cluster) && !matches!(crd, Ok(None))
+    [ClusterIndex::MAIN, overridden].contains(&cluster) && !has_no_crd
 }
