@@ -1,7 +1,7 @@
 //! The files of an archive. Each is created once, if it does not exist yet, and never changed.
 //!
 //! ```text
-//! segments/BLOCK/SEQUENCE          one chain for all timelines; whoever creates the next number continues it
+//! segments/BLOCK/SEQUENCE          one chain for all timelines; the creator of the next number continues it
 //! indexes/BLOCK                    keys in the segments of a complete block; only a shortcut
 //! snapshots/SEQUENCE-UUID/PART     all keys at the end of that segment; valid once a manifest names it
 //! snapshots/SEQUENCE-UUID/index    keys in these parts

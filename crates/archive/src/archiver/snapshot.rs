@@ -175,7 +175,9 @@ async fn next_page(
     let Some(range) = range else { return Ok(None) };
     let page = storage.range(RangeRequest::new(range).at(revision).limit(PAGE_KEYS)).await?;
 
-    let last = page.kvs.last().filter(|_| page.more);
-    let rest = last.map(|last| KeyRange::starting_at(successor(&last.key)));
+    let rest = match page.kvs.last() {
+        Some(last) if page.more => Some(KeyRange::starting_at(successor(&last.key))),
+        _ => None,
+    };
     Ok(Some((page.kvs, rest)))
 }

@@ -16,7 +16,7 @@ pub(super) fn of_image(image: &str) -> Option<KubernetesVersion> {
 
 /// Version that the tag of an image of Pintle selects; `None` for all other images.
 pub(super) fn selected_by(image: &str) -> Option<KubernetesVersion> {
-    of_image(image).filter(|_| image.contains("_pintle."))
+    if image.contains("_pintle.") { of_image(image) } else { None }
 }
 
 /// Version in the value of `--kubernetes-version`.

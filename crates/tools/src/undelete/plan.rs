@@ -110,8 +110,8 @@ pub(super) async fn make(
         let is_served = resource.is_some_and(|resource| resource.api_version == api_version);
 
         // The named object is wanted in any case.
-        let skipped = rules::skip_reason(&step.object, step.is_custom, &built_in).filter(|_| index > 0);
-        if let Some(reason) = skipped {
+        let is_named = index == 0;
+        if !is_named && let Some(reason) = rules::skip_reason(&step.object, step.is_custom, &built_in) {
             step.state = State::Skipped(reason);
         } else if is_served || restores_crd {
             compare_with_cluster(client, step, args).await?;

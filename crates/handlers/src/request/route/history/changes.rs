@@ -46,7 +46,9 @@ pub(super) async fn of_object(request: &HistoryRequest<'_>) -> Result<ChangesRep
     }
 
     let mut complete_after = first_visible;
-    if let Some(oldest) = versions.last().filter(|_| is_at_limit(&versions, limit)) {
+    if is_at_limit(&versions, limit)
+        && let Some(oldest) = versions.last()
+    {
         complete_after = oldest.revision;
         let count = versions.len();
         report.notes.push(format!("Only the last {count} versions were read; a higher limit may show more."));

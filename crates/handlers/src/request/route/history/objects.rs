@@ -134,13 +134,13 @@ impl<'a> Objects<'a> {
         consume_budget().await;
         let plain = self.server.storage.encryption.decrypt(&record.key, record.value.clone()).await?.value;
 
-        let object = match location.endpoint.filter(|_| !location.is_custom()) {
-            Some(endpoint) => {
+        let object = match location.endpoint {
+            Some(endpoint) if !location.is_custom() => {
                 let resource = &endpoint.resource;
                 let storage = resource.storage.as_ref().expect("only stored resources have locations");
                 form::from_stored(resource, storage, endpoint.version(), &plain, record.revision).ok()
             }
-            None => parse(&plain).ok(),
+            _ => parse(&plain).ok(),
         };
         object.filter(|object| object.as_map().is_some()).ok_or(Unreadable::Decode)
     }

@@ -82,8 +82,10 @@ impl Source<'_> {
                 }
             }
 
-            let Some(last) = page.kvs.last().filter(|_| page.more) else { break };
-            range = KeyRange::between(successor(&last.key), end.clone());
+            match page.kvs.last() {
+                Some(last) if page.more => range = KeyRange::between(successor(&last.key), end.clone()),
+                _ => break,
+            }
         }
         Ok(true)
     }
