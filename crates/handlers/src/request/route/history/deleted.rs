@@ -12,6 +12,7 @@ use pintle_archive::{Record, Timestamp};
 use pintle_context::mask_secret;
 use pintle_meta::value::to_json;
 use pintle_meta::{Object, Status, Value};
+use pintle_resources::placement_keys::prefix_of_crd;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
@@ -239,12 +240,6 @@ impl Page {
         }
         ControlFlow::Continue(())
     }
-}
-
-/// `example.com/widgets` for `widgets.example.com`.
-fn prefix_of_crd(name: &str) -> Option<String> {
-    let (plural, group) = name.split_once('.')?;
-    Some(format!("{group}/{plural}"))
 }
 
 async fn decode(request: &HistoryRequest<'_>, root: Location<'_>, record: &Record) -> Result<Value, Status> {
