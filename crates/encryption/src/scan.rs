@@ -4,7 +4,7 @@
 use crate::encryption::Encryption;
 use bytes::Bytes;
 use data_encoding::BASE64URL_NOPAD;
-use pintle_storage::key::{prefix_end, successor};
+use pintle_storage::key::prefix_end;
 use pintle_storage::{ClusterIndex, KeyRange, KeyValue, RangeRequest, Result, Storage};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -79,12 +79,10 @@ impl Scan {
         let Some(part) = self.parts.front_mut() else { return Ok(None) };
         let storage = Arc::clone(&part.storage);
         let range = KeyRange::between(part.start.clone(), part.end.clone());
-        let response = storage.range(RangeRequest::new(range).limit(PAGE_SIZE)).await?;
+        let response = storage.range(RangeRequest::new(range.clone()).limit(PAGE_SIZE)).await?;
 
-        if response.more
-            && let Some(last) = response.kvs.last()
-        {
-            part.start = successor(&last.key);
+        if let Some(rest) = response.rest_of(&range) {
+            part.start = rest.start().clone();
         } else {
             self.parts.pop_front();
         }

@@ -1,5 +1,6 @@
 //! Range requests: read keys now or at a past revision, in key order.
 
+use crate::key::successor;
 use crate::{KeyRange, KeyValue, Revision};
 
 /// Request to read a range of keys.
@@ -99,4 +100,20 @@ pub struct RangeResponse {
     pub more: bool,
     /// Number of keys in the range, regardless of the limit.
     pub count: u64,
+}
+
+impl RangeResponse {
+    /// The part of the requested `range` that the limit left out, where the next page is. `None` after the last page.
+    pub fn rest_of(&self, range: &KeyRange) -> Option<KeyRange> {
+        if !self.more {
+            return None;
+        }
+
+        let start = successor(&self.kvs.last()?.key);
+        match range {
+            KeyRange::Key(_) => None,
+            KeyRange::Between { end, .. } => Some(KeyRange::between(start, end.clone())),
+            KeyRange::From(_) => Some(KeyRange::starting_at(start)),
+        }
+    }
 }

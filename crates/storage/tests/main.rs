@@ -5,6 +5,7 @@ mod etcd_scripted;
 mod memory;
 mod memory_bounds;
 mod memory_model;
+mod pages;
 
 use pintle_storage::etcd::{Etcd, Options};
 

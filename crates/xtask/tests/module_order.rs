@@ -417,7 +417,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
         directory: "storage/src",
         levels: &[
             &["clusters", "etcd", "memory", "suite"],
-            &["switchable"],
+            &["pages", "switchable"],
             &["dial", "limits", "storage"],
             &["txn"],
             &["range", "watch"],

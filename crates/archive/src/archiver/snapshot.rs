@@ -9,13 +9,11 @@ use crate::files::{part_name, snapshot_index_name};
 use crate::format::{BATCH_BYTES, Index, KeyHashes, Record, add_key_names, compress};
 use crate::manifest::{Manifest, Position, Snapshot, Witness};
 use crate::time::Timestamp;
-use futures_util::{TryStreamExt, stream};
+use futures_util::TryStreamExt;
 use pintle_encryption::KeyName;
 use pintle_sources::Sources;
-use pintle_storage::key::successor;
-use pintle_storage::{KeyRange, KeyValue, RangeRequest, Revision, ScanStream, Storage};
+use pintle_storage::{KeyRange, RangeRequest, Revision, read_pages};
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 /// Number of keys in a page, from storage that has no scans. Each may have 1.5 MiB.
 const PAGE_KEYS: u64 = 256;
@@ -95,8 +93,11 @@ impl Archiver {
     async fn upload(&self, proposal: &mut Proposal) -> Result<()> {
         let at = proposal.snapshot.at;
         let revision = Revision::new(at.revision);
-        let scan = self.storage.scan(KeyRange::all(), revision).await?;
-        let mut batches = scan.unwrap_or_else(|| pages(Arc::clone(&self.storage), revision));
+        let request = RangeRequest::new(KeyRange::all()).at(revision).limit(PAGE_KEYS);
+        let mut batches = match self.storage.scan(KeyRange::all(), revision).await? {
+            Some(scan) => scan,
+            None => read_pages(&*self.storage, request),
+        };
 
         let mut index = Index::default();
         let mut records = Vec::new();
@@ -159,25 +160,4 @@ fn oldest_needed(manifest: &Manifest, new: &Snapshot, settings: &Settings) -> Op
     }
 
     if oldest > 0 { Some(snapshots[oldest].clone()) } else { None }
-}
-
-fn pages(storage: Arc<dyn Storage>, revision: Revision) -> ScanStream {
-    let next = move |rest| next_page(Arc::clone(&storage), revision, rest);
-    Box::pin(stream::try_unfold(Some(KeyRange::all()), next))
-}
-
-/// Returns a page, and the keys after it.
-async fn next_page(
-    storage: Arc<dyn Storage>,
-    revision: Revision,
-    range: Option<KeyRange>,
-) -> pintle_storage::Result<Option<(Vec<KeyValue>, Option<KeyRange>)>> {
-    let Some(range) = range else { return Ok(None) };
-    let page = storage.range(RangeRequest::new(range).at(revision).limit(PAGE_KEYS)).await?;
-
-    let rest = match page.kvs.last() {
-        Some(last) if page.more => Some(KeyRange::starting_at(successor(&last.key))),
-        _ => None,
-    };
-    Ok(Some((page.kvs, rest)))
 }

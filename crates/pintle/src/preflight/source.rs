@@ -5,11 +5,11 @@ use super::progress;
 use super::report::{Area, Report};
 use crate::backend::kine::KINE;
 use crate::options::{StorageBackend, StorageOptions};
+use futures_util::TryStreamExt;
 use pintle_command::etcd::{self, EtcdServers};
 use pintle_raftstore::backup::BackupKeys;
 use pintle_storage::etcd::{Etcd, Options};
-use pintle_storage::key::successor;
-use pintle_storage::{KeyRange, RangeRequest, RangeResponse, Storage, is_custom_prefix};
+use pintle_storage::{KeyRange, RangeRequest, Storage, is_custom_prefix, read_pages};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
@@ -105,7 +105,8 @@ impl Source {
     pub(super) fn count(&self, range: &KeyRange) -> Result<u64, String> {
         match self {
             Source::Etcd { client, runtime, .. } => {
-                Ok(read(client, runtime, RangeRequest::new(range.clone()).count_only())?.count)
+                let request = RangeRequest::new(range.clone()).count_only();
+                Ok(runtime.block_on(client.range(request)).map_err(|error| error.to_string())?.count)
             }
             Source::Snapshot(keys) => Ok(keys.keys().filter(|key| range.contains(key)).count() as u64),
         }
@@ -180,23 +181,14 @@ impl Source {
 fn visit_pages(
     client: &Etcd,
     runtime: &Handle,
-    mut request: RangeRequest,
+    request: RangeRequest,
     visit: &mut dyn FnMut(&[u8], &[u8]),
 ) -> Result<(), String> {
-    let (_, end) = request.range.to_etcd();
-    loop {
-        let page = read(client, runtime, request.clone().limit(PAGE_SIZE))?;
-        for entry in &page.kvs {
+    let mut pages = read_pages(client, request.limit(PAGE_SIZE));
+    while let Some(page) = runtime.block_on(pages.try_next()).map_err(|error| error.to_string())? {
+        for entry in &page {
             visit(&entry.key, entry.bytes()?);
         }
-
-        match page.kvs.last() {
-            Some(last) if page.more => request.range = KeyRange::from_etcd(successor(&last.key), end.clone()),
-            _ => return Ok(()),
-        }
     }
-}
-
-fn read(client: &Etcd, runtime: &Handle, request: RangeRequest) -> Result<RangeResponse, String> {
-    runtime.block_on(client.range(request)).map_err(|error| error.to_string())
+    Ok(())
 }

@@ -9,7 +9,6 @@ use super::client::Etcd;
 use super::connection::{Purpose, Session};
 use super::kv::SMALL_BYTES;
 use super::messages::{range_request, range_response};
-use crate::key::successor;
 use crate::{Consistency, Error, KeyRange, KeyValue, RangeRequest, RangeResponse, Reason, Result};
 
 /// Number of keys in the first page.
@@ -89,8 +88,8 @@ impl Etcd {
                 return Err(Error::TooLarge);
             }
 
-            let is_complete = !page.more || page.kvs.len() as u64 >= keys_left;
-            let last_key = page.kvs.last().map(|kv| kv.key.clone());
+            let is_at_limit = page.kvs.len() as u64 >= keys_left;
+            let rest = page.rest_of(&request.range);
             // Read all pages at the revision of the first one. It may be compacted meanwhile.
             next_request.revision = next_request.revision.or(Some(page.revision));
             let joined = match result.take() {
@@ -98,8 +97,8 @@ impl Etcd {
                 Some(joined) => join(joined, page),
             };
 
-            match last_key {
-                Some(last_key) if !is_complete => next_request.range = range_after(&last_key, &request.range),
+            match rest {
+                Some(rest) if !is_at_limit => next_request.range = rest,
                 _ => return Ok(joined),
             }
             result = Some(joined);
@@ -120,13 +119,6 @@ fn paged_read_error(error: Error, request: &RangeRequest) -> Error {
 fn join(mut joined: RangeResponse, page: RangeResponse) -> RangeResponse {
     joined.kvs.extend(page.kvs);
     RangeResponse { revision: page.revision, more: page.more, ..joined }
-}
-
-fn range_after(last_key: &[u8], range: &KeyRange) -> KeyRange {
-    match range {
-        KeyRange::Between { end, .. } => KeyRange::between(successor(last_key), end.clone()),
-        KeyRange::Key(_) | KeyRange::From(_) => KeyRange::starting_at(successor(last_key)),
-    }
 }
 
 fn kv_bytes(kv: &KeyValue) -> usize {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use futures_util::StreamExt;
-use pintle_storage::{Error as StorageError, KeyRange, KeyValue, RangeRequest, RangeResponse, Revision, key};
+use pintle_storage::{Error as StorageError, KeyRange, KeyValue, RangeRequest, RangeResponse, Revision};
 
 use super::get::GetResponse;
 use super::list::ListRequest;
@@ -12,7 +12,7 @@ use super::view::ResourceView;
 use crate::entry::Entry;
 use crate::error::{Error, Result};
 use crate::freshness::Freshness;
-use crate::resource::{Snapshot, starting_at};
+use crate::resource::Snapshot;
 
 impl ResourceView {
     pub(super) async fn get_from_storage(&self, key: &[u8], freshness: Freshness) -> Result<GetResponse> {
@@ -44,13 +44,11 @@ impl ResourceView {
             freshness = Freshness::Exact(revision);
 
             let beyond = response.count - response.kvs.len() as u64;
-            let next = response.kvs.last().map(|last| key::successor(&last.key));
+            let rest = response.rest_of(&range);
             entries.extend(response.kvs.into_iter().map(|kv| self.transient_entry(kv)));
 
-            match next {
-                Some(next) if response.more && (entries.len() as u64) < limit => {
-                    range = starting_at(&range, next);
-                }
+            match rest {
+                Some(rest) if (entries.len() as u64) < limit => range = rest,
                 _ => return Ok(Snapshot::of_read(revision, request.range.clone(), entries, beyond)),
             }
         }

@@ -398,13 +398,12 @@ impl ListReader {
         let request = RangeRequest::new(rest.clone()).limit(limit);
         let response = self.view.read(request, freshness).await?;
         self.revision = freshness.revision_of_read(response.revision);
+        self.rest = response.rest_of(rest);
 
         let beyond = response.count.saturating_sub(response.kvs.len() as u64);
         let entries: VecDeque<_> = response.kvs.into_iter().map(|kv| self.view.transient_entry(kv)).collect();
         self.source = Source::Storage { batch: self.next_batch_length(&entries, limit), beyond };
 
-        let last = if response.more { entries.back() } else { None };
-        self.rest = last.map(|last| starting_at(rest, key::successor(last.key())));
         self.batch = entries;
         self.is_filtered = false;
         Ok(())

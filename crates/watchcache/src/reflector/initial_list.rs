@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use pintle_storage::{
-    Consistency, Error, KeyRange, KeyValue, Payload, RangeRequest, RangeResponse, Result, Revision, key,
+    Consistency, Error, KeyRange, KeyValue, Payload, RangeRequest, RangeResponse, Result, Revision,
 };
 
 use super::Reflector;
@@ -86,16 +86,11 @@ async fn read_pages(context: &CacheContext, mut part: KeyRange, revision: Revisi
         let page = RangeRequest::new(part.clone()).at(revision).limit(context.page_size);
         let response = read_page(context, page).await?;
 
-        let next = response.kvs.last().map(|last| key::successor(&last.key));
+        let rest = response.rest_of(&part);
         key_values.extend(response.kvs.into_iter().map(|kv| copy_out_of_page(kv, context.buffers)));
 
-        match (next, part) {
-            (Some(next), KeyRange::Between { end, .. }) if response.more => {
-                part = KeyRange::between(next, end);
-            }
-            (Some(next), KeyRange::From(_)) if response.more => part = KeyRange::starting_at(next),
-            _ => return Ok(key_values),
-        }
+        let Some(rest) = rest else { return Ok(key_values) };
+        part = rest;
     }
 }
 

@@ -1,11 +1,12 @@
 //! What must hold before a move writes an object, and before it deletes the originals.
 
-use super::copy::{OBJECTS_PER_TXN, Pages, count, key_text};
+use super::copy::{OBJECTS_PER_TXN, PAGE_SIZE, count, key_text};
 use super::error::MoveError::{self, Source, Target};
 use super::transfer::Transfer;
+use futures_util::TryStreamExt;
 use pintle_apiserver::SERVER_KEY_PREFIXES;
 use pintle_sources::Sources;
-use pintle_storage::{KeyRange, KeyValue, Op, OpResponse, RangeRequest, Revision, Txn};
+use pintle_storage::{KeyRange, KeyValue, Op, OpResponse, RangeRequest, Revision, Txn, read_pages};
 
 /// Most revisions by which the target is raised. Each takes a write.
 const RAISE_MAX: u64 = 1_000_000;
@@ -104,8 +105,8 @@ impl Transfer<'_> {
                 continue;
             }
 
-            let mut pages = Pages::new(self.target, &range);
-            while let Some(page) = pages.next().await.map_err(Target)? {
+            let mut pages = read_pages(self.target, RangeRequest::new(range).limit(PAGE_SIZE));
+            while let Some(page) = pages.try_next().await.map_err(Target)? {
                 for copies in page.chunks(OBJECTS_PER_TXN) {
                     self.compare_with_source(copies).await?;
                 }

@@ -1,14 +1,13 @@
 //! Copies keys to another cluster. A key that exists there is never replaced.
 
 use super::error::MoveError::{self, Source, Target};
-use pintle_storage::key::successor;
 use pintle_storage::{
     Compare, Error as StorageError, KeyRange, KeyValue, LeaseId, Op, OpResponse, RangeRequest, Storage, Txn,
 };
 use std::collections::HashMap;
 
-/// Keys that are read at a time.
-const PAGE_SIZE: u64 = 512;
+/// Keys that are read at a time. Each page is read at the current revision, so compactions don't matter.
+pub(super) const PAGE_SIZE: u64 = 512;
 /// Most objects in one transaction. etcd allows 128 operations on the path to a nested one.
 pub(super) const OBJECTS_PER_TXN: usize = 64;
 /// Most bytes of keys and values in one transaction, unless it has a single object. etcd allows 1.5 MiB.
@@ -21,30 +20,6 @@ pub struct Moved {
     pub(crate) copied: u64,
     /// Objects whose keys the target had already.
     pub(crate) present: u64,
-}
-
-/// The keys of a range, in pages. Each page is read at the current revision, so compactions don't matter.
-pub(super) struct Pages<'a> {
-    storage: &'a dyn Storage,
-    /// `None` after the last page.
-    rest: Option<KeyRange>,
-}
-
-impl<'a> Pages<'a> {
-    pub(super) fn new(storage: &'a dyn Storage, range: &KeyRange) -> Pages<'a> {
-        Pages { storage, rest: Some(range.clone()) }
-    }
-
-    pub(super) async fn next(&mut self) -> Result<Option<Vec<KeyValue>>, StorageError> {
-        let Some(range) = self.rest.take() else { return Ok(None) };
-        let (_, end) = range.to_etcd();
-        let page = self.storage.range(RangeRequest::new(range).limit(PAGE_SIZE)).await?;
-
-        if page.more {
-            self.rest = page.kvs.last().map(|last| KeyRange::from_etcd(successor(&last.key), end));
-        }
-        Ok(Some(page.kvs))
-    }
 }
 
 /// Writes objects to the target. Those with a lease get one there that ends at about the same time.

@@ -1,13 +1,15 @@
 //! The steps of a move. Each can be repeated, and only the last one deletes objects.
 
 use super::checks::Revisions;
-use super::copy::{Copier, Moved, OBJECTS_PER_TXN, Pages, count};
+use super::copy::{Copier, Moved, OBJECTS_PER_TXN, PAGE_SIZE, count};
 use super::custom::Switch;
 use super::error::MoveError::{self, Source, Target};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use pintle_apiserver::{OverriddenResource, SERVER_KEY_PREFIXES};
 use pintle_command::terminal::progress_bar;
-use pintle_storage::{Compare, Error as StorageError, KeyRange, Op, Revision, Storage, Txn};
+use pintle_storage::{
+    Compare, Error as StorageError, KeyRange, Op, RangeRequest, Revision, Storage, Txn, read_pages,
+};
 use std::collections::BTreeSet;
 
 /// Name of the key that the command writes to the target for its own purposes, below the storage prefix.
@@ -101,8 +103,8 @@ impl<'a> Transfer<'a> {
         let bar = progress_bar(PROGRESS, "copying objects", self.count().await?);
         let mut copier = Copier::new(self.source, self.target);
         for range in self.ranges() {
-            let mut pages = Pages::new(self.source, &range);
-            while let Some(page) = pages.next().await.map_err(Source)? {
+            let mut pages = read_pages(self.source, RangeRequest::new(range).limit(PAGE_SIZE));
+            while let Some(page) = pages.try_next().await.map_err(Source)? {
                 copier.copy(&page).await?;
                 bar.inc(page.len() as u64);
             }

@@ -6,8 +6,10 @@ use pintle_archive::{Record, Timestamp};
 use pintle_flowcontrol::cpu::check_slice;
 use pintle_meta::Status;
 use pintle_resources::storage_status;
-use pintle_storage::key::{prefix_end, successor};
-use pintle_storage::{Error, KeyRange, RangeRequest, Revision, Storage, WatchRequest, WatchUpdate};
+use pintle_storage::key::prefix_end;
+use pintle_storage::{
+    Error, KeyRange, RangeRequest, Revision, Storage, WatchRequest, WatchUpdate, read_pages,
+};
 use std::io;
 use std::time::Duration;
 use tokio::task::coop::consume_budget;
@@ -71,20 +73,18 @@ impl Source<'_> {
         visit: Visitor<'_>,
     ) -> Result<bool, Status> {
         let end = prefix_end(prefix).expect("a prefix of text has an end");
-        let mut range = KeyRange::between(prefix.max(start).to_vec(), end.clone());
+        let range = KeyRange::between(prefix.max(start).to_vec(), end);
+        if range.bounds().is_none() {
+            return Ok(true);
+        }
 
-        while range.bounds().is_some() {
-            let request = RangeRequest::new(range).at(Revision::new(revision)).limit(KEYS_AT_ONCE);
-            let page = self.storage.range(request).await.map_err(storage_failure)?;
-            for kv in &page.kvs {
+        let request = RangeRequest::new(range).at(Revision::new(revision)).limit(KEYS_AT_ONCE);
+        let mut pages = read_pages(&*self.storage, request);
+        while let Some(page) = pages.try_next().await.map_err(storage_failure)? {
+            for kv in &page {
                 if visit(self.with_times(Record::of_value(kv, Timestamp(0)))?).is_break() {
                     return Ok(false);
                 }
-            }
-
-            match page.kvs.last() {
-                Some(last) if page.more => range = KeyRange::between(successor(&last.key), end.clone()),
-                _ => break,
             }
         }
         Ok(true)
