@@ -86,7 +86,7 @@ impl GateFlag {
     fn disabled_dependency(&self, gate: Gate, version: EffectiveVersion) -> Option<Gate> {
         gate.definition().dependencies.iter().find_map(|&dependency| {
             let can_be_set = History::of(dependency).at(version).is_some_and(|spec| !spec.is_locked);
-            let setting = self.setting(dependency, version).filter(|_| can_be_set);
+            let setting = if can_be_set { self.setting(dependency, version) } else { None };
 
             let is_requested = setting.unwrap_or_else(|| dependency.upstream_default_in(version));
             if is_requested { self.disabled_dependency(dependency, version) } else { Some(dependency) }

@@ -239,7 +239,8 @@ impl Dialer {
     }
 
     fn resolver_for(&self, url: &Uri) -> Option<&dyn Resolver> {
-        self.resolver.as_deref().filter(|_| self.proxies.choose(url).is_none())
+        let resolver = self.resolver.as_deref()?;
+        if self.proxies.choose(url).is_none() { Some(resolver) } else { None }
     }
 
     async fn open(&self, url: &Uri, (host, port): (String, u16)) -> io::Result<Stream> {

@@ -78,7 +78,7 @@ fn validate_resource_slice_spec(
     let max =
         if devices.list().iter().any(has_advanced_features) { ADVANCED_DEVICES_MAX } else { DEVICES_MAX };
     let is_1_37_or_later = gates.version() >= KubernetesVersion::new(37);
-    let old_devices = old.filter(|_| is_1_37_or_later).map(|old| old.get("devices"));
+    let old_devices = if is_1_37_or_later { old.map(|old| old.get("devices")) } else { None };
     validate_set(&devices, max, errors, by_name, |device, errors| {
         validate_device(device, old_devices.as_ref(), per_device_node_selection, gates, errors)
     });
