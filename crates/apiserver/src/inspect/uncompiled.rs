@@ -2,8 +2,8 @@
 //! and the schemas of CRDs with their patterns.
 
 use super::{is_crd, storage_of};
-use pintle_config::{Gate, default_gates};
-use pintle_meta::{EffectiveVersion, KubernetesVersion, Value};
+use pintle_catalog::validation::gates_of_stored_selectors;
+use pintle_meta::Value;
 use pintle_schema::Resource;
 use pintle_schema::structural::{AdditionalProperties, Structural};
 use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext};
@@ -77,13 +77,7 @@ fn add_patterns(schema: &Structural, path: &str, fields: &mut Vec<String>) {
 
 /// The scheduler evaluates selectors. The server only compiles them when it validates a write.
 fn of_selectors(resource: &Resource, object: &Value) -> Vec<String> {
-    // Stored selectors may use the syntax of any version, and features whose gates have been turned off since.
-    let version =
-        EffectiveVersion { min_compatibility: KubernetesVersion::NEWEST, ..EffectiveVersion::default() };
-    let gates = default_gates(version)
-        .with(Gate::DRAConsumableCapacity, true)
-        .with(Gate::DRAListTypeAttributes, true);
-    let context = ValidationContext { gates, ..ValidationContext::default() };
+    let context = ValidationContext { gates: gates_of_stored_selectors(), ..ValidationContext::default() };
 
     let mut errors = ErrorList::new();
     resource.validation.validate(

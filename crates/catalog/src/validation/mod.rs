@@ -41,6 +41,7 @@ pub use admissionregistration::{STATIC_SUFFIX, excluded_resources_named_by_rule,
 pub use certificates::parse_certificate_request;
 pub(crate) use core::validate_service_cluster_ips_related_fields;
 pub(crate) use pod::uses_restart_rules;
+pub use resource::gates_of_stored_selectors;
 
 use pintle_schema::{FeatureGates, MetadataValidation, Resource, Validation};
 use std::sync::Arc;

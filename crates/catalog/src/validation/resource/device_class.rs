@@ -2,7 +2,7 @@
 
 use super::lists::validate_slice;
 use super::requests::{ITEMS_MAX, validate_device_configuration};
-use super::selectors::{gates_of_stored, validate_selectors};
+use super::selectors::{gates_of_stored_selectors, validate_selectors};
 use crate::feature_gates::FeatureGates;
 use crate::validation::pod::is_extended;
 use pintle_meta::KubernetesVersion;
@@ -39,7 +39,7 @@ impl Validation for DeviceClass {
         } else if ctx.gates.version() >= KubernetesVersion::new(37) {
             None
         } else {
-            Some(gates_of_stored())
+            Some(gates_of_stored_selectors())
         };
         validate_device_class_spec(&object.get("spec"), gates, errors);
     }

@@ -19,6 +19,8 @@ mod taints;
 #[cfg(test)]
 mod tests;
 
+pub use selectors::gates_of_stored_selectors;
+
 use pintle_schema::Validation;
 
 /// Validation of a kind in this group; `None` if only its metadata is validated.

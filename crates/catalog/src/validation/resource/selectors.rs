@@ -14,8 +14,8 @@ use std::sync::Arc;
 /// See upstream: resource.CELSelectorExpressionMaxCost
 const COST_MAX: u64 = 1_000_000;
 
-/// Gates for stored selectors, which may use all libraries, and features that have been turned off since.
-pub(super) fn gates_of_stored() -> FeatureGates {
+/// Gates for stored device selectors, which may use all libraries, and features that have been turned off since.
+pub fn gates_of_stored_selectors() -> FeatureGates {
     // Later versions estimate some costs higher, which must not block the updates of an object.
     let emulation = KubernetesVersion::DEFAULT;
     let gates = default_gates(EffectiveVersion { emulation, min_compatibility: KubernetesVersion::NEWEST });
