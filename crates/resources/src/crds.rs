@@ -1,14 +1,14 @@
 //! CustomResourceDefinitions in the watch cache, and how far the served resources are synced with them.
 
-use crate::cached_resource::{CachedResource, decode_entry};
+use crate::cached_resource::CachedResource;
 use crate::storage_errors::cache_status;
 use crate::synced_revision::SyncedRevision;
 use parking_lot::Mutex;
 use pintle_catalog::custom::{has_condition, has_current_spec_conditions, is_true};
-use pintle_meta::{Status, Str, Value};
+use pintle_meta::{Status, Str};
 use pintle_schema::Resource;
 use pintle_storage::{Compare, Revision};
-use pintle_watchcache::{Entry, Freshness, WatchCache};
+use pintle_watchcache::{Freshness, WatchCache};
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
@@ -18,8 +18,6 @@ use tokio::time::{Instant, timeout_at};
 pub const API_EXTENSIONS_GROUP: &str = "apiextensions.k8s.io";
 /// Plural of CRDs.
 pub const CRD_PLURAL: &str = "customresourcedefinitions";
-/// Version in which CRDs are read.
-const VERSION: &str = "v1";
 
 /// How long a request waits for a CRD that was created just now.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(5);
@@ -97,14 +95,6 @@ impl Crds {
         &self.cached
     }
 
-    /// Decodes the CRD of an entry, in v1.
-    ///
-    /// # Errors
-    /// 500 if the stored bytes are not a CRD.
-    pub fn read(&self, entry: &Entry) -> Result<Value, Status> {
-        read_crd(self.cached.resource(), entry)
-    }
-
     /// Waits until the served resources include the CRD of a resource. False if there is none, or if its
     /// names are in use.
     ///
@@ -131,7 +121,7 @@ impl Crds {
         loop {
             let found = self.cached.view().get(&key, Freshness::Latest).await.map_err(cache_status)?;
             let Some(entry) = found.entry else { return Ok(false) };
-            let crd = self.read(&entry)?;
+            let crd = self.cached.decode(&entry)?;
 
             let state = synced.borrow_and_update().as_ref().and_then(|all| all.get(&name).copied());
             if state.is_some_and(|state| state.revision >= entry.mod_revision()) {
@@ -227,13 +217,4 @@ impl Crds {
 
 fn crd_name(resource: &Resource) -> Str {
     Str::from(format!("{}.{}", resource.names.plural, resource.group))
-}
-
-/// Decodes the CRD of an entry, in v1.
-///
-/// # Errors
-/// 500 if the stored bytes are not a CRD.
-pub fn read_crd(resource: &Resource, entry: &Entry) -> Result<Value, Status> {
-    let version = resource.version(VERSION).ok_or_else(Status::method_not_allowed)?;
-    decode_entry(resource, version, entry)
 }

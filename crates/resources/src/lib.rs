@@ -20,11 +20,11 @@ pub use aggregation::{
     ExtensionClient, ExtensionError, ExtensionEvent, ExtensionList, ExtensionResource, ExtensionTlsError,
 };
 pub use cached_resource::{
-    CachedResource, EntryMemo, ObjectInUse, decode_entry, decoded_size, indexed_field,
+    CachedResource, EntryMemo, ObjectInUse, decode_built_in, decode_entry, decoded_size, indexed_field,
 };
 pub use cluster_services::{ClientConfigError, ClusterServices, ServiceError, ServicePort};
 pub use conversion::{ConversionTable, Conversions};
-pub use crds::{API_EXTENSIONS_GROUP, CRD_PLURAL, Crds, SyncedCrd, read_crd};
+pub use crds::{API_EXTENSIONS_GROUP, CRD_PLURAL, Crds, SyncedCrd};
 pub use peers::{PeerClient, PeerError, PeerKey, Peers, ServedBy};
 pub use placements::Placements;
 pub use served::{

@@ -37,6 +37,17 @@ pub fn decode_entry(resource: &Resource, version: &Version, entry: &Entry) -> Re
         .map_err(|error| undecodable_status(entry.key(), &error))
 }
 
+/// The object of an entry of a built-in resource, in its storage version. CRDs are stored in a version that is not
+/// served, and are returned in their only served one.
+///
+/// # Errors
+/// As for [`decode_entry`].
+pub fn decode_built_in(resource: &Resource, entry: &Entry) -> Result<Value, Status> {
+    let stored = resource.storage.as_ref().and_then(|storage| resource.version(&storage.kind.version));
+    let version = stored.or(resource.versions.first()).expect("a built-in resource has a version");
+    decode_entry(resource, version, entry)
+}
+
 /// Reader of a field such as `spec.nodeName` in stored objects, which does not decode them.
 pub fn indexed_field(storage: &Storage, name: &str) -> IndexedField {
     let json: Vec<Str> = name.split('.').map(Str::from).collect();
@@ -86,8 +97,8 @@ impl CachedResource {
         self.view.key(self.namespace(namespace), name)
     }
 
-    /// Object with this name, in its storage version with defaults. `namespace` is ignored if the resource is
-    /// cluster-scoped.
+    /// Object with this name, with defaults, in the version of [`decode_built_in`]. `namespace` is ignored if the
+    /// resource is cluster-scoped.
     ///
     /// # Errors
     /// Errors of the watch cache, of storage and of decoding.
@@ -147,9 +158,7 @@ impl CachedResource {
     /// # Errors
     /// As for [`object`](Self::object).
     pub fn decode(&self, entry: &Entry) -> Result<Value, Status> {
-        let storage = self.resource.storage.as_ref().expect("the resource is stored");
-        let version = self.resource.version(&storage.kind.version).expect("the storage version exists");
-        decode_entry(&self.resource, version, entry)
+        decode_built_in(&self.resource, entry)
     }
 
     fn namespace<'a>(&self, namespace: &'a str) -> Option<&'a str> {

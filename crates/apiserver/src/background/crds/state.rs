@@ -3,7 +3,7 @@
 use pintle_catalog::custom::{self, CrdSource};
 use pintle_handlers::Server;
 use pintle_meta::{Object, ResourceVersion, Status, Str, Value};
-use pintle_resources::{SyncedCrd, read_crd};
+use pintle_resources::{SyncedCrd, decode_built_in};
 use pintle_schema::Resource;
 use pintle_storage::Revision;
 use pintle_watchcache::Entry;
@@ -44,11 +44,11 @@ impl CrdState {
         entry: &Arc<Entry>,
         old: Option<&CrdState>,
     ) -> Result<CrdState, Status> {
-        let crd = server.apis.crds.read(entry)?;
+        let crd = server.apis.crds.cached().decode(entry)?;
 
         let resource = server.apis.crds.cached().shared_resource();
         let stored = Arc::clone(entry);
-        let source = Arc::new(move || match read_crd(&resource, &stored) {
+        let source = Arc::new(move || match decode_built_in(&resource, &stored) {
             Ok(crd) => crd,
             Err(status) => {
                 tracing::error!(crd = stored.name(), %status, "CRD decoding failed");
