@@ -4,12 +4,21 @@ use super::objectives::{Recorder, Scope};
 use crate::client::Client;
 use crate::failure::Failure;
 use bytes::Bytes;
-use http::{HeaderMap, HeaderValue, header};
+use http::{HeaderMap, HeaderValue, StatusCode, header};
 use hyper::body::Incoming;
 use pintle_soak::Call;
 use pintle_transport::ApiEndpoint;
 use std::sync::Arc;
-use tokio::time::Instant;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// Name under which attempts are recorded that were rejected and then retried.
+pub(crate) const RETRIED: &str = "rejected, then retried";
+/// The delay doubles, as after a kubelet's failed mount. A request fails after five attempts.
+///
+/// See upstream: exponentialbackoff.initialDurationBeforeRetry
+const FIRST_RETRY_DELAY: Duration = Duration::from_millis(500);
+const LAST_RETRY_DELAY: Duration = Duration::from_secs(4);
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Role {
@@ -40,14 +49,33 @@ impl Actor {
 
     /// Sends a request for a single object that must succeed, and records its latency under `name`.
     pub(super) async fn send(&self, name: &'static str, call: &Call) -> Result<Bytes, Failure> {
-        let start = Instant::now();
-        let response = self.client.share().request(call).await?;
-        if !response.status.is_success() {
-            return Err(Failure::Server(format!("{name}: {}", response.status)));
-        }
+        self.send_with_retries(name, call, &[]).await
+    }
 
-        self.recorder.record(name, Scope::Object, start.elapsed(), response.body.len());
-        Ok(response.body)
+    /// Like [`send`](Self::send), but retries after these statuses. Each such attempt counts as a request, under
+    /// [`RETRIED`].
+    pub(super) async fn send_with_retries(
+        &self,
+        name: &'static str,
+        call: &Call,
+        transient: &[StatusCode],
+    ) -> Result<Bytes, Failure> {
+        let mut delay = FIRST_RETRY_DELAY;
+        loop {
+            let start = Instant::now();
+            let response = self.client.share().request(call).await?;
+            if response.status.is_success() {
+                self.recorder.record(name, Scope::Object, start.elapsed(), response.body.len());
+                return Ok(response.body);
+            }
+            if !transient.contains(&response.status) || delay > LAST_RETRY_DELAY {
+                return Err(Failure::Server(format!("{name}: {}", response.status)));
+            }
+
+            self.recorder.record(RETRIED, Scope::Object, start.elapsed(), response.body.len());
+            sleep(delay).await;
+            delay *= 2;
+        }
     }
 
     /// Sends a request that must succeed, and records nothing.

@@ -12,6 +12,7 @@ use crate::manifests::status::{self, Container};
 use crate::manifests::{self, Reference, manifest, set};
 use crate::objects::STAMP;
 use bytes::Bytes;
+use http::StatusCode;
 use pintle_soak::Call;
 use std::sync::Arc;
 use std::time::Duration;
@@ -109,7 +110,11 @@ impl Pod<'_> {
         set(&mut request, &["spec", "boundObjectRef", "uid"], uid);
 
         let path = self.cluster.layout.path(self.replica_set, "serviceaccounts/default/token");
-        self.kubelet.send("request a token", &Protobuf.create(path, &request)?).await.map(drop)
+        let create = Protobuf.create(path, &request)?;
+
+        // In kube-apiserver, NodeRestriction reads an informer that may not have the Pod or its binding yet.
+        let transient = [StatusCode::NOT_FOUND, StatusCode::FORBIDDEN];
+        self.kubelet.send_with_retries("request a token", &create, &transient).await.map(drop)
     }
 
     async fn delete(&self) -> Result<(), Failure> {
@@ -132,7 +137,9 @@ impl Pod<'_> {
 
     /// A kubelet gets the Pod before each patch.
     async fn status_patch(&self, container: Container, stamp: Option<&str>) -> Result<Call, Failure> {
-        let pod = self.kubelet.send("get a Pod", &Protobuf.get(self.path())).await?;
+        // The graph of kube-apiserver's Node authorizer may not have the Pod yet.
+        let get = Protobuf.get(self.path());
+        let pod = self.kubelet.send_with_retries("get a Pod", &get, &[StatusCode::FORBIDDEN]).await?;
 
         let patch = status::pod(metadata::uid(&pod)?, container, self.number, stamp);
         Ok(Protobuf.patch(format!("{}/status", self.path()), patch))

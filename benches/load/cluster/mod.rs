@@ -13,6 +13,7 @@ mod objectives;
 mod setup;
 mod watch;
 
+pub(crate) use actor::RETRIED;
 pub(crate) use kubelet::LEASES;
 
 use crate::args::{Encoding, Kind, at_least_one, positive};

@@ -176,6 +176,9 @@ impl Server {
     pub(super) async fn measure_cluster(&self, args: &CompareArgs) -> Result<Sample, Failure> {
         let endpoints = self.plane.all_endpoints(&self.plane.admin_endpoint()?)?;
         let measured = without_failures(cluster::run(&args.cluster, &endpoints, &self.plane.pids()).await?)?;
+        if let Some((name, line)) = measured.facts.iter().find(|(name, _)| *name == cluster::RETRIED) {
+            eprintln!("note: requests to {} that were {name}: {}", self.label, line.trim_start());
+        }
 
         let spent = Cost::new(&measured.cpu_by_process, endpoints.len());
         Ok(Sample::new(spent.per(measured.count() as f64), &measured))
