@@ -118,13 +118,13 @@ impl Apiserver {
         dial(self.address, &self.certificate(), None, &[protocol]).await.unwrap()
     }
 
-    /// Like `tls`, with this client certificate; its key lies beside it.
+    /// Like `tls`, with this client certificate. The key of `name.crt` is `name.key`.
     pub async fn tls_as(&self, certificate: &Path, protocol: &str) -> Tls {
         let identity = (certificate.to_owned(), certificate.with_extension("key"));
         dial(self.address, &self.certificate(), Some(identity), &[protocol]).await.unwrap()
     }
 
-    /// Opens a connection with this client certificate; its key lies beside it (`name.crt`, `name.key`).
+    /// Opens a connection with this client certificate. The key of `name.crt` is `name.key`.
     pub async fn connect_as(&self, certificate: &Path, protocol: Protocol) -> Connection {
         self.connect_with(&self.certificate(), certificate, protocol).await
     }

@@ -109,7 +109,7 @@ impl Connection {
         Ok(Connection { target: Some(target), ..connection })
     }
 
-    /// Like `to`, with this client certificate; its key lies beside it (`name.crt`, `name.key`).
+    /// Like `to`, with this client certificate. The key of `name.crt` is `name.key`.
     ///
     /// # Errors
     /// When the connection or the TLS handshake fails.

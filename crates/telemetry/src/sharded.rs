@@ -38,7 +38,7 @@ impl Sharded {
         &shards[start..start + self.first.len()]
     }
 
-    /// Counts updates anew. Otherwise a series with a few updates an hour would get its copies within days.
+    /// Resets the count of updates. Otherwise a series with a few updates an hour would get its copies within days.
     pub(crate) fn begin_period(&self) {
         self.updates.store(0, Ordering::Relaxed);
     }
