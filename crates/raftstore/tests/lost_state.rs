@@ -90,6 +90,9 @@ async fn a_member_with_a_damaged_installed_snapshot_fetches_another() {
     for (index, disk) in disks.iter().enumerate() {
         nodes.push(start(disk, index, 3, &transport).await.unwrap());
     }
+    for node in &nodes {
+        node.wait_until_bootstrapped().await;
+    }
 
     eventually!(nodes.iter().any(|node| node.leadership().is_leader)).await;
     put_keys(&nodes[0], 5).await;

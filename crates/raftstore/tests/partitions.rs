@@ -31,6 +31,11 @@ impl Cluster {
             transport.join(node.clone());
             nodes.push(node);
         }
+
+        // A member that has missed the first election votes only after a read through the leader.
+        for node in &nodes {
+            node.wait_until_bootstrapped().await;
+        }
         Cluster { transport, nodes, _directory: directory }
     }
 

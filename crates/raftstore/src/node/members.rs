@@ -111,13 +111,18 @@ impl Node {
         self.inner.update(id, &member, MemberPart::PeerUrls).await
     }
 
+    /// Waits until it is known that this member has not lost its data directory. Before that, it does not vote.
+    pub async fn wait_until_bootstrapped(&self) {
+        self.inner.bootstrap.completed().await;
+    }
+
     /// Announces this member's name, client URLs and supported cluster version to the others. Waits until it is known
     /// that the member has not lost its data directory.
     ///
     /// # Errors
     /// [`NodeError`].
     pub async fn announce(&self, name: &str, client_urls: Vec<String>) -> Result<()> {
-        self.inner.bootstrap.completed().await;
+        self.wait_until_bootstrapped().await;
         let id = self.inner.identity.member;
 
         let known = || self.inner.member(id).map(|own| own.member).ok_or(NodeError::MemberNotFound);

@@ -54,6 +54,7 @@ impl Cluster {
 
         for node in &cluster.nodes {
             eventually!(node.put(put("first", 1)).await.is_ok(), "a first write").await;
+            node.wait_until_bootstrapped().await;
         }
         cluster
     }

@@ -111,6 +111,11 @@ impl Members {
 
         join_all(members.client_urls.iter().map(|url| wait_listening(url))).await;
         members.leader().await;
+
+        // A member that has missed the first election votes only after a read through the leader.
+        for index in 0..count {
+            members.node(index).wait_until_bootstrapped().await;
+        }
         members
     }
 
