@@ -5,6 +5,7 @@ use crate::storage_errors::cache_status;
 use crate::synced_revision::SyncedRevision;
 use pintle_meta::Status;
 use pintle_watchcache::{Error as CacheError, Freshness, Placement, ResourceView, WatchCache};
+use std::sync::Arc;
 
 /// The records in the watch cache, and how far the placements of this server are synced with them.
 #[derive(Debug)]
@@ -42,7 +43,9 @@ impl Placements {
         let expected = match placement {
             Placement::Default => None,
             Placement::Override(fence) => Some(&fence.key),
-            Placement::Unreachable => return Err(cache_status(CacheError::Unreachable)),
+            Placement::Unreachable(reason) => {
+                return Err(cache_status(CacheError::Unreachable(Arc::clone(reason))));
+            }
         };
 
         let key = self.records.key(None, prefix);

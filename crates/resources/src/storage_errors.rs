@@ -14,7 +14,7 @@ pub fn cache_status(error: CacheError) -> Status {
             Status::expired(format!("too old resource version, the oldest is {oldest}"))
         }
         CacheError::NotReady => Status::too_many_requests("storage is (re)initializing", 1),
-        unreachable @ CacheError::Unreachable => {
+        unreachable @ CacheError::Unreachable(_) => {
             Status::service_unavailable(unreachable.to_string()).retry_after(1)
         }
         CacheError::Storage(error) => storage_status(&error),

@@ -27,12 +27,9 @@ pub enum Error {
     /// The cache is still loading, or its storage watch has been disconnected for too long.
     #[error("the watch cache is not ready")]
     NotReady,
-    /// The resource is [unreachable](crate::Placement::Unreachable).
-    #[error(
-        "the resource is in a storage cluster that this API server has not found; check that cluster, and \
-         --etcd-servers-overrides"
-    )]
-    Unreachable,
+    /// The resource is [unreachable](crate::Placement::Unreachable), for this reason.
+    #[error("this API server has not found the storage of the resource: {0}")]
+    Unreachable(Arc<str>),
     /// Storage returned an error.
     #[error(transparent)]
     Storage(#[from] pintle_storage::Error),

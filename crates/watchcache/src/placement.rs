@@ -14,8 +14,8 @@ pub enum Placement {
     Default,
     /// In the cluster that has this fence.
     Override(Arc<Fence>),
-    /// In a cluster that this server has not found. All reads fail, because the objects must not seem deleted.
-    Unreachable,
+    /// Not known to this server, for this reason. All reads fail, because the objects must not seem deleted.
+    Unreachable(Arc<str>),
 }
 
 /// Key that marks the cluster of a custom resource, and that its writes compare in place of the CRD.

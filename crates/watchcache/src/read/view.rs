@@ -42,8 +42,8 @@ impl ResourceView {
     /// # Errors
     /// [`Unreachable`](Error::Unreachable).
     pub fn check_reachable(&self) -> Result<()> {
-        match self.placement {
-            Placement::Unreachable => Err(Error::Unreachable),
+        match &self.placement {
+            Placement::Unreachable(reason) => Err(Error::Unreachable(Arc::clone(reason))),
             Placement::Default | Placement::Override(_) => Ok(()),
         }
     }

@@ -38,6 +38,13 @@ enum Obstacle {
     NoFence,
     #[error("a storage cluster does not respond; retrying")]
     Outage,
+    #[error(
+        "the cluster of its override has objects of which the main cluster has no record, as after a restore; \
+         serve them with `pintle ctl move-resources --merge`, or remove the entry from --etcd-servers-overrides"
+    )]
+    NoRecord,
+    #[error("its CRD is being deleted")]
+    Terminating,
     #[error("the main cluster has objects; move them with `pintle ctl move-resources`")]
     ObjectsInMain,
     #[error(
@@ -52,6 +59,20 @@ enum Obstacle {
     Changed,
 }
 
+impl Obstacle {
+    /// Placement that rejects all requests with this reason.
+    fn unreachable(self) -> Placement {
+        Placement::Unreachable(self.to_string().into())
+    }
+}
+
+/// Resource with an override, but without a record.
+struct Unmoved {
+    /// Create revision of its CRD. The reason says nothing about a later CRD of that name.
+    crd_created: Revision,
+    reason: Obstacle,
+}
+
 /// Keeps the placements of the watch cache equal to the records. All maps are by the prefixes of resources.
 #[derive(Default)]
 pub(super) struct PlacementController {
@@ -59,8 +80,8 @@ pub(super) struct PlacementController {
     recorded: BTreeMap<String, Bytes>,
     /// Resources with a record that are not served.
     unreachable: BTreeMap<String, Obstacle>,
-    /// Resources with an override that are in the main cluster.
-    unmoved: BTreeMap<String, Obstacle>,
+    /// Resources without a record. They are served from the main cluster, except with [`Obstacle::NoRecord`].
+    unmoved: BTreeMap<String, Unmoved>,
 }
 
 impl PlacementController {
@@ -73,49 +94,76 @@ impl PlacementController {
             let Some(prefix) = prefix_of_crd(crd.name()) else { continue };
             // Read once, because the cluster may be abandoned meanwhile.
             let cluster = server.storage.clusters.index_of(&prefix);
-            if cluster != ClusterIndex::MAIN && !self.recorded.contains_key(&prefix) && !crd.is_terminating()
-            {
-                let last = self.unmoved.get(&prefix).copied();
-                moves.push(async move {
-                    let outcome =
-                        attempt(server, cluster, last, move_resource(server, cluster, &prefix, crd)).await;
-                    (prefix, outcome)
-                });
+            if cluster == ClusterIndex::MAIN || self.recorded.contains_key(&prefix) {
+                continue;
             }
+
+            let known = self.unmoved.get(&prefix).filter(|known| known.crd_created == crd.create_revision());
+            let last = known.map(|known| known.reason);
+            moves.push(async move {
+                let outcome = match last {
+                    // It holds until there is a record, so that a later outage changes nothing.
+                    Some(Obstacle::NoRecord) => Err(Obstacle::NoRecord),
+                    _ => attempt(server, cluster, last, move_resource(server, cluster, &prefix, crd)).await,
+                };
+                (prefix, crd, last, outcome)
+            });
         }
 
         let outcomes = join_all(moves).await;
-        if outcomes.iter().any(|(_, outcome)| matches!(outcome, Ok(()) | Err(Obstacle::Changed))) {
+        // With `NoRecord` too: another server may have written the record since it was read.
+        let may_have_new_records = outcomes
+            .iter()
+            .any(|(.., outcome)| matches!(outcome, Ok(()) | Err(Obstacle::Changed | Obstacle::NoRecord)));
+        if may_have_new_records {
             let revision = server.apis.placements.records().current_revision().await.map_err(cache_status)?;
             self.apply_records(server, revision).await?;
         }
 
-        let reported = std::mem::take(&mut self.unmoved);
-        for (prefix, outcome) in outcomes {
+        let earlier = std::mem::take(&mut self.unmoved);
+        for (prefix, crd, last, outcome) in outcomes {
             let Err(reason) = outcome else { continue };
             if self.recorded.contains_key(&prefix) {
                 continue;
             }
 
-            if reason != Obstacle::Changed && reported.get(&prefix) != Some(&reason) {
+            let is_new = last != Some(reason);
+            if is_new && reason == Obstacle::NoRecord {
+                server.storage.cache.place(&prefix, reason.unreachable());
+                log_unreachable(&prefix, reason);
+            } else if is_new && !matches!(reason, Obstacle::Changed | Obstacle::Terminating) {
                 tracing::warn!(resource = %prefix, %reason, "storage override has no effect yet");
             }
-            self.unmoved.insert(prefix, reason);
+            self.unmoved.insert(prefix, Unmoved { crd_created: crd.create_revision(), reason });
+        }
+
+        // The CRD of a rejected resource is gone, or was created again.
+        for (prefix, Unmoved { reason, .. }) in earlier {
+            let is_rejected = self.obstacle(&prefix) == Some(Obstacle::NoRecord);
+            if reason == Obstacle::NoRecord && !is_rejected && !self.recorded.contains_key(&prefix) {
+                server.storage.cache.place(&prefix, Placement::Default);
+            }
         }
         Ok(())
     }
 
     /// Whether a new CRD has to wait. Once it is served, its first object would keep it in the main cluster.
     pub(super) fn is_undecided(&self, crd_name: &str) -> bool {
-        let obstacle = prefix_of_crd(crd_name).and_then(|prefix| self.unmoved.get(&prefix).copied());
+        let obstacle = prefix_of_crd(crd_name).and_then(|prefix| self.obstacle(&prefix));
         matches!(obstacle, Some(Obstacle::Outage | Obstacle::Changed))
     }
 
     /// Whether an obstacle may soon be gone without a change of CRDs or records.
     pub(super) fn needs_retry(&self) -> bool {
-        let mut obstacles = self.unreachable.values().chain(self.unmoved.values());
+        let of_unmoved = self.unmoved.values().map(|unmoved| &unmoved.reason);
+        let mut obstacles = self.unreachable.values().chain(of_unmoved);
         obstacles
             .any(|obstacle| matches!(obstacle, Obstacle::Outage | Obstacle::Changed | Obstacle::OtherServers))
+    }
+
+    /// Why a resource with an override has no record.
+    fn obstacle(&self, prefix: &str) -> Option<Obstacle> {
+        self.unmoved.get(prefix).map(|unmoved| unmoved.reason)
     }
 
     async fn apply_records(&mut self, server: &Server, revision: Revision) -> Result<(), Status> {
@@ -170,7 +218,7 @@ async fn apply_record(
         None => Ok(Placement::Default),
     };
 
-    let placement = found.clone().unwrap_or(Placement::Unreachable);
+    let placement = found.clone().unwrap_or_else(Obstacle::unreachable);
     if placement != server.storage.cache.placement(&prefix) {
         wait_for_deletions(server, &prefix, revision).await;
         server.storage.cache.place(&prefix, placement);
@@ -183,9 +231,13 @@ async fn apply_record(
 
     let reason = found.err()?;
     if last != Some(reason) {
-        tracing::error!(resource = %prefix, %reason, "storage of a custom resource not found; not serving it");
+        log_unreachable(&prefix, reason);
     }
     Some((prefix, reason))
+}
+
+fn log_unreachable(prefix: &str, reason: Obstacle) {
+    tracing::error!(resource = %prefix, %reason, "storage of a custom resource not found; not serving it");
 }
 
 /// Runs `work` on the cluster of a resource's override, with a timeout. After an outage it waits for the health check,
@@ -234,6 +286,13 @@ async fn move_resource(
     prefix: &str,
     crd: &Entry,
 ) -> Result<(), Obstacle> {
+    if has_unrecorded_objects(server, cluster, prefix).await.map_err(outage)? {
+        return Err(Obstacle::NoRecord);
+    }
+    if crd.is_terminating() {
+        return Err(Obstacle::Terminating);
+    }
+
     let view = server.storage.cache.resource(prefix);
     let first = view.snapshot(&ListRequest::new(view.range(None), Freshness::Any).limit(1)).await;
     if first.map_err(outage)?.iter().next().is_some() {
@@ -248,7 +307,7 @@ async fn move_resource(
     // A new key for each attempt, so that no other one can be recorded with it.
     let storage_prefix = &server.config.storage_prefix;
     let fence = placement_keys::fences(storage_prefix, prefix) + server.sources.uuid().as_str();
-    let is_empty = Compare::not_created_after(view.range(None), Revision::ZERO);
+    let is_empty = Compare::not_created_after(objects(server, prefix), Revision::ZERO);
     let other = server.storage.clusters.get(cluster);
     let create_fence = Txn::new().when(is_empty.clone()).then(Op::put(fence.clone(), ""));
     if !other.txn(create_fence).await.map_err(outage)?.succeeded {
@@ -269,6 +328,23 @@ async fn move_resource(
 
     other.txn(Txn::new().then(Op::delete(fence))).await.map_err(outage)?;
     Err(Obstacle::Changed)
+}
+
+/// Whether a move has brought objects to `cluster`, although the resource has no record. Without a fence they are
+/// someone else's, or the copies of a move that was interrupted.
+async fn has_unrecorded_objects(
+    server: &Server,
+    cluster: ClusterIndex,
+    prefix: &str,
+) -> Result<bool, Status> {
+    let fences = KeyRange::prefix(placement_keys::fences(&server.config.storage_prefix, prefix));
+    let other = server.storage.clusters.get(cluster);
+    if !has_keys(&**other, fences.clone()).await? || !has_keys(&**other, objects(server, prefix)).await? {
+        return Ok(false);
+    }
+
+    // If the main cluster has a fence, the override leads there.
+    Ok(!has_keys(&**server.storage.clusters.main(), fences).await?)
 }
 
 fn outage(error: impl std::fmt::Display) -> Obstacle {

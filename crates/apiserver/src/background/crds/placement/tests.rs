@@ -21,6 +21,8 @@ use tokio_util::task::TaskTracker;
 /// Simulated time within which a server does all that it can.
 const SETTLE: Duration = Duration::from_secs(12);
 const TABS: &str = "/registry/example.com/tabs/";
+const RECORD: &str = "/registry/apiextensions-placements/example.com/tabs";
+const FENCE: &str = "/registry/apiextensions-fences/example.com/tabs/1";
 
 #[tokio::test(start_paused = true)]
 async fn resource_is_only_served_from_its_cluster_until_its_crd_is_deleted() {
@@ -67,6 +69,60 @@ async fn resource_stays_in_the_main_cluster_while_it_has_objects() {
 
     assert_eq!(behind.create("c").await.unwrap_err().code, 503);
     assert_eq!((count(&*main, TABS).await, count(&*second, TABS).await), (0, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn objects_do_not_seem_deleted_after_the_main_cluster_has_lost_their_record() {
+    let second = Arc::new(Memory::new());
+    let server = TestServer::start(with_override(&Arc::new(Memory::new()), second.clone())).await;
+    server.define("tabs", "example.com").await;
+    server.create("a").await.unwrap();
+    drop(server);
+
+    // The backup is from before the CRD, from before the first object, or has an object.
+    for (has_crd, has_object) in [(false, false), (true, false), (true, true)] {
+        let main = Arc::new(Memory::new());
+        if has_crd {
+            let earlier = TestServer::start(Arc::clone(&main).into()).await;
+            earlier.define("tabs", "example.com").await;
+            if has_object {
+                earlier.create("old").await.unwrap();
+            }
+        }
+
+        let restored = TestServer::start(with_override(&main, second.clone())).await;
+        if !has_crd {
+            restored.define("tabs", "example.com").await;
+        }
+
+        let rejected = restored.get("a").await.unwrap_err();
+        assert_eq!(rejected.code, 503);
+        assert!(rejected.message.contains("move-resources --merge"), "{rejected}");
+        assert_eq!(restored.create("b").await.unwrap_err().code, 503);
+
+        // As that command does.
+        second.txn(Txn::new().then(Op::put(FENCE, ""))).await.unwrap();
+        let switch = Txn::new().then(Op::put(RECORD, FENCE)).then(Op::delete_range(KeyRange::prefix(TABS)));
+        main.txn(switch).await.unwrap();
+        sleep(SETTLE).await;
+        assert!(restored.get("a").await.unwrap().is_some());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn unused_fence_does_not_stop_a_resource_of_the_main_cluster() {
+    let main = Arc::new(Memory::new());
+    let earlier = TestServer::start(Arc::clone(&main).into()).await;
+    earlier.define("tabs", "example.com").await;
+    earlier.create("a").await.unwrap();
+    drop(earlier);
+
+    // The override leads to a cluster without objects, and then to the main one.
+    for other in [Arc::new(Memory::new()), Arc::clone(&main)] {
+        other.txn(Txn::new().then(Op::put(FENCE, ""))).await.unwrap();
+        let server = TestServer::start(with_override(&main, other)).await;
+        assert!(server.get("a").await.unwrap().is_some());
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -19,7 +19,7 @@ use bytes::Bytes;
 use pintle_admission::{EncodedQuota, QuotaReservation};
 use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_meta::{Object, ResourceVersion, Status};
-use pintle_resources::storage_status;
+use pintle_resources::{cache_status, storage_status};
 use pintle_storage::trace::{STAGE, shorten};
 use pintle_storage::{
     Compare, Error as StorageError, Op, Result as StorageResult, Revision, Txn, TxnResponse,
@@ -128,6 +128,9 @@ async fn put(
     allocation: &mut Allocation,
     options: CommitOptions,
 ) -> Result<CommitOutcome<LiveObject>, Status> {
+    // A create has read nothing, and the resource may lack the record that would fail its transaction.
+    ctx.view().check_reachable().map_err(cache_status)?;
+
     // Before the reservation of quota, for which other writes wait.
     yield_to_cohort().await;
 
