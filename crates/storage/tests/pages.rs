@@ -5,7 +5,7 @@ use pintle_storage::memory::Memory;
 use pintle_storage::{KeyRange, Op, RangeRequest, Revision, Storage, Txn, read_pages};
 
 async fn put(storage: &Memory, key: &'static str) -> Revision {
-    storage.txn(Txn::new().then(Op::put(key, "value"))).await.unwrap().revision
+    storage.txn(Txn::new().then(Op::put(key, "value"))).await.expect("the put succeeds").revision
 }
 
 #[tokio::test]
