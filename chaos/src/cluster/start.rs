@@ -59,7 +59,16 @@ impl Cluster {
                 self.grow(index).await?;
             }
         }
-        self.heal().await
+        self.heal().await?;
+
+        // A member that has missed the first election responds before it votes. It announces itself only afterwards.
+        // In smaller clusters, no fault leaves a majority.
+        if self.len() > 2 {
+            for index in 0..self.len() {
+                self.admin().await_announced(index).await?;
+            }
+        }
+        Ok(())
     }
 
     fn new_member(&self, index: usize, settings: &Settings<'_>) -> Result<Member, Failure> {
