@@ -84,6 +84,11 @@ pub(crate) async fn count_keys(node: &Node, request: RangeRequest) -> usize {
     node.range(&request).await.unwrap().kvs.len()
 }
 
+/// Waits until a member votes. One that has missed the first election does so only after a read through the leader.
+pub(crate) async fn wait_until_voting(node: &Node) {
+    tokio::time::timeout(TIMEOUT, node.wait_until_bootstrapped()).await.expect("the member votes");
+}
+
 /// Writes a snapshot of the applied state, and waits until consensus knows it.
 pub(crate) async fn snapshot(node: &Node) {
     let applied = node.progress().applied;

@@ -1,7 +1,7 @@
 //! Members whose disks have lost data: they recover everything that they acknowledged, fetch it from others,
 //! or fail to start and name the damaged file.
 
-use crate::fixtures::{in_process_options, put, snapshot};
+use crate::fixtures::{in_process_options, put, snapshot, wait_until_voting};
 use pintle_fakedisk::Disk;
 use pintle_raftstore::disk::MemoryVolume;
 use pintle_raftstore::files::Files;
@@ -91,7 +91,7 @@ async fn a_member_with_a_damaged_installed_snapshot_fetches_another() {
         nodes.push(start(disk, index, 3, &transport).await.unwrap());
     }
     for node in &nodes {
-        node.wait_until_bootstrapped().await;
+        wait_until_voting(node).await;
     }
 
     eventually!(nodes.iter().any(|node| node.leadership().is_leader)).await;

@@ -1,7 +1,7 @@
 //! Network partitions: a member without a quorum returns no linearizable reads, writes nothing, and disconnects its
 //! clients.
 
-use crate::fixtures::{get, in_process_options, put};
+use crate::fixtures::{get, in_process_options, put, wait_until_voting};
 use futures_util::StreamExt;
 use pintle_raftstore::embedded::Embedded;
 use pintle_raftstore::node::{Node, NodeError};
@@ -32,9 +32,8 @@ impl Cluster {
             nodes.push(node);
         }
 
-        // A member that has missed the first election votes only after a read through the leader.
         for node in &nodes {
-            node.wait_until_bootstrapped().await;
+            wait_until_voting(node).await;
         }
         Cluster { transport, nodes, _directory: directory }
     }

@@ -2,7 +2,7 @@
 
 mod recovery;
 
-use crate::fixtures::{self, count_keys, delete, get, in_process_options, operation, txn};
+use crate::fixtures::{self, count_keys, delete, get, in_process_options, operation, txn, wait_until_voting};
 use futures_util::future::join_all;
 use pintle_fakedisk::{Disk, LogWrites, PLENTY, Space};
 use pintle_raftstore::log;
@@ -54,7 +54,7 @@ impl Cluster {
 
         for node in &cluster.nodes {
             eventually!(node.put(put("first", 1)).await.is_ok(), "a first write").await;
-            node.wait_until_bootstrapped().await;
+            wait_until_voting(node).await;
         }
         cluster
     }

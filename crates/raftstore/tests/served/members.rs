@@ -1,7 +1,7 @@
 //! Members in one process, each with a data directory and sockets on the loopback interface.
 
 use super::pki::Pki;
-use crate::fixtures::options;
+use crate::fixtures::{options, wait_until_voting};
 use futures_util::future::join_all;
 use pintle_raftstore::etcd_api;
 use pintle_raftstore::node::{DataDirError, Node, Options, StartError};
@@ -112,9 +112,8 @@ impl Members {
         join_all(members.client_urls.iter().map(|url| wait_listening(url))).await;
         members.leader().await;
 
-        // A member that has missed the first election votes only after a read through the leader.
         for index in 0..count {
-            members.node(index).wait_until_bootstrapped().await;
+            wait_until_voting(members.node(index)).await;
         }
         members
     }
