@@ -2,7 +2,7 @@
 
 use crate::api_bench::ApiBenchArgs;
 use crate::cluster::ClusterArgs;
-use crate::compare::CompareArgs;
+use crate::compare::{BareServer, CompareArgs};
 use crate::flood_bench::FloodArgs;
 use crate::soak::SoakArgs;
 use clap::builder::RangedU64ValueParser;
@@ -146,6 +146,9 @@ pub(crate) enum Work {
     Soak(SoakArgs),
     /// Start several API servers, and compare the costs of the same requests
     Compare(CompareArgs),
+    /// One of the processes with which `compare` measures its limit
+    #[command(hide = true)]
+    BareServer(BareServer),
     /// Start an API server, and measure its CPU time for reads and writes of a Pod
     ApiBench(ApiBenchArgs),
     /// Start API servers, and measure the latency of one client while another one floods them

@@ -118,6 +118,7 @@ pub(crate) struct ControlPlane {
 }
 
 /// Self-signed certificate for an IP address with its key, as PEM. It has kubeadm's key type, RSA with 2048 bits.
+#[derive(Clone)]
 pub(crate) struct Certificate {
     pub(crate) pem: String,
     pub(crate) key_pem: String,

@@ -78,6 +78,10 @@ async fn run(args: &LoadArgs) -> Result<ExitCode, Failure> {
         Work::Cluster(cluster) => cluster::run(cluster, &[endpoint(args).await?], pids).await?,
         Work::Soak(soak) => return soak::run(soak, args).await,
         Work::Compare(compare) => return compare::run(compare, args).await.map(|()| ExitCode::SUCCESS),
+        Work::BareServer(server) => {
+            server.serve()?;
+            return Ok(ExitCode::SUCCESS);
+        }
         Work::ApiBench(bench) => return run_benchmark(api_bench::run(bench), args).await,
         Work::FloodBench(bench) => return run_benchmark(flood_bench::run(bench), args).await,
         Work::Clean => {

@@ -1,21 +1,25 @@
-//! The limit of a single write or consistent read: threads that only exchange its messages over TLS, and sync a log.
+//! The limit of a single write or consistent read: processes that only exchange its messages over TLS, and sync a log.
 //!
 //! A request passes an API server and the leader, which asks a majority for a read. All members sync a write, and the
-//! leader sends its event to each API server. The threads block on their sockets, and share an address space, so any
-//! real servers need more. Like theirs, the CPU time lacks that of the kernel's own threads.
+//! leader sends its event to each API server. Each process starts those that it sends to. Its standard input is the
+//! connection from its caller, and it ends when that closes, so none outlives the load generator.
 
-use super::bare_tls::{accept, client_config, server_config, thread_cpu_seconds};
+use super::bare_tls::{client_config, cpu_seconds, handshake, server_config};
 use super::counter::Access;
+use crate::args::at_least_one;
 use crate::control_plane::{Certificate, Shape};
+use clap::{Args, ValueEnum};
+use rustix::time::ClockId;
 use rustls::pki_types::ServerName;
-use rustls::{ClientConfig, ClientConnection, ServerConfig, ServerConnection, StreamOwned};
+use rustls::{ClientConnection, StreamOwned};
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::net::{TcpListener, TcpStream};
+use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::FileExt;
-use std::sync::Arc;
-use std::thread::{self, JoinHandle};
+use std::process::{Child, Command, Stdio};
 use std::time::Duration;
+use std::{env, thread};
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
@@ -24,6 +28,9 @@ const OBJECT: usize = 2048;
 const HEADER: usize = 64;
 /// Entries of a log, which is written beforehand and used as a ring. A sync of a growing file costs more.
 const LOG_ENTRIES: usize = 1024;
+/// Environment variables with PEM. A kill would leave files behind, and all users can read arguments.
+const CERTIFICATE: &str = "BARE_SERVER_CERTIFICATE";
+const KEY: &str = "BARE_SERVER_KEY";
 
 /// The requests of the only client.
 #[derive(Clone, Copy, Debug)]
@@ -34,140 +41,190 @@ pub(super) struct Requests {
     pub(super) rate: u32,
 }
 
-/// An API server or a member.
-#[derive(Default)]
-struct Node {
-    /// Sizes of the messages from and to its caller; a watcher sends no response.
-    request: usize,
-    response: usize,
-    /// Nodes that it waits for.
-    callees: Vec<Link>,
-    /// Nodes that it notifies afterwards.
-    watchers: Vec<Link>,
-    log: Option<File>,
+/// An API server or a member, as the arguments of its process.
+#[derive(Args, Clone, Copy, Debug)]
+pub(crate) struct BareServer {
+    role: Role,
+    access: Access,
+    #[arg(value_parser = at_least_one())]
+    members: usize,
+    #[arg(value_parser = at_least_one())]
+    apiservers: usize,
 }
 
-/// Connection to a running node.
+#[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
+enum Role {
+    /// The API server that takes the requests
+    Apiserver,
+    /// Another API server, which only receives events
+    Watcher,
+    Leader,
+    Follower,
+}
+
+/// Connection to a running process. Dropping it ends the process.
 struct Link {
+    server: BareServer,
     stream: StreamOwned<ClientConnection, TcpStream>,
-    request: usize,
-    response: usize,
-    /// Returns the CPU seconds of the node, and of all nodes behind it.
-    thread: JoinHandle<io::Result<f64>>,
-}
-
-struct Launcher {
-    server: Arc<ServerConfig>,
-    client: Arc<ClientConfig>,
-    requests: Requests,
+    process: Child,
 }
 
 /// Returns the CPU time of all API servers and members for one request, in microseconds.
 pub(super) async fn measure(requests: Requests, shape: Shape, certificate: &Certificate) -> io::Result<f64> {
-    let launcher =
-        Launcher { server: server_config(certificate)?, client: client_config(certificate)?, requests };
-    spawn_blocking(move || launcher.run(shape)).await.map_err(io::Error::other)?
+    let Shape { members, apiservers, .. } = shape;
+    let apiserver = BareServer { role: Role::Apiserver, access: requests.access, members, apiservers };
+    let certificate = certificate.clone();
+
+    let client = spawn_blocking(move || send(requests, apiserver.start(&certificate)?));
+    client.await.map_err(io::Error::other)?
 }
 
-impl Launcher {
-    fn run(&self, shape: Shape) -> io::Result<f64> {
-        let Requests { count, rate, .. } = self.requests;
-        let mut apiserver = self.start_all(shape)?;
-        let mut buffer = [0; OBJECT];
+fn send(requests: Requests, mut apiserver: Link) -> io::Result<f64> {
+    let Requests { count, rate, .. } = requests;
+    let mut buffer = [0; OBJECT];
 
-        let start = Instant::now();
-        for number in 0..count {
-            let due = start + Duration::from_secs_f64(number as f64 / f64::from(rate));
-            thread::sleep(due.saturating_duration_since(Instant::now()));
+    let start = Instant::now();
+    for number in 0..count {
+        let due = start + Duration::from_secs_f64(number as f64 / f64::from(rate));
+        thread::sleep(due.saturating_duration_since(Instant::now()));
 
-            apiserver.send(&buffer)?;
-            apiserver.receive(&mut buffer)?;
-        }
-        Ok(apiserver.finish()? * 1e6 / count as f64)
+        apiserver.send(&buffer)?;
+        apiserver.receive(&mut buffer)?;
     }
+    Ok(apiserver.finish()? * 1e6 / count as f64)
+}
 
-    /// Returns the API server that takes the requests.
-    fn start_all(&self, shape: Shape) -> io::Result<Link> {
-        let is_write = self.requests.access == Access::Write;
-        let request = if is_write { OBJECT } else { HEADER };
-        let member = || -> io::Result<Node> {
-            let log = if is_write { Some(create_log()?) } else { None };
-            Ok(Node { request, response: HEADER, log, ..Node::default() })
+impl BareServer {
+    /// Serves until the caller closes its connection. Then prints the CPU seconds of this process and of all behind it,
+    /// without their starts.
+    pub(crate) fn serve(self) -> io::Result<()> {
+        let certificate = Certificate { pem: variable(CERTIFICATE)?, key_pem: variable(KEY)? };
+        let start = |role: Role, count: usize| -> io::Result<Vec<Link>> {
+            let server = BareServer { role, ..self };
+            (0..count).map(|_| server.start(&certificate)).collect()
         };
 
-        let mut leader = member()?;
-        for _ in 0..asked_followers(self.requests.access, shape.members) {
-            leader.callees.push(self.start(member()?)?);
-        }
-        if is_write {
-            for _ in 0..shape.apiservers {
-                leader.watchers.push(self.start(Node { request: OBJECT, ..Node::default() })?);
-            }
-        }
+        let is_write = self.access == Access::Write;
+        let mut callees = match self.role {
+            Role::Apiserver => start(Role::Leader, 1)?,
+            Role::Leader => start(Role::Follower, asked_followers(self.access, self.members))?,
+            Role::Watcher | Role::Follower => Vec::new(),
+        };
+        let mut watchers = match self.role {
+            Role::Leader if is_write => start(Role::Watcher, self.apiservers - 1)?,
+            _ => Vec::new(),
+        };
+        let log = match self.role {
+            Role::Leader | Role::Follower if is_write => Some(create_log()?),
+            _ => None,
+        };
 
-        self.start(Node { request, response: OBJECT, callees: vec![self.start(leader)?], ..Node::default() })
+        // Last, as it tells the caller that all are ready.
+        let socket = TcpStream::from(io::stdin().as_fd().try_clone_to_owned()?);
+        let mut caller = handshake(socket, &server_config(&certificate)?)?;
+        let mut buffer = [0; OBJECT];
+
+        // The time that /proc shows for real servers. Its steps of 10 ms there are too coarse for these.
+        let cpu_before = cpu_seconds(ClockId::ProcessCPUTime);
+        for entry in (0..LOG_ENTRIES).cycle() {
+            match caller.read_exact(&mut buffer[..self.request_size()]) {
+                Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => break,
+                result => result?,
+            }
+            callees.iter_mut().try_for_each(|callee| callee.send(&buffer))?;
+
+            if let Some(log) = &log {
+                log.write_all_at(&buffer, (entry * OBJECT) as u64)?;
+                log.sync_data()?;
+            }
+
+            callees.iter_mut().try_for_each(|callee| callee.receive(&mut buffer))?;
+            caller.write_all(&buffer[..self.response_size()])?;
+
+            // The event follows the response.
+            match self.role {
+                Role::Leader if is_write => caller.write_all(&buffer)?,
+                Role::Apiserver if is_write => callees[0].stream.read_exact(&mut buffer)?,
+                _ => {}
+            }
+            watchers.iter_mut().try_for_each(|watcher| watcher.send(&buffer))?;
+        }
+        let cpu = cpu_seconds(ClockId::ProcessCPUTime) - cpu_before;
+
+        let others = callees.into_iter().chain(watchers).map(Link::finish).sum::<io::Result<f64>>()?;
+        writeln!(io::stdout(), "{}", cpu + others)
     }
 
-    fn start(&self, node: Node) -> io::Result<Link> {
+    fn start(self, certificate: &Certificate) -> io::Result<Link> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let address = listener.local_addr()?;
         let mut socket = TcpStream::connect(address)?;
         socket.set_nodelay(true)?;
+        let (accepted, _) = listener.accept()?;
 
-        let Node { request, response, .. } = node;
-        let config = Arc::clone(&self.server);
-        let count = self.requests.count;
-        let thread = thread::spawn(move || node.serve(accept(&listener, &config)?, count));
+        // The command is dropped at once: its copy of the socket would hide the end of the process.
+        let process = Command::new(env::current_exe()?)
+            .arg("bare-server")
+            .args([name(&self.role), name(&self.access)])
+            .args([self.members.to_string(), self.apiservers.to_string()])
+            .env(CERTIFICATE, &certificate.pem)
+            .env(KEY, &certificate.key_pem)
+            .stdin(OwnedFd::from(accepted))
+            .stdout(Stdio::piped())
+            .spawn()?;
 
-        let connection = ClientConnection::new(Arc::clone(&self.client), ServerName::from(address.ip()));
+        let connection = ClientConnection::new(client_config(certificate)?, ServerName::from(address.ip()));
         let mut connection = connection.map_err(io::Error::other)?;
         connection.complete_io(&mut socket)?;
-        Ok(Link { stream: StreamOwned::new(connection, socket), request, response, thread })
+        Ok(Link { server: self, stream: StreamOwned::new(connection, socket), process })
     }
-}
 
-impl Node {
-    /// An error closes the connections, which ends all other nodes.
-    fn serve(
-        mut self,
-        mut caller: StreamOwned<ServerConnection, TcpStream>,
-        count: usize,
-    ) -> io::Result<f64> {
-        let mut buffer = [0; OBJECT];
-
-        let cpu_before = thread_cpu_seconds();
-        for number in 0..count {
-            caller.read_exact(&mut buffer[..self.request])?;
-            self.callees.iter_mut().try_for_each(|callee| callee.send(&buffer))?;
-
-            if let Some(log) = &self.log {
-                log.write_all_at(&buffer, (number % LOG_ENTRIES * OBJECT) as u64)?;
-                log.sync_data()?;
-            }
-
-            self.callees.iter_mut().try_for_each(|callee| callee.receive(&mut buffer))?;
-            caller.write_all(&buffer[..self.response])?;
-            self.watchers.iter_mut().try_for_each(|watcher| watcher.send(&buffer))?;
+    fn request_size(self) -> usize {
+        match self.access {
+            Access::Read => HEADER,
+            Access::Write => OBJECT,
         }
-        let cpu = thread_cpu_seconds() - cpu_before;
+    }
 
-        let others = self.callees.into_iter().chain(self.watchers);
-        Ok(cpu + others.map(Link::finish).sum::<io::Result<f64>>()?)
+    fn response_size(self) -> usize {
+        match self.role {
+            Role::Apiserver => OBJECT,
+            Role::Leader | Role::Follower => HEADER,
+            Role::Watcher => 0,
+        }
     }
 }
 
 impl Link {
     fn send(&mut self, buffer: &[u8]) -> io::Result<()> {
-        self.stream.write_all(&buffer[..self.request])
+        self.stream.write_all(&buffer[..self.server.request_size()])
     }
 
     fn receive(&mut self, buffer: &mut [u8]) -> io::Result<()> {
-        self.stream.read_exact(&mut buffer[..self.response])
+        self.stream.read_exact(&mut buffer[..self.server.response_size()])
     }
 
+    /// Ends the process, and returns the CPU seconds that it prints.
     fn finish(self) -> io::Result<f64> {
-        self.thread.join().map_err(|_| io::Error::other("a thread of the bare servers has panicked"))?
+        let Link { server, stream, process } = self;
+        drop(stream);
+
+        let output = process.wait_with_output()?;
+        if !output.status.success() {
+            let role = name(&server.role);
+            return Err(io::Error::other(format!("the bare {role} has ended with {}", output.status)));
+        }
+        String::from_utf8_lossy(&output.stdout).trim().parse::<f64>().map_err(io::Error::other)
     }
+}
+
+fn name(value: &impl ValueEnum) -> String {
+    value.to_possible_value().expect("no variant is skipped").get_name().to_owned()
+}
+
+fn variable(name: &str) -> io::Result<String> {
+    env::var(name)
+        .map_err(|_| io::Error::other(format!("{name} is not set\nhelp: run `pintle-load compare`")))
 }
 
 /// With the leader, half of the members are a majority.
@@ -178,6 +235,7 @@ fn asked_followers(access: Access, members: usize) -> usize {
     }
 }
 
+/// The file has no name, so nothing is left of it.
 fn create_log() -> io::Result<File> {
     let mut log = tempfile::tempfile()?;
     // Entry by entry: one large write may be cached in large pages, which a sync writes whole.
@@ -192,22 +250,10 @@ fn create_log() -> io::Result<File> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::net::Ipv4Addr;
 
     #[test]
     fn read_needs_a_majority_and_write_reaches_all() {
         assert_eq!([1, 2, 3, 5].map(|members| asked_followers(Access::Read, members)), [0, 1, 1, 2]);
         assert_eq!([1, 2, 3, 5].map(|members| asked_followers(Access::Write, members)), [0, 1, 2, 4]);
-    }
-
-    #[tokio::test]
-    async fn all_nodes_finish_their_reads_and_writes() {
-        let certificate = Certificate::generate(Ipv4Addr::LOCALHOST.into()).unwrap();
-        let shape = Shape { apiservers: 2, members: 3, storage_clusters: 1 };
-
-        for access in [Access::Read, Access::Write] {
-            let cost = measure(Requests { access, count: 3, rate: 1000 }, shape, &certificate).await.unwrap();
-            assert!(cost > 0.0, "{access:?}");
-        }
     }
 }

@@ -50,7 +50,7 @@ fn write(
     load: &Fanout,
     event_size: usize,
 ) -> io::Result<f64> {
-    let streams = (0..load.connections).map(|_| accept(listener, config));
+    let streams = (0..load.connections).map(|_| handshake(listener.accept()?.0, config));
     let mut streams = streams.collect::<io::Result<Vec<_>>>()?;
 
     let watchers_each = load.all_watchers.div_ceil(load.connections);
@@ -58,7 +58,7 @@ fn write(
     let writes = load.writes();
 
     let start = Instant::now();
-    let cpu_before = thread_cpu_seconds();
+    let cpu_before = cpu_seconds(ClockId::ThreadCPUTime);
     for number in 0..writes {
         let due = start + Duration::from_secs_f64(number as f64 / load.rate);
         std::thread::sleep(due.saturating_duration_since(Instant::now()));
@@ -67,7 +67,7 @@ fn write(
             stream.write_all(&frames)?;
         }
     }
-    let cpu = thread_cpu_seconds() - cpu_before;
+    let cpu = cpu_seconds(ClockId::ThreadCPUTime) - cpu_before;
 
     for stream in &mut streams {
         stream.conn.send_close_notify();
@@ -76,11 +76,10 @@ fn write(
     Ok(cpu * 1e6 / writes as f64 / (watchers_each * load.connections) as f64)
 }
 
-pub(super) fn accept(
-    listener: &TcpListener,
+pub(super) fn handshake(
+    mut socket: TcpStream,
     config: &Arc<ServerConfig>,
 ) -> io::Result<StreamOwned<ServerConnection, TcpStream>> {
-    let (mut socket, _) = listener.accept()?;
     socket.set_nodelay(true)?;
 
     let mut connection = ServerConnection::new(Arc::clone(config)).map_err(io::Error::other)?;
@@ -89,8 +88,8 @@ pub(super) fn accept(
     Ok(StreamOwned::new(connection, socket))
 }
 
-pub(super) fn thread_cpu_seconds() -> f64 {
-    let time = clock_gettime(ClockId::ThreadCPUTime);
+pub(super) fn cpu_seconds(clock: ClockId) -> f64 {
+    let time = clock_gettime(clock);
     time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
 }
 

@@ -5,6 +5,7 @@ use super::callgrind::Callgrind;
 use crate::control_plane::ControlPlane;
 use crate::failure::Failure;
 use crate::measure::{cpu_since, cpu_times};
+use clap::ValueEnum;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -33,7 +34,7 @@ pub(super) struct Cost {
 }
 
 /// What a batch does to the server.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
 pub(super) enum Access {
     Read,
     Write,

@@ -16,6 +16,7 @@ mod server;
 mod worker;
 
 pub(crate) use args::CompareArgs;
+pub(crate) use bare_raft::BareServer;
 
 use crate::args::LoadArgs;
 use crate::failure::Failure;

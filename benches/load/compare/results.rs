@@ -28,7 +28,7 @@ pub(super) struct Line {
     pub(super) values: Vec<f64>,
     /// Further quantities of the same measurement, which have no bar.
     pub(super) details: Vec<Line>,
-    /// The CPU time of threads that only exchange the messages over TLS, and sync.
+    /// The CPU time of bare servers, which only exchange the messages over TLS, and sync.
     pub(super) bare_tls: Option<f64>,
     /// For events: the 99th percentile of their delay on each server, in milliseconds.
     pub(super) delays: Vec<f64>,

@@ -1,6 +1,7 @@
 //! Tests of `pintle-load` with a server: each type of load executes and counts its requests.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
+mod bare_server;
 mod soak;
 
 use pintle_meta::value::parse;
