@@ -7,6 +7,7 @@ use crate::frames::Stamp;
 use crate::measure::{Measured, Meter, measure, used};
 use crate::namespaces::make_namespaces;
 use crate::objects::TestObject;
+use crate::pace::Pace;
 use crate::pool::Pool;
 use crate::progress::{bar, for_each};
 use crate::requests::ensure;
@@ -21,7 +22,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep};
 
 /// Number of watches that are opened in parallel.
 const CONCURRENT_OPENS: usize = 64;
@@ -181,10 +182,11 @@ impl Watchers {
         let started = Instant::now();
 
         let write_object = |index: usize| async move {
+            let mut pace = Pace::default();
             for number in (index as u64..args.writes()).step_by(self.objects.len()) {
-                sleep_until(started + Duration::from_secs_f64(number as f64 / args.rate)).await;
+                let start = pace.wait(started + Duration::from_secs_f64(number as f64 / args.rate)).await;
                 let _permit = in_flight.acquire().await.expect("the semaphore is never closed");
-                self.update(index, args.encoding).await?;
+                self.update(index, args.encoding, start).await?;
                 bar.inc(1);
             }
             Ok::<_, Failure>(())
@@ -196,11 +198,13 @@ impl Watchers {
         Ok(())
     }
 
-    async fn update(&self, index: usize, encoding: Encoding) -> Result<(), Failure> {
+    /// The delay of the event counts from `start`.
+    async fn update(&self, index: usize, encoding: Encoding, start: Instant) -> Result<(), Failure> {
         let object = &self.objects[index];
         let change = self.sent[index].load(Ordering::Relaxed) + 1;
         let small = |number: u64| u32::try_from(number).unwrap_or(u32::MAX);
-        let stamp = Stamp { object: small(index as u64), change: small(change), sent: self.meter.now() };
+        let sent = (start - self.meter.started).as_nanos() as u64;
+        let stamp = Stamp { object: small(index as u64), change: small(change), sent };
 
         let call = encoding.update(object.path(), &object.document(&stamp.text()))?;
         self.writers.client(index).must(&call).await?;

@@ -24,6 +24,7 @@ mod manifests;
 mod measure;
 mod namespaces;
 mod objects;
+mod pace;
 mod plot;
 mod pool;
 mod progress;

@@ -43,7 +43,8 @@ pub(crate) struct CompareArgs {
     #[arg(long, value_delimiter = ',', default_value = "1", value_parser = one_or_two())]
     #[arg(requires = "members")]
     storage_clusters: Vec<usize>,
-    /// Also measure each row of single objects at this number of requests per second
+    /// Also measure each row of single objects at this number of requests per second; latency then counts from the
+    /// time at which a request is due
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     pub(super) rate: Option<u32>,
     /// Number of measurements of each row and server; the median counts

@@ -23,7 +23,7 @@ use pintle_benches::usage;
 use pintle_meta::Value;
 use pintle_transport::ApiEndpoint;
 use std::time::Duration;
-use tokio::time::{Instant, interval_at};
+use tokio::time::Instant;
 
 /// For each API server.
 const CONNECTIONS: usize = 4;
@@ -253,13 +253,15 @@ async fn send(workers: &mut [Worker], requests: usize, rate: Option<u32>) -> Res
     let meter = Meter::new();
     let count = workers.len();
     let start = Instant::now();
-    let pace = |number: usize| {
-        let gap = Duration::from_secs(1) / rate?;
-        Some(interval_at(start + gap.mul_f64(number as f64), gap.mul_f64(count as f64)))
+    let schedule = |worker: usize| {
+        move |request: usize| {
+            let seconds = (request * count + worker) as f64 / f64::from(rate?);
+            Some(start + Duration::from_secs_f64(seconds))
+        }
     };
 
-    let sends =
-        workers.iter_mut().enumerate().map(|(number, worker)| worker.send(requests, pace(number), &meter));
+    let workers = workers.iter_mut().enumerate();
+    let sends = workers.map(|(number, worker)| worker.send(requests, schedule(number), &meter));
     let work = async { try_join_all(sends).await.map(drop) };
     measure(String::new(), "requests", &[], &meter, work).await
 }

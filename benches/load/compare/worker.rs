@@ -7,11 +7,12 @@ use crate::client::Client;
 use crate::failure::Failure;
 use crate::manifests::status::{self, Container};
 use crate::measure::Meter;
+use crate::pace::Pace;
 use crate::{manifests, objects};
 use pintle_meta::{Object, Value};
 use pintle_soak::Call;
 use std::ops::Range;
-use tokio::time::{Instant, Interval};
+use tokio::time::Instant;
 
 pub(super) struct Worker {
     pub(super) client: Client,
@@ -43,26 +44,27 @@ impl Worker {
         Ok(())
     }
 
-    /// With a `pace`, each request waits for a tick.
+    /// `due` returns the time of the request with a number, or `None` to send it at once.
     pub(super) async fn send(
         &mut self,
         requests: usize,
-        mut pace: Option<Interval>,
+        due: impl Fn(usize) -> Option<Instant>,
         meter: &Meter,
     ) -> Result<(), Failure> {
-        for _ in 0..requests {
-            if let Some(pace) = &mut pace {
-                pace.tick().await;
-            }
+        let mut pace = Pace::default();
+        for number in 0..requests {
             self.turn += 1;
             let call = self.next_call()?;
 
-            let sent_at = Instant::now();
+            let start = match due(number) {
+                Some(due) => pace.wait(due).await,
+                None => Instant::now(),
+            };
             match self.operation {
                 Operation::RenewLease => self.object = self.client.fetch(&call).await?,
                 _ => self.client.discard(&call).await?,
             }
-            meter.took(sent_at.elapsed(), 0);
+            meter.took(start.elapsed(), 0);
         }
         Ok(())
     }
