@@ -84,6 +84,17 @@ pub(crate) struct ClusterArgs {
     seconds: u32,
 }
 
+impl ClusterArgs {
+    pub(crate) fn describe(&self) -> String {
+        let ClusterArgs { nodes, pods_per_node, .. } = self;
+        format!("{nodes} nodes with {pods_per_node} Pods each, {} new Pods per second", self.pod_rate())
+    }
+
+    fn pod_rate(&self) -> f64 {
+        self.pod_rate.unwrap_or(self.nodes as f64 / 50.0)
+    }
+}
+
 /// All actors, and what they share.
 struct Cluster {
     layout: Layout,
@@ -110,7 +121,7 @@ pub(crate) async fn run(
     let (cluster, watches) = Cluster::start(layout, endpoints).await?;
     cluster.recorder.forget_latencies();
 
-    let rate = args.pod_rate.unwrap_or(args.nodes as f64 / 50.0);
+    let rate = args.pod_rate();
     let title = format!(
         "cluster of {} nodes, {} Pods and {} watches, {rate} new Pods per second",
         args.nodes,

@@ -141,16 +141,31 @@ impl CompareArgs {
         Ok(())
     }
 
-    /// What a reader of the results must know.
-    pub(super) fn settings(&self) -> String {
+    /// What a reader of the results must know, in lines that fit into the chart.
+    pub(super) fn settings(&self) -> Vec<String> {
         let CompareArgs { clients, watchers, pods, .. } = self;
-        let load = format!("{watchers} watchers, lists of {pods} Pods; TLS, RBAC, admission, audit, fsync");
-        let Some(members) = self.members else { return format!("{clients} clients, {load}") };
+        let factor = if self.storage_clusters.contains(&2) { " and storage cluster" } else { "" };
+
+        let mut lines = vec![
+            format!("Control plane: {}; TLS, RBAC, admission, audit, fsync.", self.control_plane()),
+            format!("Saturated: {clients} clients per API server{factor} send without a pause."),
+        ];
+        if let Some(rate) = self.rate {
+            lines.push(format!("{rate}/s: requests are due at this rate; a slower server falls behind."));
+        }
+
+        lines.push(format!("List: {pods} Pods to one client. Event: to one of {watchers} watchers."));
+        if self.rows.contains(&Row::Cluster) {
+            lines.push(format!("Simulated cluster: {}.", self.cluster.describe()));
+        }
+        lines
+    }
+
+    fn control_plane(&self) -> String {
+        let Some(members) = self.members else { return "1 API server".to_owned() };
 
         let apiservers: Vec<String> = self.apiservers.iter().map(usize::to_string).collect();
-        let apiservers = apiservers.join("/");
-        let factor = if self.storage_clusters.contains(&2) { " per storage cluster" } else { "" };
-        format!("{members} members, {apiservers} API servers with {clients} clients each{factor}, {load}")
+        format!("{} API servers and {members} storage members with mutual TLS", apiservers.join("/"))
     }
 }
 
@@ -215,10 +230,20 @@ mod tests {
 
     #[test]
     fn settings_say_that_a_second_storage_cluster_has_its_own_clients() {
-        let settings = |words: &str| parse(words).unwrap().settings();
+        let settings = |words: &str| parse(words).unwrap().settings().concat();
 
-        assert!(settings("--members 3 pintle").contains("64 clients each, "));
-        assert!(settings("--members 3 --storage-clusters 1,2 pintle").contains("each per storage cluster, "));
+        assert!(settings("--members 3 pintle").contains("64 clients per API server send"));
+        assert!(settings("--members 3 --storage-clusters 1,2 pintle").contains("server and storage cluster"));
+    }
+
+    #[test]
+    fn settings_name_the_shape_the_rate_and_the_simulated_cluster() {
+        let args = parse("--members 3 --apiservers 2 --rate 200 --rows cluster pintle").unwrap();
+        let settings = args.settings().concat();
+
+        for part in ["2 API servers and 3 storage members", "200/s: ", "100 nodes with 30 Pods each"] {
+            assert!(settings.contains(part), "{settings}");
+        }
     }
 
     #[test]

@@ -6,13 +6,15 @@ use crate::plot::escaped;
 
 const WIDTH: usize = 800;
 const MARGIN: usize = 16;
-const HEADER_HEIGHT: usize = 72;
+/// Without the lines of the settings.
+const HEADER_HEIGHT: usize = 92;
+const NOTE_HEIGHT: usize = 16;
 const ROW_HEIGHT: usize = 24;
-const FOOTER_HEIGHT: usize = 68;
-/// Left edge of the bars.
-const AXIS: usize = 230;
+const FOOTER_HEIGHT: usize = 48;
+/// Left edge of the bars. The longest title fits before it, even in a font as wide as DejaVu Sans.
+const AXIS: usize = 300;
 /// Length of the longest bar; its ratio follows.
-const BAR_MAX: f64 = 360.0;
+const BAR_MAX: f64 = 270.0;
 /// Center of the arrows between the two values of a row.
 const ARROWS: usize = 712;
 
@@ -28,7 +30,8 @@ pub(super) fn svg(results: &Results) -> String {
     let title = format!("Cost of {first}, divided by that of {last}");
     let subtitle = "Longer is better. Times are the CPU time of all server processes for one operation.";
 
-    let bottom = HEADER_HEIGHT + results.lines.len() * ROW_HEIGHT;
+    let top = HEADER_HEIGHT + results.settings.len() * NOTE_HEIGHT;
+    let bottom = top + results.lines.len() * ROW_HEIGHT;
     let height = bottom + FOOTER_HEIGHT;
     let size = format!(r#"width="{WIDTH}" height="{height}""#);
     let scale = BAR_MAX / results.largest_ratio();
@@ -41,17 +44,20 @@ pub(super) fn svg(results: &Results) -> String {
         format!(r#"<rect class="page" {size} rx="6"/>"#),
         text("title", MARGIN, 30, "start", &title),
         text("note", MARGIN, 50, "start", subtitle),
+        text("note", WIDTH - MARGIN, top - 10, "end", &format!("{first} → {last}")),
     ];
+    for (index, setting) in results.settings.iter().enumerate() {
+        elements.push(text("note", MARGIN, 72 + index * NOTE_HEIGHT, "start", &escaped(setting)));
+    }
     for (index, line) in results.lines.iter().enumerate() {
-        elements.extend(row(line, HEADER_HEIGHT + index * ROW_HEIGHT, scale));
+        elements.extend(row(line, top + index * ROW_HEIGHT, scale));
     }
 
     let equal = AXIS + scale.round() as usize;
     elements.extend([
-        format!(r#"<path class="equal" d="M{equal} {}V{bottom}"/>"#, HEADER_HEIGHT - 6),
+        format!(r#"<path class="equal" d="M{equal} {}V{bottom}"/>"#, top - 6),
         text("note", equal, bottom + 12, "middle", "equal"),
-        text("note", MARGIN, bottom + 38, "start", &escaped(&results.settings)),
-        text("note", MARGIN, bottom + 54, "start", &escaped(&results.machine.to_string())),
+        text("note", MARGIN, bottom + 34, "start", &escaped(&results.machine.to_string())),
         "</svg>\n".to_owned(),
     ]);
     elements.join("\n")
@@ -101,7 +107,7 @@ mod tests {
         let svg = svg(&example());
 
         assert_eq!(svg.matches(r#"<rect class="bar""#).count(), 2);
-        assert!(svg.contains(r#"width="360""#) && svg.contains(r#"width="120""#), "{svg}");
+        assert!(svg.contains(r#"width="270""#) && svg.contains(r#"width="90""#), "{svg}");
         assert!(svg.contains("a&lt;b") && !svg.contains("a<b"), "{svg}");
     }
 

@@ -147,9 +147,13 @@ async fn measure_row(
     let medians: Vec<Sample> = samples.into_iter().map(median).collect();
     let unit = if args.instructions { "instructions" } else { "µs" };
     let mut line = Line::new(row.name(), row.title(), unit, column(&medians, |sample| sample.cost.total));
-    if let Load::Requests(_, Some(rate)) = load {
-        line.name.push_str("-at-rate");
-        line.title.push_str(&format!(", {rate}/s"));
+    match load {
+        Load::Requests(_, Some(rate)) => {
+            line.name.push_str("-at-rate");
+            line.title.push_str(&format!(", {rate}/s"));
+        }
+        Load::Requests(_, None) if !row.is_list() => line.title.push_str(", saturated"),
+        _ => {}
     }
 
     if !args.instructions {

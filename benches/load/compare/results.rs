@@ -13,7 +13,7 @@ pub(super) const PER_SECOND: &str = "1/s";
 pub(super) struct Results {
     pub(super) labels: Vec<String>,
     pub(super) lines: Vec<Line>,
-    pub(super) settings: String,
+    pub(super) settings: Vec<String>,
     pub(super) machine: Machine,
 }
 
@@ -112,7 +112,7 @@ impl Results {
                 table.push_str(&format!("; p99 of the delay is {delays} ms at {rates} writes a second"));
             }
         }
-        format!("{table}\n{}\n{}\n", self.settings, self.machine)
+        format!("{table}\n{}\n{}\n", self.settings.join("\n"), self.machine)
     }
 
     fn header(&self) -> Vec<String> {
@@ -139,7 +139,7 @@ impl Results {
         to_pretty_json(&Value::from([
             ("servers", self.labels.iter().map(|label| Value::from(label.as_str())).collect()),
             ("rows", self.lines.iter().map(Line::json).collect()),
-            ("settings", self.settings.as_str().into()),
+            ("settings", self.settings.join(" ").into()),
             ("machine", self.machine.to_string().into()),
         ]))
     }
@@ -190,7 +190,7 @@ pub(super) mod tests {
         Results {
             labels: vec!["a<b".to_owned(), "new".to_owned()],
             lines,
-            settings: "1 client".to_owned(),
+            settings: vec!["1 client".to_owned()],
             machine,
         }
     }

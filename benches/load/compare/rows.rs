@@ -114,7 +114,7 @@ impl Row {
             Row::ListProtobuf => "list Pods, protobuf",
             Row::ListByLabel => "list by a label, no match",
             Row::TwoResources => "create a ConfigMap or a Secret",
-            Row::Cluster => "request of a cluster",
+            Row::Cluster => "request of a simulated cluster",
             Row::Failover => "resume all watches after a kill",
         }
     }
