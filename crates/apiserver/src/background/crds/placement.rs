@@ -196,7 +196,16 @@ impl PlacementController {
             }
         }
 
-        self.unreachable = join_all(changes).await.into_iter().flatten().collect();
+        self.unreachable.clear();
+        for (prefix, reason) in join_all(changes).await.into_iter().flatten() {
+            if recorded.contains_key(&prefix) {
+                self.unreachable.insert(prefix, reason);
+            } else {
+                // No CRD has this revision, so the reason is checked again.
+                self.unmoved.insert(prefix, Unmoved { crd_created: Revision::ZERO, reason });
+            }
+        }
+
         self.recorded = recorded;
         server.apis.placements.synced_revision().set(listed.revision());
         Ok(())
@@ -215,7 +224,12 @@ async fn apply_record(
     let cluster = server.storage.clusters.index_of(&prefix);
     let found = match key {
         Some(key) => attempt(server, cluster, last, find_fence(server, cluster, &prefix, key)).await,
-        None => Ok(Placement::Default),
+        // A restore may have removed the record. Then the objects must not seem deleted, not even for a moment.
+        None => match attempt(server, cluster, last, check_no_record_is_lost(server, cluster, &prefix)).await
+        {
+            Err(Obstacle::NoRecord) => Err(Obstacle::NoRecord),
+            _ => Ok(Placement::Default),
+        },
     };
 
     let placement = found.clone().unwrap_or_else(Obstacle::unreachable);
@@ -286,9 +300,7 @@ async fn move_resource(
     prefix: &str,
     crd: &Entry,
 ) -> Result<(), Obstacle> {
-    if has_unrecorded_objects(server, cluster, prefix).await.map_err(outage)? {
-        return Err(Obstacle::NoRecord);
-    }
+    check_no_record_is_lost(server, cluster, prefix).await?;
     if crd.is_terminating() {
         return Err(Obstacle::Terminating);
     }
@@ -330,21 +342,23 @@ async fn move_resource(
     Err(Obstacle::Changed)
 }
 
-/// Whether a move has brought objects to `cluster`, although the resource has no record. Without a fence they are
+/// Fails if a move has brought objects to `cluster`, although the resource has no record. Without a fence they are
 /// someone else's, or the copies of a move that was interrupted.
-async fn has_unrecorded_objects(
+async fn check_no_record_is_lost(
     server: &Server,
     cluster: ClusterIndex,
     prefix: &str,
-) -> Result<bool, Status> {
+) -> Result<(), Obstacle> {
     let fences = KeyRange::prefix(placement_keys::fences(&server.config.storage_prefix, prefix));
     let other = server.storage.clusters.get(cluster);
-    if !has_keys(&**other, fences.clone()).await? || !has_keys(&**other, objects(server, prefix)).await? {
-        return Ok(false);
+    let has_fence = has_keys(&**other, fences.clone()).await.map_err(outage)?;
+    if !has_fence || !has_keys(&**other, objects(server, prefix)).await.map_err(outage)? {
+        return Ok(());
     }
 
     // If the main cluster has a fence, the override leads there.
-    Ok(!has_keys(&**server.storage.clusters.main(), fences).await?)
+    let is_main = has_keys(&**server.storage.clusters.main(), fences).await.map_err(outage)?;
+    if is_main { Ok(()) } else { Err(Obstacle::NoRecord) }
 }
 
 fn outage(error: impl std::fmt::Display) -> Obstacle {

@@ -8,12 +8,13 @@ use pintle_meta::{Status, Str, Value};
 use pintle_resources::{PeerKey, ResourceEndpoint};
 use pintle_storage::memory::{Memory, TxnHook};
 use pintle_storage::{KeyRange, Op, RangeRequest, Storage, StorageClusters, Txn, TxnResponse};
+use pintle_watchcache::Placement;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::task::JoinSet;
+use tokio::task::{JoinSet, yield_now};
 use tokio::time::sleep;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
@@ -107,6 +108,23 @@ async fn objects_do_not_seem_deleted_after_the_main_cluster_has_lost_their_recor
         sleep(SETTLE).await;
         assert!(restored.get("a").await.unwrap().is_some());
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn running_server_never_serves_a_resource_as_empty_when_its_record_is_lost() {
+    let main = Arc::new(Memory::new());
+    let server = TestServer::start(with_override(&main, Arc::new(Memory::new()))).await;
+    server.define("tabs", "example.com").await;
+    server.create("a").await.unwrap();
+
+    main.txn(Txn::new().then(Op::delete(RECORD))).await.unwrap();
+    for _ in 0..1000 {
+        assert_ne!(server.server.storage.cache.placement("example.com/tabs"), Placement::Default);
+        yield_now().await;
+    }
+
+    sleep(SETTLE).await;
+    assert!(server.get("a").await.unwrap_err().message.contains("move-resources --merge"));
 }
 
 #[tokio::test(start_paused = true)]
