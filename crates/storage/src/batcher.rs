@@ -3,7 +3,7 @@
 //!
 //! A batch is due when most of the writers that were active during the previous one are back, and at the latest
 //! one interval after that batch. So a lone writer never waits, nor does the first write after a pause, and a
-//! fixed set of writers waits only for each other.
+//! fixed set of writers waits only for each other. An [urgent](with_urgency) write makes its batch due at once.
 
 use std::time::Duration;
 
@@ -17,6 +17,20 @@ const INTERVAL: Duration = Duration::from_millis(4);
 const WRITERS_MIN: usize = 4;
 /// Size at which a batch is always due. A larger one would save no more, and leave the processors idle.
 const FULL: usize = 32;
+
+tokio::task_local! {
+    static IS_URGENT: bool;
+}
+
+/// Runs `work`, whose writes wait for no others if it `is_urgent`. It is a hint, which other storage than ours ignores.
+pub fn with_urgency<F: Future>(is_urgent: bool, work: F) -> impl Future<Output = F::Output> {
+    IS_URGENT.scope(is_urgent, work)
+}
+
+/// Whether the current work is urgent.
+pub(crate) fn is_urgent() -> bool {
+    IS_URGENT.try_get().unwrap_or(false)
+}
 
 /// Queue from many writers to one consumer. It has no limit, so each user must limit its own items.
 #[derive(Debug)]
@@ -35,6 +49,8 @@ struct State<T> {
     peak: usize,
     /// When the next batch is due at the latest.
     deadline: Instant,
+    /// When an urgent write may end a wait again.
+    next_urgent: Instant,
     is_closed: bool,
 }
 
@@ -54,8 +70,15 @@ impl<T> Batcher<T> {
     }
 
     fn with_interval(interval: Duration) -> Batcher<T> {
-        let state =
-            State { items: Vec::new(), writers: 0, peak: 0, deadline: Instant::now(), is_closed: false };
+        let now = Instant::now();
+        let state = State {
+            items: Vec::new(),
+            writers: 0,
+            peak: 0,
+            deadline: now,
+            next_urgent: now,
+            is_closed: false,
+        };
         Batcher { interval, state: Mutex::new(state), changed: Notify::new() }
     }
 
@@ -69,8 +92,10 @@ impl<T> Batcher<T> {
         state.items.push(item);
         state.writers += 1;
         state.peak = state.peak.max(state.writers);
+        let has_ended_wait = is_urgent() && state.end_wait(self.interval);
+
         // The first item makes the consumer wait for the deadline. Later ones only wake it if the batch is due.
-        let wakes_consumer = state.items.len() == 1 || state.has_enough();
+        let wakes_consumer = state.items.len() == 1 || has_ended_wait || state.has_enough();
         drop(state);
 
         if wakes_consumer {
@@ -125,6 +150,19 @@ impl<T> State<T> {
         // Some writers do not come back.
         let expected = self.peak - self.peak / 8;
         self.peak < WRITERS_MIN || self.items.len() >= expected.min(FULL)
+    }
+
+    /// Makes the batch due, and returns whether it has. Only once in an `interval`, or an overloaded server with many
+    /// urgent writers would lose its batches when it needs them most.
+    fn end_wait(&mut self, interval: Duration) -> bool {
+        let now = Instant::now();
+        if now < self.next_urgent {
+            return false;
+        }
+
+        self.deadline = now;
+        self.next_urgent = now + interval;
+        true
     }
 
     fn take(&mut self, next_deadline: Instant) -> Vec<T> {
@@ -200,6 +238,20 @@ mod tests {
             assert_eq!(batcher.next().await, Some(vec![7]));
         }
         assert_eq!(started.elapsed(), INTERVAL);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn one_urgent_write_in_an_interval_ends_the_wait() {
+        let batcher = after_batch_of(8);
+        let _others = push(&batcher, 4);
+
+        for batch in [Some(5), None] {
+            let mut next = std::pin::pin!(batcher.next());
+            assert_eq!((&mut next).now_or_never(), None);
+
+            let _urgent = with_urgency(true, async { batcher.push(0) }).await;
+            assert_eq!(next.now_or_never().flatten().map(|batch| batch.len()), batch);
+        }
     }
 
     #[tokio::test(start_paused = true)]

@@ -27,7 +27,7 @@ mod txn;
 mod value;
 mod watch;
 
-pub use batcher::{ActiveWriter, Batcher};
+pub use batcher::{ActiveWriter, Batcher, with_urgency};
 pub use clusters::{ClusterIndex, ClusterRevision, StorageClusters, is_custom_prefix, override_covers};
 pub use error::{Error, Reason, Result};
 pub use key::KeyRange;

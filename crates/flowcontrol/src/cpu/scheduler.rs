@@ -101,6 +101,11 @@ impl CpuScheduler {
         since != NEVER && self.since_start(Instant::now()) >= since + nanos(CONTENDED_AFTER)
     }
 
+    /// Whether work of this account goes before requests that have waited for long. Takes no lock.
+    pub fn overtakes(&self, account: &CpuAccount) -> bool {
+        account.is_light(self.0.clock.load(Relaxed)) && self.is_contended()
+    }
+
     /// Whether work of this account can run without waiting. Takes no lock.
     pub(super) fn may_run(&self, account: &CpuAccount, now: Instant) -> bool {
         if self.is_busy(now) {

@@ -78,16 +78,19 @@ async fn request_waits_when_it_gets_a_heavy_flow() {
     let (cpu, flood) = flooded().await;
     let usage = Arc::<RequestUsage>::default();
     let mut request = pin!(request(&cpu, &usage, async {
-        usage.flow.set(flood).unwrap();
+        usage.flow.set(Arc::clone(&flood)).unwrap();
         cpu.enter_flow(&usage).await;
     }));
     assert!(poll_once(request.as_mut()).is_pending());
     assert!(poll_once(request.as_mut()).is_pending());
     assert!(!cpu.is_contended());
+    assert!(!cpu.overtakes(&flow("other").cpu));
 
     // The clock moves before any other task runs.
     let _ = poll_once(pin!(advance(Duration::from_millis(10))));
     assert!(cpu.is_contended());
+    assert!(cpu.overtakes(&flow("other").cpu));
+    assert!(!cpu.overtakes(&flood.cpu));
 
     request.await;
     assert!(!cpu.is_contended());

@@ -22,7 +22,7 @@ use pintle_wire::pintle::batch::{CallRequest, CallResponse};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tonic::{Code, Status, Streaming};
 
-use crate::Batcher;
+use crate::batcher::{Batcher, is_urgent};
 use crate::dial::{Transport, TransportError};
 use crate::etcd::call::stream_request;
 use crate::trace;
@@ -61,6 +61,7 @@ struct SentCalls {
 
 struct QueuedCall {
     request: Request,
+    is_urgent: bool,
     caller: Caller,
 }
 
@@ -169,7 +170,7 @@ impl CallSlot {
         };
 
         let (reply, response) = oneshot::channel();
-        let call = QueuedCall { request, caller: Caller { reply, _slot: self.slot } };
+        let call = QueuedCall { request, is_urgent: is_urgent(), caller: Caller { reply, _slot: self.slot } };
         let _writer = batcher.push(call).ok_or_else(|| local_status(TransportError::NotStarted))?;
 
         let outcome = response.await.unwrap_or(Err(TransportError::StreamEnded));
@@ -192,7 +193,7 @@ impl Calls {
         let mut requests = Vec::with_capacity(batch.len());
         // `end` takes the same lock, so a call is either among the callers that it returns, or never sent.
         let mut sent = self.sent.lock();
-        for QueuedCall { request, caller } in batch {
+        for QueuedCall { request, is_urgent, caller } in batch {
             if sent.has_ended || caller.reply.is_closed() {
                 caller.not_started();
                 continue;
@@ -201,7 +202,7 @@ impl Calls {
             sent.last_id += 1;
             let id = sent.last_id;
             sent.callers.insert(id, caller);
-            requests.push(CallRequest { id, request: Some(request) });
+            requests.push(CallRequest { id, request: Some(request), is_urgent });
         }
         requests
     }

@@ -220,6 +220,7 @@ impl WriteContext {
             name: object.name().into(),
             user: Arc::new(USER.clone()),
             origin: if skips_webhooks { Origin::Loopback } else { Origin::Controller },
+            is_urgent: false,
             listed_key: None,
             conditions: Vec::new(),
             info: RequestInfo { namespace: namespace.clone(), ..RequestInfo::default() },

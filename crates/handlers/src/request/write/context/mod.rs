@@ -42,6 +42,8 @@ pub(crate) struct WriteContext {
     pub(super) listed_key: Option<Bytes>,
     pub(super) user: Arc<User>,
     pub(super) origin: Origin,
+    /// Whether it has overtaken the requests of heavier flows. Then it does not wait for their writes either.
+    pub(super) is_urgent: bool,
     /// Further conditions of the transaction. If one fails, the write ends with 409.
     pub(super) conditions: Vec<pintle_storage::Compare>,
     pub(super) info: RequestInfo,
@@ -82,6 +84,7 @@ pub(super) fn begin(
         name: received.info.name.clone(),
         user: request.user,
         origin: Origin::Client,
+        is_urgent: received.usage.flow.get().is_some_and(|flow| server.flows.cpu.overtakes(&flow.cpu)),
         listed_key: None,
         conditions: Vec::new(),
         info: received.info,
