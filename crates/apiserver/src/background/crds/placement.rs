@@ -76,7 +76,7 @@ struct Unmoved {
 /// Keeps the placements of the watch cache equal to the records. All maps are by the prefixes of resources.
 #[derive(Default)]
 pub(super) struct PlacementController {
-    /// Keys of the fences that the records name.
+    /// Keys of the fences that the records name. A deleted record stays here while it may have been lost.
     recorded: BTreeMap<String, Bytes>,
     /// Resources with a record that are not served.
     unreachable: BTreeMap<String, Obstacle>,
@@ -181,7 +181,8 @@ impl PlacementController {
 
         let mut changes = Vec::new();
         for prefix in self.recorded.keys().filter(|prefix| !recorded.contains_key(*prefix)) {
-            changes.push(apply_record(server, prefix.clone(), None, None, listed.revision()));
+            let last = self.unreachable.get(prefix).copied();
+            changes.push(apply_record(server, prefix.clone(), None, last, listed.revision()));
         }
         for (prefix, key) in &recorded {
             let last = self.unreachable.get(prefix).copied();
@@ -196,13 +197,10 @@ impl PlacementController {
             }
         }
 
-        self.unreachable.clear();
-        for (prefix, reason) in join_all(changes).await.into_iter().flatten() {
-            if recorded.contains_key(&prefix) {
-                self.unreachable.insert(prefix, reason);
-            } else {
-                // No CRD has this revision, so the reason is checked again.
-                self.unmoved.insert(prefix, Unmoved { crd_created: Revision::ZERO, reason });
+        self.unreachable = join_all(changes).await.into_iter().flatten().collect();
+        for (prefix, key) in &self.recorded {
+            if self.unreachable.contains_key(prefix) {
+                recorded.entry(prefix.clone()).or_insert_with(|| key.clone());
             }
         }
 
@@ -227,8 +225,8 @@ async fn apply_record(
         // A restore may have removed the record. Then the objects must not seem deleted, not even for a moment.
         None => match attempt(server, cluster, last, check_no_record_is_lost(server, cluster, &prefix)).await
         {
-            Err(Obstacle::NoRecord) => Err(Obstacle::NoRecord),
-            _ => Ok(Placement::Default),
+            Ok(()) | Err(Obstacle::NoOverride) => Ok(Placement::Default),
+            Err(obstacle) => Err(obstacle),
         },
     };
 

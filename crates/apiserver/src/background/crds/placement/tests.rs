@@ -22,6 +22,7 @@ use tokio_util::task::TaskTracker;
 /// Simulated time within which a server does all that it can.
 const SETTLE: Duration = Duration::from_secs(12);
 const TABS: &str = "/registry/example.com/tabs/";
+const CRD: &str = "/registry/apiextensions.k8s.io/customresourcedefinitions/tabs.example.com";
 const RECORD: &str = "/registry/apiextensions-placements/example.com/tabs";
 const FENCE: &str = "/registry/apiextensions-fences/example.com/tabs/1";
 
@@ -125,6 +126,25 @@ async fn running_server_never_serves_a_resource_as_empty_when_its_record_is_lost
 
     sleep(SETTLE).await;
     assert!(server.get("a").await.unwrap_err().message.contains("move-resources --merge"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn record_that_is_lost_with_its_crd_counts_until_the_objects_are_gone() {
+    let main = Arc::new(Memory::new());
+    let second = Arc::new(Memory::new());
+    let server = TestServer::start(with_override(&main, second.clone())).await;
+    server.define("tabs", "example.com").await;
+    server.create("a").await.unwrap();
+
+    main.txn(Txn::new().then(Op::delete(RECORD)).then(Op::delete(CRD))).await.unwrap();
+    sleep(SETTLE).await;
+    assert!(!server.server.served().is_served("example.com", "tabs"));
+    assert_ne!(server.server.storage.cache.placement("example.com/tabs"), Placement::Default);
+
+    second.txn(Txn::new().then(Op::delete_range(KeyRange::prefix(TABS)))).await.unwrap();
+    server.define("tabs", "example.com").await;
+    server.create("b").await.unwrap();
+    assert_eq!((count(&*main, TABS).await, count(&*second, TABS).await), (0, 1));
 }
 
 #[tokio::test(start_paused = true)]
