@@ -59,6 +59,8 @@ pub(super) fn draw(directory: &Path, random: &mut Random) -> Config {
         stored_as: if random.one_in(3) { StoredAs::Json } else { StoredAs::Protobuf },
         connections: Connections {
             goaway_chance: if random.one_in(4) { 0.02 } else { 0.0 },
+            // Only GOAWAY gives a server more than one connection, so only those seeds have handovers.
+            balance: true,
             ..Connections::default()
         },
         ..defaults(directory)
