@@ -12,9 +12,7 @@ mod inspect;
 mod run;
 
 pub use run::{OidcError, ServeConnections, StartError, run, run_without_port};
-pub use run::{OverriddenResource, SERVER_KEY_PREFIXES, SplitRbacError, assign_prefixes};
 
 pub use inspect::{InspectedValue, ValueInspector, ValueRemark, VersionChange};
 
-pub use pintle_handlers::{ShutdownSignals, history, top};
-pub use pintle_resources::placement_keys;
+pub use pintle_handlers::ShutdownSignals;

@@ -34,6 +34,7 @@ mod quality_of_service;
 pub mod quota;
 pub mod references;
 mod server_resource;
+pub mod storage_keys;
 pub mod strategy;
 mod ungated_change;
 pub mod validation;

@@ -14,5 +14,6 @@ pub use settings::{
     Connecting, Connections, ControllersConfig, DeletionConfig, Egress, EgressSelector, EncryptionConfig,
     EndpointReconciler, ExpiryConfig, FailurePolicy, FrontProxyConfig, KubeletClient, MembershipConfig,
     NamedCertificate, Network, OidcConfig, ServiceAccountConfig, ServingConfig, StoredAs, TcpProxy, TlsFiles,
-    TlsVersion, TokenWebhookConfig, after_json_object, check_single_document, unknown_fields, warn_ignored,
+    TlsVersion, TokenWebhookConfig, after_json_object, check_single_document, read_egress_selector,
+    warn_ignored,
 };

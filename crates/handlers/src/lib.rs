@@ -17,7 +17,7 @@ pub use request::write::clients::controller::{ControllerAuthorizer, ControllerCl
 pub use request::write::clients::managed_loopback::ManagedLoopback;
 pub use server::{
     AccessControl, Allocations, Apis, Flows, History, KeyCheck, Lifecycle, Monitoring, Network, Server,
-    ServerStorage, ShutdownSignals, StartHook, StorageHealth, key_prefixes,
+    ServerStorage, ShutdownSignals, StartHook, StorageHealth,
 };
 pub use test_server::test_server;
 
@@ -25,20 +25,6 @@ pub use test_server::test_server;
 pub mod allocator {
     pub use crate::request::write::stages::allocator::{
         Owner, ip_address, is_managed, parent, repair_node_ports,
-    };
-}
-
-/// The documents of `/debug/history`, for `pintle history` and `pintle undelete`.
-pub mod history {
-    pub use crate::request::route::history::{
-        ChangeAction, ChangesReport, DeletedObject, DeletedReport, ObjectChange,
-    };
-}
-
-/// The documents of `/debug/top`, for `pintle top`.
-pub mod top {
-    pub use crate::request::route::top::{
-        ClientsReport, NamespaceUsage, ObjectUsage, Ranked, ResourceUsage, StorageReport,
     };
 }
 

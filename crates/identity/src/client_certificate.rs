@@ -7,7 +7,6 @@ use super::User;
 use aws_lc_rs::digest::{SHA256, digest};
 use data_encoding::HEXLOWER;
 use parking_lot::Mutex;
-use pintle_catalog::feature_gates::{FeatureGates, Gate};
 use pintle_tls::{CaBundle, Certificate, InvalidCertificate, Purpose, Subject};
 use rustls::pki_types::CertificateDer;
 use std::ops::Range;
@@ -60,14 +59,15 @@ impl ClientCertificate {
     }
 
     /// User of the certificate, with the group `system:authenticated`; `None` without a certificate, a CA
-    /// bundle, or a common name. `now` is the time since the Unix epoch.
+    /// bundle, or a common name. `now` is the time since the Unix epoch. `reads_uid` is the state of the feature gate
+    /// `AllowParsingUserUIDFromCertAuth`.
     pub fn user(
         &self,
         authorities: Option<&Arc<CaBundle>>,
         now: Duration,
-        gates: FeatureGates,
+        reads_uid: bool,
     ) -> Result<Option<Arc<User>>, InvalidCertificate> {
-        let user = self.user.verify(&self.chain, authorities, now, |leaf| user(leaf, gates))?;
+        let user = self.user.verify(&self.chain, authorities, now, |leaf| user(leaf, reads_uid))?;
         Ok(user.flatten())
     }
 
@@ -123,14 +123,13 @@ impl<T> Default for Verification<T> {
 }
 
 /// User of a verified certificate.
-fn user(leaf: &Certificate, gates: FeatureGates) -> Result<Option<Arc<User>>, InvalidCertificate> {
+fn user(leaf: &Certificate, reads_uid: bool) -> Result<Option<Arc<User>>, InvalidCertificate> {
     let subject = leaf.subject();
     if subject.common_name.is_empty() {
         return Ok(None);
     }
 
-    let uid =
-        if gates.is_enabled(Gate::AllowParsingUserUIDFromCertAuth) { uid(subject)? } else { String::new() };
+    let uid = if reads_uid { uid(subject)? } else { String::new() };
     let credential_id = format!("X509SHA256={}", fingerprint(leaf));
 
     let user = User {
@@ -183,9 +182,8 @@ mod tests {
         let leaf = issuer.issue(Subject::default().attribute(&[1, 3, 6, 1, 4, 1, 57683, 2], "u"));
 
         for (is_enabled, uid) in [(true, "u"), (false, "")] {
-            let gates = FeatureGates::default().with(Gate::AllowParsingUserUIDFromCertAuth, is_enabled);
             let certificate = ClientCertificate::read(&[leaf.der.clone().into()]).unwrap();
-            let user = certificate.user(Some(&authorities), Duration::from_secs(START), gates);
+            let user = certificate.user(Some(&authorities), Duration::from_secs(START), is_enabled);
             assert_eq!(user.unwrap().unwrap().uid, uid);
         }
     }
@@ -198,11 +196,7 @@ mod tests {
         let certificate = ClientCertificate::read(&[leaf.der.into()]).unwrap();
 
         let name = |authorities: &Arc<CaBundle>, second: u64| {
-            let user = certificate.user(
-                Some(authorities),
-                Duration::from_secs(START + second),
-                FeatureGates::default(),
-            );
+            let user = certificate.user(Some(authorities), Duration::from_secs(START + second), true);
             user.map(|user| user.unwrap().name.clone()).map_err(|invalid| invalid.to_string())
         };
 
@@ -213,6 +207,6 @@ mod tests {
 
         // The CA was replaced.
         assert!(name(&self::authority().1, 1).unwrap_err().contains("signed by unknown authority"));
-        assert!(matches!(certificate.user(None, Duration::ZERO, FeatureGates::default()), Ok(None)));
+        assert!(matches!(certificate.user(None, Duration::ZERO, true), Ok(None)));
     }
 }

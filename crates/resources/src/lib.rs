@@ -9,7 +9,6 @@ mod cluster_services;
 mod conversion;
 mod crds;
 mod peers;
-pub mod placement_keys;
 mod placements;
 mod served;
 mod storage_errors;

@@ -1,8 +1,8 @@
-//! The [records](crate::placement_keys) of the custom resources that are not in the main storage cluster.
+//! The [records](pintle_catalog::storage_keys::placement_keys) of the custom resources that are not in the main storage cluster.
 
-use crate::placement_keys::RECORDS;
 use crate::storage_errors::cache_status;
 use crate::synced_revision::SyncedRevision;
+use pintle_catalog::storage_keys::placement_keys::RECORDS;
 use pintle_meta::Status;
 use pintle_watchcache::{Error as CacheError, Freshness, Placement, ResourceView, WatchCache};
 use std::sync::Arc;

@@ -5,11 +5,11 @@ use crate::history_client::{HistoryClient, NamespaceArgs, add_notes, collection_
 use clap::Args;
 use console::style;
 use http::StatusCode;
-use pintle_apiserver::history::{ChangeAction, ChangesReport, ObjectChange};
 use pintle_archive::Timestamp;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::runtime;
 use pintle_command::terminal::{self, diff_line, printable};
+use pintle_reports::history::{ChangeAction, ChangesReport, ObjectChange};
 use tokio::runtime::Builder;
 
 /// After the help text.

@@ -8,6 +8,7 @@ mod http_client;
 mod kubeconfig;
 mod kubelet;
 mod server;
+mod settings;
 mod spdy;
 mod webhook_client;
 
@@ -23,9 +24,9 @@ pub use kubelet::{Backend, KubeletAddress, Kubelets, Unreachable};
 pub use server::{
     Body, BodyError, ChangeOrigin, ClientConnection, DISCARDED_MAX, Handler, Handover, Incoming, Listener,
     LongRunning, LongTarget, MovableConnections, ProxiedResponse, Response, ServeOptions, ShutdownPhases,
-    UnsentChanges, UpgradedConnection, UpgradedConnections, serve, serve_connection, server_tls,
-    yield_to_connection,
+    UnsentChanges, UpgradedConnection, UpgradedConnections, serve, serve_connection, yield_to_connection,
 };
+pub use settings::{Connecting, Connections, Egress, EgressSelector, KubeletClient, Network, TcpProxy};
 pub use spdy::{SPDY_PROTOCOL, SpdyFrame, SpdyReader, SpdyWriter};
 pub use webhook_client::{WebhookClient, WebhookError, WebhookRetry};
 

@@ -1,8 +1,8 @@
 //! Warning about objects in a storage cluster that does not serve their resource. They were written before
 //! `--etcd-servers-overrides` changed, and no client sees them.
 
-use super::overrides::OverriddenResource;
 use futures_util::future::join_all;
+use pintle_catalog::storage_keys::OverriddenResource;
 use pintle_handlers::Server;
 use pintle_storage::{ClusterIndex, KeyRange, RangeRequest, Result, Storage};
 use pintle_watchcache::ResourceView;

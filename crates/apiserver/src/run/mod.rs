@@ -5,16 +5,15 @@ mod authorization;
 mod cache_budget;
 mod connection_source;
 mod left_behind;
-mod overrides;
 mod restart;
 mod scrape;
+mod server_tls;
 mod service_accounts;
 mod shutdown_sequence;
 mod stale_series;
 
 pub use authentication::OidcError;
 pub use connection_source::ServeConnections;
-pub use overrides::{OverriddenResource, SERVER_KEY_PREFIXES, SplitRbacError, assign_prefixes};
 
 use crate::background;
 use authorization::ConfiguredAuthorizers;
@@ -42,9 +41,7 @@ use pintle_sources::Sources;
 use pintle_storage::{Storage, StorageClusters};
 use pintle_telemetry::{ConfigReloads, Exporter, describe_metrics};
 use pintle_tls::TlsError;
-use pintle_transport::{
-    KubeconfigError, Kubelets, ServeOptions, ShutdownPhases, UpgradedConnections, server_tls,
-};
+use pintle_transport::{KubeconfigError, Kubelets, ServeOptions, ShutdownPhases, UpgradedConnections};
 use pintle_watchcache::{Config as CacheConfig, ResourceConfig, SeparatePrefix, WatchCache};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -166,8 +163,11 @@ async fn start_and_serve(
     let storage = storage.map(|cluster| encryption.wrap(cluster));
 
     describe_metrics();
-    let tls =
-        server_tls(&config.tls, &config.serving, config.authentication.front_proxy.client_ca.as_deref())?;
+    let tls = server_tls::server_tls(
+        &config.tls,
+        &config.serving,
+        config.authentication.front_proxy.client_ca.as_deref(),
+    )?;
     let kubelets = Kubelets::load(&config.kubelets, &config.egress)?;
     let configured = ConfiguredAuthorizers::read(&mut config.authorization, config.feature_gates)?;
     let audit = Audit::start(&config.audit, &config.egress, Sources, config.feature_gates.version())?;

@@ -33,7 +33,7 @@ pub use token_webhook::TokenWebhook;
 pub use websocket::TOKEN_PROTOCOL;
 
 use crate::metrics::{AuthenticationResult, client_certificate_expires, record_authentication};
-use pintle_config::FeatureGates;
+use pintle_config::{FeatureGates, Gate};
 use pintle_context::{Received, Warnings};
 use pintle_identity::User;
 use pintle_meta::Status;
@@ -221,8 +221,9 @@ fn user_of_certificate(
     client_certificate_expires(lifetime);
 
     let authorities = authentication.tls.as_ref().and_then(ServerTls::authorities);
+    let reads_uid = gates.is_enabled(Gate::AllowParsingUserUIDFromCertAuth);
     let user =
-        certificate.user(authorities.as_ref(), received.arrived, gates).map_err(Rejected::Certificate)?;
+        certificate.user(authorities.as_ref(), received.arrived, reads_uid).map_err(Rejected::Certificate)?;
     Ok(user.map(|user| trace::accepted(received, "client certificate", user)))
 }
 

@@ -1,7 +1,6 @@
 //! Parts of configuration files that have no effect. None is dropped silently: it is an error, or a warning
 //! in the log. Warnings name lines and fields, never values, which may be secrets.
 
-use pintle_meta::Value;
 use pintle_schema::yaml;
 use serde::de::IgnoredAny;
 use std::path::Path;
@@ -38,25 +37,5 @@ pub fn after_json_object(text: &[u8]) -> &[u8] {
     match values.next() {
         Some(Ok(_)) => &text[values.byte_offset()..],
         Some(Err(_)) | None => &[],
-    }
-}
-
-/// One text for each member of `object` that is not `known`. `prefix` is the path of the object, with a dot
-/// at its end.
-pub fn unknown_fields(object: &Value, prefix: &str, known: &[&str]) -> Vec<String> {
-    let Some(members) = object.as_map() else { return Vec::new() };
-
-    let unknown = members.iter().filter(|(name, _)| !known.contains(&name.as_str()));
-    unknown.map(|(name, value)| unknown_field(prefix, name, value)).collect()
-}
-
-/// Omits a name that may contain a secret: without a space after the colon, `{token:secret}` is one name.
-fn unknown_field(prefix: &str, name: &str, value: &Value) -> String {
-    if value.is_null() {
-        format!("unknown field without a value at \"{prefix}*\"")
-    } else if name.contains([':', '=', ' ']) {
-        format!("unknown field with a malformed name at \"{prefix}*\"")
-    } else {
-        format!("unknown field \"{prefix}{name}\"")
     }
 }

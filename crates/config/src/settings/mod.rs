@@ -24,13 +24,16 @@ pub use authorization::{AuthorizationConfig, AuthorizationMode, AuthorizationWeb
 pub use concurrency::ConcurrencyConfig;
 pub use deletion::DeletionConfig;
 pub use document::ConfigurationKind;
-pub use egress::{Connecting, Egress, EgressSelector, Network, TcpProxy};
+pub use egress::read_egress_selector;
 pub use encryption::EncryptionConfig;
 pub use expiry::ExpiryConfig;
-pub use ignored::{after_json_object, check_single_document, unknown_fields, warn_ignored};
+pub use ignored::{after_json_object, check_single_document, warn_ignored};
 pub use membership::{EndpointReconciler, MembershipConfig};
 pub use pintle_schema::form::StoredAs;
 pub use pintle_tls::NamedCertificate;
+pub use pintle_transport::{
+    Connecting, Connections, Egress, EgressSelector, KubeletClient, Network, TcpProxy,
+};
 pub use serving::ServingConfig;
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -194,56 +197,6 @@ impl Default for AdmissionConfig {
             circuit_breaker: true,
             not_ready_toleration_seconds: 300,
             unreachable_toleration_seconds: 300,
-        }
-    }
-}
-
-/// Limits of client connections.
-#[derive(Clone, Copy, Debug)]
-pub struct Connections {
-    /// Probability, from 0 to 0.02, that the server sends GOAWAY for an HTTP/2 request, so that the client
-    /// reconnects.
-    pub goaway_chance: f64,
-    /// Maximum age of a connection, watches on it included. Connections close up to 20 % earlier, so that not
-    /// all close at once.
-    pub age_max: Option<Duration>,
-    /// Maximum number of concurrent streams of an HTTP/2 connection.
-    pub streams_max: u32,
-    /// Whether HTTP/2 connections are handed over to API servers that have fewer.
-    pub balance: bool,
-}
-
-impl Default for Connections {
-    fn default() -> Connections {
-        Connections { goaway_chance: 0.0, age_max: None, streams_max: 1000, balance: false }
-    }
-}
-
-/// Settings of the kubelet client, which serves logs, exec, attach and port-forward.
-#[derive(Clone, Debug)]
-pub struct KubeletClient {
-    /// Client certificate, followed by intermediate certificates, and its private key.
-    pub identity: Option<(PathBuf, PathBuf)>,
-    /// CA bundle that verifies kubelets' serving certificates. Without it, they are not verified.
-    pub ca: Option<PathBuf>,
-    /// Preferred types of node addresses. The first type that the node has is used.
-    pub address_types: Vec<String>,
-    /// Port of kubelets whose node has none in its status.
-    pub port: u16,
-    /// Time limit for opening a connection.
-    pub timeout: Duration,
-}
-
-/// kube-apiserver's defaults.
-impl Default for KubeletClient {
-    fn default() -> KubeletClient {
-        let types = ["Hostname", "InternalDNS", "InternalIP", "ExternalDNS", "ExternalIP"];
-        KubeletClient {
-            identity: None,
-            ca: None,
-            address_types: types.map(str::to_owned).into(),
-            port: 10250,
-            timeout: Duration::from_secs(5),
         }
     }
 }

@@ -17,7 +17,7 @@ pub use monitoring::Monitoring;
 pub(crate) use monitoring::{CommitTimes, FailingChecks, InFlightGuard, record_health_check};
 pub(crate) use network::LoopbackClient;
 pub use network::Network;
-pub use storage::{History, KeyCheck, ServerStorage, StorageHealth, key_prefixes};
+pub use storage::{History, KeyCheck, ServerStorage, StorageHealth};
 
 use pintle_config::Config;
 use pintle_meta::{GroupResource, Status};

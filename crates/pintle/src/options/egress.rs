@@ -23,7 +23,7 @@ pub(super) fn read(
             return EgressSelector::default();
         }
     };
-    let selector = errors.take(EgressSelector::read(&text).map_err(with_path));
+    let selector = errors.take(pintle_config::read_egress_selector(&text).map_err(with_path));
     if let Some(warning) = yaml::first_document(&text).ok().and_then(|first| first.warning) {
         warnings.push(with_path(warning));
     }

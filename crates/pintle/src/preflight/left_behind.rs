@@ -4,7 +4,7 @@
 use super::report::{Area, Finding, Report, Severity};
 use super::source::NamedSource;
 use crate::options::StorageOptions;
-use pintle_apiserver::placement_keys;
+use pintle_catalog::storage_keys::placement_keys;
 use pintle_storage::{is_custom_prefix, override_covers};
 use std::collections::BTreeSet;
 

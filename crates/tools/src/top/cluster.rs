@@ -4,7 +4,7 @@ use super::args::{Query, View};
 use crate::api_client::{ApiClient, ApiError};
 use crate::apiservers::{SERVICE_NAME, endpoints};
 use futures_util::future::{join, join_all};
-use pintle_apiserver::top::{ClientsReport, StorageReport};
+use pintle_reports::top::{ClientsReport, StorageReport};
 use pintle_transport::EndpointError;
 use serde::de::DeserializeOwned;
 use std::time::Duration;

@@ -2,8 +2,8 @@
 
 use super::args::{Choice, Column, Field, View};
 use super::cluster::Data;
-use pintle_apiserver::top::{ClientsReport, NamespaceUsage, ObjectUsage, ResourceUsage};
 use pintle_flowcontrol::accounts::{Account, Counts};
+use pintle_reports::top::{ClientsReport, NamespaceUsage, ObjectUsage, ResourceUsage};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
@@ -188,8 +188,8 @@ impl Row for ObjectUsage {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pintle_apiserver::top::{Ranked, StorageReport};
     use pintle_meta::value::parse;
+    use pintle_reports::top::{Ranked, StorageReport};
 
     /// One field of each row that these arguments show.
     fn column(data: &Data, arguments: &str, field: &str) -> Vec<String> {

@@ -3,8 +3,8 @@
 use super::args::{Choice, Column, Field, View, name};
 use super::rows::{ClientRow, Row, Rows};
 use console::{measure_text_width, truncate_str};
-use pintle_apiserver::top::{NamespaceUsage, ObjectUsage, ResourceUsage};
 use pintle_command::terminal::{columns, printable};
+use pintle_reports::top::{NamespaceUsage, ObjectUsage, ResourceUsage};
 
 /// Cell without a value, as in kubectl.
 const NONE: &str = "<none>";
@@ -207,8 +207,8 @@ fn object(usage: &ObjectUsage) -> Vec<String> {
 mod tests {
     use super::super::cluster::Data;
     use super::*;
-    use pintle_apiserver::top::ClientsReport;
     use pintle_flowcontrol::accounts::{Account, Counts};
+    use pintle_reports::top::ClientsReport;
 
     /// Alice uses two servers, one of which has just started.
     fn table(arguments: &str) -> Table {

@@ -13,11 +13,11 @@ mod rules;
 use crate::api_client::{ApiError, InvalidSegment};
 use crate::history_client::{HistoryClient, NamespaceArgs, add_notes, parse_time};
 use clap::Args;
-use pintle_apiserver::history::DeletedReport;
 use pintle_archive::Timestamp;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::runtime;
 use pintle_command::terminal::{self, columns, printable};
+use pintle_reports::history::DeletedReport;
 use plan::{State, Step};
 use tokio::runtime::Builder;
 

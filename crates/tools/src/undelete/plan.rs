@@ -5,10 +5,10 @@ use crate::api_client::{ApiError, segment};
 use crate::history_client::{HistoryClient, collection_path, get};
 use crate::manifests::Manifest;
 use http::StatusCode;
-use pintle_apiserver::history::DeletedObject;
 use pintle_command::terminal::progress_bar;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
+use pintle_reports::history::DeletedObject;
 use std::collections::HashMap;
 
 /// Owners that are followed from one object. References may form a circle.

@@ -4,6 +4,7 @@
 use super::egress::{self, Tunnel};
 use super::stream_limit::{SettingsReader, StreamLimit};
 use super::{Proxies, lookup_host};
+use crate::Egress;
 use crate::server::tcp_keepalive;
 use futures_util::future::{BoxFuture, select_ok};
 use futures_util::stream::{FuturesUnordered, StreamExt};
@@ -11,7 +12,6 @@ use http::header::PROXY_AUTHORIZATION;
 use http::{Request, Uri};
 use hyper_util::client::legacy::connect::{Connected, Connection};
 use hyper_util::rt::TokioIo;
-use pintle_config::Egress;
 use pintle_meta::net::is_global_unicast;
 use pintle_tls::ClientTls;
 use std::io;

@@ -2,9 +2,8 @@
 //! secrets here, so the errors of this module only name lines and fields.
 
 use super::error::SettingError;
-use pintle_config::{unknown_fields, warn_ignored};
 use pintle_meta::Value;
-use pintle_schema::yaml;
+use pintle_schema::{unknown_fields, yaml};
 use std::collections::HashMap;
 use std::fmt;
 use std::path::Path;
@@ -104,7 +103,7 @@ impl File {
         let mut ignored = Vec::new();
         let file = File::parse(&text, &mut ignored);
         for what in ignored {
-            warn_ignored(path, &what);
+            tracing::warn!(file = %path.display(), "part of a configuration file has no effect: {what}");
         }
         file
     }

@@ -15,6 +15,7 @@ pub(crate) use credentials::Credentials;
 pub use endpoint::{ApiEndpoint, EndpointError, EndpointFlags};
 pub use merged::KubeconfigChoice;
 
+use crate::Egress;
 use crate::http_client::{
     AllowedAddresses, Dialer, Proxies, Proxy, Redirects, Resolver, UserInfo, basic_authorization, clean_path,
     is_local_host,
@@ -23,7 +24,6 @@ use credentials::{Authorization, bearer};
 use error::SettingError;
 use file::{Cluster, Context, File, User};
 use http::Uri;
-use pintle_config::Egress;
 use pintle_meta::url::Url;
 use pintle_meta::{Map, Value, base64};
 use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, Pem, TlsError};

@@ -67,7 +67,7 @@ fn is_host(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pintle_config::KubeletClient;
+    use crate::KubeletClient;
     use pintle_meta::value::parse;
 
     #[test]

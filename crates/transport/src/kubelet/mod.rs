@@ -8,8 +8,8 @@ pub use address::KubeletAddress;
 
 use crate::http_client::{AllowedAddresses, Dialer, HttpClient, HttpOptions, SendError};
 use crate::server::Body;
+use crate::{Egress, EgressSelector, KubeletClient, Network};
 use hyper::body::Incoming;
-use pintle_config::{Egress, EgressSelector, KubeletClient, Network};
 use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, TlsError};
 
 /// Maximum number of idle connections to one address.

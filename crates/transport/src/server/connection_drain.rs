@@ -80,8 +80,8 @@ impl ConnectionDrain {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Connections;
     use crate::server::{ClientConnection, Handler, Incoming, Response, ServeOptions, http1, response};
-    use pintle_config::Connections;
     use std::sync::Arc;
     use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
     use tokio::time::Instant;

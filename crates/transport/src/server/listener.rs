@@ -4,7 +4,7 @@ use super::connection_drain::FIRST_REQUEST_MAX;
 use super::handshakes::Handshakes;
 use super::tls_records::RecordSizedStream;
 use super::{Handler, ShutdownPhases, plain_http, serve_connection, socket_memory, tcp_keepalive};
-use pintle_config::Connections;
+use crate::Connections;
 use pintle_flowcontrol::cpu::CpuScheduler;
 use pintle_identity::ClientCertificate;
 use pintle_sources::Sources;

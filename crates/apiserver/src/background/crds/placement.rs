@@ -9,9 +9,9 @@
 use super::wait_for_deletions;
 use bytes::Bytes;
 use futures_util::future::join_all;
+use pintle_catalog::storage_keys::placement_keys::{self, prefix_of_crd};
 use pintle_handlers::Server;
 use pintle_meta::Status;
-use pintle_resources::placement_keys::{self, prefix_of_crd};
 use pintle_resources::{cache_status, storage_status};
 use pintle_storage::{
     ClusterIndex, Compare, KeyRange, Op, RangeRequest, Relation, Revision, Storage, Target, Txn,

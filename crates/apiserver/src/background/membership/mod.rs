@@ -20,7 +20,7 @@ pub(super) mod peers;
 mod server_key;
 
 use super::work_queue::WorkQueue;
-use pintle_handlers::key_prefixes::{MASTER_LEASES, PEER_LEASES};
+use pintle_catalog::storage_keys::{MASTER_LEASES, PEER_LEASES};
 use pintle_handlers::{KeyCheck, Server, StartHook};
 use pintle_meta::Status;
 use pintle_retry::Outage;

@@ -1,8 +1,9 @@
 //! Policy file: one JSON object per line. Empty lines and lines that begin with `#` are ignored.
 
 use super::policy::{FieldTypeError, Policy};
-use pintle_config::{after_json_object, unknown_fields, warn_ignored};
+use pintle_config::{after_json_object, warn_ignored};
 use pintle_meta::Value;
+use pintle_schema::unknown_fields;
 use pintle_schema::{decode, yaml};
 use std::path::{Path, PathBuf};
 

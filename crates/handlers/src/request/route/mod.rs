@@ -15,7 +15,7 @@ mod discovery;
 mod front_proxy;
 mod health;
 mod hidden_names;
-pub(crate) mod history;
+mod history;
 mod index;
 mod issuer;
 mod known_apis;
@@ -25,7 +25,7 @@ mod non_resource;
 mod openapi;
 mod peers;
 mod status_pages;
-pub(crate) mod top;
+mod top;
 mod ui;
 mod version;
 

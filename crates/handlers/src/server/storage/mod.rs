@@ -2,7 +2,6 @@
 
 mod history;
 mod key_checks;
-pub mod key_prefixes;
 mod shared_leases;
 
 pub use history::History;

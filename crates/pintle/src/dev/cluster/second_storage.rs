@@ -2,7 +2,7 @@
 
 use super::commands::{STORAGE_PREFIX, StorageCredentials, endpoints};
 use super::plan::Plan;
-use pintle_apiserver::OverriddenResource;
+use pintle_catalog::storage_keys::OverriddenResource;
 use pintle_command::failure::Failure;
 use pintle_tools::ctl::Transfer;
 

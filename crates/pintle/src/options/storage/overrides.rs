@@ -2,7 +2,7 @@
 
 use crate::flags::FlagValues;
 use crate::options::{OptionErrors, OverrideCluster, StorageBackend};
-use pintle_apiserver::{OverriddenResource, assign_prefixes};
+use pintle_catalog::storage_keys::{OverriddenResource, assign_prefixes};
 use pintle_command::etcd::EtcdServers;
 use pintle_storage::override_covers;
 

@@ -1,7 +1,7 @@
 //! `--watch-cache-sizes`: custom resources whose objects are not cached.
 
 use crate::flags::FlagValues;
-use pintle_apiserver::OverriddenResource;
+use pintle_catalog::storage_keys::OverriddenResource;
 use std::collections::BTreeSet;
 
 const FLAG: &str = "watch-cache-sizes";

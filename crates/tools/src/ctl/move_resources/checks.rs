@@ -4,7 +4,7 @@ use super::copy::{OBJECTS_PER_TXN, PAGE_SIZE, count, key_text};
 use super::error::MoveError::{self, Source, Target};
 use super::transfer::Transfer;
 use futures_util::TryStreamExt;
-use pintle_apiserver::SERVER_KEY_PREFIXES;
+use pintle_catalog::storage_keys::SERVER_KEY_PREFIXES;
 use pintle_sources::Sources;
 use pintle_storage::{KeyRange, KeyValue, Op, OpResponse, RangeRequest, Revision, Txn, read_pages};
 

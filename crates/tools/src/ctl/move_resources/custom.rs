@@ -1,9 +1,9 @@
-//! Custom resources: API servers find them by a [record](pintle_apiserver::placement_keys) in the main cluster, which
+//! Custom resources: API servers find them by a [record](pintle_catalog::storage_keys::placement_keys) in the main cluster, which
 //! the move writes or deletes. So one of the two clusters must be the main one.
 
 use super::error::MoveError::{self, Source, Target};
 use super::transfer::Transfer;
-use pintle_apiserver::placement_keys::{self, prefix_of_crd};
+use pintle_catalog::storage_keys::placement_keys::{self, prefix_of_crd};
 use pintle_sources::Sources;
 use pintle_storage::{
     Compare, Error as StorageError, KeyRange, KeyValue, Op, RangeRequest, Revision, Storage, Txn,

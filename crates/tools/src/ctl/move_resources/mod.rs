@@ -18,7 +18,7 @@ use super::args::ConnectionArgs;
 use super::cluster::storage_client;
 use super::print::outln;
 use checks::Revisions;
-use pintle_apiserver::OverriddenResource;
+use pintle_catalog::storage_keys::OverriddenResource;
 use pintle_command::etcd::storage_prefix;
 use pintle_command::failure::{Failure, failed};
 

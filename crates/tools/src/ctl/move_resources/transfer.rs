@@ -5,7 +5,7 @@ use super::copy::{Copier, Moved, OBJECTS_PER_TXN, PAGE_SIZE, count};
 use super::custom::Switch;
 use super::error::MoveError::{self, Source, Target};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use pintle_apiserver::{OverriddenResource, SERVER_KEY_PREFIXES};
+use pintle_catalog::storage_keys::{OverriddenResource, SERVER_KEY_PREFIXES};
 use pintle_command::terminal::progress_bar;
 use pintle_storage::{
     Compare, Error as StorageError, KeyRange, Op, RangeRequest, Revision, Storage, Txn, read_pages,

@@ -9,11 +9,11 @@ mod packet;
 
 use super::dialer::{AllowedAddresses, authority, connect_tcp};
 use super::{innermost_error, io_kind};
+use crate::TcpProxy;
 use crate::grpc::{GrpcClient, connect_unix};
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use metrics::{counter, histogram};
-use pintle_config::TcpProxy;
 use std::io;
 use std::path::Path;
 use tokio::io::DuplexStream;

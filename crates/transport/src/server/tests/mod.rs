@@ -6,12 +6,12 @@ use super::{
     Body, BodyError, ClientConnection, Handler, Incoming, LongRunning, Response, ServeOptions,
     serve_connection,
 };
+use crate::Connections;
 use bytes::Bytes;
 use futures_util::stream;
 use http::{Request, Version};
 use http_body::Frame;
 use http_body_util::StreamBody;
-use pintle_config::Connections;
 use pintle_sources::Sources;
 use std::sync::Arc;
 use std::time::Duration;

@@ -2,13 +2,13 @@
 
 use super::describe::{Detail, describe};
 use super::objects::not_stored;
-use super::report::ChangesReport;
 use super::source::Source;
 use super::viewer::{Listed, NAMESPACES};
 use super::{HistoryRequest, PAGE_BYTES};
 use bytes::Bytes;
 use pintle_archive::{Record, Timestamp, is_at_limit};
 use pintle_meta::Status;
+use pintle_reports::history::ChangesReport;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 

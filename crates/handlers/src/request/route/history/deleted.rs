@@ -3,16 +3,16 @@
 
 use super::changes::VERSIONS_MAX;
 use super::objects::{Location, not_stored};
-use super::report::{DeletedObject, DeletedReport};
 use super::source::Source;
 use super::viewer::{Listed, NAMESPACES};
 use super::{HistoryRequest, PAGE_BYTES};
 use bytes::Bytes;
 use pintle_archive::{Record, Timestamp};
+use pintle_catalog::storage_keys::placement_keys::prefix_of_crd;
 use pintle_context::mask_secret;
 use pintle_meta::value::to_json;
 use pintle_meta::{Object, Status, Value};
-use pintle_resources::placement_keys::prefix_of_crd;
+use pintle_reports::history::{DeletedObject, DeletedReport};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 

@@ -2,12 +2,12 @@
 
 use super::HistoryRequest;
 use super::objects::{Location, Unreadable};
-use super::report::{ChangeAction, ObjectChange};
 use crate::request::route::diff;
 use pintle_archive::Record;
 use pintle_context::changed_parts;
 use pintle_meta::value::{INDENTED_LEVELS_MAX, to_json};
 use pintle_meta::{Object, ObjectMut, Value};
+use pintle_reports::history::{ChangeAction, ObjectChange};
 use std::time::Duration;
 
 /// Uncertainty up to which a time counts as exact.

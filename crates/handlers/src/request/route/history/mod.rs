@@ -13,11 +13,8 @@ mod coverage;
 mod deleted;
 mod describe;
 mod objects;
-mod report;
 mod source;
 mod viewer;
-
-pub use report::{ChangeAction, ChangesReport, DeletedObject, DeletedReport, ObjectChange};
 
 use crate::request::receive::reserve_for_values;
 use crate::server::Server;

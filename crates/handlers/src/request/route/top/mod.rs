@@ -1,11 +1,10 @@
 //! `/debug/top`, for `pintle top` and its page of `/ui`: the accounts of this server's clients or, with
 //! `?view=storage`, what is stored. `?window=` is the number of seconds that are looked back.
 
-mod report;
 mod scan;
 mod visibility;
 
-pub use report::{ClientsReport, NamespaceUsage, ObjectUsage, Ranked, ResourceUsage, StorageReport};
+use pintle_reports::top::ClientsReport;
 
 use crate::server::Server;
 use pintle_auth::Authorized;

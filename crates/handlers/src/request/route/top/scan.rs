@@ -1,8 +1,8 @@
 //! Reads sizes and recent writes from the watch cache, in slices. Writes and reads pay nothing for this.
 
-use super::{NamespaceUsage, ObjectUsage, ResourceUsage};
 use crate::server::Server;
 use pintle_meta::Status;
+use pintle_reports::top::{NamespaceUsage, ObjectUsage, ResourceUsage};
 use pintle_resources::ResourceEndpoint;
 use pintle_watchcache::{Entry, ResourceView, Snapshot};
 use std::cmp::Reverse;

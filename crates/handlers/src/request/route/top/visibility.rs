@@ -1,10 +1,10 @@
 //! Removes from a scan the objects and namespaces that its viewer may neither get nor list.
 
 use super::scan::{Ranking, Scan};
-use super::{NamespaceUsage, ObjectUsage, Ranked, StorageReport};
 use crate::server::Server;
 use pintle_auth::Attributes;
 use pintle_identity::User;
+use pintle_reports::top::{NamespaceUsage, ObjectUsage, Ranked, StorageReport};
 
 pub(super) async fn report(server: &Server, viewer: &User, scan: Scan) -> StorageReport {
     StorageReport {

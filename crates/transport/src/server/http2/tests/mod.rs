@@ -5,6 +5,7 @@ mod lifetime;
 mod requests;
 mod responses;
 
+use crate::Connections;
 use crate::server::BodyError;
 use crate::server::tests::{HOUR, SOCKET_BYTES, Server, data, endless, settle, streamed};
 use bytes::Bytes;
@@ -14,7 +15,6 @@ use h2::{RecvStream, SendStream};
 use http::Request;
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
-use pintle_config::Connections;
 use pintle_http2::{END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, WINDOW_UPDATE, frame};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};

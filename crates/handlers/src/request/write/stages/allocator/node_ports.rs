@@ -5,9 +5,9 @@
 
 use crate::request::read;
 use crate::server::Server;
-use crate::server::key_prefixes;
 use bytes::Bytes;
 use pintle_catalog::catalog;
+use pintle_catalog::storage_keys;
 use pintle_catalog::strategy::service_allocation::{NodePortRange, allocated_node_ports};
 use pintle_meta::value::Str;
 use pintle_meta::{GroupVersionKind, ObjectMut, Status, Value, base64};
@@ -18,7 +18,7 @@ use pintle_schema::{decode, form};
 use pintle_storage::{Compare, KeyRange, Op, OpResponse, RangeRequest, Revision, Txn};
 use pintle_watchcache::Freshness;
 
-const PREFIX: &str = key_prefixes::RANGES;
+const PREFIX: &str = storage_keys::RANGES;
 const NAME: &str = "servicenodeports";
 
 /// The stored bitmap.

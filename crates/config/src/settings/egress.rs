@@ -16,50 +16,44 @@ const KIND: ConfigurationKind = ConfigurationKind {
     kind: "EgressSelectorConfiguration",
 };
 
-impl EgressSelector {
-    /// Reads the text of a file, and loads the certificates that it names.
-    ///
-    /// Upstream: egressselector.ValidateEgressSelectorConfiguration, egressselector.NewEgressSelector
-    ///
-    /// # Errors
-    /// Text with the first error of each entry.
-    pub fn read(text: &[u8]) -> Result<EgressSelector, String> {
-        let document = KIND.decode(text)?;
+/// Reads the text of a file, and loads the certificates that it names.
+///
+/// Upstream: egressselector.ValidateEgressSelectorConfiguration, egressselector.NewEgressSelector
+///
+/// # Errors
+/// Text with the first error of each entry.
+pub fn read_egress_selector(text: &[u8]) -> Result<EgressSelector, String> {
+    let document = KIND.decode(text)?;
 
-        let mut selector = EgressSelector::default();
-        let mut errors = Vec::new();
-        for (index, selection) in document.items_at(&["egressSelections"]).iter().enumerate() {
-            if let Err(error) = selector.add(selection, &format!("egressSelections[{index}]")) {
-                errors.push(error);
-            }
+    let mut selector = EgressSelector::default();
+    let mut errors = Vec::new();
+    for (index, selection) in document.items_at(&["egressSelections"]).iter().enumerate() {
+        if let Err(error) = add_selection(&mut selector, selection, &format!("egressSelections[{index}]")) {
+            errors.push(error);
         }
-        if errors.is_empty() { Ok(selector) } else { Err(aggregate(errors)) }
+    }
+    if errors.is_empty() { Ok(selector) } else { Err(aggregate(errors)) }
+}
+
+fn add_selection(selector: &mut EgressSelector, selection: &Value, path: &str) -> Result<(), FieldError> {
+    let name = match selection.text_at(&["name"]) {
+        "master" => Network::ControlPlane.name().to_owned(),
+        name => name.to_lowercase(),
+    };
+
+    let name_path = format!("{path}.name");
+    let Some(network) = Network::parse(&name) else {
+        let names = ["cluster", "controlplane", "etcd"];
+        return Err(FieldError::not_supported(name_path, &name.into(), &names));
+    };
+
+    let entry = selector.entry_mut(network);
+    if entry.is_some() {
+        return Err(FieldError::duplicate(name_path, &name.into()));
     }
 
-    fn add(&mut self, selection: &Value, path: &str) -> Result<(), FieldError> {
-        let name = match selection.text_at(&["name"]) {
-            "master" => Network::ControlPlane.name().to_owned(),
-            name => name.to_lowercase(),
-        };
-
-        let name_path = format!("{path}.name");
-        let entry = match Network::parse(&name) {
-            Some(Network::Cluster) => &mut self.cluster,
-            Some(Network::ControlPlane) => &mut self.control_plane,
-            Some(Network::Etcd) => &mut self.etcd,
-            None => {
-                let names = ["cluster", "controlplane", "etcd"];
-                return Err(FieldError::not_supported(name_path, &name.into(), &names));
-            }
-        };
-
-        if entry.is_some() {
-            return Err(FieldError::duplicate(name_path, &name.into()));
-        }
-
-        *entry = Some(connection(&selection["connection"], &format!("{path}.connection"))?);
-        Ok(())
-    }
+    *entry = Some(connection(&selection["connection"], &format!("{path}.connection"))?);
+    Ok(())
 }
 
 fn connection(connection: &Value, path: &str) -> Result<Egress, FieldError> {
@@ -158,7 +152,7 @@ mod tests {
 
     fn read(selections: &str) -> Result<EgressSelector, String> {
         let head = "apiVersion: apiserver.k8s.io/v1beta1\nkind: EgressSelectorConfiguration";
-        EgressSelector::read(format!("{head}\negressSelections: [{selections}]").as_bytes())
+        read_egress_selector(format!("{head}\negressSelections: [{selections}]").as_bytes())
     }
 
     #[test]

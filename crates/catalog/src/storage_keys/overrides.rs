@@ -2,15 +2,16 @@
 //!
 //! Upstream: storage.DefaultStorageFactory.NewConfig
 
-use pintle_auth::rbac::GROUP as RBAC;
-use pintle_catalog::catalog;
-use pintle_handlers::key_prefixes::{MASTER_LEASES, PEER_LEASES, RANGES};
+use super::{MASTER_LEASES, PEER_LEASES, RANGES};
+use crate::catalog;
 use pintle_meta::names;
 use std::collections::BTreeMap;
 use std::fmt;
 
 /// Prefixes of the keys that each running API server renews, and that expire within seconds.
 pub const SERVER_KEY_PREFIXES: [&str; 2] = [MASTER_LEASES, PEER_LEASES];
+
+const RBAC: &str = "rbac.authorization.k8s.io";
 
 /// Resource name that stands for a whole API group.
 const ALL_RESOURCES: &str = "*";
@@ -87,7 +88,7 @@ impl OverriddenResource {
     }
 
     /// Each built-in resource that an entry can name, with the prefix of its objects.
-    pub(super) fn all() -> impl Iterator<Item = (OverriddenResource, &'static str)> {
+    pub fn all() -> impl Iterator<Item = (OverriddenResource, &'static str)> {
         catalog().resources().iter().filter_map(|resource| {
             let storage = resource.storage.as_ref()?;
             if IGNORED_GROUPS.contains(&resource.group.as_str()) {

@@ -8,7 +8,7 @@ use std::path::Path;
 ///
 /// # Errors
 /// [`TlsError`] naming the file and the reason.
-pub fn server_tls(
+pub(super) fn server_tls(
     files: &TlsFiles,
     serving: &ServingConfig,
     proxy_ca: Option<&Path>,
