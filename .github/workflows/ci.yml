@@ -30,7 +30,7 @@ jobs:
         # The long tests run at night, and on request.
         arguments: >-
           ${{ fromJSON((github.event_name == 'schedule' || github.event_name == 'workflow_dispatch')
-          && '["--long tests", "--long simulation", "--long chaos", "--long soak", "--long differences", "--long benchmarks", "--long fuzzing"]'
+          && '["--long tests", "--long install", "--long simulation", "--long chaos", "--long soak", "--long differences", "--long benchmarks", "--long fuzzing"]'
           || '["--without-cluster"]') }}
     steps:
       - uses: actions/checkout@v5

@@ -48,7 +48,10 @@ fn build(program: &str) -> PathBuf {
 
 /// The cargo that runs the tests.
 pub(crate) fn cargo() -> Command {
-    Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    // `cargo tests` sets it for the test harness. With it, cargo would compile many dependencies again.
+    command.env_remove("RUSTC_BOOTSTRAP");
+    command
 }
 
 /// Cargo's target directory. A test lies in `<target>/<profile>/deps`, a program in `<target>/<profile>`.

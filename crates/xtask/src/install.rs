@@ -1,56 +1,29 @@
 //! Test of `cargo install`, which uses neither the settings in `.cargo/config.toml` nor, by default, `Cargo.lock`.
 //!
-//! It builds all dependencies again. Therefore, successful installations are recorded, and `cargo verify` only runs the
-//! test if a manifest has changed since.
+//! It builds all dependencies again, so it is a part of `cargo xtask long` and not of `cargo verify`.
 
 use crate::Outcome;
 use crate::failure::Failure;
-use crate::file::{entries, read, sha256, write};
-use crate::program::{self, cargo, linting};
-use std::fs;
-use std::path::{Path, PathBuf, absolute};
+use crate::program::{self, cargo};
+use std::path::{Path, absolute};
 use std::process::Command;
 
-/// Hashes of the files that decided the last recorded installation.
-const RECORD: &str = ".ci/installed";
 /// Directory of the installed program and of its build.
 const DIRECTORY: &str = "target/install";
 
 /// Flags of `cargo xtask install`.
 #[derive(clap::Args, Default)]
 pub(crate) struct Args {
-    /// Install an optimized program, as users do; this takes about four times as long
+    /// Install an optimized program, as users do; this takes much longer
     #[arg(long)]
     release: bool,
 }
 
-/// Tests the installation, and records it.
+/// Installs `pintle` from this work tree, and tests the program.
 ///
 /// # Errors
 /// If the installation fails, or the program does not work.
 pub(crate) fn run(args: &Args) -> Outcome {
-    test(args)?;
-    write(Path::new(RECORD), inputs()?)
-}
-
-/// Tests the installation unless it is recorded.
-///
-/// # Errors
-/// If the installation fails, or the program does not work.
-pub(crate) fn run_if_changed() -> Outcome {
-    let inputs = inputs()?;
-    if fs::read(RECORD).is_ok_and(|recorded| recorded == inputs) {
-        println!("up to date: no input has changed since the installation recorded in {RECORD}");
-        return Ok(());
-    }
-
-    test(&Args::default())?;
-    println!("`cargo xtask install` records this installation, which is skipped until the next change");
-    Ok(())
-}
-
-/// Installs `pintle` from this work tree, and tests the program.
-fn test(args: &Args) -> Outcome {
     let directory = absolute(DIRECTORY).map_err(|error| Failure::file(Path::new(DIRECTORY), error))?;
 
     let mut command = cargo(&["install", "--quiet", "--force", "--path", "crates/pintle"]);
@@ -66,21 +39,5 @@ fn test(args: &Args) -> Outcome {
     program::run(Command::new(&program).arg("version"))?;
 
     let mut tests = cargo(&["tests", "--quiet", "--test", "operations", "releases::"]);
-    program::run(linting(&mut tests).env("PINTLE_TEST_BINARY", program))
-}
-
-/// Hashes of the manifests, which select dependencies, features and compiler flags, and of the code that depends on the
-/// feature `jemalloc`. All other files are compiled by other stages in the same way.
-fn inputs() -> Result<Vec<u8>, Failure> {
-    let own = ["Cargo.toml", "crates/pintle/src/main.rs", "crates/profiling/src/heap/jemalloc.rs"];
-    let mut files = Vec::from(own.map(PathBuf::from));
-    let packages = entries(Path::new("crates"))?.into_iter().filter(|path| !path.ends_with("xtask"));
-    files.extend(packages.map(|package| package.join("Cargo.toml")));
-    files.retain(|file| file.is_file());
-
-    let mut lines = String::new();
-    for file in files {
-        lines += &format!("{} *{}\n", sha256(read(&file)?), file.display());
-    }
-    Ok(lines.into_bytes())
+    program::run(tests.env("PINTLE_TEST_BINARY", program))
 }

@@ -3,6 +3,7 @@
 use crate::Outcome;
 use crate::chaos;
 use crate::failure::Failure;
+use crate::install;
 use crate::program::{self, cargo};
 use crate::soak;
 use crate::stages::Stages;
@@ -23,6 +24,7 @@ pub(crate) struct Args {
 #[derive(Clone, Copy, ValueEnum)]
 enum Run {
     Tests,
+    Install,
     Simulation,
     Chaos,
     Soak,
@@ -47,6 +49,10 @@ pub(crate) fn run(args: &Args) -> Outcome {
             // With jemalloc, which `cargo verify` leaves out.
             program::run(cargo(&["test", "--workspace"]).env("PINTLE_LONG_TESTS", "1"))
         }),
+        Run::Install => {
+            let advice = "run the printed command; dependencies may need an exact version";
+            stages.run("install", advice, || install::run(&install::Args::default()))
+        }
         Run::Simulation => {
             stages.run("simulation", "run the printed command, which replays the seed", || {
                 let simulate = || cargo(&["simulate", "--minutes", &minutes, "--threads", &threads]);

@@ -14,6 +14,7 @@ mod package;
 mod program;
 mod soak;
 mod stages;
+mod test_runner;
 mod upstream_diff;
 mod verify;
 mod version;
@@ -37,7 +38,7 @@ enum Task {
     Catalog(catalog::Args),
     /// Write a container image in the OCI image layout; needs neither a base image nor network access
     Image(package::Args),
-    /// Test `cargo install`, and record its inputs so that `cargo verify` skips it until they change
+    /// Install Pintle with `cargo install`, and test the installed program
     Install(install::Args),
     /// Run the tests, the simulation, the chaos, soak and cluster tests, the benchmarks and the fuzzers at full length
     Long(long::Args),
@@ -47,6 +48,9 @@ enum Task {
     Profile(package::profile::Args),
     /// Check that this commit can be released, and build its packages; publishes nothing
     Release(package::Args),
+    /// Run the first tier of the tests, which covers every feature and needs only Rust and a C compiler
+    #[command(override_usage = "cargo tests [--second-tier | ARGUMENTS...]")]
+    Tests(test_runner::Args),
     /// List what changed between two checkouts of Kubernetes, beside our code that follows it
     UpstreamDiff(upstream_diff::Args),
     /// Run the checks of CI, except `.ci/lint` and `cargo cluster`; does not change the work tree
@@ -70,8 +74,9 @@ fn main() -> ExitCode {
         Task::Package(args) => package::all(&args),
         Task::Profile(args) => package::profile::record(&args),
         Task::Release(args) => package::release(&args),
+        Task::Tests(args) => test_runner::run(&args),
         Task::UpstreamDiff(args) => upstream_diff::run(&args),
-        Task::Verify(args) => verify::run(&args),
+        Task::Verify(_) => verify::run(),
         Task::Version(args) => version::run(&args),
         Task::Wire { check } => generated::wire(check),
     });

@@ -2,16 +2,8 @@
 
 use crate::Outcome;
 use crate::failure::Failure;
-use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitStatus, Output, Stdio};
-use std::sync::mpsc::{RecvTimeoutError, sync_channel};
-use std::time::Duration;
-
-/// Number of lines of a program that wait to be printed.
-const QUEUED_LINES: usize = 1024;
-/// Time without output after which [`run_and_read`] checks whether the program has ended.
-const SILENCE: Duration = Duration::from_secs(1);
+use std::process::{Command, Output, Stdio};
 
 /// The cargo that started this command.
 pub(crate) fn cargo(words: &[&str]) -> Command {
@@ -54,40 +46,6 @@ pub(crate) fn built(name: &str) -> Result<PathBuf, Failure> {
 /// If it can't be started, or its exit status is not 0.
 pub(crate) fn run(command: &mut Command) -> Outcome {
     let status = command.stdin(Stdio::null()).status().map_err(|error| failure(command, error))?;
-    check_status(command, status)
-}
-
-/// Like [`run`], and gives each line of the standard output to `read`, too.
-///
-/// # Errors
-/// Same as [`run`].
-pub(crate) fn run_and_read(command: &mut Command, read: impl FnMut(&str)) -> Outcome {
-    let status = relay_lines(command, read).map_err(|error| failure(command, error))?;
-    check_status(command, status)
-}
-
-fn relay_lines(command: &mut Command, mut read: impl FnMut(&str)) -> io::Result<ExitStatus> {
-    let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn()?;
-    let stdout = child.stdout.take().expect("it is piped");
-
-    // A process that the program leaves behind may keep the pipe open, so nothing waits for this thread.
-    let (sender, lines) = sync_channel(QUEUED_LINES);
-    std::thread::spawn(move || BufReader::new(stdout).split(b'\n').try_for_each(|line| sender.send(line)));
-
-    loop {
-        match lines.recv_timeout(SILENCE) {
-            Ok(line) => {
-                let line = String::from_utf8_lossy(&line?).into_owned();
-                println!("{line}");
-                read(&line);
-            }
-            Err(RecvTimeoutError::Timeout) if child.try_wait()?.is_none() => {}
-            Err(_) => return child.wait(),
-        }
-    }
-}
-
-fn check_status(command: &Command, status: ExitStatus) -> Outcome {
     if status.success() { Ok(()) } else { Err(failure(command, format!("failed: {status}"))) }
 }
 
@@ -129,20 +87,4 @@ pub(crate) fn failure(command: &Command, reason: impl ToString) -> Failure {
     let words = std::iter::once(command.get_program()).chain(command.get_args());
     let words: Vec<_> = words.map(|word| word.to_string_lossy()).collect();
     Failure::Program { program: words.join(" "), reason: reason.to_string() }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn lines_are_read_and_the_status_is_checked() {
-        let mut command = Command::new("sh");
-        command.args(["-c", "echo first; printf last; exit 3"]);
-
-        let mut lines = Vec::new();
-        let failure = run_and_read(&mut command, |line| lines.push(line.to_owned())).unwrap_err();
-        assert_eq!(lines, ["first", "last"]);
-        assert!(failure.to_string().ends_with("failed: exit status: 3"), "{failure}");
-    }
 }

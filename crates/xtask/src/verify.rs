@@ -1,11 +1,9 @@
 //! `cargo verify`: the checks of CI, except `.ci/lint` and `cargo cluster`. It does not change the work tree.
 //!
 //! ```text
-//! format > features > lint and build > catalog > wire > tests > simulate > chaos
-//!        > soak > benchmarks > instructions > install                        stops at the first failure
+//! format > features > lint and build > catalog > wire > tests > second tier
+//!        > simulate > chaos > soak > benchmarks > instructions               stops at the first failure
 //! ```
-
-mod failed_tests;
 
 use crate::Outcome;
 use crate::benchmarks;
@@ -13,19 +11,17 @@ use crate::catalog;
 use crate::chaos;
 use crate::failure::Failure;
 use crate::generated;
-use crate::install;
-use crate::program::{self, cargo, exists, linting};
+use crate::program::{self, cargo, linting};
 use crate::soak;
 use crate::stages::Stages;
-use failed_tests::FailedTests;
 use std::collections::BTreeSet;
 use std::process::Command;
 
 /// Flags of `cargo verify`.
 #[derive(clap::Args, Default)]
 pub(crate) struct Args {
-    /// Use `cargo tests` even if cargo-nextest is installed
-    #[arg(long)]
+    /// Has no effect: the tests always run with `cargo tests`
+    #[arg(long, hide = true)]
     plain_tests: bool,
 }
 
@@ -33,14 +29,14 @@ pub(crate) struct Args {
 ///
 /// # Errors
 /// Error of the first failed stage.
-pub(crate) fn run(args: &Args) -> Outcome {
+pub(crate) fn run() -> Outcome {
     let mut stages = Stages::default();
-    let outcome = verify(args, &mut stages);
+    let outcome = verify(&mut stages);
     print!("\n{}", stages.table());
     outcome
 }
 
-fn verify(args: &Args, stages: &mut Stages) -> Outcome {
+fn verify(stages: &mut Stages) -> Outcome {
     let check_format = || program::run(&mut cargo(&["fmt", "--all", "--check"]));
     stages.run("format", "run `cargo fmt --all`", check_format)?;
     stages.run("features", "name the missing features in tests/Cargo.toml", features)?;
@@ -49,7 +45,10 @@ fn verify(args: &Args, stages: &mut Stages) -> Outcome {
     stages.run("lint", "fix the warnings of clippy; each `expect` needs a reason", program::build_all)?;
     stages.run("catalog", "run `cargo catalog CHECKOUT...` and commit what it writes", catalog::verify)?;
     stages.run("wire", "run `cargo xtask wire` and commit what it writes", || generated::wire(true))?;
-    stages.run("tests", "run the failed test alone: `cargo tests NAME`", || tests(args))?;
+
+    let advice = "run the failed test alone: `cargo tests NAME`";
+    stages.run("tests", advice, || program::run(linting(&mut cargo(&["tests"]))))?;
+    stages.run("second tier", advice, || program::run(linting(&mut cargo(&["tests", "--second-tier"]))))?;
 
     // Short runs with new seeds each time, which are printed. `cargo xtask long` runs longer.
     stages.run("simulate", "run the printed command, which replays the seed", || {
@@ -63,9 +62,7 @@ fn verify(args: &Args, stages: &mut Stages) -> Outcome {
     stages.run("chaos", "run the printed command again with the printed `--seed`", chaos::run_briefly)?;
     stages.run("soak", "see docs/operations/soak-test.md", soak::run_briefly)?;
     stages.run("benchmarks", "run the printed command", benchmarks::run_briefly)?;
-    stages.run("instructions", "run the printed command", benchmarks::count_instructions)?;
-    let advice = "run the printed command; dependencies may need an exact version";
-    stages.run("install", advice, install::run_if_changed)
+    stages.run("instructions", "run the printed command", benchmarks::count_instructions)
 }
 
 /// Checks that dev-dependencies add no features to other packages, which `cargo dev` and the tests would each compile.
@@ -87,24 +84,4 @@ fn features() -> Outcome {
         return Ok(());
     }
     Err(Failure::Found(format!("the tests select more features than these:\n{}", different.join("\n"))))
-}
-
-/// Runs the tests with cargo-nextest if it is installed, which runs several test binaries in parallel but no doc tests.
-fn tests(args: &Args) -> Outcome {
-    if args.plain_tests || !exists("cargo-nextest", "--version") {
-        return plain_tests();
-    }
-
-    let mut nextest = cargo(&["nextest", "run", "--no-default-features", "--workspace", "--no-fail-fast"]);
-    program::run(linting(&mut nextest))?;
-    program::run(linting(&mut cargo(&["tests", "--doc", "--quiet"])))
-}
-
-/// The error repeats the failed tests, as cargo-nextest does at its end.
-fn plain_tests() -> Outcome {
-    let mut command = cargo(&["tests", "--no-fail-fast"]);
-    let mut failed = FailedTests::default();
-
-    let outcome = program::run_and_read(linting(&mut command), |line| failed.read_line(line));
-    outcome.map_err(|failure| Failure::Found(format!("{failure}{failed}")))
 }

@@ -1,0 +1,115 @@
+//! The programs that cargo builds from the tests, and their execution.
+
+use crate::failure::Failure;
+use crate::file;
+use crate::program;
+use pintle_meta::Value;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+/// One test program: the unit tests of a crate, or one of its integration tests.
+#[derive(Debug)]
+pub(super) struct TestProgram {
+    /// Its main file, which serves as its name: `tests/api/main.rs`.
+    pub(super) source: String,
+    executable: PathBuf,
+    /// Directory of its package, in which it runs.
+    package: PathBuf,
+}
+
+/// A test program that has ended.
+#[derive(Debug)]
+pub(super) struct Finished {
+    pub(super) name: String,
+    /// Standard output and standard error.
+    pub(super) output: String,
+    pub(super) has_passed: bool,
+}
+
+/// Builds all test programs. `cargo_test` is the command that would also run them.
+pub(super) fn build(mut cargo_test: Command) -> Result<Vec<TestProgram>, Failure> {
+    cargo_test.args(["--no-run", "--message-format=json-render-diagnostics"]).stderr(Stdio::inherit());
+    let messages = program::printed(&mut cargo_test)?;
+
+    let mut programs = Vec::new();
+    for line in messages.lines() {
+        let message = pintle_meta::value::parse(line.as_bytes());
+        let message = message.map_err(|error| program::failure(&cargo_test, error))?;
+        programs.extend(TestProgram::from_message(&message));
+    }
+    Ok(programs)
+}
+
+/// Runs the examples in doc comments, for which cargo builds no program in advance.
+pub(super) fn run_doc_tests(mut cargo_test: Command) -> Result<Finished, Failure> {
+    let finished = run_with_log("doc tests", cargo_test.arg("--doc"))?;
+    finished.print();
+    Ok(finished)
+}
+
+impl TestProgram {
+    /// The test program that a message of cargo announces, if there is one.
+    fn from_message(message: &Value) -> Option<TestProgram> {
+        let executable = message["executable"].as_str()?;
+        let is_test = message["profile"]["test"].as_bool() == Some(true);
+        if !is_test {
+            return None;
+        }
+
+        let source = Path::new(message.text_at(&["target", "src_path"]));
+        let source = source.strip_prefix(pintle_skip::repository()).unwrap_or(source);
+        Some(TestProgram {
+            source: source.display().to_string(),
+            executable: executable.into(),
+            package: Path::new(message.text_at(&["manifest_path"])).parent()?.to_owned(),
+        })
+    }
+
+    /// Names of all its tests.
+    pub(super) fn list(&self) -> Result<Vec<String>, Failure> {
+        let listed = program::printed(self.command().arg("--list"))?;
+        let names = listed.lines().filter_map(|line| line.strip_suffix(": test"));
+        Ok(names.map(str::to_owned).collect())
+    }
+
+    /// Runs the tests that `arguments` select.
+    pub(super) fn run(&self, arguments: &[String]) -> Result<Finished, Failure> {
+        let mut command = self.command();
+        // The test harness of a stable Rust reports the time of each test only with this variable.
+        command.env("RUSTC_BOOTSTRAP", "1").args(["-Zunstable-options", "--report-time"]);
+        run_with_log(&self.source, command.args(arguments))
+    }
+
+    fn command(&self) -> Command {
+        let mut command = Command::new(&self.executable);
+        command.current_dir(&self.package).env("CARGO_MANIFEST_DIR", &self.package);
+        command
+    }
+}
+
+/// The output goes to a file in `target/debug/test-logs`, where it shows which test hangs. A pipe could also be kept
+/// open by a process that a test leaves behind.
+fn run_with_log(name: &str, command: &mut Command) -> Result<Finished, Failure> {
+    let path = program::built("test-logs")?.join(format!("{}.log", name.replace(['/', ' '], "-")));
+    file::write(&path, "")?;
+    let open = || File::options().append(true).open(&path).map_err(|error| Failure::file(&path, error));
+
+    command.stdin(Stdio::null()).stdout(open()?).stderr(open()?);
+    let status = command.status().map_err(|error| Failure::file(Path::new(name), error))?;
+
+    let output = String::from_utf8_lossy(&file::read(&path)?).into_owned();
+    Ok(Finished { name: name.to_owned(), output, has_passed: status.success() })
+}
+
+impl Finished {
+    /// Prints the whole output of a failed program. Of any other, it prints the result and the skipped tests.
+    pub(super) fn print(&self) {
+        println!("Ran {}", self.name);
+        for line in self.output.lines() {
+            if !self.has_passed || line.starts_with("test result:") || line.contains("SKIPPED") {
+                println!("{line}");
+            }
+        }
+    }
+}
