@@ -2,13 +2,23 @@
 
 use super::members::{self, Members};
 use crate::fixtures::{self, count_keys, failure, get_all, options, snapshot};
-use pintle_raftstore::node::{Node, StartError};
+use pintle_raftstore::node::{Node, NodeError, StartError};
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_testkit::eventually;
 use pintle_wire::etcdserverpb::PutRequest;
 
 fn put(key: &str) -> PutRequest {
     fixtures::put(key, "v")
+}
+
+/// Removes a member as an operator would: after a timeout, whose outcome is unknown, it asks again.
+async fn remove_until_known(node: &Node, id: u64) {
+    eventually!(match node.remove_member(id).await {
+        Ok(()) | Err(NodeError::MemberNotFound) => Ok(()),
+        Err(error @ NodeError::Storage(_)) => Err(error),
+        Err(error) => panic!("the removal is rejected: {error}"),
+    })
+    .await;
 }
 
 async fn keys(node: &Node) -> usize {
@@ -73,7 +83,7 @@ async fn a_removed_member_stops_and_says_why() {
     let remaining = others[1];
     let gone = members.id(stopped);
     members.stop(stopped).await;
-    members.node(remaining).remove_member(gone).await.unwrap();
+    remove_until_known(members.node(remaining), gone).await;
     members.restart(stopped).await;
     assert!(failure(members.node(stopped)).await.contains(&format!("member {gone:x} was removed")));
 

@@ -29,9 +29,10 @@ async fn wait_for_expiry(node: &Node, id: i64, ttl: i64) {
     let pause = Duration::from_secs(ttl.unsigned_abs()) + Duration::from_millis(500);
     loop {
         tokio::time::sleep(pause).await;
-        if let Err(error) = node.lease_keep_alive(id).await {
-            assert_eq!(error, NodeError::Storage(Error::LeaseNotFound));
-            return;
+        match node.lease_keep_alive(id).await {
+            // A keep-alive times out while a slow leader is still revoking the lease. A client would try again.
+            Ok(_) | Err(NodeError::Storage(Error::NotApplied(_))) => {}
+            Err(error) => return assert_eq!(error, NodeError::Storage(Error::LeaseNotFound)),
         }
     }
 }
