@@ -13,6 +13,6 @@ static TOTALS: LazyLock<[Counter; 4]> = LazyLock::new(|| {
 });
 
 /// Counts a request whose events have this level.
-pub(super) fn count(level: Level) {
+pub(super) fn count_level(level: Level) {
     TOTALS[level as usize].increment(1);
 }

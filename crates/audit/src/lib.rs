@@ -113,7 +113,7 @@ impl Audit {
     ) -> Option<Box<AuditRecord>> {
         let auditor = self.0.as_ref()?;
         let detail = auditor.policy.evaluate(user, request.info);
-        levels::count(detail.as_ref().map_or(Level::None, |detail| detail.level));
+        levels::count_level(detail.as_ref().map_or(Level::None, |detail| detail.level));
 
         let Some(detail) = detail else {
             request.annotations.disable();

@@ -21,11 +21,13 @@ pub fn compile_errors(resource: &Resource, object: &Value) -> Vec<CompileError> 
 
     let compiler = Compiler::new(false);
     let webhooks = object.items_at(&["webhooks"]).iter();
-    of_webhooks(webhooks.map(|webhook| Expression::conditions(&compiler, webhook)))
+    webhook_compile_errors(webhooks.map(|webhook| Expression::conditions(&compiler, webhook)))
 }
 
 /// Errors in the match conditions of each webhook of a configuration.
-pub(super) fn of_webhooks(webhooks: impl Iterator<Item = impl AsRef<[Expression]>>) -> Vec<CompileError> {
+pub(super) fn webhook_compile_errors(
+    webhooks: impl Iterator<Item = impl AsRef<[Expression]>>,
+) -> Vec<CompileError> {
     let mut errors = Vec::new();
     for (at, conditions) in webhooks.enumerate() {
         errors.extend(Expression::condition_errors(conditions.as_ref(), &format!("webhooks[{at}]")));

@@ -205,7 +205,9 @@ impl Source {
             let read = |configuration: &Value| self.compile_webhooks(configuration, clients);
             let current = compile(webhooks, webhook_written, &compiled.webhooks, read).await?;
             report_errors(webhooks, &compiled.webhooks, &current, |configuration| {
-                compile_errors::of_webhooks(configuration.iter().map(|webhook| &webhook.conditions))
+                compile_errors::webhook_compile_errors(
+                    configuration.iter().map(|webhook| &webhook.conditions),
+                )
             });
             compiled.webhooks = current;
         }

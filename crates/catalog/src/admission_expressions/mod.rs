@@ -62,8 +62,8 @@ impl Compiler {
     pub fn typed(object: Type, params: Option<Type>) -> Compiler {
         static COMMON: LazyLock<Environment> = LazyLock::new(|| {
             Environment::kubernetes()
-                .with_variable("request", types::request())
-                .with_variable("namespaceObject", types::namespace())
+                .with_variable("request", types::request_type())
+                .with_variable("namespaceObject", types::namespace_type())
         });
 
         let mut basic =

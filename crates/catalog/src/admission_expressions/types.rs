@@ -22,7 +22,7 @@ fn object(name: &str, string_fields: &[&'static str], mut fields: Vec<(&'static 
 }
 
 /// Type of `request`. Upstream: cel.BuildRequestType
-pub(super) fn request() -> Type {
+pub(super) fn request_type() -> Type {
     let kind = object("GroupVersionKind", &["group", "version", "kind"], Vec::new());
     let resource = object("GroupVersionResource", &["group", "version", "resource"], Vec::new());
     let string_list = Type::list(Type::String);
@@ -45,7 +45,7 @@ pub(super) fn request() -> Type {
 }
 
 /// Type of `namespaceObject`. Upstream: cel.BuildNamespaceType
-pub(super) fn namespace() -> Type {
+pub(super) fn namespace_type() -> Type {
     let string_list = Type::list(Type::String);
     let string_map = Type::map(Type::String, Type::String);
     let metadata_fields = vec![

@@ -8,7 +8,7 @@ use pintle_schema::resource::{Cell, Column};
 /// Columns of a version. Without declared ones, there is the age. They end before one that cannot be parsed.
 ///
 /// Upstream: tableconvertor.New
-pub(super) fn of(version: &Value) -> Vec<Column> {
+pub(super) fn table_columns(version: &Value) -> Vec<Column> {
     let declared = version.items_at(&["additionalPrinterColumns"]);
     let mut columns = vec![name()];
     if declared.is_empty() {
@@ -22,7 +22,7 @@ pub(super) fn of(version: &Value) -> Vec<Column> {
 /// Columns of Scales. Their paths are those of a Scale, not of the object.
 ///
 /// Upstream: apiserver.getScaleColumnsForVersion
-pub(super) fn of_scale() -> Vec<Column> {
+pub(super) fn scale_columns() -> Vec<Column> {
     let desired = column("Desired", "integer", ".spec.replicas", "Number of desired replicas".into());
     let available = column("Available", "integer", ".status.replicas", "Number of actual replicas".into());
     [Some(name()), desired, available, age()].into_iter().flatten().collect()

@@ -94,7 +94,7 @@ pub fn resource(crd: &Value, generation: u64, source: &CrdSource) -> Option<Reso
             scales: scales.collect(),
             create_forbidden: is_terminating.then_some(CREATE_FORBIDDEN),
         }),
-        strategy: Arc::new(CustomStrategy { schemas, webhook: strategy::webhook(crd) }),
+        strategy: Arc::new(CustomStrategy { schemas, webhook: strategy::conversion_webhook(crd) }),
         group,
         names,
         scope,
@@ -146,7 +146,7 @@ fn version(version: &Value, group: &Str, names: &Names, scope: Scope, schema: Ar
     Version {
         served: flag_at(version, &["served"]),
         verbs: Verbs::of(Verb::ALL),
-        columns: columns::of(version),
+        columns: columns::table_columns(version),
         selectable_fields,
         subresources: subresources::of(version, &kind, &schema),
         deprecated: None,

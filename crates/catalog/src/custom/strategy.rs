@@ -16,7 +16,7 @@ pub(super) struct CustomStrategy {
 }
 
 /// Conversion webhook of a CRD in v1; `None` if all versions have the same members.
-pub(super) fn webhook(crd: &Value) -> Option<ConversionWebhook> {
+pub(super) fn conversion_webhook(crd: &Value) -> Option<ConversionWebhook> {
     let conversion = crd.at(&["spec", "conversion"])?;
     if conversion.text_at(&["strategy"]) != "Webhook" {
         return None;

@@ -46,7 +46,7 @@ fn scale(declared: &Value) -> Subresource {
             status_replicas: names("statusReplicasPath"),
             selector: names("labelSelectorPath"),
         }),
-        columns: columns::of_scale(),
+        columns: columns::scale_columns(),
     }
 }
 

@@ -9,7 +9,7 @@ use pintle_schema::resource::Version;
 use std::fmt::Write;
 
 /// Sets what the words say. A version that `release` lacks is not served by default.
-pub(super) fn set(version: &mut Version, words: &str, release: KubernetesVersion) {
+pub(super) fn set_lifecycle(version: &mut Version, words: &str, release: KubernetesVersion) {
     let lifecycle = &mut version.lifecycle;
     let mut replacement = None;
     for word in words.split(' ') {

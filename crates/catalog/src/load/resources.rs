@@ -101,7 +101,7 @@ fn resource(
             "graceful" => resource.flags.graceful_deletion = true,
             "column" => columns.push(column(rest)),
             "version" => resource.versions.push(version(rest, &group, definitions)),
-            "lifecycle" => lifecycle::set(last(&mut resource.versions), rest, release),
+            "lifecycle" => lifecycle::set_lifecycle(last(&mut resource.versions), rest, release),
             "fields" => {
                 last(&mut resource.versions).selectable_fields = rest.split(',').map(selectable).collect()
             }

@@ -92,7 +92,7 @@ impl Evaluator {
 
         match self.kind {
             EvaluatorKind::Pods => pods::measures(name),
-            EvaluatorKind::Services => services::NAMES.contains(&name),
+            EvaluatorKind::Services => services::SERVICE_RESOURCE_NAMES.contains(&name),
             EvaluatorKind::VolumeClaims => claims::measures_volumes(name),
             EvaluatorKind::DeviceClaims => self.extended.measures(name),
             EvaluatorKind::CountOnly => false,
@@ -108,7 +108,7 @@ impl Evaluator {
     pub fn usage(&self, object: &Value, now_unix_seconds: i64) -> ResourceList {
         let mut usage = match self.kind {
             EvaluatorKind::Pods => pods::usage(object, now_unix_seconds, self.gates),
-            EvaluatorKind::Services => services::usage(object),
+            EvaluatorKind::Services => services::service_usage(object),
             EvaluatorKind::VolumeClaims => claims::volume_usage(object),
             EvaluatorKind::DeviceClaims => self.extended.usage(object),
             EvaluatorKind::CountOnly => ResourceList::new(),

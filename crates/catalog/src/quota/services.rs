@@ -4,9 +4,9 @@ use super::count;
 use crate::amounts::ResourceList;
 use pintle_meta::Value;
 
-pub(super) const NAMES: [&str; 2] = ["services.loadbalancers", "services.nodeports"];
+pub(super) const SERVICE_RESOURCE_NAMES: [&str; 2] = ["services.loadbalancers", "services.nodeports"];
 
-pub(super) fn usage(service: &Value) -> ResourceList {
+pub(super) fn service_usage(service: &Value) -> ResourceList {
     let ty = service.text_at(&["spec", "type"]);
     let ports = service.items_at(&["spec", "ports"]);
     let node_ports = match ty {
@@ -18,5 +18,9 @@ pub(super) fn usage(service: &Value) -> ResourceList {
     };
 
     let numbers = [i64::from(ty == "LoadBalancer"), i64::try_from(node_ports).unwrap_or(i64::MAX)];
-    NAMES.into_iter().zip(numbers).map(|(name, number)| (name.into(), count(number))).collect()
+    SERVICE_RESOURCE_NAMES
+        .into_iter()
+        .zip(numbers)
+        .map(|(name, number)| (name.into(), count(number)))
+        .collect()
 }

@@ -59,7 +59,7 @@ impl<'v, 'a> Evaluation<'v, 'a> {
         limit: u64,
     ) -> (Evaluated<'a>, Usage) {
         let mut context = Context::new(&program.checked.patterns, limit);
-        let trial_steps = trial::steps_left();
+        let trial_steps = trial::trial_steps_left();
         if let Some(steps) = trial_steps {
             context.limit_steps(steps);
         }
@@ -67,7 +67,7 @@ impl<'v, 'a> Evaluation<'v, 'a> {
         let mut evaluation = Evaluation { program, variables, locals: Vec::new(), cost: 0, limit, context };
         let result = evaluation.expression(program.checked.ast.root);
         let is_stopped = matches!(result, Err(EvalError::CostLimit));
-        trial::spend(if is_stopped { u64::MAX } else { evaluation.context.steps_taken() });
+        trial::spend_in_trial(if is_stopped { u64::MAX } else { evaluation.context.steps_taken() });
 
         let usage = Usage {
             cost: evaluation.cost,

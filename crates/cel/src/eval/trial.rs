@@ -25,11 +25,11 @@ pub fn try_within<T>(steps: u64, work: impl FnOnce() -> T) -> Option<T> {
     if STEPS_LEFT.get() == Some(0) { None } else { Some(result) }
 }
 
-pub(super) fn steps_left() -> Option<u64> {
+pub(super) fn trial_steps_left() -> Option<u64> {
     STEPS_LEFT.get()
 }
 
-pub(super) fn spend(steps: u64) {
+pub(super) fn spend_in_trial(steps: u64) {
     STEPS_LEFT.set(STEPS_LEFT.get().map(|left| left.saturating_sub(steps)));
 }
 

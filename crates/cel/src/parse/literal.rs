@@ -5,7 +5,7 @@ use crate::ast::Literal;
 use std::str::Chars;
 
 /// Value of a literal token.
-pub(super) fn parse(kind: Kind, text: &str, is_negative: bool) -> Result<Literal, &'static str> {
+pub(super) fn literal_value(kind: Kind, text: &str, is_negative: bool) -> Result<Literal, &'static str> {
     let sign = if is_negative { "-" } else { "" };
     match kind {
         Kind::True => Ok(Literal::Bool(true)),
@@ -107,7 +107,7 @@ mod tests {
 
     #[test]
     fn strings_are_unescaped() {
-        let string = |text: &str| match parse(Kind::String, text, false) {
+        let string = |text: &str| match literal_value(Kind::String, text, false) {
             Ok(Literal::String(text)) => Ok(text.to_string()),
             Ok(other) => panic!("{other:?}"),
             Err(message) => Err(message),
@@ -118,17 +118,17 @@ mod tests {
         assert_eq!(string("'''a'\r\nb'''"), Ok("a'\nb".to_owned()));
         assert_eq!(string(r"'\udead'"), Err("invalid unicode code point"));
         assert_eq!(
-            parse(Kind::Bytes, r"b'\xC3\303é'", false),
+            literal_value(Kind::Bytes, r"b'\xC3\303é'", false),
             Ok(Literal::Bytes([0xc3, 0xc3, 0xc3, 0xa9].into()))
         );
-        assert_eq!(parse(Kind::Bytes, r"b'\u00e9'", false), Err(INVALID));
+        assert_eq!(literal_value(Kind::Bytes, r"b'\u00e9'", false), Err(INVALID));
     }
 
     #[test]
     fn numbers_have_a_range() {
-        assert_eq!(parse(Kind::Int, "9223372036854775808", true), Ok(Literal::Int(i64::MIN)));
-        assert_eq!(parse(Kind::Int, "9223372036854775808", false), Err("invalid int literal"));
-        assert_eq!(parse(Kind::Uint, "0xffu", false), Ok(Literal::Uint(255)));
-        assert_eq!(parse(Kind::Float, "1.99e90000009", false), Err("invalid double literal"));
+        assert_eq!(literal_value(Kind::Int, "9223372036854775808", true), Ok(Literal::Int(i64::MIN)));
+        assert_eq!(literal_value(Kind::Int, "9223372036854775808", false), Err("invalid int literal"));
+        assert_eq!(literal_value(Kind::Uint, "0xffu", false), Ok(Literal::Uint(255)));
+        assert_eq!(literal_value(Kind::Float, "1.99e90000009", false), Err("invalid double literal"));
     }
 }

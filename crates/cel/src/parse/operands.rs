@@ -209,7 +209,7 @@ impl Parser<'_> {
 
         let token = self.tokens.take()?;
         let text = self.tokens.text(token);
-        Ok(match literal::parse(token.kind, &text, is_negative) {
+        Ok(match literal::literal_value(token.kind, &text, is_negative) {
             Ok(literal) => self.ast.add(ExprKind::Literal(literal), Position(first.start)),
             Err(message) => self.report_error(Position(first.start), message),
         })

@@ -104,8 +104,8 @@ fn read_rules(document: &Value) -> Result<Vec<Rule>, String> {
     for (index, entry) in entries.iter().enumerate() {
         let path = format!("resources[{index}]");
         rules.push(Rule {
-            resources: resource_lists::read(entry, &path, &mut errors),
-            providers: providers::read(entry, &path, &mut kms_names, &mut errors),
+            resources: resource_lists::read_resources(entry, &path, &mut errors),
+            providers: providers::read_providers(entry, &path, &mut kms_names, &mut errors),
         });
     }
     if !errors.is_empty() {

@@ -40,7 +40,7 @@ pub(crate) struct KmsSettings {
 }
 
 /// Reads the providers of the entry at `path`. `kms_names` has the KMS providers of earlier entries.
-pub(super) fn read(
+pub(super) fn read_providers(
     entry: &Value,
     path: &str,
     kms_names: &mut Vec<String>,

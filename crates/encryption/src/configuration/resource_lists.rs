@@ -6,7 +6,7 @@ use pintle_meta::{FieldError, GroupResource, Value};
 use std::collections::HashSet;
 
 /// Reads the resources of the entry at `path`.
-pub(super) fn read(entry: &Value, path: &str, errors: &mut Vec<FieldError>) -> Vec<GroupResource> {
+pub(super) fn read_resources(entry: &Value, path: &str, errors: &mut Vec<FieldError>) -> Vec<GroupResource> {
     let path = format!("{path}.resources");
     let names: Vec<&str> = entry.texts_at(&["resources"]).collect();
     let resources: Vec<GroupResource> = names.iter().map(|name| parse(name)).collect();

@@ -34,7 +34,7 @@ pub async fn yield_to_cohort() {
 }
 
 /// Begins a round of a dispatcher. Returns whether a cohort of the last one goes on in it.
-pub(super) fn begin_round() -> bool {
+pub(super) fn begin_cohort_round() -> bool {
     ROUND_BEGAN.set(Some(Instant::now()));
     IS_UNFINISHED.take()
 }

@@ -200,7 +200,7 @@ impl CpuScheduler {
             yield_now().await;
 
             // The next stage of a cohort takes the place of a batch.
-            let has_unfinished_cohort = cohort::begin_round();
+            let has_unfinished_cohort = cohort::begin_cohort_round();
             if has_unfinished_cohort {
                 continue;
             }

@@ -52,7 +52,7 @@ impl Measurement {
     pub(super) fn timed_out(&self, server: &Server, head: &Parts) {
         match self.request.endpoint.get() {
             Some(endpoint) => endpoint.terminated(504),
-            None => unrouted::endpoint_metrics(server, head).terminated(504),
+            None => unrouted::unrouted_endpoint_metrics(server, head).terminated(504),
         }
     }
 

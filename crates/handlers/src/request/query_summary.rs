@@ -30,7 +30,7 @@ const NAMED: [&str; 6] =
 const VALUE_MAX: usize = 128;
 
 /// The first value of each known option, not URL-encoded. Unknown parameters are left out, names included.
-pub(super) fn summarize(info: &RequestInfo, query: &Query) -> String {
+pub(super) fn summarize_query(info: &RequestInfo, query: &Query) -> String {
     // The proxied server gives these parameters their meaning.
     if info.verb == "proxy" || info.subresource == "proxy" {
         return String::new();

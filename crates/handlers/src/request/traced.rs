@@ -3,7 +3,7 @@
 
 mod rejection;
 
-use super::query_summary::summarize;
+use super::query_summary::summarize_query;
 use crate::server::Server;
 use pintle_auth::{Attributes, Authenticated};
 use pintle_context::{
@@ -68,7 +68,7 @@ impl TracedRequest {
             audit_id: shorten(&received.audit_id).to_owned(),
             method: shorten(received.head.method.as_str()).to_owned(),
             path: shorten(received.info.path_for_logs()).to_owned(),
-            query: summarize(&received.info, &received.query),
+            query: summarize_query(&received.info, &received.query),
             arrival: Sources.timestamp(),
             has_subresource: !received.info.subresource.is_empty(),
             started: received.measured.arrived,
@@ -143,7 +143,7 @@ impl Running {
 
         self.report_flow();
         if let Some(status) = response.and_then(|response| response.extensions().get::<Status>()) {
-            rejection::report(&self.stages, status);
+            rejection::report_rejection(&self.stages, status);
         }
         self.report_response(response, has_object);
 

@@ -16,7 +16,7 @@ pub(super) fn request_info(head: &Parts) -> Option<RequestInfo> {
 
 /// Metrics of the endpoint that would have served a request. Unknown resources count like the paths that are
 /// none, so that clients can't create series.
-pub(super) fn endpoint_metrics(server: &Server, head: &Parts) -> Arc<EndpointMetrics> {
+pub(super) fn unrouted_endpoint_metrics(server: &Server, head: &Parts) -> Arc<EndpointMetrics> {
     resource_metrics(server, head)
         .unwrap_or_else(|| server.monitoring.requests.path("", VerbLabel::of_method(&head.method)))
 }

@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn non_standard_forms_cause_warnings() {
+    fn non_standard_ranges_cause_warnings() {
         for (text, warnings) in [
             ("10.9.8.0/24", &[][..]),
             ("::/0", &[]),

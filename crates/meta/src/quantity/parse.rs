@@ -142,7 +142,7 @@ fn parse_exact(parts: &Parts<'_>, factor: Factor, format: Format) -> Result<Quan
     if digits.len() > DIGITS_MAX {
         let mut mantissa = String::from(if parts.negative { "-" } else { "" });
         mantissa.extend(digits.iter().map(|digit| char::from(b'0' + digit)));
-        text = Some(print::with_suffix(mantissa, scale, format).into());
+        text = Some(print::text_with_suffix(mantissa, scale, format).into());
 
         let finest = scale + (digits.len() - DIGITS_MAX) as i64;
         round_up(&mut digits, &mut scale, finest);

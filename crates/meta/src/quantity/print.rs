@@ -4,7 +4,7 @@ use super::amount::Amount;
 use super::{Format, suffix};
 
 /// Prints `amount` in canonical form.
-pub(super) fn canonical(amount: Amount, format: Format) -> String {
+pub(super) fn canonical_text(amount: Amount, format: Format) -> String {
     if amount.is_zero() {
         return "0".to_owned();
     }
@@ -44,11 +44,11 @@ fn binary(mut number: i128) -> String {
 }
 
 fn decimal(amount: Amount, format: Format) -> String {
-    with_suffix(amount.mantissa.to_string(), amount.scale.into(), format)
+    text_with_suffix(amount.mantissa.to_string(), amount.scale.into(), format)
 }
 
 /// Prints `digits`, which may have a sign, times ten to the power `scale`.
-pub(super) fn with_suffix(mut digits: String, scale: i64, format: Format) -> String {
+pub(super) fn text_with_suffix(mut digits: String, scale: i64, format: Format) -> String {
     let length = digits.trim_end_matches('0').len();
     let mut exponent = scale + (digits.len() - length) as i64;
     digits.truncate(length);

@@ -133,7 +133,7 @@ impl Storage for Embedded {
                 deletions: true,
                 prev: request.prev,
             });
-            Ok(watch::stream(self.node.clone(), watcher, self.progress.subscribe()))
+            Ok(watch::watch_stream(self.node.clone(), watcher, self.progress.subscribe()))
         })
     }
 

@@ -42,7 +42,7 @@ struct Watching {
     owes_progress: bool,
 }
 
-pub(super) fn stream(node: Node, watcher: Watcher, requests: watch::Receiver<u64>) -> WatchStream {
+pub(super) fn watch_stream(node: Node, watcher: Watcher, requests: watch::Receiver<u64>) -> WatchStream {
     let watching = Watching { node, watcher, requests, owes_progress: false };
     Box::pin(stream::unfold(Some(watching), |watching| async move {
         let mut watching = watching?;

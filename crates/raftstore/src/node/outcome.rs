@@ -5,7 +5,7 @@ use pintle_storage::{Error, Reason};
 use pintle_wire::pintle::command as wire;
 use pintle_wire::pintle::command::outcome::Outcome;
 
-pub(super) fn wire(result: &Result<CommandResponse, CommandError>) -> wire::Outcome {
+pub(super) fn outcome_to_wire(result: &Result<CommandResponse, CommandError>) -> wire::Outcome {
     let outcome = match result {
         Ok(CommandResponse::Txn(response)) => Outcome::Txn(response.clone()),
         Ok(CommandResponse::Done) => Outcome::Done(wire::Done {}),
@@ -19,7 +19,9 @@ pub(super) fn wire(result: &Result<CommandResponse, CommandError>) -> wire::Outc
 ///
 /// # Errors
 /// [`Error::Unknown`] if this version does not know the type of the result. The command was applied.
-pub(super) fn read(outcome: Option<wire::Outcome>) -> Result<Result<CommandResponse, CommandError>, Error> {
+pub(super) fn outcome_from_wire(
+    outcome: Option<wire::Outcome>,
+) -> Result<Result<CommandResponse, CommandError>, Error> {
     let unknown = || Error::Unknown(Reason::Unavailable("unknown type of response from the leader".into()));
     match outcome.and_then(|outcome| outcome.outcome).ok_or_else(unknown)? {
         Outcome::Txn(response) => Ok(Ok(CommandResponse::Txn(response))),

@@ -199,7 +199,8 @@ impl Inner {
             Err(_) => return Err(ProposeError::Final(NodeError::TIMED_OUT)),
         }
 
-        let result = outcome::read(response.outcome).map_err(|error| ProposeError::Final(error.into()))?;
+        let result = outcome::outcome_from_wire(response.outcome)
+            .map_err(|error| ProposeError::Final(error.into()))?;
         Ok(AppliedCommand { result, revision: response.revision })
     }
 
@@ -231,7 +232,7 @@ impl Inner {
             Ok((index, applied)) => Ok(ProposeResponse {
                 index,
                 revision: applied.revision,
-                outcome: Some(outcome::wire(&applied.result)),
+                outcome: Some(outcome::outcome_to_wire(&applied.result)),
             }),
             Err(ProposeError::NotDelivered) => {
                 Err(PeerError::Rejected(Rejection::NotLeader(self.consensus.leadership().leader)))

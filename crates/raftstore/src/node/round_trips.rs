@@ -14,7 +14,7 @@ use tokio::time::Instant;
 const INTERVAL: Duration = Duration::from_secs(5);
 
 /// Measures until the member stops.
-pub(super) async fn measure(inner: Arc<Inner>) {
+pub(super) async fn measure_round_trips(inner: Arc<Inner>) {
     let mut histograms: HashMap<u64, Histogram> = HashMap::new();
     while inner.consensus.wait_for_other_members().await.is_ok() {
         tokio::time::sleep(INTERVAL).await;

@@ -357,7 +357,7 @@ impl Node {
         node.run(removed_member::watch(Arc::clone(&inner)));
         node.run(alarms::monitor(Arc::clone(&inner)));
         node.run(versions::raise(Arc::clone(&inner)));
-        node.run(round_trips::measure(Arc::clone(&inner)));
+        node.run(round_trips::measure_round_trips(Arc::clone(&inner)));
         node.run(integrity::compare_states(inner));
         Ok(node)
     }

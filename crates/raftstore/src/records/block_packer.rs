@@ -34,7 +34,7 @@ impl BlockPacker {
     /// Adds a record, also to the checksum.
     pub(super) fn add(&mut self, record: &Record, set_checksum: &mut SetChecksum) {
         let at = record.version.at;
-        set_checksum.add(set_checksum::of_record(at));
+        set_checksum.add(set_checksum::record_hash(at));
 
         let is_compressible = !self.has_split && self.compressor.is_some_and(Compressor::expects_gain);
         let limit = if is_compressible { COMPRESSIBLE_BLOCK_BYTES } else { BLOCK_BYTES };

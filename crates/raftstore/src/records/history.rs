@@ -73,7 +73,7 @@ fn history_in_memory(recent: &RecentRevisions, range: RangeInclusive<u64>, bytes
             break;
         }
 
-        size += super::recent::size(changes);
+        size += super::recent::revision_size(changes);
         history.revisions.push(Revision::Recent(Arc::clone(changes)));
         history.through = revision;
     }

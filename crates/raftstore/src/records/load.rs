@@ -165,7 +165,7 @@ impl DiskReader<'_> {
 
     fn record(&mut self, record: Record) -> Result<(), String> {
         let at = record.version.at;
-        self.records.add(set_checksum::of_record(at));
+        self.records.add(set_checksum::record_hash(at));
         // This also ends the scan of a damaged tree that has a cycle.
         if self.records.count > self.meta.records.count || at.revision > self.meta.metadata.revision {
             return Err(format!("record {at:?} is unexpected: it was removed or never written"));
@@ -196,7 +196,7 @@ fn visit_keys(
     mut visit: impl FnMut(&[u8], Bytes) -> Result<(), String>,
 ) -> Result<(), LoadError> {
     let mut damage = None;
-    read_ahead::scan(disk, keys, |key, value| match visit(key, value) {
+    read_ahead::scan_ahead(disk, keys, |key, value| match visit(key, value) {
         Ok(()) => ControlFlow::Continue(()),
         Err(reason) => {
             damage = Some(reason);

@@ -35,7 +35,7 @@ pub(crate) use load::{LoadError, VisitRecord};
 pub(crate) use metadata::StateMetadata;
 pub(crate) use queue::LeaseChange;
 pub(crate) use read::missing_record;
-pub(crate) use set_checksum::{SetChecksum, mix, of_record};
+pub(crate) use set_checksum::{SetChecksum, mix, record_hash};
 
 use crate::compression::Compression;
 use crate::counters::Counters;

@@ -268,7 +268,7 @@ fn size(item: &Item) -> usize {
     let content = match item {
         Item::Applied { changes, leases, .. } => {
             let leases = leases.len() * size_of::<LeaseChange>();
-            changes.as_ref().map_or(0, |changes| recent::size(changes)) + leases
+            changes.as_ref().map_or(0, |changes| recent::revision_size(changes)) + leases
         }
         Item::Cleared(records) => records.len() * CLEARED,
     };

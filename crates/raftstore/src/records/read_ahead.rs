@@ -16,7 +16,7 @@ const PARTS_MAX: usize = 8;
 type Part = Vec<(Vec<u8>, Bytes)>;
 
 /// Visits the same keys and returns the same error as [`Disk::scan`]. `visit` runs on the calling thread.
-pub(super) fn scan(
+pub(super) fn scan_ahead(
     disk: &dyn Disk,
     keys: Range<&[u8]>,
     mut visit: impl FnMut(&[u8], Bytes) -> ControlFlow<()>,
@@ -108,7 +108,7 @@ mod tests {
     /// Scans until `limit` keys are visited.
     fn visited(disk: &FailingDisk, limit: usize) -> (Part, Result<(), DiskError>) {
         let mut visited = Part::new();
-        let outcome = scan(disk, b"a".as_slice()..b"z".as_slice(), |key, value| {
+        let outcome = scan_ahead(disk, b"a".as_slice()..b"z".as_slice(), |key, value| {
             visited.push((key.to_vec(), value));
             if visited.len() < limit { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         });

@@ -43,7 +43,7 @@ impl RecentRevisions {
 
     pub(super) fn push(&mut self, revision: u64, changes: Arc<[Change]>) {
         assert_eq!(revision, self.first + self.revisions.len() as u64, "revisions have no gaps");
-        let bytes = size(&changes);
+        let bytes = revision_size(&changes);
         self.bytes += bytes;
         self.revisions.push_back(KeptRevision { changes, bytes });
     }
@@ -75,7 +75,7 @@ impl RecentRevisions {
 }
 
 /// Memory of a revision's changes in bytes.
-pub(super) fn size(changes: &[Change]) -> usize {
+pub(super) fn revision_size(changes: &[Change]) -> usize {
     let size = |change: &Change| change.record.key.len() + change.record.value.len() + OVERHEAD;
     changes.iter().map(size).sum()
 }

@@ -23,7 +23,7 @@ impl SetChecksum {
 }
 
 /// Hash of a record's change id.
-pub(crate) fn of_record(at: ChangeId) -> u128 {
+pub(crate) fn record_hash(at: ChangeId) -> u128 {
     mix(at.revision, u64::from(at.sub))
 }
 

@@ -153,7 +153,7 @@ impl Writer {
         for (first, (mut entry, records)) in self.by_block(cleared)? {
             let was_marked = !entry.dead.is_empty();
             for SizedChange { at, bytes } in records {
-                self.records.remove(set_checksum::of_record(at));
+                self.records.remove(set_checksum::record_hash(at));
                 entry.live_bytes = entry.live_bytes.saturating_sub(block::frame_len(bytes));
                 entry.dead.push(at);
             }

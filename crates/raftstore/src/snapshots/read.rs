@@ -8,7 +8,7 @@ use super::format::{
 use crate::compression;
 use crate::files::File;
 use crate::key_index::{ChangeId, Record};
-use crate::records::{SetChecksum, of_record};
+use crate::records::{SetChecksum, record_hash};
 use bytes::{Buf, Bytes};
 use std::io;
 
@@ -146,7 +146,7 @@ impl<'a> SnapshotReader<'a> {
             }
 
             self.last = Some(at);
-            self.records.add(of_record(at));
+            self.records.add(record_hash(at));
             visit(record)?;
         }
         Ok(())

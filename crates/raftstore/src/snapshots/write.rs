@@ -6,7 +6,7 @@ use super::format::{
 };
 use crate::compression::Compressor;
 use crate::key_index::Record;
-use crate::records::{SetChecksum, of_record};
+use crate::records::{SetChecksum, record_hash};
 use bytes::BufMut;
 
 /// Receives the next bytes of a snapshot and their offset.
@@ -48,7 +48,7 @@ impl<'a> SnapshotWriter<'a> {
     /// Adds a record. Records must be added in order.
     pub(crate) fn add(&mut self, record: &Record) -> Result<(), SnapshotError> {
         let at = record.version.at;
-        self.records.add(of_record(at));
+        self.records.add(record_hash(at));
 
         self.chunk.put_u64_le(at.revision);
         self.chunk.put_u32_le(at.sub);

@@ -9,7 +9,7 @@ use std::time::Duration;
 /// Interval between two releases. After a start, it is the time that a watch cache has to take the values.
 pub(super) const RELEASE_INTERVAL: Duration = Duration::from_secs(60);
 /// Keys visited per step, while the state is locked.
-const STEP: usize = 256;
+const RELEASE_STEP: usize = 256;
 
 impl Store {
     /// Frees the values in memory that no reader shares, as the store does by itself once a minute. Blocks.
@@ -21,6 +21,6 @@ impl Store {
 pub(super) fn release_values(shared: &Shared) {
     let mut from = Some(Bytes::new());
     while let Some(key) = from {
-        from = shared.state.write().state.index.release_values(&key, STEP);
+        from = shared.state.write().state.index.release_values(&key, RELEASE_STEP);
     }
 }

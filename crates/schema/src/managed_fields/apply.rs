@@ -86,8 +86,8 @@ pub fn apply(
 
     let applied = match merge_and_prune(write, &live, config, &managers, force) {
         // kubectl takes over the fields of its client-side apply without a conflict.
-        Err(ApplyError::Conflict(conflicts)) if write.manager == last_applied::MANAGER => {
-            let conflicts = conflicts.without(&last_applied::allowed(write, &live_object));
+        Err(ApplyError::Conflict(conflicts)) if write.manager == last_applied::KUBECTL_MANAGER => {
+            let conflicts = conflicts.without(&last_applied::last_applied_fields(write, &live_object));
             if !conflicts.is_empty() {
                 return Err(ApplyError::Conflict(conflicts));
             }
@@ -97,8 +97,8 @@ pub fn apply(
     };
     let mut applied = applied?;
 
-    if write.manager == last_applied::MANAGER {
-        last_applied::update_annotation(&mut applied.document, &live_object, config);
+    if write.manager == last_applied::KUBECTL_MANAGER {
+        last_applied::update_last_applied(&mut applied.document, &live_object, config);
     }
 
     let is_changed =

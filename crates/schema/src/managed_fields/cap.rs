@@ -10,7 +10,7 @@ const OLD_UPDATES_MANAGER: &str = "ancient-changes";
 
 /// Merges the oldest managers that update, by version, until the limit is met. Like kube-apiserver's
 /// capManagersManager.
-pub(super) fn cap(managers: &mut ManagedFields) {
+pub(super) fn cap_managers(managers: &mut ManagedFields) {
     let updaters = managers.0.iter().filter(|(manager, _)| !manager.applies);
     if updaters.clone().count() <= UPDATERS_MAX {
         return;

@@ -28,7 +28,7 @@ pub(super) fn check(ty: &Struct, document: &Value, duplicates: Duplicates) -> Re
     match document {
         Value::Map(map) => errors.members(Shape::Struct(ty), map),
         Value::Null => {}
-        other => errors.add(format!("expected map, got {}", go_text::printed(other))),
+        other => errors.add(format!("expected map, got {}", go_text::unstructured_text(other))),
     }
 
     match &errors.messages[..] {
@@ -75,9 +75,11 @@ impl TypeErrors {
             (_, Value::Null) | (Shape::Any, _) => {}
             (Shape::Scalar(scalar), value) => self.scalar(scalar, value),
             (Shape::List(ty), Value::List(list)) => self.items(ty, list),
-            (Shape::List(_), other) => self.add(format!("expected list, got {}", go_text::printed(other))),
+            (Shape::List(_), other) => {
+                self.add(format!("expected list, got {}", go_text::unstructured_text(other)))
+            }
             (shape, Value::Map(map)) => self.members(shape, map),
-            (_, other) => self.add(format!("expected map, got {}", go_text::printed(other))),
+            (_, other) => self.add(format!("expected map, got {}", go_text::unstructured_text(other))),
         }
     }
 
@@ -89,9 +91,9 @@ impl TypeErrors {
         let text = match scalar {
             Scalar::Anything => return,
             Scalar::Number => format!("expected numeric (int or float), got {}", value.go_type()),
-            Scalar::Text => format!("expected string, got {}", go_text::syntax(value)),
-            Scalar::Boolean => format!("expected boolean, got {}", go_text::printed(value)),
-            Scalar::Untyped => format!("expected any scalar, got {}", go_text::printed(value)),
+            Scalar::Text => format!("expected string, got {}", go_text::unstructured_syntax(value)),
+            Scalar::Boolean => format!("expected boolean, got {}", go_text::unstructured_text(value)),
+            Scalar::Untyped => format!("expected any scalar, got {}", go_text::unstructured_text(value)),
         };
         self.add(text);
     }

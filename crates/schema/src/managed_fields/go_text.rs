@@ -7,12 +7,12 @@ use crate::patch::strategic::go_map_text;
 use crate::yaml::format_float_shortest;
 
 /// `%v`: `&{[x]}`
-pub(super) fn printed(value: &Value) -> String {
+pub(super) fn unstructured_text(value: &Value) -> String {
     format!("&{{{}}}", go_map_text(value))
 }
 
 /// `%#v`: `&value.valueUnstructured{Value:1}`
-pub(super) fn syntax(value: &Value) -> String {
+pub(super) fn unstructured_syntax(value: &Value) -> String {
     format!("&value.valueUnstructured{{Value:{}}}", go_syntax(value))
 }
 

@@ -10,12 +10,12 @@ use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Object, ObjectMut, Value};
 
 /// The only manager that upgrades.
-pub(super) const MANAGER: &str = "kubectl";
+pub(super) const KUBECTL_MANAGER: &str = "kubectl";
 /// Annotation of client-side apply.
 const ANNOTATION: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// Fields in the annotation whose values did not change since; none if the annotation is invalid.
-pub(super) fn allowed(write: &Write<'_>, live: &Value) -> FieldSet {
+pub(super) fn last_applied_fields(write: &Write<'_>, live: &Value) -> FieldSet {
     let applied = annotation_text(live).and_then(|text| parse(text.as_bytes()).ok());
     let is_comparable =
         |applied: &Value| applied.api_version() == write.api_version && applied.kind() == live.kind();
@@ -34,7 +34,7 @@ pub(super) fn allowed(write: &Write<'_>, live: &Value) -> FieldSet {
 }
 
 /// Updates the annotation, if there is one, to the applied configuration.
-pub(super) fn update_annotation(document: &mut Option<Value>, live: &Value, config: &Value) {
+pub(super) fn update_last_applied(document: &mut Option<Value>, live: &Value, config: &Value) {
     let object = document.as_ref().unwrap_or(live);
     if annotation_text(object).is_none() {
         return;

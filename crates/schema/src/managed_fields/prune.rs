@@ -4,7 +4,7 @@
 use super::change::{ManagedFieldsError, Write};
 use super::check::{Duplicates, check};
 use super::managers::{ManagedFields, ManagedSet};
-use super::remove::remove;
+use super::remove::remove_fields;
 use super::{FieldSet, fields_of};
 use crate::types::Struct;
 use pintle_meta::Value;
@@ -38,7 +38,7 @@ pub(super) fn prune(
     let mut documents = Documents {
         version,
         merged: merged.clone(),
-        pruned: remove(schema, &merged, &last_set, write.kubernetes),
+        pruned: remove_fields(schema, &merged, &last_set, write.kubernetes),
     };
     for version in versions_of(managers, version) {
         let result = documents.add_back_owned(write, managers, version);
@@ -53,7 +53,7 @@ pub(super) fn prune(
     // Only fields that the applier owned can be removed.
     let removed =
         all_fields(schema, &merged).difference(&all_fields(schema, &pruned)).intersection(&last_set);
-    write.convert(&remove(schema, &merged, &removed, write.kubernetes), version, write.api_version)
+    write.convert(&remove_fields(schema, &merged, &removed, write.kubernetes), version, write.api_version)
 }
 
 /// The schema by which a converted document is pruned: that of its version, unless only that of the write has all its
@@ -116,7 +116,7 @@ impl<'a> Documents<'a> {
         let managed = sets.fold(FieldSet::new(), |all, manager_set| all.union(manager_set.fields.clone()));
         let kept = all_fields(schema, &pruned).union(managed.with_named_fields(schema));
         let pruned =
-            remove(schema, &merged, &all_fields(schema, &merged).difference(&kept), write.kubernetes);
+            remove_fields(schema, &merged, &all_fields(schema, &merged).difference(&kept), write.kubernetes);
 
         *self = Documents { version, merged, pruned };
         Ok(())

@@ -7,7 +7,12 @@ use pintle_meta::{KubernetesVersion, List, Map, Value};
 
 /// `document` of type `ty` without the fields in `set`. Maps and lists that become empty turn into null, so that an
 /// apply can clear a struct that has required fields. As Kubernetes 1.35 and 1.36, they stay.
-pub(super) fn remove(ty: &Struct, document: &Value, set: &FieldSet, version: KubernetesVersion) -> Value {
+pub(super) fn remove_fields(
+    ty: &Struct,
+    document: &Value,
+    set: &FieldSet,
+    version: KubernetesVersion,
+) -> Value {
     match document.as_map() {
         Some(map) if !set.is_empty() => Value::Map(remove_members(Shape::Struct(ty), map, set, version)),
         _ => document.clone(),
@@ -86,7 +91,8 @@ mod tests {
         );
         let without = |set: &str, minor: u8| {
             let set = fields_v1::from_document(&parse(set.as_bytes()).unwrap()).unwrap();
-            let rest = remove(&kind(), document.as_ref().unwrap(), &set, KubernetesVersion::new(minor));
+            let rest =
+                remove_fields(&kind(), document.as_ref().unwrap(), &set, KubernetesVersion::new(minor));
             String::from_utf8(to_json(&rest)).unwrap()
         };
 

@@ -3,7 +3,7 @@
 //! Most updates leave the fields of most managers as they are, also those of the writer. Such entries keep
 //! their FieldsV1, and only the others are parsed and printed.
 
-use super::cap::{UPDATERS_MAX, cap};
+use super::cap::{UPDATERS_MAX, cap_managers};
 use super::change::{ChangedFields, Changes, Live, ManagedFieldsError, Write, reconcile_all};
 use super::compare::NewDocument;
 use super::entry::{self, Entry};
@@ -103,7 +103,7 @@ impl Update<'_> {
             Some(entry) => entry.time = self.write.now.into(),
             None => self.add_to_writer(&mut parsed, written),
         }
-        cap(&mut parsed);
+        cap_managers(&mut parsed);
 
         kept.extend(parsed.entries());
         Ok(kept)

@@ -112,8 +112,11 @@ impl<'a> Definitions<'a> {
             .collect();
         schema.set_unless_empty("required", required);
 
-        let mut properties: Vec<(Str, Value)> =
-            ty.fields().iter().map(|field| (field.name.clone(), field::property(self, ty, field))).collect();
+        let mut properties: Vec<(Str, Value)> = ty
+            .fields()
+            .iter()
+            .map(|field| (field.name.clone(), field::field_schema(self, ty, field)))
+            .collect();
         properties.sort_by(|a, b| a.0.cmp(&b.0));
         let properties: Map = properties.into_iter().collect();
         schema.set_unless_empty("properties", Value::Map(properties));

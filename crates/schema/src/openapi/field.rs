@@ -7,7 +7,7 @@ use crate::types::{Field, IntType, ListMarker, MapMarker, Struct, Type};
 use pintle_meta::Value;
 
 /// Schema of a field of `owner`. Definitions that it refers to are added to `definitions`.
-pub(super) fn property(definitions: &mut Definitions<'_>, owner: &Struct, field: &Field) -> Value {
+pub(super) fn field_schema(definitions: &mut Definitions<'_>, owner: &Struct, field: &Field) -> Value {
     let mut schema = Object::new();
     schema.describe(Some(&description(definitions.types, owner, field)));
 

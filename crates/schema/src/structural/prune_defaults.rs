@@ -14,10 +14,10 @@ pub(crate) fn prune_defaults(root: &Structural, document: &Value, metadata: &Str
     if !root.contains.defaults || !root.contains.embedded_resources {
         return None;
     }
-    Pruner { root, metadata, path: Vec::new() }.schema(document)
+    DefaultsPruner { root, metadata, path: Vec::new() }.schema(document)
 }
 
-struct Pruner<'a> {
+struct DefaultsPruner<'a> {
     root: &'a Structural,
     metadata: &'a Struct,
     /// Where the values of the current schema are in an object.
@@ -29,7 +29,7 @@ enum Step {
     Item,
 }
 
-impl Pruner<'_> {
+impl DefaultsPruner<'_> {
     fn schema(&mut self, schema: &Value) -> Option<Value> {
         let changed = schema.as_map()?.replaced(|keyword, value| match keyword {
             "default" => self.default(value),

@@ -27,7 +27,7 @@ pub(super) const ROW_STEPS_MAX: usize = 4_000_000;
 
 /// Cell of `object`, which has the type `ty`; null for computed cells. `steps` are those that the row has
 /// left.
-pub(super) fn value(column: &Column, ty: &Struct, object: &Value, now: i64, steps: &mut usize) -> Value {
+pub(super) fn cell_value(column: &Column, ty: &Struct, object: &Value, now: i64, steps: &mut usize) -> Value {
     match &column.cell {
         Cell::Path(path) => value_at(object, path).cloned().unwrap_or_else(|| zero(ty.type_at(path))),
         Cell::Age(path) => age(value_at(object, path), now),
@@ -182,7 +182,7 @@ mod tests {
             ("date", ".i", Value::Null),
         ] {
             let source = column(ty, Cell::JsonPath(crate::JsonPath::parse(path).unwrap()));
-            assert_eq!(value(&source, &self::ty(), &object, 90, &mut 1_000), expected, "{ty} {path}");
+            assert_eq!(cell_value(&source, &self::ty(), &object, 90, &mut 1_000), expected, "{ty} {path}");
         }
     }
 
@@ -204,7 +204,7 @@ mod tests {
         ] {
             let source = column("", Cell::Path(path(member)));
             let object = parse(object.as_bytes()).unwrap();
-            assert_eq!(value(&source, &ty(), &object, 0, &mut 1_000), expected, "{member}");
+            assert_eq!(cell_value(&source, &ty(), &object, 0, &mut 1_000), expected, "{member}");
         }
     }
 
@@ -236,15 +236,15 @@ mod tests {
         ] {
             let object = parse(json_text!({"m": member}).as_bytes()).unwrap();
             assert_eq!(
-                value(&column("", source(path("m"))), &ty(), &object, now, &mut 1_000),
+                cell_value(&column("", source(path("m"))), &ty(), &object, now, &mut 1_000),
                 expected,
                 "{member}"
             );
 
             let empty = Value::map();
             let null = parse(br#"{"m":null}"#).unwrap();
-            let absent = value(&column("", source(path("m"))), &ty(), &empty, now, &mut 1_000);
-            let null = value(&column("", source(path("m"))), &ty(), &null, now, &mut 1_000);
+            let absent = cell_value(&column("", source(path("m"))), &ty(), &empty, now, &mut 1_000);
+            let null = cell_value(&column("", source(path("m"))), &ty(), &null, now, &mut 1_000);
             assert_eq!(absent, null);
         }
     }

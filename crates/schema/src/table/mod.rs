@@ -83,7 +83,7 @@ pub fn row(
         .iter()
         .map(|column| match &column.cell {
             Cell::Computed => computed.next().unwrap_or(Value::Null),
-            _ => cell::value(column, &served_version.schema, object, now_unix_seconds, &mut steps),
+            _ => cell::cell_value(column, &served_version.schema, object, now_unix_seconds, &mut steps),
         })
         .collect();
 
@@ -120,7 +120,7 @@ pub fn view_row(
     now_unix_seconds: i64,
 ) -> Value {
     let mut steps = cell::ROW_STEPS_MAX;
-    let cell = |column: &Column| cell::value(column, schema, document, now_unix_seconds, &mut steps);
+    let cell = |column: &Column| cell::cell_value(column, schema, document, now_unix_seconds, &mut steps);
     let cells: Value = columns.iter().map(cell).collect();
     Value::from([("cells", cells), ("object", included_object(document, include, version, &[]))])
 }

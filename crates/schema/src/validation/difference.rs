@@ -2,7 +2,7 @@
 
 use super::FieldValue;
 use super::go_value::Shape;
-use super::unified_diff::unified;
+use super::unified_diff::unified_diff;
 use crate::types::{Special, Type};
 use pintle_meta::value::{to_json, write_json_string};
 use pintle_meta::{Map, Quantity, Value};
@@ -15,7 +15,7 @@ impl FieldValue<'_> {
 
     /// Difference in the format of kube-apiserver's errors: changed lines with context.
     pub fn difference(&self, old: &FieldValue<'_>) -> String {
-        unified(&lines(&old.go_value()), &lines(&self.go_value()))
+        unified_diff(&lines(&old.go_value()), &lines(&self.go_value()))
     }
 }
 

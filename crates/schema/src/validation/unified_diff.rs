@@ -14,7 +14,7 @@ const LONG: usize = 200;
 const LINES_MAX: usize = 20_000;
 
 /// Changed lines in hunks; empty if there are none.
-pub(super) fn unified(old: &[String], new: &[String]) -> String {
+pub(super) fn unified_diff(old: &[String], new: &[String]) -> String {
     let mut text = String::new();
     for hunk in hunks(&matching_blocks(old, new), old.len(), new.len()) {
         let first = &hunk[0];
@@ -214,7 +214,7 @@ mod tests {
 
     fn check(old: &str, new: &str, expected: &str) {
         let lines = |text: &str| text.split_terminator(' ').map(str::to_owned).collect::<Vec<String>>();
-        assert_eq!(unified(&lines(old), &lines(new)).replace('\n', " "), expected, "{old} / {new}");
+        assert_eq!(unified_diff(&lines(old), &lines(new)).replace('\n', " "), expected, "{old} / {new}");
     }
 
     #[test]
@@ -239,7 +239,7 @@ mod tests {
             many.chain([last.to_owned()]).collect::<Vec<String>>()
         };
         assert_eq!(
-            unified(&lines("a"), &lines("b")),
+            unified_diff(&lines("a"), &lines("b")),
             "@@ -19998,4 +19998,4 @@\n 19997\n 19998\n 19999\n-a\n+b\n"
         );
     }

@@ -11,7 +11,7 @@ const SEPARATOR: &[u8] = b"---";
 /// Parses all documents that are not blank.
 ///
 /// Upstream: manifest.splitYAMLDocuments
-pub(super) fn read(text: &[u8]) -> Result<Vec<Value>, InvalidManifest> {
+pub(super) fn read_documents(text: &[u8]) -> Result<Vec<Value>, InvalidManifest> {
     let documents = split(text)?.into_iter().map(<[u8]>::trim_ascii);
     documents.filter(|document| !document.is_empty()).map(parse_strictly).collect()
 }

@@ -81,7 +81,7 @@ impl Objects {
 
     /// Adds the objects in all documents of a file.
     pub(super) fn add_file(&mut self, file: &Path, text: &[u8]) -> Result<(), InvalidManifest> {
-        for document in documents::read(text)? {
+        for document in documents::read_documents(text)? {
             self.add_document(file, document)?;
         }
         Ok(())

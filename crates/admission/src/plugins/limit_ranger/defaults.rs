@@ -18,7 +18,7 @@ struct Defaults {
 }
 
 /// Sets the default requests and limits of `range` on the containers of `pod`.
-pub(super) fn complete(schema: &Struct, pod: &mut Value, range: &Value) {
+pub(super) fn set_default_resources(schema: &Struct, pod: &mut Value, range: &Value) {
     // In the order of the annotation.
     let all_defaults = [
         Defaults {

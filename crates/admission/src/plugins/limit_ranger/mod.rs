@@ -38,7 +38,7 @@ impl Mutates for LimitRanger {
     ) -> Result<(), Rejection> {
         if attributes.is_about("", "pods") {
             for range in ranges(attributes, lister)? {
-                defaults::complete(attributes.schema, pod, &range);
+                defaults::set_default_resources(attributes.schema, pod, &range);
             }
         }
         Ok(())

@@ -74,7 +74,7 @@ pub(super) enum UnknownVolume {
 ///
 /// # Errors
 /// For a volume of an unknown type, which could reference one.
-pub(super) fn find(pod: &Value) -> Result<Option<&'static str>, UnknownVolume> {
+pub(super) fn find_api_reference(pod: &Value) -> Result<Option<&'static str>, UnknownVolume> {
     if !pod.text_at(&["spec", "serviceAccountName"]).is_empty() {
         return Ok(Some("serviceaccounts"));
     }
@@ -133,7 +133,7 @@ mod tests {
 
     fn of(spec: &str) -> Result<Option<&'static str>, String> {
         let pod = Value::from([("spec", parse(spec.as_bytes()).unwrap())]);
-        find(&pod).map_err(|error| error.to_string())
+        find_api_reference(&pod).map_err(|error| error.to_string())
     }
 
     #[test]

@@ -80,7 +80,7 @@ impl NodeRequest<'_> {
         };
         self.check_owner(owner)?;
 
-        match api_reference::find(pod) {
+        match api_reference::find_api_reference(pod) {
             Err(error) => self.forbid(format!("error checking mirror pod for API references: {error}")),
             Ok(Some(resource)) => self.forbid_node(&format!("can not create pods that reference {resource}")),
             Ok(None) => Ok(()),

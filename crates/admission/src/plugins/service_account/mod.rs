@@ -73,7 +73,7 @@ impl Mutates for ServiceAccount {
             set_at(attributes.schema, pod, &["spec", PULL_SECRETS], secrets.clone());
         }
 
-        secrets::check(attributes, pod, &account)
+        secrets::check_secrets(attributes, pod, &account)
     }
 }
 
@@ -88,11 +88,11 @@ impl Validates for ServiceAccount {
             (Operation::Create, "") if is_mirror(pod) => check_mirror(attributes, pod),
             (Operation::Create, "") => {
                 let account = account_of(attributes, pod, lister)?;
-                secrets::check(attributes, pod, &account)
+                secrets::check_secrets(attributes, pod, &account)
             }
             (Operation::Update { .. }, "ephemeralcontainers") => {
                 let account = account_of(attributes, pod, lister)?;
-                secrets::check_ephemeral(pod, &account)
+                secrets::check_ephemeral_secrets(pod, &account)
             }
             _ => Ok(()),
         }

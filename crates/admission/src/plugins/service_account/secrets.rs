@@ -20,7 +20,11 @@ struct SecretReference<'a> {
 ///
 /// # Errors
 /// 403 for the first secret that the account does not list.
-pub(super) fn check(attributes: &Attributes<'_>, pod: &Value, account: &Value) -> Result<(), Rejection> {
+pub(super) fn check_secrets(
+    attributes: &Attributes<'_>,
+    pod: &Value,
+    account: &Value,
+) -> Result<(), Rejection> {
     if !is_enforced(account) {
         return Ok(());
     }
@@ -43,7 +47,7 @@ pub(super) fn check(attributes: &Attributes<'_>, pod: &Value, account: &Value) -
 ///
 /// # Errors
 /// Unclassified, as in kube-apiserver, for the first secret that the account does not list.
-pub(super) fn check_ephemeral(pod: &Value, account: &Value) -> Result<(), Rejection> {
+pub(super) fn check_ephemeral_secrets(pod: &Value, account: &Value) -> Result<(), Rejection> {
     if !is_enforced(account) {
         return Ok(());
     }

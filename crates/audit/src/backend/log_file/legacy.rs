@@ -8,7 +8,7 @@ use pintle_meta::value::parse;
 /// Line for an encoded event.
 ///
 /// Upstream: audit.EventString
-pub(super) fn line(event: &[u8]) -> Bytes {
+pub(super) fn legacy_line(event: &[u8]) -> Bytes {
     let event = parse(event).unwrap_or_default();
     let text = |path: &[&str], missing: &str| {
         let text = event.text_at(path);
@@ -64,7 +64,7 @@ mod tests {
             "user":{"username":"bob","groups":["a","b"]},"sourceIPs":["::1"],"userAgent":"curl",
             "responseStatus":{"code":200},"requestReceivedTimestamp":"2024-01-02T03:04:05.120000Z"}"#;
         assert_eq!(
-            line(event),
+            legacy_line(event),
             "2024-01-02T03:04:05.12Z AUDIT: id=\"1\" stage=\"ResponseComplete\" ip=\"::1\" method=\"get\" user=\"bob\" \
              groups=\"\\\"a\\\",\\\"b\\\"\" as=\"<self>\" asgroups=\"<lookup>\" user-agent=\"curl\" \
              namespace=\"<none>\" uri=\"/api\" response=\"200\"\n"

@@ -67,7 +67,7 @@ impl LogFile {
         if self.is_json {
             return Cow::Borrowed(events);
         }
-        Cow::Owned(events.iter().map(|event| legacy::line(event)).collect())
+        Cow::Owned(events.iter().map(|event| legacy::legacy_line(event)).collect())
     }
 }
 

@@ -86,7 +86,7 @@ impl TokenWebhook {
     }
 
     async fn request(&self, token: &str, audiences: &[String]) -> Result<ReviewStatus, ReviewError> {
-        let body = Bytes::from(to_json(&review::request(&self.api_version, token, audiences)));
+        let body = Bytes::from(to_json(&review::review_request(&self.api_version, token, audiences)));
         let post = || self.client.post_bytes(body.clone(), TIMEOUT);
 
         let response = WebhookRetry::default().retry(self.sources, post).await?;

@@ -31,7 +31,7 @@ pub(super) enum ReviewError {
 }
 
 /// TokenReview that asks for the user of a token.
-pub(super) fn request(api_version: &str, token: &str, audiences: &[String]) -> Value {
+pub(super) fn review_request(api_version: &str, token: &str, audiences: &[String]) -> Value {
     let mut spec = Map::new();
     spec.insert("token", token);
     if !audiences.is_empty() {
@@ -174,8 +174,9 @@ mod tests {
 
     #[test]
     fn request_has_token_and_audiences() {
-        let json =
-            |audiences: &[&str]| String::from_utf8(to_json(&request(V1, "t", &texts(audiences)))).unwrap();
+        let json = |audiences: &[&str]| {
+            String::from_utf8(to_json(&review_request(V1, "t", &texts(audiences)))).unwrap()
+        };
         let start = r#"{"kind":"TokenReview","apiVersion":"authentication.k8s.io/v1","metadata":{},"#;
         let end = r#""status":{"user":{}}}"#;
 

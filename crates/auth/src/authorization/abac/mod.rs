@@ -24,7 +24,7 @@ impl Abac {
     /// # Errors
     /// [`PolicyFileError`] for the first invalid line. No policy of the file applies then.
     pub fn load(path: &Path) -> Result<Abac, PolicyFileError> {
-        policy_file::load(path).map(Abac)
+        policy_file::load_policies(path).map(Abac)
     }
 }
 

@@ -65,7 +65,7 @@ enum Problem {
 }
 
 /// Upstream: abac.NewFromFile
-pub(super) fn load(path: &Path) -> Result<Vec<Policy>, PolicyFileError> {
+pub(super) fn load_policies(path: &Path) -> Result<Vec<Policy>, PolicyFileError> {
     let read = std::fs::read(path);
     let text = read.map_err(|error| PolicyFileError::Unreadable { path: path.to_owned(), error })?;
 

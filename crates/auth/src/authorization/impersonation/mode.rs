@@ -53,7 +53,7 @@ impl Mode {
         if let Some(prefix) = self.verb_prefix() {
             let verb = format!("{prefix}{}", request.verb);
             let allowed = Attributes { user: &client, verb: &verb, ..request.clone() };
-            rights::check(authorization, &allowed).await?;
+            rights::check_right(authorization, &allowed).await?;
         }
 
         let rights = Rights {

@@ -27,7 +27,10 @@ pub(super) struct Rights<'a> {
 ///
 /// # Errors
 /// 403, also if an authorizer failed.
-pub(super) async fn check(authorization: &Authorization, attributes: &Attributes<'_>) -> Result<(), Status> {
+pub(super) async fn check_right(
+    authorization: &Authorization,
+    attributes: &Attributes<'_>,
+) -> Result<(), Status> {
     match authorization.denial(attributes).await? {
         Some(forbidden) => Err(forbidden),
         None => Ok(()),
@@ -134,7 +137,7 @@ impl Rights<'_> {
     }
 
     async fn check(&self, attributes: &Attributes<'_>) -> Result<(), Status> {
-        check(self.authorization, attributes).await
+        check_right(self.authorization, attributes).await
     }
 }
 

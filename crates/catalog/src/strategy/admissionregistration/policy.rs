@@ -24,7 +24,7 @@ mod tests {
     use crate::cells::tests::check;
 
     #[test]
-    fn table_cells_match_kube_apiserver() {
+    fn policy_cells_match_kube_apiserver() {
         check(
             &Policy,
             &[

@@ -59,7 +59,7 @@ mod tests {
     use crate::cells::tests::check;
 
     #[test]
-    fn table_cells_match_kube_apiserver() {
+    fn binding_cells_match_kube_apiserver() {
         check(
             &PolicyBinding,
             &[

@@ -6,10 +6,10 @@ use pintle_meta::Value;
 use pintle_schema::{Strategy, ValidationContext};
 
 /// MutatingWebhookConfiguration.
-pub(super) const MUTATING: WebhookConfiguration =
+pub(super) const MUTATING_WEBHOOKS: WebhookConfiguration =
     WebhookConfiguration("io.k8s.api.admissionregistration.v1.MutatingWebhookConfiguration");
 /// ValidatingWebhookConfiguration.
-pub(super) const VALIDATING: WebhookConfiguration =
+pub(super) const VALIDATING_WEBHOOKS: WebhookConfiguration =
     WebhookConfiguration("io.k8s.api.admissionregistration.v1.ValidatingWebhookConfiguration");
 
 /// Webhook configuration with this OpenAPI name.

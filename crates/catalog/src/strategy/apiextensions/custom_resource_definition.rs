@@ -45,12 +45,12 @@ impl Strategy for CustomResourceDefinition {
     }
 
     fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
-        super::nested_schemas::decode_all(object);
+        super::nested_schemas::decode_nested_schemas(object);
         add_stored_version(object);
     }
 
     fn prepare_for_update(&self, object: &mut Value, _old: &Value, _ctx: &ValidationContext<'_>) {
-        super::nested_schemas::decode_all(object);
+        super::nested_schemas::decode_nested_schemas(object);
         add_stored_version(object);
     }
 

@@ -15,7 +15,7 @@ const LEVELS_MAX: usize = 16;
 /// Decodes the nested schemas of all versions of a CRD.
 ///
 /// Upstream: v1.JSONSchemaPropsOrArray.UnmarshalJSON, v1.JSONSchemaPropsOrBool.UnmarshalJSON
-pub(super) fn decode_all(crd: &mut Value) {
+pub(super) fn decode_nested_schemas(crd: &mut Value) {
     let ty = fields::definition(SCHEMA);
     let Some(Value::List(versions)) = at_mut(crd, &["spec", "versions"]) else { return };
     for version in versions.make_mut() {

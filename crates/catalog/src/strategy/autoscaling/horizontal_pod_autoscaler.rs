@@ -79,9 +79,9 @@ impl Strategy for HorizontalPodAutoscaler {
         if object.text_at(&["apiVersion"]).ends_with("/v1") {
             let mut in_v2 = object.clone();
             convert::to_v2(&mut in_v2);
-            return targets::cells(&in_v2);
+            return targets::target_cells(&in_v2);
         }
-        targets::cells(object)
+        targets::target_cells(object)
     }
 }
 

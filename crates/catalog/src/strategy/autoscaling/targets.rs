@@ -7,7 +7,7 @@ const METRICS_MAX: usize = 2;
 const UNKNOWN: &str = "<unknown>";
 
 /// Reference, targets, minimal replicas.
-pub(super) fn cells(object: &Value) -> Vec<Value> {
+pub(super) fn target_cells(object: &Value) -> Vec<Value> {
     let target = |key: &str| object.text_at(&["spec", "scaleTargetRef", key]);
     let min = object.at(&["spec", "minReplicas"]).and_then(Value::as_int);
     vec![

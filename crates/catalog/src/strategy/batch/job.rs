@@ -92,9 +92,9 @@ impl Strategy for Job {
     fn table_cells(&self, object: &Value, now_unix_seconds: i64) -> Vec<Value> {
         let [names, images] = names_and_images(object.at(&POD_SPEC));
         vec![
-            progress::status(object).into(),
-            progress::completions(object).into(),
-            progress::duration(object, now_unix_seconds).into(),
+            progress::status_cell(object).into(),
+            progress::completions_cell(object).into(),
+            progress::duration_cell(object, now_unix_seconds).into(),
             names,
             images,
         ]

@@ -26,7 +26,7 @@ mod tests {
     use crate::cells::tests::check;
 
     #[test]
-    fn table_cells_match_kube_apiserver() {
+    fn flow_schema_cells_match_kube_apiserver() {
         check(
             &FlowSchema,
             &[

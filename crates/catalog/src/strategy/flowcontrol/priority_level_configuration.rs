@@ -32,7 +32,7 @@ mod tests {
     use crate::cells::tests::check;
 
     #[test]
-    fn table_cells_match_kube_apiserver() {
+    fn priority_level_cells_match_kube_apiserver() {
         check(
             &PriorityLevelConfiguration,
             &[

@@ -9,7 +9,7 @@ const ZONE: [&str; 2] = ["topology", "topology.kubernetes.io/zone"];
 const HOSTNAME: [&str; 2] = ["topology", "kubernetes.io/hostname"];
 
 /// Upstream: v1beta1.Convert_v1beta1_IngressSpec_To_networking_IngressSpec
-pub(super) fn ingress(object: &mut Value) {
+pub(super) fn convert_ingress(object: &mut Value) {
     move_field(object, &["spec", "backend"], &["spec", "defaultBackend"]);
     convert_backend(object, &["spec", "defaultBackend"]);
 
@@ -34,7 +34,7 @@ fn convert_backend(parent: &mut Value, path: &[&str]) {
 }
 
 /// Upstream: v1beta1.Convert_v1beta1_Endpoint_To_discovery_Endpoint
-pub(super) fn endpoint_slice(object: &mut Value) {
+pub(super) fn convert_endpoint_slice(object: &mut Value) {
     for endpoint in items_mut(object, &["endpoints"]) {
         move_field(endpoint, &ZONE, &["zone"]);
         if endpoint.at(&HOSTNAME) == endpoint.get("nodeName") {

@@ -5,7 +5,7 @@ use crate::fields::{items_mut, put};
 use pintle_meta::{GroupVersion, Value};
 
 /// Upstream: v1alpha1.Convert_v1alpha1_Subject_To_rbac_Subject
-pub(super) fn binding(object: &mut Value) {
+pub(super) fn convert_binding(object: &mut Value) {
     for subject in items_mut(object, &["subjects"]) {
         let api_version = subject.take_at(&["apiVersion"]).unwrap_or_default();
 

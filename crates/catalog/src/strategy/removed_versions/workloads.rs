@@ -17,7 +17,7 @@ pub(super) fn default_from_template_labels(object: &mut Value) {
 }
 
 /// Upstream: v1beta1.SetDefaults_DaemonSet, v1.Convert_apps_DaemonSet_To_v1_DaemonSet
-pub(super) fn daemon_set(object: &mut Value) {
+pub(super) fn convert_daemon_set(object: &mut Value) {
     default_from_template_labels(object);
 
     let generation = count_at(object, &["spec", "templateGeneration"]);
@@ -26,7 +26,7 @@ pub(super) fn daemon_set(object: &mut Value) {
 }
 
 /// Upstream: v1beta1.SetDefaults_Deployment, v1.Convert_apps_Deployment_To_v1_Deployment
-pub(super) fn deployment(object: &mut Value) {
+pub(super) fn convert_deployment(object: &mut Value) {
     default_from_template_labels(object);
 
     let annotation = ["metadata", "annotations", ROLLBACK];
@@ -37,8 +37,8 @@ pub(super) fn deployment(object: &mut Value) {
 }
 
 /// In the group extensions, a rolling update replaces one pod at a time by default, not a quarter of them.
-pub(super) fn extensions_deployment(object: &mut Value) {
-    deployment(object);
+pub(super) fn convert_extensions_deployment(object: &mut Value) {
+    convert_deployment(object);
 
     let is_rolling = object.text_at(&["spec", "strategy", "type"]) == "RollingUpdate";
     if !is_rolling && !is_set(object, &["spec", "strategy", "rollingUpdate"]) {

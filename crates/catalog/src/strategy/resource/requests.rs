@@ -6,7 +6,7 @@ use pintle_schema::Struct;
 
 /// Sets the defaults of the requests at `path`. v1beta1 has flat requests without `exactly`, which have no defaults if
 /// they only list alternatives.
-pub(super) fn default(version: &str, object: &mut Value, path: &[&str]) {
+pub(super) fn default_requests(version: &str, object: &mut Value, path: &[&str]) {
     if object.items_at(path).is_empty() {
         return;
     }

@@ -21,7 +21,7 @@ pub(super) struct ResourceClaim;
 
 impl Strategy for ResourceClaim {
     fn set_defaults(&self, version: &str, object: &mut Value) {
-        requests::default(version, object, &REQUESTS);
+        requests::default_requests(version, object, &REQUESTS);
     }
 
     fn defaulting_inputs(&self) -> FieldMask {
@@ -60,7 +60,7 @@ pub(super) struct ResourceClaimTemplate;
 
 impl Strategy for ResourceClaimTemplate {
     fn set_defaults(&self, version: &str, object: &mut Value) {
-        requests::default(version, object, &REQUESTS_OF_TEMPLATE);
+        requests::default_requests(version, object, &REQUESTS_OF_TEMPLATE);
     }
 
     fn defaulting_inputs(&self) -> FieldMask {

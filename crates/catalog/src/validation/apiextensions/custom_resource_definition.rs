@@ -76,9 +76,9 @@ impl Validation for CustomResourceDefinition {
     }
 
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
-        let mut warnings = formats::warnings(object, old, self.gates.min_compatibility_version());
+        let mut warnings = formats::format_warnings(object, old, self.gates.min_compatibility_version());
         if self.gates.version() >= KubernetesVersion::new(37) {
-            warnings.extend(set_lists::warnings(object, old));
+            warnings.extend(set_lists::set_warnings(object, old));
         }
         warnings
     }

@@ -9,7 +9,7 @@ use pintle_schema::validation::FieldValue;
 /// Warnings about the formats in a CRD. An update warns about new ones.
 ///
 /// See upstream: customresourcedefinition.strategy.WarningsOnCreate, customresourcedefinition.strategy.WarningsOnUpdate
-pub(super) fn warnings(
+pub(super) fn format_warnings(
     object: &FieldValue<'_>,
     old: Option<&FieldValue<'_>>,
     min_compatibility: KubernetesVersion,
@@ -29,7 +29,7 @@ fn unrecognized_formats<'a>(crd: &FieldValue<'a>, min_compatibility: KubernetesV
     let mut formats = Vec::new();
     let mut seen = Lookup::new();
     for schema in crd.value().get("spec").into_iter().flat_map(of_spec) {
-        walk::each(schema, &mut |schema: &'a Value| {
+        walk::each_schema(schema, &mut |schema: &'a Value| {
             let ty = schema.text_at(&["type"]);
             let format = schema.text_at(&["format"]);
             let is_checked = (ty.is_empty() || SchemaType::parse(ty).is_some())

@@ -87,7 +87,7 @@ impl<'a> Options<'a> {
         let spec = old.value().get("spec").unwrap_or(&Value::Null);
         let schemas = || schema::of_spec(spec);
         let any_schema =
-            |predicate: &dyn Fn(&Value) -> bool| schemas().any(|schema| walk::any(schema, predicate));
+            |predicate: &dyn Fn(&Value) -> bool| schemas().any(|schema| walk::schema_has(schema, predicate));
         let has_unknown_type = |schema: &Value| {
             let ty = schema.text_at(&["type"]);
             !ty.is_empty() && SchemaType::parse(ty).is_none()

@@ -7,7 +7,7 @@ use pintle_schema::validation::FieldValue;
 /// Warnings about the sets in a CRD. An update warns about a type of items that the old CRD has in no set.
 ///
 /// See upstream: customresourcedefinition.getNonScalarListTypeSetWarnings
-pub(super) fn warnings(object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
+pub(super) fn set_warnings(object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
     let is_new = |ty: &&str| has_set_of(object, ty) && !old.is_some_and(|old| has_set_of(old, ty));
     let warning = |ty: &str| {
         format!(
@@ -22,7 +22,7 @@ fn has_set_of(crd: &FieldValue<'_>, ty: &str) -> bool {
     let is_set = |schema: &Value| {
         schema.text_at(&["x-kubernetes-list-type"]) == "set" && schema.text_at(&["items", "type"]) == ty
     };
-    of_spec(&crd.value()["spec"]).any(|schema| walk::any(schema, &is_set))
+    of_spec(&crd.value()["spec"]).any(|schema| walk::schema_has(schema, &is_set))
 }
 
 #[cfg(test)]
@@ -43,7 +43,7 @@ mod tests {
             "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1beta1.CustomResourceDefinition",
         );
         let update = |old: &str, new: &str| {
-            warnings(&FieldValue::root(&crd(new), schema), Some(&FieldValue::root(&crd(old), schema)))
+            set_warnings(&FieldValue::root(&crd(new), schema), Some(&FieldValue::root(&crd(old), schema)))
         };
 
         let expected = "x-kubernetes-list-type: set for items of type \"object\" is not supported by \

@@ -55,13 +55,13 @@ fn validate_lease_spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
 mod tests {
     use crate::validation::testing::{check_create, check_update};
 
-    const KIND: &str = "coordination.k8s.io/v1/Lease";
+    const LEASE: &str = "coordination.k8s.io/v1/Lease";
 
     #[test]
     fn rejects_non_positive_duration_and_negative_transitions() {
-        check_create(KIND, "{}", &[]);
+        check_create(LEASE, "{}", &[]);
         check_create(
-            KIND,
+            LEASE,
             r#"{"spec":{"leaseDurationSeconds":0,"leaseTransitions":-1}}"#,
             &[
                 "spec.leaseDurationSeconds: Invalid value: 0: must be greater than 0",
@@ -74,7 +74,7 @@ mod tests {
     fn preferred_holder_needs_strategy() {
         // Coordinated leader election is disabled, so only fields that are already set are validated.
         check_update(
-            KIND,
+            LEASE,
             "any",
             "{}",
             r#"{"spec":{"strategy":"Odd","preferredHolder":"a"}}"#,
@@ -83,7 +83,7 @@ mod tests {
             ],
         );
         check_update(
-            KIND,
+            LEASE,
             "any",
             "{}",
             r#"{"spec":{"preferredHolder":"a"}}"#,

@@ -90,17 +90,17 @@ fn parse_version(field: &FieldValue<'_>, errors: &mut ErrorList) -> Version {
 mod tests {
     use crate::validation::testing::check_create;
 
-    const KIND: &str = "coordination.k8s.io/v1beta1/LeaseCandidate";
+    const CANDIDATE: &str = "coordination.k8s.io/v1beta1/LeaseCandidate";
 
     #[test]
     fn rejects_versions_that_are_not_semantic() {
         check_create(
-            KIND,
+            CANDIDATE,
             r#"{"metadata":{"name":"A_b"},"spec":{"leaseName":"l","binaryVersion":"1.36.2","emulationVersion":"1.35.0","strategy":"OldestEmulationVersion"}}"#,
             &[],
         );
         check_create(
-            KIND,
+            CANDIDATE,
             r#"{"spec":{"leaseName":"","binaryVersion":"1.36.0-a","emulationVersion":"1.36.0","strategy":"a.b/c"}}"#,
             &[
                 "spec.leaseName: Required value",
@@ -108,7 +108,7 @@ mod tests {
             ],
         );
         check_create(
-            KIND,
+            CANDIDATE,
             r#"{"spec":{"leaseName":"l","binaryVersion":"1.36","strategy":"OldestEmulationVersion"}}"#,
             &[
                 "spec.binaryVersion: Invalid value: \"1.36\": must be a valid semantic version",

@@ -30,7 +30,7 @@ impl Validation for FlowSchema {
 
         spec.get("rules").items().for_each(|rule| policy_rules::validate_rules_with_subjects(&rule, errors));
 
-        if mandatory::spec("flowschemas", name).is_some_and(|fixed| fixed != spec.value()) {
+        if mandatory::mandatory_spec("flowschemas", name).is_some_and(|fixed| fixed != spec.value()) {
             errors.push(spec.invalid(format!("spec of '{name}' must equal the fixed value")));
         }
         validate_conditions(&object.get("status.conditions"), errors);
@@ -104,7 +104,7 @@ mod tests {
             ],
         );
 
-        let fixed = super::mandatory::spec("flowschemas", "catch-all").expect("there is one");
+        let fixed = super::mandatory::mandatory_spec("flowschemas", "catch-all").expect("there is one");
         let json = String::from_utf8(pintle_meta::value::to_json(fixed)).expect("JSON is text");
         check_create(KIND, &json_text!({"metadata": {"name": "catch-all"}, "spec": json}), &[]);
     }

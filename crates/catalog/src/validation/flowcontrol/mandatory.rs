@@ -5,7 +5,7 @@ use pintle_meta::{Object, Value};
 use std::sync::LazyLock;
 
 /// Fixed spec of the mandatory object with this resource and name; `None` for other objects.
-pub(super) fn spec(resource: &str, name: &str) -> Option<&'static Value> {
+pub(super) fn mandatory_spec(resource: &str, name: &str) -> Option<&'static Value> {
     static OBJECTS: LazyLock<Vec<(String, Value)>> = LazyLock::new(|| {
         let fixed = bootstrap().into_iter().filter(|entry| {
             matches!(entry.resource.as_str(), "flowschemas" | "prioritylevelconfigurations")

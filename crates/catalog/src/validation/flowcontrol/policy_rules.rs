@@ -121,7 +121,7 @@ mod tests {
     use crate::validation::testing::check_create;
     use pintle_testkit::json_text;
 
-    const KIND: &str = "flowcontrol.apiserver.k8s.io/v1/FlowSchema";
+    const FLOW_SCHEMA: &str = "flowcontrol.apiserver.k8s.io/v1/FlowSchema";
 
     fn rules(rules: &str) -> String {
         json_text!({"spec": {"priorityLevelConfiguration": {"name": "a"}, "rules": [rules]}})
@@ -130,7 +130,7 @@ mod tests {
     #[test]
     fn rule_needs_subjects_and_resources_or_urls() {
         check_create(
-            KIND,
+            FLOW_SCHEMA,
             &rules(
                 r#"{"subjects":[{"kind":"User","group":{"name":"g"}},{"kind":"ServiceAccount","serviceAccount":{"name":"*","namespace":""}},{"kind":"Group","group":{"name":""}}]},{}"#,
             ),
@@ -150,7 +150,7 @@ mod tests {
     fn wildcard_excludes_other_items() {
         let subjects = r#""subjects":[{"kind":"User","user":{"name":"u"}}]"#;
         check_create(
-            KIND,
+            FLOW_SCHEMA,
             &rules(&json_text!({
                 ..subjects,
                 "resourceRules": [

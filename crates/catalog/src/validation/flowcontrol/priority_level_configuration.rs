@@ -103,7 +103,7 @@ fn validate_lendable_percent(level: &FieldValue<'_>, errors: &mut ErrorList) {
 ///
 /// Upstream: flowcontrol.ValidateIfMandatoryPriorityLevelConfigurationObject
 fn validate_if_mandatory(spec: &FieldValue<'_>, name: &str, errors: &mut ErrorList) {
-    let Some(fixed_spec) = mandatory::spec("prioritylevelconfigurations", name) else { return };
+    let Some(fixed_spec) = mandatory::mandatory_spec("prioritylevelconfigurations", name) else { return };
     let without_exempt = |spec: &Value| {
         let mut spec = spec.clone();
         spec.take_at(&["exempt"]);

@@ -100,7 +100,7 @@ mod tests {
     use crate::validation::testing::check_create;
     use pintle_testkit::{json_text, quoted};
 
-    const KIND: &str = "networking.k8s.io/v1/Ingress";
+    const INGRESS: &str = "networking.k8s.io/v1/Ingress";
 
     #[test]
     fn rejects_relative_paths_and_dot_segments() {
@@ -112,10 +112,10 @@ mod tests {
             })
         };
 
-        check_create(KIND, &paths(&path("/a/b", "Exact")), &[]);
-        check_create(KIND, &paths(&path("", "ImplementationSpecific")), &[]);
+        check_create(INGRESS, &paths(&path("/a/b", "Exact")), &[]);
+        check_create(INGRESS, &paths(&path("", "ImplementationSpecific")), &[]);
         check_create(
-            KIND,
+            INGRESS,
             &paths(
                 &[
                     path("", "Prefix"),
@@ -157,7 +157,7 @@ mod tests {
             ),
             (r#"{"resource":{"kind":"K","name":""}}"#, "spec.defaultBackend.resource.name: Required value"),
         ] {
-            check_create(KIND, &json_text!({"spec": {"defaultBackend": backend}}), &[error]);
+            check_create(INGRESS, &json_text!({"spec": {"defaultBackend": backend}}), &[error]);
         }
     }
 }

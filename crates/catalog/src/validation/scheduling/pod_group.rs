@@ -96,15 +96,15 @@ fn validate_resource_claim_statuses(group: &FieldValue<'_>, errors: &mut ErrorLi
 mod tests {
     use crate::validation::testing::{check_create, check_update};
 
-    const KIND: &str = "scheduling.k8s.io/v1alpha2/PodGroup";
+    const POD_GROUP: &str = "scheduling.k8s.io/v1alpha2/PodGroup";
 
     #[test]
     fn template_ref_and_policy_are_immutable() {
         let valid = r#"{"spec":{"podGroupTemplateRef":{"workload":{"workloadName":"w.x","podGroupTemplateName":"t"}},
             "schedulingPolicy":{"basic":{}}}}"#;
-        check_create(KIND, valid, &[]);
+        check_create(POD_GROUP, valid, &[]);
         check_create(
-            KIND,
+            POD_GROUP,
             r#"{"spec":{"podGroupTemplateRef":{"workload":{"workloadName":"","podGroupTemplateName":"a.b"}},
                 "schedulingPolicy":{"gang":{"minCount":-1}}}}"#,
             &[
@@ -115,7 +115,7 @@ mod tests {
         );
 
         check_update(
-            KIND,
+            POD_GROUP,
             "",
             valid,
             &valid.replace("w.x", "w"),

@@ -72,15 +72,15 @@ fn validate_pod_group_templates(templates: &FieldValue<'_>, errors: &mut ErrorLi
 mod tests {
     use crate::validation::testing::{check_create, check_update};
 
-    const KIND: &str = "scheduling.k8s.io/v1alpha2/Workload";
+    const WORKLOAD: &str = "scheduling.k8s.io/v1alpha2/Workload";
 
     #[test]
     fn templates_have_unique_names_and_one_policy() {
         let valid =
             r#"{"spec":{"podGroupTemplates":[{"name":"a","schedulingPolicy":{"gang":{"minCount":2}}}]}}"#;
-        check_create(KIND, valid, &[]);
+        check_create(WORKLOAD, valid, &[]);
         check_create(
-            KIND,
+            WORKLOAD,
             r#"{"spec":{"controllerRef":{"kind":"","name":"a/b"},"podGroupTemplates":[
                 {"name":"a","schedulingPolicy":{"basic":{},"gang":{"minCount":0}}},{"name":"a","schedulingPolicy":{}}]}}"#,
             &[
@@ -94,7 +94,7 @@ mod tests {
         );
 
         check_update(
-            KIND,
+            WORKLOAD,
             "",
             valid,
             &valid.replace('2', "3"),

@@ -93,7 +93,7 @@ pub(super) fn finish(
     if let Some(rejection) = usage.rejection.get()
         && response.status() == StatusCode::TOO_MANY_REQUESTS
     {
-        rejection::complete(server, head, usage.schema(), *rejection, &mut response);
+        rejection::complete_rejection(server, head, usage.schema(), *rejection, &mut response);
     }
 
     let Some(schema) = usage.schema() else { return response };

@@ -8,7 +8,7 @@ use pintle_flowcontrol::Rejection;
 use pintle_flowcontrol::priority::Schema;
 use pintle_transport::{Response, response};
 
-/// Response to a rejected request. [`complete`] adds `Retry-After`.
+/// Response to a rejected request. [`complete_rejection`] adds `Retry-After`.
 ///
 /// Upstream: filters.tooManyRequests
 pub(in crate::request) fn too_many_requests() -> Response {
@@ -16,7 +16,7 @@ pub(in crate::request) fn too_many_requests() -> Response {
 }
 
 /// Counts a rejection, and tells the client when to come back.
-pub(super) fn complete(
+pub(super) fn complete_rejection(
     server: &Server,
     head: &Parts,
     schema: Option<&Schema>,
@@ -30,7 +30,7 @@ pub(super) fn complete(
     let content_type = response.headers().get(header::CONTENT_TYPE);
     let is_plain = content_type.is_some_and(|ty| ty.as_bytes().starts_with(b"text/plain"));
     if is_plain {
-        let metrics = unrouted::endpoint_metrics(server, head);
+        let metrics = unrouted::unrouted_endpoint_metrics(server, head);
         metrics.add_responses(429, None, 1);
         metrics.terminated(429);
     }

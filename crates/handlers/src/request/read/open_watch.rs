@@ -9,7 +9,7 @@ use pintle_meta::{Object, Str, Value};
 use pintle_storage::trace::shorten;
 
 /// Lists a watch of the resource with this storage prefix. `namespace` is "" for all.
-pub(super) fn list(
+pub(super) fn add_to_open_watches(
     server: &Server,
     request: &Authorized,
     prefix: &Str,

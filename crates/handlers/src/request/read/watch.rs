@@ -51,9 +51,10 @@ pub(super) async fn watch(
     let selection = SelectionPredicate::new(&endpoint, &view, &options).for_watch();
     let namespace = endpoint.namespace_of(info).unwrap_or_default();
     let start = start(&options)?;
-    let listed = super::open_watch::list(&server, request, prefix, namespace, &selection);
+    let listed = super::open_watch::add_to_open_watches(&server, request, prefix, namespace, &selection);
 
-    let mut watch = WatchRequest::new(start).scope(watch_selection::scope(&endpoint, &selection, namespace));
+    let mut watch =
+        WatchRequest::new(start).scope(watch_selection::indexed_scope(&endpoint, &selection, namespace));
     let converting_selection = ConvertingSelection::new(&server, &endpoint, &selection)
         .map(|selection| selection.for_read(&encoder));
     if converting_selection.is_none() {

@@ -9,7 +9,7 @@ use pintle_resources::ResourceEndpoint;
 use pintle_watchcache::{WatchRequest, WatchScope};
 
 /// The objects that an index of the watch cache finds. `namespace` is "" for all.
-pub(super) fn scope(
+pub(super) fn indexed_scope(
     endpoint: &ResourceEndpoint,
     selection: &SelectionPredicate,
     namespace: &str,

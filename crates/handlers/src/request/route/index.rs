@@ -21,7 +21,7 @@ const FIXED_PATHS: [&str; 9] = [
     "/version",
 ];
 
-pub(super) async fn respond(server: Arc<Server>, _: Authorized) -> Result<Response, Status> {
+pub(super) async fn list_paths(server: Arc<Server>, _: Authorized) -> Result<Response, Status> {
     let mut paths = Vec::from(FIXED_PATHS.map(str::to_owned));
     paths.extend(api_paths(&KnownApis::of(&server)?));
     paths.extend(super::health::paths(&server));

@@ -33,8 +33,8 @@ const ROUTED_MAX: usize = 256;
 static ROUTER: LazyLock<Router> = LazyLock::new(|| {
     let flow_control = percent_encode(super::debug_flow_control::PATH.as_bytes(), ESCAPED).to_string();
     let mut router = Router::new()
-        .route("/", handler(index::respond))
-        .route("/index.html", handler(index::respond))
+        .route("/", handler(index::list_paths))
+        .route("/index.html", handler(index::list_paths))
         .merge(subtree("/version", handler(version::respond)))
         .merge(subtree("/api", handler(discovery::respond)))
         .merge(subtree("/apis", handler(discovery::respond)))

@@ -6,7 +6,7 @@ use pintle_meta::status::Cause;
 use pintle_meta::{Reason, Status};
 
 /// Records the step that has returned `status`. An error that several stages can return gets none.
-pub(super) fn report(stages: &Stages, status: &Status) {
+pub(super) fn report_rejection(stages: &Stages, status: &Status) {
     let tracer = stages.tracer();
     let mut is_explained = false;
     let mut is_write = false;

@@ -8,15 +8,18 @@ use pintle_transport::Response;
 use std::sync::Arc;
 
 /// Error of a write that has stored nothing, because an older CRD prepared its object.
-pub(super) fn error() -> Status {
+pub(super) fn changed_crd_error() -> Status {
     let text = "the definition of the custom resource has changed; please try again";
     Status::service_unavailable(text).retry_after(1)
 }
 
 /// Context in which a write with this outcome starts again; `None` if the outcome is final. Each repetition takes
 /// another change of the CRD, and the deadline of the request stays.
-pub(super) fn next_context(ctx: &WriteContext, outcome: &Result<Response, Status>) -> Option<WriteContext> {
-    if *outcome.as_ref().err()? != error() {
+pub(super) fn context_after_crd_change(
+    ctx: &WriteContext,
+    outcome: &Result<Response, Status>,
+) -> Option<WriteContext> {
+    if *outcome.as_ref().err()? != changed_crd_error() {
         return None;
     }
 

@@ -9,7 +9,7 @@ use pintle_wire::mvccpb::event::EventType;
 use prost::Message;
 
 /// Converts events to a response. With fragments enabled, splits it into parts of about `fragment_bytes`.
-pub(super) fn events(
+pub(super) fn event_responses(
     header: ResponseHeader,
     watch_id: i64,
     events: &[Event],

@@ -1,7 +1,7 @@
 //! A watch stream: merges the client's requests and the results of its watches into one sequence of responses.
 
 use super::progress::{Decision, ProgressRequest};
-use super::response::{events, signed};
+use super::response::{event_responses, signed};
 use super::task::{ProgressNotify, WatchOutcome, WatchTask};
 use crate::etcd_api::{OVERHEAD, Service};
 use crate::key_index::Span;
@@ -231,7 +231,12 @@ impl ServerWatchStream {
 
         let node = &self.service.node;
         let fragment_bytes = task.fragment.then_some(node.limits().request_bytes + OVERHEAD);
-        self.responses.extend(events(node.header_at(batch.through), task.id, &batch.events, fragment_bytes));
+        self.responses.extend(event_responses(
+            node.header_at(batch.through),
+            task.id,
+            &batch.events,
+            fragment_bytes,
+        ));
     }
 
     /// Ends a watch that needs compacted revisions.

@@ -7,7 +7,7 @@ use crate::protobuf::wire::ReverseWriter;
 use pintle_meta::Value;
 
 /// Puts the fields of `message` that `value` has.
-pub(super) fn message(messages: &Messages, message: &Message, value: &Value, out: &mut ReverseWriter) {
+pub(super) fn put_message(messages: &Messages, message: &Message, value: &Value, out: &mut ReverseWriter) {
     match message.shape {
         Shape::Any => out.text(YAML, yaml::write(value).as_bytes()),
         Shape::Choice => {
@@ -88,7 +88,7 @@ fn put_value(messages: &Messages, number: u32, ty: Ty, value: &Value, out: &mut 
         (Ty::Double, Value::Int(value)) => out.double(number, *value as f64),
         (Ty::Double, Value::Float(value)) => out.double(number, *value),
         (Ty::Message(name), value) => {
-            out.message(number, |out| message(messages, messages.get(name), value, out));
+            out.message(number, |out| put_message(messages, messages.get(name), value, out));
         }
         // The message has no field for this type.
         _ => {}

@@ -48,7 +48,7 @@ pub fn members(form: Form, message: &str, members: &Map) -> Vec<Bytes> {
     for (name, value) in members.iter() {
         let member = Value::from([(name.as_str(), value.clone())]);
         let mut out = ReverseWriter::with_capacity(4096);
-        encode::message(&messages, messages.get(message), &member, &mut out);
+        encode::put_message(&messages, messages.get(message), &member, &mut out);
         encoded.push(out.finish().unwrap_or_default());
     }
     encoded
@@ -58,7 +58,7 @@ pub fn members(form: Form, message: &str, members: &Map) -> Vec<Bytes> {
 pub fn encode(form: Form, document: &Value) -> Bytes {
     let messages = Messages::of(form);
     let mut out = ReverseWriter::with_capacity(64 * 1024);
-    encode::message(&messages, messages.document(), document, &mut out);
+    encode::put_message(&messages, messages.document(), document, &mut out);
     // A document that is nested more deeply than the writer allows has no protobuf form.
     out.finish().unwrap_or_default()
 }

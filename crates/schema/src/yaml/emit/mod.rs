@@ -141,7 +141,7 @@ impl<'v> Emitter<'v> {
 }
 
 fn sorted(map: &Map) -> Vec<(&Str, &Value)> {
-    order::sorted(map.iter().collect(), |a, b| natural_order(a.0, b.0))
+    order::sort_naturally(map.iter().collect(), |a, b| natural_order(a.0, b.0))
 }
 
 /// A float as it prints after a round trip through JSON: without a fraction it is an integer, if it fits 64 bits.

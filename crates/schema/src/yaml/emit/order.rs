@@ -48,7 +48,7 @@ fn number(text: &[u8], within: bool) -> (i64, usize) {
 }
 
 /// Merge sort. It terminates and keeps all items even if `compare` is not a total order.
-pub(super) fn sorted<T: Copy>(mut items: Vec<T>, compare: impl Fn(&T, &T) -> Ordering) -> Vec<T> {
+pub(super) fn sort_naturally<T: Copy>(mut items: Vec<T>, compare: impl Fn(&T, &T) -> Ordering) -> Vec<T> {
     if items.is_sorted_by(|a, b| compare(a, b) != Ordering::Greater) {
         return items;
     }

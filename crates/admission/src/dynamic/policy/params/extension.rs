@@ -35,7 +35,10 @@ struct Store {
 }
 
 /// Client for the objects of this kind, if an extension server has it. Its user is the server's own.
-pub(super) fn client(aggregation: &Aggregation, kind: &GroupVersionKind) -> Option<ExtensionClient> {
+pub(super) fn extension_client(
+    aggregation: &Aggregation,
+    kind: &GroupVersionKind,
+) -> Option<ExtensionClient> {
     let api_services = aggregation.api_services()?;
     let extension = api_services.extension(&kind.group, &kind.version)?;
 

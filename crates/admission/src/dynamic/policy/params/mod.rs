@@ -138,7 +138,7 @@ impl ParamKind {
             return Err(ParamError::NotLoaded(self.kind.clone()));
         }
 
-        match extension::client(request.aggregation, &self.kind) {
+        match extension::extension_client(request.aggregation, &self.kind) {
             Some(client) => Ok(ParamEndpoint::Extension(client)),
             None => Err(ParamError::UnknownKind(self.kind.clone())),
         }

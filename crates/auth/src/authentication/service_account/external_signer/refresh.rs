@@ -70,7 +70,7 @@ impl Refresh {
         };
 
         let response = self.client.keys().await?;
-        let keys = responses::keys(&response, max_expiration)?;
+        let keys = responses::validated_keys(&response, max_expiration)?;
 
         let read_at = response.data_timestamp.unwrap_or_default();
         let read_at = read_at.seconds as f64 + f64::from(read_at.nanos) / 1e9;

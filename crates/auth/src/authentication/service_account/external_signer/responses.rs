@@ -19,7 +19,10 @@ const REFRESH_MAX: u64 = 365 * 24 * 60 * 60;
 /// The keys of a response, of which none is used if one is invalid.
 ///
 /// Upstream: plugin.keyCache.getTokenVerificationKeys
-pub(super) fn keys(response: &KeysResponse, max_expiration: i64) -> Result<SignerKeys, SignerError> {
+pub(super) fn validated_keys(
+    response: &KeysResponse,
+    max_expiration: i64,
+) -> Result<SignerKeys, SignerError> {
     let invalid = SignerError::Keys;
     let hint = response.refresh_hint_seconds;
     if hint <= 0 {
@@ -58,7 +61,7 @@ pub(super) fn keys(response: &KeysResponse, max_expiration: i64) -> Result<Signe
 /// The key ID in the header of a new token, which is in base64url.
 ///
 /// Upstream: plugin.Plugin.validateJWTHeader
-pub(super) fn key_id(header: &str) -> Result<String, SignerError> {
+pub(super) fn validated_key_id(header: &str) -> Result<String, SignerError> {
     let invalid = |why: &str| SignerError::Header(why.to_owned());
     let bytes = decode(header).ok_or_else(|| invalid("while unwrapping header: illegal base64 data"))?;
     let header = Json::parse(&bytes).ok_or_else(|| invalid("while parsing header JSON: invalid JSON"))?;
@@ -101,7 +104,8 @@ mod tests {
 
     #[test]
     fn header_has_only_a_type_a_key_id_and_a_known_algorithm() {
-        let read = |header: &str| key_id(&encode(header.as_bytes())).map_err(|error| error.to_string());
+        let read =
+            |header: &str| validated_key_id(&encode(header.as_bytes())).map_err(|error| error.to_string());
         assert_eq!(read(r#"{"alg":"ES256","kid":"a","typ":"JWT"}"#).unwrap(), "a");
 
         let long_id = serde_json::json!({"alg": "ES256", "kid": "a".repeat(1025), "typ": "JWT"}).to_string();
@@ -120,7 +124,7 @@ mod tests {
             assert!(found.ends_with(error), "{found}");
         }
 
-        assert!(key_id("a.b").is_err());
+        assert!(validated_key_id("a.b").is_err());
     }
 
     #[test]
@@ -137,7 +141,7 @@ mod tests {
             refresh_hint_seconds: i64::MAX,
         };
 
-        let found = keys(&valid, 600).unwrap();
+        let found = validated_keys(&valid, 600).unwrap();
         assert!(found.all.has("old"));
         assert!(found.all.has("new"));
         assert!(found.published.has("new"));
@@ -150,7 +154,7 @@ mod tests {
             KeysResponse { keys: vec![key("a", false), key("", false)], ..valid.clone() },
             KeysResponse { keys: vec![Key { der: vec![0], ..key("a", false) }], ..valid.clone() },
         ] {
-            assert!(keys(&invalid, 600).is_err(), "{invalid:?}");
+            assert!(validated_keys(&invalid, 600).is_err(), "{invalid:?}");
         }
     }
 }

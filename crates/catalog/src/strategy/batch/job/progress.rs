@@ -5,7 +5,7 @@ use pintle_meta::time::{Duration, Time, human_duration};
 use pintle_meta::{Object, Value};
 
 /// Status by conditions and deletion.
-pub(super) fn status(job: &Value) -> &'static str {
+pub(super) fn status_cell(job: &Value) -> &'static str {
     let has =
         |kind: &str| condition(job, kind).is_some_and(|condition| condition.text_at(&["status"]) == "True");
     if has("Complete") {
@@ -26,7 +26,7 @@ pub(super) fn status(job: &Value) -> &'static str {
 }
 
 /// `succeeded/completions`. Without completions the job needs one success of its parallel pods.
-pub(super) fn completions(job: &Value) -> String {
+pub(super) fn completions_cell(job: &Value) -> String {
     let succeeded = count_at(job, &["status", "succeeded"]);
     if let Some(desired) = job["spec"]["completions"].as_int() {
         return format!("{succeeded}/{desired}");
@@ -39,7 +39,7 @@ pub(super) fn completions(job: &Value) -> String {
 }
 
 /// Time from start to completion, or until now.
-pub(super) fn duration(job: &Value, now: i64) -> String {
+pub(super) fn duration_cell(job: &Value, now: i64) -> String {
     let time = |member: &str| Time::parse(job.text_at(&["status", member])).ok().map(Time::unix);
     let Some(start) = time("startTime") else { return String::new() };
     let end = time("completionTime").unwrap_or(now);
@@ -78,7 +78,11 @@ mod tests {
             ),
         ] {
             let object = parse(job.as_bytes()).unwrap();
-            assert_eq!([status(&object), &completions(&object), &duration(&object, 1000)], cells, "{job}");
+            assert_eq!(
+                [status_cell(&object), &completions_cell(&object), &duration_cell(&object, 1000)],
+                cells,
+                "{job}"
+            );
         }
     }
 }

@@ -11,8 +11,8 @@ use pintle_schema::FieldMask;
 /// Lists of containers that have ports and resources.
 const CONTAINERS: [&str; 2] = ["containers", "initContainers"];
 
-/// Fields that [`set_defaults`] reads.
-pub(super) const INPUTS: FieldMask = FieldMask::At(&[
+/// Fields that [`set_pod_defaults`] reads.
+pub(super) const DEFAULTS_INPUTS: FieldMask = FieldMask::At(&[
     ("metadata", FieldMask::At(&[("annotations", FieldMask::Whole)])),
     (
         "spec",
@@ -31,7 +31,7 @@ pub(super) const INPUTS: FieldMask = FieldMask::At(&[
     ),
     ("status", FieldMask::At(&[("podIP", FieldMask::Whole), ("podIPs", FieldMask::Whole)])),
 ]);
-/// Fields of a container that [`set_defaults`] reads.
+/// Fields of a container that [`set_pod_defaults`] reads.
 const POD_CONTAINER_INPUTS: FieldMask = FieldMask::At(&[
     ("imagePullPolicy", FieldMask::Whole),
     ("ports", FieldMask::Whole),
@@ -40,7 +40,7 @@ const POD_CONTAINER_INPUTS: FieldMask = FieldMask::At(&[
 ]);
 
 /// Sets the defaults.
-pub(super) fn set_defaults(pod: &mut Value, gates: FeatureGates) {
+pub(super) fn set_pod_defaults(pod: &mut Value, gates: FeatureGates) {
     drop_outdated(pod, &["metadata"]);
     default_spec(pod, &["spec"], gates);
 

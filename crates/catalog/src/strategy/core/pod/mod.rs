@@ -31,11 +31,11 @@ pub(in crate::strategy) struct Pod {
 
 impl Strategy for Pod {
     fn set_defaults(&self, _version: &str, object: &mut Value) {
-        defaults::set_defaults(object, self.gates);
+        defaults::set_pod_defaults(object, self.gates);
     }
 
     fn defaulting_inputs(&self) -> FieldMask {
-        defaults::INPUTS
+        defaults::DEFAULTS_INPUTS
     }
 
     fn keeps_status_on_create(&self) -> bool {

@@ -121,7 +121,7 @@ pub(super) fn all_versions_specify_schema(spec: &Value) -> bool {
 
 /// Whether a schema has defaults.
 pub(super) fn has_defaults(schema: &Value) -> bool {
-    walk::any(schema, &|schema| is_set(schema, &["default"]))
+    walk::schema_has(schema, &|schema| is_set(schema, &["default"]))
 }
 
 /// Whether a schema uses extensions that need a structural schema.
@@ -137,7 +137,7 @@ pub(super) fn has_kubernetes_extensions(schema: &Value) -> bool {
         "x-kubernetes-validations",
     ];
     let has = |schema: &Value, name: &&str| schema.get(name).is_some_and(|value| !value.is_empty());
-    walk::any(schema, &|schema| EXTENSIONS.iter().any(|name| has(schema, name)))
+    walk::schema_has(schema, &|schema| EXTENSIONS.iter().any(|name| has(schema, name)))
 }
 
 /// Whether a stored schema is structural.

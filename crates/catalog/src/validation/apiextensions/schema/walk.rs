@@ -5,14 +5,14 @@ use pintle_meta::Value;
 /// Whether `predicate` holds for a schema, or for one in it.
 ///
 /// See upstream: apiextensions.SchemaHas
-pub(in super::super) fn any(schema: &Value, predicate: &dyn Fn(&Value) -> bool) -> bool {
-    predicate(schema) || children(schema).any(|schema| any(schema, predicate))
+pub(in super::super) fn schema_has(schema: &Value, predicate: &dyn Fn(&Value) -> bool) -> bool {
+    predicate(schema) || children(schema).any(|schema| schema_has(schema, predicate))
 }
 
 /// Calls `visit` with a schema and all in it.
-pub(in super::super) fn each<'a>(schema: &'a Value, visit: &mut dyn FnMut(&'a Value)) {
+pub(in super::super) fn each_schema<'a>(schema: &'a Value, visit: &mut dyn FnMut(&'a Value)) {
     visit(schema);
-    children(schema).for_each(|schema| each(schema, visit));
+    children(schema).for_each(|schema| each_schema(schema, visit));
 }
 
 /// Schemas directly in a schema.

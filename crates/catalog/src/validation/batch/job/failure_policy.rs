@@ -5,7 +5,7 @@ use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Rules of a policy.
-const RULES_MAX: usize = 20;
+const FAILURE_RULES_MAX: usize = 20;
 /// Exit codes of a rule.
 const CODES_MAX: usize = 255;
 /// Pod conditions of a rule.
@@ -23,8 +23,8 @@ pub(super) fn validate_pod_failure_policy(spec: &FieldValue<'_>, errors: &mut Er
 
     let policy = spec.get("podFailurePolicy");
     let rules = policy.get("rules");
-    if rules.len() > RULES_MAX {
-        errors.push(rules.too_many(RULES_MAX));
+    if rules.len() > FAILURE_RULES_MAX {
+        errors.push(rules.too_many(FAILURE_RULES_MAX));
     }
 
     let containers = CONTAINERS.iter().flat_map(|list| spec.get(list).list());

@@ -4,7 +4,7 @@ use super::indexes;
 use pintle_schema::validation::{ErrorList, FieldValue, validate_nonnegative_field};
 
 /// Rules of a policy.
-const RULES_MAX: usize = 20;
+const SUCCESS_RULES_MAX: usize = 20;
 /// Bytes of `succeededIndexes`.
 const INDEXES_MAX: usize = 64 * 1024;
 
@@ -18,8 +18,8 @@ pub(super) fn validate_success_policy(spec: &FieldValue<'_>, errors: &mut ErrorL
         let detail = "at least one rules must be specified when the successPolicy is specified";
         errors.push(rules.required(detail));
     }
-    if rules.len() > RULES_MAX {
-        errors.push(rules.too_many(RULES_MAX));
+    if rules.len() > SUCCESS_RULES_MAX {
+        errors.push(rules.too_many(SUCCESS_RULES_MAX));
     }
 
     let completions = spec.get("completions").int();

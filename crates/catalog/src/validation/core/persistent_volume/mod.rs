@@ -57,7 +57,7 @@ impl Validation for PersistentVolume {
     }
 
     fn warnings(&self, object: &FieldValue<'_>, _old: Option<&FieldValue<'_>>) -> Vec<String> {
-        warnings::warnings(object)
+        warnings::persistent_volume_warnings(object)
     }
 
     fn subresource_warnings(

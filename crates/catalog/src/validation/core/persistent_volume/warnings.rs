@@ -15,7 +15,7 @@ const DEPRECATED: [(&str, &str, &str); 6] = [
 ];
 
 /// Warnings in kube-apiserver's order.
-pub(super) fn warnings(object: &FieldValue<'_>) -> Vec<String> {
+pub(super) fn persistent_volume_warnings(object: &FieldValue<'_>) -> Vec<String> {
     let mut warnings = Vec::new();
     if object.get("metadata.annotations").key(STORAGE_CLASS).is_set() {
         warnings.push(format!(

@@ -42,7 +42,7 @@ impl Validation for PersistentVolumeClaim {
     }
 
     fn warnings(&self, object: &FieldValue<'_>, _old: Option<&FieldValue<'_>>) -> Vec<String> {
-        warnings::warnings(object)
+        warnings::persistent_volume_claim_warnings(object)
     }
 
     fn subresource_warnings(

@@ -5,7 +5,7 @@ use pintle_meta::field::go_quote;
 use pintle_schema::validation::{FieldValue, quantity};
 
 /// Warnings of a claim.
-pub(super) fn warnings(object: &FieldValue<'_>) -> Vec<String> {
+pub(super) fn persistent_volume_claim_warnings(object: &FieldValue<'_>) -> Vec<String> {
     let mut warnings = Vec::new();
     if object.get("metadata.annotations").key(STORAGE_CLASS).is_set() {
         warnings.push(format!(

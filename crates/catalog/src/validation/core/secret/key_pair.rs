@@ -5,7 +5,7 @@ use pintle_x509::{Certificate, PrivateKey, PublicKey};
 use std::mem::discriminant;
 
 /// Error of a certificate and its key in PEM.
-pub(super) fn mismatch(certificate: &[u8], key: &[u8]) -> Option<String> {
+pub(super) fn key_pair_mismatch(certificate: &[u8], key: &[u8]) -> Option<String> {
     check_key_pair(certificate, key).err()
 }
 
@@ -71,7 +71,7 @@ fn private_key(text: &[u8]) -> Result<Vec<u8>, String> {
 
 #[cfg(test)]
 mod tests {
-    use super::mismatch;
+    use super::key_pair_mismatch;
     use rcgen::{
         CertificateParams, KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384, PKCS_ED25519,
         PKCS_RSA_SHA256,
@@ -88,7 +88,7 @@ mod tests {
 
         for (index, (certificate, _)) in pairs.iter().enumerate() {
             for (other, (_, key)) in pairs.iter().enumerate() {
-                let message = mismatch(certificate.as_bytes(), key.as_bytes());
+                let message = key_pair_mismatch(certificate.as_bytes(), key.as_bytes());
                 let wanted = match (index, other) {
                     (index, other) if index == other => None,
                     (0 | 1, 0 | 1) => Some("tls: private key does not match public key"),
@@ -117,7 +117,7 @@ mod tests {
             ),
             (&*block("CERTIFICATE"), &*block("EC PRIVATE KEY"), "x509: malformed certificate"),
         ] {
-            assert_eq!(mismatch(certificate.as_bytes(), key.as_bytes()).as_deref(), Some(message));
+            assert_eq!(key_pair_mismatch(certificate.as_bytes(), key.as_bytes()).as_deref(), Some(message));
         }
     }
 }

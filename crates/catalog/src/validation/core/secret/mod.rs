@@ -69,7 +69,7 @@ impl Validation for Secret {
         let data = object.get("data");
         let [certificate, key] = ["tls.crt", "tls.key"]
             .map(|key| base64::decode(data.key(key).text().as_bytes()).unwrap_or_default());
-        key_pair::mismatch(&certificate, &key).into_iter().collect()
+        key_pair::key_pair_mismatch(&certificate, &key).into_iter().collect()
     }
 }
 

@@ -70,7 +70,7 @@ impl Validation for Service {
     }
 
     fn warnings(&self, object: &FieldValue<'_>, _old: Option<&FieldValue<'_>>) -> Vec<String> {
-        warnings::warnings(object)
+        warnings::service_warnings(object)
     }
 
     fn subresource_warnings(

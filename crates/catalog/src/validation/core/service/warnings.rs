@@ -5,7 +5,7 @@ use crate::validation::addresses::{cidr_warnings, ip_warning};
 use pintle_schema::validation::FieldValue;
 
 /// Warnings in kube-apiserver's order.
-pub(super) fn warnings(service: &FieldValue<'_>) -> Vec<String> {
+pub(super) fn service_warnings(service: &FieldValue<'_>) -> Vec<String> {
     let mut warnings = Vec::new();
     if service.get("metadata.annotations").key(TOPOLOGY_HINTS).is_set() {
         let warning =

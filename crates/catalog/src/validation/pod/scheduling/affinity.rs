@@ -100,7 +100,7 @@ fn validate_pod_affinity_term(term: &FieldValue<'_>, lenient: bool, errors: &mut
         errors.extend(term.error_path("namespace").with_value(namespace.value()).each_invalid(messages));
     }
 
-    label_keys::validate_merged(term, errors);
+    label_keys::validate_merged_label_keys(term, errors);
 
     let topology_key = term.get("topologyKey");
     if topology_key.text().is_empty() {

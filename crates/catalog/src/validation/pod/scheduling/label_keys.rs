@@ -13,7 +13,7 @@ const NO_SELECTOR: &str = "must not be specified when labelSelector is not set";
 /// Keys whose requirements were added to the selector.
 ///
 /// Upstream: core.ValidateMatchLabelKeysAndMismatchLabelKeys, core.validateLabelKeys
-pub(super) fn validate_merged(term: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_merged_label_keys(term: &FieldValue<'_>, errors: &mut ErrorList) {
     let match_keys = term.get("matchLabelKeys");
     let mismatch_keys = term.try_get("mismatchLabelKeys");
     if match_keys.len() + mismatch_keys.len() == 0 {
@@ -66,7 +66,7 @@ fn expression_keys<'a>(selector: &FieldValue<'a>) -> impl Iterator<Item = &'a st
 /// Keys whose requirements were not added to the selector, as in objects of older servers.
 ///
 /// Upstream: core.ValidateMatchLabelKeysInTopologySpread
-pub(super) fn validate_unmerged(constraint: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn validate_unmerged_label_keys(constraint: &FieldValue<'_>, errors: &mut ErrorList) {
     let keys = constraint.get("matchLabelKeys");
     if keys.is_empty() {
         return;

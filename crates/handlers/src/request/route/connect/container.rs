@@ -6,7 +6,7 @@ use pintle_meta::{Object, Status, Value};
 ///
 /// # Errors
 /// 400 when the pod has no container of that name, or has several and none is named.
-pub(super) fn choose<'a>(pod: &'a Value, wanted: &'a str) -> Result<&'a str, Status> {
+pub(super) fn choose_container<'a>(pod: &'a Value, wanted: &'a str) -> Result<&'a str, Status> {
     let names = |list: &'static str| {
         pod.items_at(&["spec", list]).iter().map(|container| container.text_at(&["name"]))
     };
@@ -45,9 +45,12 @@ mod tests {
         let one = one.unwrap();
         let two = two.unwrap();
 
-        assert_eq!((choose(&one, ""), choose(&one, "i"), choose(&two, "e")), (Ok("a"), Ok("i"), Ok("e")));
-        assert_eq!(choose(&one, "b").unwrap_err().message, "container b is not valid for pod p");
+        assert_eq!(
+            (choose_container(&one, ""), choose_container(&one, "i"), choose_container(&two, "e")),
+            (Ok("a"), Ok("i"), Ok("e"))
+        );
+        assert_eq!(choose_container(&one, "b").unwrap_err().message, "container b is not valid for pod p");
         let want = "a container name must be specified for pod p, choose one of: [a b e]";
-        assert_eq!(choose(&two, "").unwrap_err().message, want);
+        assert_eq!(choose_container(&two, "").unwrap_err().message, want);
     }
 }

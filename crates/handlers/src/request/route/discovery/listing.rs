@@ -58,7 +58,7 @@ impl ListedVersion<'_> {
 }
 
 /// All groups in the order of their priorities, after the core group and that of APIServices.
-pub(super) fn groups<'a>(
+pub(super) fn listed_groups<'a>(
     served: &'a ServedResources,
     api_services: &'a ApiServices,
     incomplete: &'a [GroupVersion],
@@ -94,7 +94,7 @@ pub(super) fn groups<'a>(
     groups
 }
 
-/// The [`groups`] in the order of aggregated discovery: groups of one priority are sorted by their own
+/// The [`listed_groups`] in the order of aggregated discovery: groups of one priority are sorted by their own
 /// names, and not by those of their APIServices.
 ///
 /// Upstream: aggregated.resourceDiscoveryManager.calculateAPIGroupsLocked

@@ -48,7 +48,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
 
     let incomplete = apis.incomplete_versions();
     let KnownApis { served, api_services } = apis;
-    let listed = || listing::groups(&served, &api_services, &incomplete);
+    let listed = || listing::listed_groups(&served, &api_services, &incomplete);
 
     match parsed {
         // kube-aggregator serves these two for every method, and its routes do not check media types.

@@ -28,7 +28,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
         "clients" => json(&clients(&server, window).await),
         "storage" => {
             let scan = scan::scan(&server, window).await?;
-            json(&visibility::report(&server, &user, scan).await)
+            json(&visibility::visible_report(&server, &user, scan).await)
         }
         _ => Err(Status::bad_request("view must be clients or storage")),
     }

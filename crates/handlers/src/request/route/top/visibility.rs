@@ -6,7 +6,7 @@ use crate::server::Server;
 use pintle_auth::Attributes;
 use pintle_identity::User;
 
-pub(super) async fn report(server: &Server, viewer: &User, scan: Scan) -> StorageReport {
+pub(super) async fn visible_report(server: &Server, viewer: &User, scan: Scan) -> StorageReport {
     StorageReport {
         resources: scan.resources,
         namespaces: namespaces(server, viewer, scan.namespaces).await,

@@ -107,7 +107,7 @@ pub(super) fn begin(
 impl WriteContext {
     pub(super) async fn read_body(&self, body: Incoming) -> Result<Bytes, Status> {
         let body = self.stages.run("read body", receive::read_body(body, self.deadline)).await?;
-        workload::expect(body.len()).await;
+        workload::expect_bytes(body.len()).await;
         if matches!(self.info.verb.as_str(), "create" | "update" | "patch") {
             workload::expect_validation(&self.endpoint.resource, self.endpoint.version()).await;
         }

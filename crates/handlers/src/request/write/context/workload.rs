@@ -14,7 +14,7 @@ const LARGE: usize = 64 * 1024;
 
 /// Announces that the write will process `bytes` bytes. Returns when it may block the thread for as long as
 /// that takes.
-pub(crate) async fn expect(bytes: usize) {
+pub(crate) async fn expect_bytes(bytes: usize) {
     if bytes >= LARGE {
         cpu::expect_long_polls().await;
     }

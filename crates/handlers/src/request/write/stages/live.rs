@@ -62,7 +62,7 @@ pub(crate) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<
     let Some(entry) = found.entry else { return Ok(None) };
 
     let stored = entry.value().map_err(Status::internal)?.clone();
-    workload::expect(stored.len()).await;
+    workload::expect_bytes(stored.len()).await;
     crate::request::receive::reserve_for_object(&ctx.head, &ctx.info, &stored)?;
 
     let revision = entry.mod_revision();
@@ -77,7 +77,7 @@ pub(crate) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<
 pub(crate) async fn get_stored(ctx: &WriteContext, name: &str) -> Result<Option<LiveObject>, Status> {
     let Some(kv) = read(ctx, name).await? else { return Ok(None) };
     let size = kv.bytes().map_err(Status::internal)?.len();
-    workload::expect(size).await;
+    workload::expect_bytes(size).await;
     from_storage(ctx, &kv).await.map(Some)
 }
 

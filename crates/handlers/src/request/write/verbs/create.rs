@@ -17,7 +17,7 @@ pub(crate) async fn create(mut ctx: WriteContext, body: Incoming) -> Result<Resp
 
     loop {
         let outcome = create_once(&mut ctx, format, &body).await;
-        let Some(next) = changed_crd::next_context(&ctx, &outcome) else { return outcome };
+        let Some(next) = changed_crd::context_after_crd_change(&ctx, &outcome) else { return outcome };
         ctx = next;
     }
 }

@@ -43,7 +43,7 @@ pub(crate) async fn patch(mut ctx: WriteContext, body: Incoming) -> Result<Respo
 
     loop {
         let outcome = patch_once(&ctx, kind, &body).await;
-        let Some(next) = changed_crd::next_context(&ctx, &outcome) else { return outcome };
+        let Some(next) = changed_crd::context_after_crd_change(&ctx, &outcome) else { return outcome };
         ctx = next;
     }
 }

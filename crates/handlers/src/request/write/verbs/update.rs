@@ -18,7 +18,7 @@ pub(crate) async fn update(mut ctx: WriteContext, body: Incoming) -> Result<Resp
 
     loop {
         let outcome = update_once(&ctx, &body).await;
-        let Some(next) = changed_crd::next_context(&ctx, &outcome) else { return outcome };
+        let Some(next) = changed_crd::context_after_crd_change(&ctx, &outcome) else { return outcome };
         ctx = next;
     }
 }

@@ -43,7 +43,7 @@ pub(super) fn validate_host_ips(
 }
 
 /// Warnings about addresses that are not canonical.
-pub(super) fn warnings(status: &FieldValue<'_>) -> Vec<String> {
+pub(super) fn address_warnings(status: &FieldValue<'_>) -> Vec<String> {
     let mut warnings = Vec::new();
     for list in ["podIPs", "hostIPs"] {
         warnings.extend(status.get(list).items().filter_map(|item| ip_warning(&item.get("ip"))));

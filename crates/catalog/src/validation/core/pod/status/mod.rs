@@ -94,7 +94,7 @@ fn validate_image_volume_status(volume: &FieldValue<'_>, errors: &mut ErrorList)
 
 /// Warnings about addresses that are not canonical.
 pub(super) fn warnings(pod: &FieldValue<'_>) -> Vec<String> {
-    addresses::warnings(&pod.get("status"))
+    addresses::address_warnings(&pod.get("status"))
 }
 
 /// Upstream: core.validatePodConditions

@@ -7,7 +7,7 @@ use pintle_meta::status::Details;
 use pintle_meta::{GroupResource, Status};
 
 /// Returns the Status for `response`, the response to a log request for the pod `name`.
-pub(super) async fn status(response: http::Response<Incoming>, name: &str) -> Status {
+pub(super) async fn error_status(response: http::Response<Incoming>, name: &str) -> Status {
     let code = response.status().as_u16();
     let text = read_text(response.into_body()).await;
     match code {

@@ -23,7 +23,7 @@ impl Connect {
         self.validate_log_options()?;
 
         let pod = self.object("pods", &self.info.name).await?;
-        let container = container::choose(&pod, self.options.text_at(&["container"]))?;
+        let container = container::choose_container(&pod, self.options.text_at(&["container"]))?;
         let node = pod.text_at(&["spec", "nodeName"]);
         if node.is_empty() {
             return Ok(response::empty(204));
@@ -52,7 +52,7 @@ impl Connect {
         let response = self.server.network.kubelets.send(peer, request).await;
         let response = response.map_err(|error| Status::unclassified(format!("Get \"{url}\": {error}")))?;
         if !(200..=206).contains(&response.status().as_u16()) {
-            return Err(error_status::status(response, &self.info.name).await);
+            return Err(error_status::error_status(response, &self.info.name).await);
         }
         Ok(response.into_body())
     }

@@ -19,7 +19,7 @@ struct Address<'a> {
 }
 
 /// Returns `host:port` of a pod behind the service, for the service port with this name.
-pub(super) async fn choose(connect: &Connect, service: &str, port: &str) -> Result<String, Status> {
+pub(super) async fn choose_endpoint(connect: &Connect, service: &str, port: &str) -> Result<String, Status> {
     let is_ipv6 = connect.server.config.service_cidrs.first().is_some_and(|range| range.network.is_ipv6());
     let families = if is_ipv6 { ["IPv6", "IPv4"] } else { ["IPv4", "IPv6"] };
     if UngatedChange::ServiceProxyUsesOnlySlices.applies(connect.server.config.feature_gates) {

@@ -130,7 +130,7 @@ impl Connect {
             port = found.text_at(&["name"]).to_owned();
         }
 
-        let authority = endpoint::choose(self, parts.name, &port).await?;
+        let authority = endpoint::choose_endpoint(self, parts.name, &port).await?;
         Ok(Location { peer: Backend::Pod, scheme: parts.scheme, authority })
     }
 }

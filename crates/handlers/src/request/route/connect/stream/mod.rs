@@ -36,7 +36,7 @@ impl Connect {
         let path = if is_port_forward {
             format!("/portForward/{}/{}", pod.namespace(), pod.name())
         } else {
-            let container = container::choose(&pod, self.options.text_at(&["container"]))?;
+            let container = container::choose_container(&pod, self.options.text_at(&["container"]))?;
             format!("/{}/{}/{}/{container}", self.info.subresource, pod.namespace(), pod.name())
         };
 

@@ -55,8 +55,13 @@ async fn advance_fence(ctx: &WriteContext, fence: &Fence) -> Result<(), Status> 
     wait_for_crd(ctx).await?;
 
     // The fence is deleted with the CRD.
-    let current = found.kvs.first().ok_or_else(changed_crd::error)?;
-    let revision = ctx.server.apis.crds.revision_of(&ctx.endpoint.resource).ok_or_else(changed_crd::error)?;
+    let current = found.kvs.first().ok_or_else(changed_crd::changed_crd_error)?;
+    let revision = ctx
+        .server
+        .apis
+        .crds
+        .revision_of(&ctx.endpoint.resource)
+        .ok_or_else(changed_crd::changed_crd_error)?;
     let value = fence_value(revision);
     if current.bytes() == Ok(&value) {
         return Ok(());
@@ -86,7 +91,7 @@ async fn wait_for_crd(ctx: &WriteContext) -> Result<(), Status> {
         return Ok(());
     }
 
-    Err(changed_crd::error())
+    Err(changed_crd::changed_crd_error())
 }
 
 fn custom_prefix(ctx: &WriteContext) -> Option<&str> {

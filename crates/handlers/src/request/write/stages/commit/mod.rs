@@ -143,7 +143,7 @@ async fn put(
             Err(status) => Err(status),
         },
         // Boxed, so that other writes don't reserve memory for it.
-        Some(charge) => Box::pin(separate_quotas::store(&mut put, charge)).await,
+        Some(charge) => Box::pin(separate_quotas::store_after_quotas(&mut put, charge)).await,
     };
     if charge.is_some() {
         trace::charged(ctx, outcome.as_ref().err());

@@ -15,7 +15,7 @@ use pintle_storage::{Compare, RangeRequest, Revision, Txn};
 use std::ops::ControlFlow;
 
 /// Charges the quotas, and then stores the object.
-pub(super) async fn store(
+pub(super) async fn store_after_quotas(
     put: &mut Put<'_>,
     charge: &QuotaCharge,
 ) -> Result<CommitOutcome<Revision>, Status> {

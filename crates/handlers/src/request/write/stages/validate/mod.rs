@@ -66,7 +66,9 @@ impl Guard {
             }
             (resource_claims::GROUP, "resourceclaims") => Some(Guard::Claim),
             (resource_claims::GROUP, "resourceclaimtemplates") => Some(Guard::ClaimTemplate),
-            (pod_certificates::GROUP, "podcertificaterequests") if ctx.subresource() == "status" => {
+            (pod_certificates::CERTIFICATES_GROUP, "podcertificaterequests")
+                if ctx.subresource() == "status" =>
+            {
                 Some(Guard::PodCertificateStatus)
             }
             _ => None,
@@ -88,7 +90,7 @@ impl Guard {
                 denied.always = resource_claims::check_status(ctx, object, old).await?;
             }
             (Guard::PodCertificateStatus, _) => {
-                denied.if_valid = pod_certificates::check_status(ctx, object, old).await?;
+                denied.if_valid = pod_certificates::check_pod_certificate_status(ctx, object, old).await?;
             }
             // The spec is immutable, and the status is restored.
             (Guard::Claim | Guard::ClaimTemplate, Some(_)) => {}

@@ -8,10 +8,10 @@ use pintle_meta::field::go_quote;
 use pintle_meta::{FieldError, Status, Value};
 
 /// API group of the requests and of signers.
-pub(super) const GROUP: &str = "certificates.k8s.io";
+pub(super) const CERTIFICATES_GROUP: &str = "certificates.k8s.io";
 
 /// The error for a user who changes the status and may not sign.
-pub(super) async fn check_status(
+pub(super) async fn check_pod_certificate_status(
     ctx: &WriteContext,
     request: &Value,
     old: Option<&Value>,
@@ -23,8 +23,11 @@ pub(super) async fn check_status(
     let signer = request.text_at(&["spec", "signerName"]);
     let (domain, _) = signer.split_once('/').unwrap_or((signer, ""));
     for name in [signer, &format!("{domain}/*")] {
-        let attributes =
-            Attributes { version: "*", name, ..Attributes::of_resource(&ctx.user, "sign", GROUP, "signers") };
+        let attributes = Attributes {
+            version: "*",
+            name,
+            ..Attributes::of_resource(&ctx.user, "sign", CERTIFICATES_GROUP, "signers")
+        };
         let evaluation = ctx.server.access.authorization.evaluate(&attributes).await.loaded()?;
         if evaluation.decision == Decision::Allow {
             return Ok(None);

@@ -125,7 +125,7 @@ impl Binding {
 
         let scheduled =
             [("type", "PodScheduled".into()), ("status", "True".into()), ("lastProbeTime", Value::Null)];
-        condition::replace(&mut pod, Value::from(scheduled), now);
+        condition::replace_condition(&mut pod, Value::from(scheduled), now);
         pod
     }
 }

@@ -56,7 +56,7 @@ pub(super) fn decrement(budget: &Value, pod: &str, now: &str) -> Result<Value, S
     }
     if allowed == 1 {
         let generation = count(&budget, "observedGeneration");
-        condition::replace(&mut budget, insufficient(generation), now);
+        condition::replace_condition(&mut budget, insufficient(generation), now);
     }
     if let Some(slot) = budget.entry_at(&["status", "disruptedPods", pod]) {
         *slot = now.into();

@@ -3,7 +3,7 @@
 use pintle_meta::{List, Value};
 
 /// Replaces the condition of the same type, or appends it. `lastTransitionTime` changes only with the status.
-pub(super) fn replace(object: &mut Value, mut condition: Value, now: &str) {
+pub(super) fn replace_condition(object: &mut Value, mut condition: Value, now: &str) {
     let Some(slot) = object.entry_at(&["status", "conditions"]) else { return };
     if slot.is_null() {
         *slot = Value::List(List::new());
@@ -39,7 +39,7 @@ mod tests {
         for (status, now, time) in
             [("True", "one", "one"), ("True", "two", "one"), ("False", "three", "three")]
         {
-            replace(&mut object, condition(status), now);
+            replace_condition(&mut object, condition(status), now);
             let expected = json!({"type": "Ready", "status": status, "lastTransitionTime": time});
             let expected = json!({"status": {"conditions": [expected]}});
             assert_eq!(object, parse(expected.to_string().as_bytes()).unwrap());

@@ -261,7 +261,7 @@ fn with_disruption_target(pod: &Value, now: &str) -> Value {
         ("reason", "EvictionByEvictionAPI".into()),
         ("message", "Eviction API: evicting".into()),
     ];
-    condition::replace(&mut pod, Value::from(condition), now);
+    condition::replace_condition(&mut pod, Value::from(condition), now);
     pod
 }
 

@@ -99,8 +99,8 @@ async fn respond(ctx: WriteContext, review: Review, body: Incoming) -> Result<Re
     let reviewed = match review {
         Review::SubjectAccess => access::subject(&ctx, document).await,
         Review::SelfSubjectAccess => access::self_subject(&ctx, document).await,
-        Review::SelfSubjectRules => rules::review(&ctx, &document).await,
-        Review::SelfSubject => subject::review(&ctx),
+        Review::SelfSubjectRules => rules::review_rules(&ctx, &document).await,
+        Review::SelfSubject => subject::review_subject(&ctx),
         Review::Token => review_token(&ctx.server.access.authentication.tokens, document).await?,
     };
     ctx.respond(201, reviewed)

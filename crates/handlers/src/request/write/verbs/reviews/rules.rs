@@ -7,7 +7,7 @@ use pintle_auth::{PolicyRule, UserRules};
 use pintle_meta::{Map, Str, Value};
 
 /// Rules of all authorizers that can list them.
-pub(super) async fn review(ctx: &WriteContext, document: &Value) -> Value {
+pub(super) async fn review_rules(ctx: &WriteContext, document: &Value) -> Value {
     let namespace = document.text_at(&["spec", "namespace"]);
     let UserRules { rules, is_incomplete, errors } =
         ctx.server.access.authorization.rules(&ctx.user, namespace).await;

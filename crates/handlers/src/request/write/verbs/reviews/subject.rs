@@ -7,7 +7,7 @@ use pintle_identity::user_info;
 use pintle_meta::{Str, Value};
 
 /// The user of the request.
-pub(super) fn review(ctx: &WriteContext) -> Value {
+pub(super) fn review_subject(ctx: &WriteContext) -> Value {
     let kind = ctx.endpoint.document_kind();
     Value::from([
         ("kind", Value::from(kind.kind.clone())),
