@@ -11,7 +11,7 @@
 //! data/outdated.facts --> kinds that are not served any more
 //! data/resources.facts --> Resource ---------------+ <-- strategy/GROUP/KIND.rs, validation/GROUP/KIND.rs
 //! data/columns.texts --> descriptions of its columns
-//! data/removed/types.facts --> types of removed versions <-- strategy/removed_versions/
+//! data/removed/types.facts --> types of removed versions <-- strategy/removed_versions.rs
 //! data/gates.facts, data/removed/gates.facts --> history of the feature gates
 //! data/bootstrap.facts --> objects that a new server creates
 //! data/configuration.facts --> types of configuration files

@@ -2,33 +2,33 @@
 //!
 //! Only names, versions and columns are read at once. Schemas are read at first use.
 
-mod columns;
 mod conditions;
 mod openapi;
 mod response_hash;
-mod strategy;
 mod subresources;
 mod validation;
-mod version_order;
+
+#[cfg(test)]
+mod tests;
 
 pub use conditions::{
     has_condition, has_current_spec_conditions, is_true, set_condition, set_spec_conditions,
 };
 pub use openapi::{WithCustom, published};
 pub use response_hash::response_hash;
-pub use version_order::compare_versions;
 
 use crate::cells::flag_at;
+use crate::openapi::{CREATION_DESCRIPTION, NAME_DESCRIPTION};
 use crate::{catalog, fields};
 use pintle_meta::{GroupVersionKind, Object, Str, Value};
 use pintle_schema::resource::{
-    Generation, Lifecycle, NameRule, Names, Propagation, Scope, SelectableField, Storage, StrategyFlags,
-    Verb, Verbs, Version,
+    Cell, Column, Generation, Lifecycle, NameRule, Names, Propagation, Scope, SelectableField, Storage,
+    StrategyFlags, Verb, Verbs, Version,
 };
 use pintle_schema::types::{Field, OpenSchema};
-use pintle_schema::{Resource, Struct, Type, decode};
+use pintle_schema::{ConversionWebhook, JsonPath, Resource, Strategy, Struct, Type, decode, structural};
+use std::cmp::{Ordering, Reverse};
 use std::sync::{Arc, LazyLock};
-use strategy::CustomStrategy;
 use validation::{CustomValidation, ScaleRules};
 
 /// Finalizer that keeps a CRD until its objects are deleted.
@@ -94,7 +94,7 @@ pub fn resource(crd: &Value, generation: u64, source: &CrdSource) -> Option<Reso
             scales: scales.collect(),
             create_forbidden: is_terminating.then_some(CREATE_FORBIDDEN),
         }),
-        strategy: Arc::new(CustomStrategy { schemas, webhook: strategy::conversion_webhook(crd) }),
+        strategy: Arc::new(CustomStrategy { schemas, webhook: conversion_webhook(crd) }),
         group,
         names,
         scope,
@@ -146,7 +146,7 @@ fn version(version: &Value, group: &Str, names: &Names, scope: Scope, schema: Ar
     Version {
         served: flag_at(version, &["served"]),
         verbs: Verbs::of(Verb::ALL),
-        columns: columns::table_columns(version),
+        columns: table_columns(version),
         selectable_fields,
         subresources: subresources::of(version, &kind, &schema),
         deprecated: None,
@@ -231,5 +231,134 @@ fn deprecation(crd: &Value, version: &Value, group: &str) -> Option<String> {
     })
 }
 
-#[cfg(test)]
-mod tests;
+/// Strategy of a custom resource. Its [`flags`](pintle_schema::resource::StrategyFlags) have most of it. Without a
+/// webhook, all versions have the same members.
+///
+/// Upstream: customresource.customResourceStrategy
+#[derive(Debug)]
+struct CustomStrategy {
+    schemas: Schemas,
+    webhook: Option<ConversionWebhook>,
+}
+
+/// Conversion webhook of a CRD in v1; `None` if all versions have the same members.
+fn conversion_webhook(crd: &Value) -> Option<ConversionWebhook> {
+    let conversion = crd.at(&["spec", "conversion"])?;
+    if conversion.text_at(&["strategy"]) != "Webhook" {
+        return None;
+    }
+
+    let webhook = conversion.get("webhook")?;
+    let versions = webhook.items_at(&["conversionReviewVersions"]).iter().filter_map(Value::as_str);
+    Some(ConversionWebhook {
+        client_config: webhook.get("clientConfig").cloned().unwrap_or_default(),
+        review_versions: versions.map(Str::from).collect(),
+    })
+}
+
+impl Strategy for CustomStrategy {
+    fn conversion_webhook(&self) -> Option<&ConversionWebhook> {
+        self.webhook.as_ref()
+    }
+
+    fn set_defaults(&self, version: &str, object: &mut Value) {
+        if let Some(schema) = schema_of(&self.schemas, version).and_then(OpenSchema::structural) {
+            // An object that would become too large keeps its missing members.
+            let _ = structural::set_defaults(schema, object);
+        }
+    }
+
+    fn unsupported_field_label(&self, _kind: &GroupVersionKind, field: &str) -> Option<String> {
+        Some(format!("field label not supported: {field}"))
+    }
+}
+
+/// Table columns of a version: the name, and those that the CRD declares. Without declared ones, there is the age. They
+/// end before one that cannot be parsed.
+///
+/// Upstream: tableconvertor.New
+fn table_columns(version: &Value) -> Vec<Column> {
+    let declared = version.items_at(&["additionalPrinterColumns"]);
+    let mut columns = vec![name()];
+    if declared.is_empty() {
+        columns.extend(age());
+    }
+
+    columns.extend(declared.iter().map_while(declared_column));
+    columns
+}
+
+/// Columns of Scales. Their paths are those of a Scale, not of the object.
+///
+/// Upstream: apiserver.getScaleColumnsForVersion
+fn scale_columns() -> Vec<Column> {
+    let desired = column("Desired", "integer", ".spec.replicas", "Number of desired replicas".into());
+    let available = column("Available", "integer", ".status.replicas", "Number of actual replicas".into());
+    [Some(name()), desired, available, age()].into_iter().flatten().collect()
+}
+
+fn declared_column(declared: &Value) -> Option<Column> {
+    let text = |key: &str| declared.text_at(&[key]);
+    let path = text("jsonPath");
+    let description = match text("description") {
+        "" => format!("Custom resource definition column (in JSONPath format): {path}").into(),
+        description => description.into(),
+    };
+    let priority = declared.get("priority").and_then(Value::as_int).unwrap_or_default();
+
+    Some(Column {
+        format: Str::from(text("format")),
+        priority: i32::try_from(priority).unwrap_or_default(),
+        ..column(text("name"), text("type"), path, description)?
+    })
+}
+
+fn name() -> Column {
+    let path = vec![Str::from("metadata"), Str::from("name")];
+    Column {
+        name: "Name".into(),
+        ty: "string".into(),
+        format: "name".into(),
+        description: NAME_DESCRIPTION.clone(),
+        priority: 0,
+        cell: Cell::Path(path),
+    }
+}
+
+fn age() -> Option<Column> {
+    column("Age", "date", ".metadata.creationTimestamp", CREATION_DESCRIPTION.clone())
+}
+
+fn column(name: &str, ty: &str, path: &str, description: Str) -> Option<Column> {
+    let cell = Cell::JsonPath(JsonPath::parse(path).ok()?);
+    Some(Column { name: name.into(), ty: ty.into(), format: Str::new(), description, priority: 0, cell })
+}
+
+/// Compares two versions by their priority: `v1` is greater than `v2beta1`, which is greater than `v1beta2` and `foo`.
+/// Stable versions come first, then beta and alpha.
+///
+/// Upstream: version.CompareKubeAwareVersionStrings
+pub fn compare_versions(a: &str, b: &str) -> Ordering {
+    // Others are in alphabetical order, the first one has the highest priority.
+    rank(a).cmp(&rank(b)).then_with(|| Reverse(a).cmp(&Reverse(b)))
+}
+
+/// Maturity, major and minor version; `None` for other words.
+fn rank(version: &str) -> Option<(u8, u64, u64)> {
+    let rest = version.strip_prefix('v')?;
+    let end = rest.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(rest.len());
+    let (major, rest) = rest.split_at(end);
+
+    let number = |digits: &str| {
+        let is_number = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
+        if is_number { digits.parse::<u64>().ok() } else { None }
+    };
+
+    let (maturity, minor) = match (rest.strip_prefix("beta"), rest.strip_prefix("alpha")) {
+        _ if rest.is_empty() => (2, 0),
+        (Some(minor), _) => (1, number(minor)?),
+        (_, Some(minor)) => (0, number(minor)?),
+        _ => return None,
+    };
+    Some((maturity, number(major)?, minor))
+}

@@ -1,6 +1,6 @@
 //! Subresources of custom resources: `status` and `scale`.
 
-use super::{built_in, columns};
+use super::{built_in, scale_columns};
 use pintle_meta::{GroupVersionKind, Str, Value};
 use pintle_schema::Struct;
 use pintle_schema::resource::{Access, ScalePaths, Subresource, Verb, Verbs, View};
@@ -46,7 +46,7 @@ fn scale(declared: &Value) -> Subresource {
             status_replicas: names("statusReplicasPath"),
             selector: names("labelSelectorPath"),
         }),
-        columns: columns::scale_columns(),
+        columns: scale_columns(),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Resources of CRDs.
 
-use super::*;
+use super::{compare_versions, *};
 use pintle_meta::value::{parse, to_json};
 use pintle_schema::resource::{StrategyFlags, View};
 use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext};
@@ -152,4 +152,15 @@ fn terminating_crd_forbids_creates() {
         *crd.entry_at(&["metadata", "deletionTimestamp"]).unwrap() = "2026-01-01T00:00:00Z".into();
     });
     assert_eq!(terminating.unwrap().validation.create_forbidden(), Some(CREATE_FORBIDDEN));
+}
+
+#[test]
+fn stable_versions_come_first() {
+    let order =
+        ["v10", "v2", "v1", "v11beta2", "v10beta3", "v3beta1", "v12alpha1", "v11alpha2", "foo1", "foo10"];
+    let mut sorted = order;
+    sorted.reverse();
+
+    sorted.sort_by(|a, b| compare_versions(b, a));
+    assert_eq!(sorted, order);
 }

@@ -2,9 +2,6 @@
 //!
 //! The facts are part of the binary. An error in them is a bug, which the tests of this crate find, so it panics.
 
-mod column_descriptions;
-pub(crate) mod flags;
-mod lifecycle;
 pub(crate) mod outdated;
 mod overlay;
 pub(crate) mod resources;

@@ -12,18 +12,24 @@
 //!     sub NAME GROUP/VERSION/KIND VERB,... [resets=MEMBER,...] [connect[=subpath] | text=GROUP/VERSION/KIND]
 //! ```
 //! A line may end with the conditions of [`KubernetesVersion::select_line`].
+//!
+//! `lifecycle` gives the lifecycle of an API version of a kind, and its deprecation warning. Each word is optional:
+//!
+//! ```text
+//! introduced=1.31 deprecated=1.34 removed=1.37 replacement=GROUP/VERSION/KIND stored-before=1.35
+//! ```
 
-use super::column_descriptions::ColumnDescriptions;
-use super::flags::names;
-use super::lifecycle;
-use super::types::Definitions;
+use super::types::{Definitions, names};
+use crate::openapi::{Descriptions, descriptions};
 use crate::{strategy, validation};
 use pintle_meta::{GroupVersionKind, KubernetesVersion, Str};
 use pintle_schema::resource::{
     Access, Cell, Column, Generation, Lifecycle, NameRule, Names, Propagation, ScalePaths, Scope,
     SelectableField, Storage, StrategyFlags, Subresource, Verb, Verbs, Version, View,
 };
-use pintle_schema::{Resource, Struct};
+use pintle_schema::{Resource, Struct, Type};
+use std::collections::HashMap;
+use std::fmt::Write;
 use std::sync::Arc;
 
 /// Groups and their versions.
@@ -101,7 +107,7 @@ fn resource(
             "graceful" => resource.flags.graceful_deletion = true,
             "column" => columns.push(column(rest)),
             "version" => resource.versions.push(version(rest, &group, definitions)),
-            "lifecycle" => lifecycle::set_lifecycle(last(&mut resource.versions), rest, release),
+            "lifecycle" => set_lifecycle(last(&mut resource.versions), rest, release),
             "fields" => {
                 last(&mut resource.versions).selectable_fields = rest.split(',').map(selectable).collect()
             }
@@ -309,4 +315,118 @@ fn default_columns() -> Vec<Column> {
 /// Kinds that kube-apiserver stores as JSON, which keeps empty lists and maps.
 fn is_json_stored(kind: &GroupVersionKind) -> bool {
     matches!(kind.group.as_str(), "apiextensions.k8s.io" | "apiregistration.k8s.io")
+}
+
+/// Sets what the words say. A version that `release` lacks is not served by default.
+fn set_lifecycle(version: &mut Version, words: &str, release: KubernetesVersion) {
+    let lifecycle = &mut version.lifecycle;
+    let mut replacement = None;
+    for word in words.split(' ') {
+        let (key, value) = word.split_once('=').expect("a word of a lifecycle has a value");
+        let named = || Some(KubernetesVersion::parse(value).expect("the value is a version"));
+        match key {
+            "introduced" => lifecycle.introduced = named(),
+            "deprecated" => lifecycle.deprecated = named(),
+            "removed" => lifecycle.removed = named(),
+            "stored-before" => lifecycle.stored_before = named(),
+            "replacement" => replacement = value.rsplit_once('/'),
+            other => panic!("unknown word {other:?} of a lifecycle"),
+        }
+    }
+
+    version.served &= version.lifecycle.exists_in(release);
+    version.deprecated = warning(version, replacement);
+}
+
+/// `replacement` is an API version and a kind.
+///
+/// Upstream: deprecation.WarningMessage
+fn warning(version: &Version, replacement: Option<(&str, &str)>) -> Option<String> {
+    let since = version.lifecycle.deprecated?;
+    let mut text = format!("{} {} is deprecated in v{since}+", version.group_version(), version.kind.kind);
+    if let Some(removed) = version.lifecycle.removed {
+        let _ = write!(text, ", unavailable in v{removed}+");
+    }
+    if let Some((api_version, kind)) = replacement {
+        let _ = write!(text, "; use {api_version} {kind}");
+    }
+    Some(text)
+}
+
+/// Computed columns: `KIND|COLUMN|TEXT`, with `*` for any kind. A text such as `io.k8s.api.core.v1.PodSpec.nodeName`
+/// stands for the description of that field.
+const COMPUTED: &str = include_str!("../../data/columns.texts");
+
+/// Descriptions of the columns of tables. A column that shows one field has the description of that field.
+struct ColumnDescriptions {
+    fields: Descriptions,
+    /// By kind and name of the column.
+    computed: HashMap<(&'static str, &'static str), &'static str>,
+}
+
+impl ColumnDescriptions {
+    fn read() -> ColumnDescriptions {
+        let mut computed = HashMap::new();
+        for line in COMPUTED.lines() {
+            let parts: Vec<&str> = line.split('|').collect();
+            let [kind, column, text] = parts[..] else { panic!("a description has three parts: {line}") };
+            computed.insert((kind, column), text);
+        }
+        ColumnDescriptions { fields: descriptions(), computed }
+    }
+
+    /// Sets the descriptions of the columns of `kind`, whose paths start at `schema`.
+    fn fill(&self, columns: &mut [Column], kind: &str, schema: &Struct) {
+        for column in columns {
+            let description = match &column.cell {
+                Cell::Path(path)
+                | Cell::Age(path)
+                | Cell::Len(path)
+                | Cell::Labels(path)
+                | Cell::Selector(path) => self.of_field(schema, path),
+                Cell::Computed | Cell::JsonPath(_) => self.of_computed(kind, &column.name),
+            };
+            column.description = description.unwrap_or_default().into();
+        }
+    }
+
+    fn of_field(&self, schema: &Struct, path: &[Str]) -> Option<&'static str> {
+        let (field, parent) = path.split_last()?;
+        let owner = match schema.type_at(parent) {
+            Some(Type::Struct(owner)) => owner,
+            _ => schema,
+        };
+        self.fields.get(&owner.openapi_name, Some(field))
+    }
+
+    fn of_computed(&self, kind: &str, column: &str) -> Option<&'static str> {
+        let text = *self.computed.get(&(kind, column)).or_else(|| self.computed.get(&("*", column)))?;
+        if !text.starts_with("io.k8s.") {
+            return Some(text);
+        }
+
+        let (definition, field) = text.rsplit_once('.')?;
+        self.fields.get(definition, Some(field))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::catalog;
+
+    #[test]
+    fn warnings_are_those_of_kube_apiserver() {
+        let versions = catalog().resources().iter().flat_map(|resource| &resource.versions);
+        let warnings: Vec<&str> = versions.filter_map(|version| version.deprecated.as_deref()).collect();
+
+        for warning in [
+            "v1 ComponentStatus is deprecated in v1.19+",
+            "v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice",
+            "resource.k8s.io/v1beta2 DeviceClass is deprecated in v1.36+, unavailable in v1.39+",
+            "storage.k8s.io/v1beta1 VolumeAttributesClass is deprecated in v1.34+, unavailable in v1.37+; use \
+             storage.k8s.io/v1 VolumeAttributesClass",
+        ] {
+            assert!(warnings.contains(&warning), "{warning}");
+        }
+    }
 }

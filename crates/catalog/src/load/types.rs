@@ -7,16 +7,25 @@
 //!   JSONNAME TYPE NUMBER|- FLAG...
 //!   printed GONAME[=ZERO],...      names in errors, if they differ from the fields above
 //! ```
-//! TYPE is a scalar, a special name, `@STRUCT`, `[]TYPE`, `[]*TYPE` or `map:TYPE`; flags are in `flags`. The
+//! TYPE is a scalar, a special name, `@STRUCT`, `[]TYPE`, `[]*TYPE` or `map:TYPE`; the flags are below. The
 //! overlay adds what published schemas do not contain; its format is in `overlay`. In both, a line may
 //! end with the conditions of [`KubernetesVersion::select_line`].
+//!
+//! Flags after the type and number of a field:
+//!
+//! ```text
+//! empty | zero        omitempty, omitzero        ptr | req           Go pointer; required in OpenAPI
+//! as=GONAME           go=GOTYPE                  default=JSON        enum=A|B (%20 is a space, "" an empty string)
+//! list=atomic|set|map:KEY,KEY                    members=atomic|granular
+//! boxed               list with its own message in protobuf
+//! patch=merge,retainKeys:KEY
+//! ```
 
-use super::flags;
 use super::overlay::Overlay;
 use pintle_meta::value::parse;
 use pintle_meta::{GroupVersion, GroupVersionKind, KubernetesVersion, Str, Value};
 use pintle_schema::types::{
-    Field, Inline, IntType, ListMarker, ListType, MapMarker, MapType, Omit, Special, Struct, Type,
+    Field, Inline, IntType, ListMarker, ListType, MapMarker, MapType, Omit, Patch, Special, Struct, Type,
 };
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -183,7 +192,7 @@ fn field<'a>(
     package: &str,
     structs: &HashMap<Str, Arc<Struct>>,
 ) -> Field {
-    let flags = flags::Flags::read(words);
+    let flags = Flags::read(words);
     let list = List { list_marker: flags.list_marker.clone(), boxed: flags.boxed };
     let ty = type_of(expression, package, structs, &list);
 
@@ -324,4 +333,81 @@ fn group_version(package: &str) -> Option<GroupVersion> {
         _ => return None,
     };
     Some(GroupVersion::new(group, version))
+}
+
+/// Flags of a field.
+struct Flags {
+    omit: Omit,
+    pointer: bool,
+    required: bool,
+    go_name: Option<Str>,
+    go_type: Option<Str>,
+    default: Option<Value>,
+    allowed: Vec<Str>,
+    list_marker: ListMarker,
+    boxed: bool,
+    map_marker: MapMarker,
+    patch: Patch,
+}
+
+impl Flags {
+    fn read<'a>(words: impl Iterator<Item = &'a str>) -> Flags {
+        let mut flags = Flags {
+            omit: Omit::Never,
+            pointer: false,
+            required: false,
+            go_name: None,
+            go_type: None,
+            default: None,
+            allowed: Vec::new(),
+            list_marker: ListMarker::default(),
+            boxed: false,
+            map_marker: MapMarker::default(),
+            patch: Patch::default(),
+        };
+
+        for word in words {
+            flags.set(word);
+        }
+        flags
+    }
+
+    fn set(&mut self, word: &str) {
+        match word.split_once('=').unwrap_or((word, "")) {
+            ("empty", _) => self.omit = Omit::Empty,
+            ("nil", _) => self.omit = Omit::Nil,
+            ("zero", _) => self.omit = Omit::Zero,
+            ("ptr", _) => self.pointer = true,
+            ("req", _) => self.required = true,
+            ("boxed", _) => self.boxed = true,
+            ("as", name) => self.go_name = Some(name.into()),
+            ("go", name) => self.go_type = Some(name.into()),
+            ("default", json) => self.default = Some(parse(json.as_bytes()).expect("defaults are JSON")),
+            ("enum", values) => {
+                let word = |value: &str| value.replace("\"\"", "").replace("%20", " ").into();
+                self.allowed = values.split('|').map(word).collect();
+            }
+            ("list", "atomic") => self.list_marker = ListMarker::Atomic,
+            ("list", "set") => self.list_marker = ListMarker::Set,
+            ("list", keys) => self.list_marker = ListMarker::Map(names(keys.trim_start_matches("map:"))),
+            ("members", "atomic") => self.map_marker = MapMarker::Atomic,
+            ("members", _) => self.map_marker = MapMarker::Granular,
+            ("patch", patch) => self.patch = read_patch(patch),
+            (other, _) => panic!("unknown flag {other:?}"),
+        }
+    }
+}
+
+fn read_patch(text: &str) -> Patch {
+    let (strategies, key) = text.split_once(':').unwrap_or((text, ""));
+    let has = |name: &str| strategies.split(',').any(|strategy| strategy == name);
+    let merge = has("merge");
+    let replace = has("replace");
+    let retain_keys = has("retainKeys");
+    Patch { merge, replace, retain_keys, key: key.into() }
+}
+
+/// Names in `a,b`.
+pub(super) fn names(text: &str) -> Vec<Str> {
+    text.split(',').filter(|name| !name.is_empty()).map(Str::from).collect()
 }

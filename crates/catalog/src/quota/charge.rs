@@ -1,7 +1,6 @@
 //! Charging a create or an update to the quotas of its namespace.
 
-use super::scope::Scope;
-use super::{Evaluator, EvaluatorKind, pods};
+use super::{Evaluator, EvaluatorKind, Scope, pods};
 use crate::amounts::{ResourceList, add_resource_list, quantities};
 use pintle_meta::{GroupResource, Object, Str, Value};
 

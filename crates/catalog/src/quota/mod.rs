@@ -3,11 +3,8 @@
 //! Upstream: k8s.io/apiserver/pkg/quota/v1, pkg/quota/v1/evaluator/core
 
 mod charge;
-mod claims;
 mod devices;
 mod pods;
-mod scope;
-mod services;
 #[cfg(test)]
 mod tests;
 
@@ -16,9 +13,9 @@ pub use devices::ExtendedResources;
 
 use crate::amounts::{ResourceList, add_resource_list};
 use crate::feature_gates::{FeatureGates, Gate};
-use pintle_meta::quantity::Format;
+use pintle_meta::quantity::{Format, Scale};
 use pintle_meta::{GroupResource, Quantity, Str, Value};
-use scope::Scope;
+use std::fmt;
 
 /// Measures the objects of one resource. Upstream: quota.Evaluator
 #[derive(Clone, Debug)]
@@ -92,8 +89,8 @@ impl Evaluator {
 
         match self.kind {
             EvaluatorKind::Pods => pods::measures(name),
-            EvaluatorKind::Services => services::SERVICE_RESOURCE_NAMES.contains(&name),
-            EvaluatorKind::VolumeClaims => claims::measures_volumes(name),
+            EvaluatorKind::Services => SERVICE_RESOURCE_NAMES.contains(&name),
+            EvaluatorKind::VolumeClaims => measures_volumes(name),
             EvaluatorKind::DeviceClaims => self.extended.measures(name),
             EvaluatorKind::CountOnly => false,
         }
@@ -108,8 +105,8 @@ impl Evaluator {
     pub fn usage(&self, object: &Value, now_unix_seconds: i64) -> ResourceList {
         let mut usage = match self.kind {
             EvaluatorKind::Pods => pods::usage(object, now_unix_seconds, self.gates),
-            EvaluatorKind::Services => services::service_usage(object),
-            EvaluatorKind::VolumeClaims => claims::volume_usage(object),
+            EvaluatorKind::Services => service_usage(object),
+            EvaluatorKind::VolumeClaims => volume_usage(object),
             EvaluatorKind::DeviceClaims => self.extended.usage(object),
             EvaluatorKind::CountOnly => ResourceList::new(),
         };
@@ -147,7 +144,7 @@ impl Evaluator {
         match self.kind {
             EvaluatorKind::Pods => pods::is_in_scope(scope, object, self.gates),
             EvaluatorKind::VolumeClaims => {
-                self.gates.is_enabled(Gate::VolumeAttributesClass) && claims::is_in_scope(scope, object)
+                self.gates.is_enabled(Gate::VolumeAttributesClass) && is_in_scope(scope, object)
             }
             EvaluatorKind::Services | EvaluatorKind::DeviceClaims | EvaluatorKind::CountOnly => false,
         }
@@ -162,4 +159,115 @@ pub fn count(number: i64) -> Quantity {
 /// Amounts as the members of `status.used`.
 pub fn to_document(amounts: &ResourceList) -> Value {
     Value::Map(amounts.iter().map(|(name, quantity)| (Str::clone(name), quantity.to_value())).collect())
+}
+
+/// Requirement of `scopeSelector`, or an entry of `scopes`. The scopes of a quota select the objects that it counts.
+#[derive(Clone, Copy, Debug)]
+struct Scope<'a> {
+    name: &'a str,
+    operator: &'a str,
+    values: &'a [Value],
+}
+
+impl<'a> Scope<'a> {
+    fn of(requirement: &'a Value) -> Scope<'a> {
+        Scope {
+            name: requirement.text_at(&["scopeName"]),
+            operator: requirement.text_at(&["operator"]),
+            values: requirement.items_at(&["values"]),
+        }
+    }
+
+    fn all_of(quota: &'a Value) -> impl Iterator<Item = Scope<'a>> {
+        let plain =
+            quota.texts_at(&["spec", "scopes"]).map(|name| Scope { name, operator: "Exists", values: &[] });
+        plain.chain(quota.items_at(&["spec", "scopeSelector", "matchExpressions"]).iter().map(Scope::of))
+    }
+
+    /// Whether the requirement selects an object of this class, which is empty if the object has none.
+    fn selects(&self, class: &str) -> bool {
+        let is_listed = !class.is_empty() && self.values.iter().any(|value| value.as_str() == Some(class));
+        match self.operator {
+            "In" => is_listed,
+            "NotIn" => !is_listed,
+            "Exists" => !class.is_empty(),
+            "DoesNotExist" => class.is_empty(),
+            _ => false,
+        }
+    }
+}
+
+/// As Go prints it.
+impl fmt::Display for Scope<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let values: Vec<&str> = self.values.iter().filter_map(Value::as_str).collect();
+        write!(f, "{{{} {} [{}]}}", self.name, self.operator, values.join(" "))
+    }
+}
+
+const SERVICE_RESOURCE_NAMES: [&str; 2] = ["services.loadbalancers", "services.nodeports"];
+
+/// Usage of a Service.
+///
+/// Upstream: core.serviceEvaluator
+fn service_usage(service: &Value) -> ResourceList {
+    let ty = service.text_at(&["spec", "type"]);
+    let ports = service.items_at(&["spec", "ports"]);
+    let node_ports = match ty {
+        "LoadBalancer" if service["spec"]["allocateLoadBalancerNodePorts"].as_bool() == Some(false) => {
+            ports.iter().filter(|port| port["nodePort"].as_int().is_some_and(|port| port != 0)).count()
+        }
+        "LoadBalancer" | "NodePort" => ports.len(),
+        _ => 0,
+    };
+
+    let numbers = [i64::from(ty == "LoadBalancer"), i64::try_from(node_ports).unwrap_or(i64::MAX)];
+    SERVICE_RESOURCE_NAMES
+        .into_iter()
+        .zip(numbers)
+        .map(|(name, number)| (name.into(), count(number)))
+        .collect()
+}
+
+const STORAGE_CLASS: &str = ".storageclass.storage.k8s.io/";
+
+fn measures_volumes(name: &str) -> bool {
+    let resource = name.rsplit_once(STORAGE_CLASS).map_or(name, |(_, resource)| resource);
+    matches!(resource, "persistentvolumeclaims" | "requests.storage")
+}
+
+/// Upstream: core.pvcEvaluator
+fn volume_usage(claim: &Value) -> ResourceList {
+    let read = |path: &[&str]| Quantity::from_value(claim.at(path)?).ok();
+
+    let mut usage = ResourceList::from([("persistentvolumeclaims".into(), count(1))]);
+    if let Some(requested) = read(&["spec", "resources", "requests", "storage"]) {
+        // After a failed expansion the request may be less than what the volume has.
+        let allocated = read(&["status", "allocatedResources", "storage"]);
+        let mut size = allocated.filter(|size| *size > requested).unwrap_or(requested);
+        size.round_up(Scale::One);
+        usage.insert("requests.storage".into(), size);
+    }
+
+    let annotation = claim.at(&["metadata", "annotations", "volume.beta.kubernetes.io/storage-class"]);
+    let class = annotation.and_then(Value::as_str).unwrap_or(claim.text_at(&["spec", "storageClassName"]));
+    if !class.is_empty() {
+        for (name, quantity) in usage.clone() {
+            usage.insert(format!("{class}{STORAGE_CLASS}{name}").into(), quantity);
+        }
+    }
+    usage
+}
+
+fn is_in_scope(scope: &Scope<'_>, claim: &Value) -> bool {
+    let classes = [
+        claim.text_at(&["spec", "volumeAttributesClassName"]),
+        claim.text_at(&["status", "currentVolumeAttributesClassName"]),
+        claim.text_at(&["status", "modifyVolumeStatus", "targetVolumeAttributesClassName"]),
+    ];
+
+    let mut named = classes.into_iter().filter(|class| !class.is_empty()).peekable();
+    let is_selected =
+        if named.peek().is_none() { scope.selects("") } else { named.any(|class| scope.selects(class)) };
+    scope.name == "VolumeAttributesClass" && is_selected
 }

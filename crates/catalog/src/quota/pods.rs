@@ -1,8 +1,7 @@
 //! Usage and scopes of pods. Upstream: core.podEvaluator
 
-use super::count;
 use super::devices::IMPLICIT_PREFIX;
-use super::scope::Scope;
+use super::{Scope, count};
 use crate::amounts::{
     ResourceList, add_resource_list, aggregate, is_pod_level_resources_set, is_supported_pod_level_resource,
     max_resource_list, quantities,

@@ -15,7 +15,6 @@ mod discovery;
 mod events;
 mod flowcontrol;
 mod gated_fields;
-mod image;
 mod networking;
 mod pod_features;
 mod pod_template;

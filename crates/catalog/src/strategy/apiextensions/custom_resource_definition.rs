@@ -4,9 +4,9 @@ use super::convert;
 use crate::cells::{condition, flag_at, joined};
 use crate::custom::{CLEANUP_FINALIZER, set_condition};
 use crate::feature_gates::FeatureGates;
-use crate::fields;
+use crate::fields::{self, at_mut};
 use pintle_meta::{KubernetesVersion, Object, ObjectMut, Value};
-use pintle_schema::{FieldMask, Strategy, ValidationContext};
+use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext, decode};
 
 /// OpenAPI name of the status, which is the same in all versions.
 const STATUS: &str =
@@ -45,12 +45,12 @@ impl Strategy for CustomResourceDefinition {
     }
 
     fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
-        super::nested_schemas::decode_nested_schemas(object);
+        decode_nested_schemas(object);
         add_stored_version(object);
     }
 
     fn prepare_for_update(&self, object: &mut Value, _old: &Value, _ctx: &ValidationContext<'_>) {
-        super::nested_schemas::decode_nested_schemas(object);
+        decode_nested_schemas(object);
         add_stored_version(object);
     }
 
@@ -164,6 +164,69 @@ fn default_names(names: &mut Value, ty: &pintle_schema::Struct) {
 fn storage_version(object: &Value) -> Option<Value> {
     let versions = object.items_at(&["spec", "versions"]);
     versions.iter().find(|version| flag_at(version, &["storage"]))?.get("name").cloned()
+}
+
+const SCHEMA: &str = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps";
+
+/// Levels of such fields within each other that are decoded. Each level copies everything below it.
+const LEVELS_MAX: usize = 16;
+
+/// Decodes the schemas in `items`, `additionalProperties` and `additionalItems` of all versions of a CRD to their
+/// canonical form.
+///
+/// These fields may also be a list or a boolean, so decoding keeps them as they came. Go decodes them like any schema,
+/// but without reporting the unknown members that it drops.
+///
+/// Upstream: v1.JSONSchemaPropsOrArray.UnmarshalJSON, v1.JSONSchemaPropsOrBool.UnmarshalJSON
+fn decode_nested_schemas(crd: &mut Value) {
+    let ty = fields::definition(SCHEMA);
+    let Some(Value::List(versions)) = at_mut(crd, &["spec", "versions"]) else { return };
+    for version in versions.make_mut() {
+        if let Some(schema) = at_mut(version, &["schema", "openAPIV3Schema"]) {
+            decode_below(ty, schema, LEVELS_MAX);
+        }
+    }
+}
+
+/// `schema` is one schema that is decoded, or a list of those.
+fn decode_below(ty: &Struct, schema: &mut Value, levels: usize) {
+    let members = match schema {
+        Value::Map(members) => members,
+        Value::List(schemas) => {
+            for schema in schemas.make_mut() {
+                decode_below(ty, schema, levels);
+            }
+            return;
+        }
+        _ => return,
+    };
+
+    // Go ignores `items` unless it has at least one schema.
+    let has_schema = |items: &Value| items.as_map().is_some() || !items.items_at(&[]).is_empty();
+    if members.get("items").is_some_and(|items| !has_schema(items)) {
+        members.remove("items");
+    }
+
+    for (name, member) in members.iter_mut() {
+        match (name.as_str(), member) {
+            ("items" | "additionalProperties" | "additionalItems", nested)
+                if levels > 0 && nested.as_map().is_some() =>
+            {
+                // A schema with members of the wrong type is left to validation.
+                if let Ok(decoded) = decode::value(nested.clone(), ty) {
+                    *nested = decoded.value;
+                    decode_below(ty, nested, levels - 1);
+                }
+            }
+            ("properties", Value::Map(properties)) => {
+                for (_, property) in properties.iter_mut() {
+                    decode_below(ty, property, levels);
+                }
+            }
+            ("allOf" | "anyOf" | "oneOf" | "not", schemas) => decode_below(ty, schemas, levels),
+            _ => {}
+        }
+    }
 }
 
 #[cfg(test)]

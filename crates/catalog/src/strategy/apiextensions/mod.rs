@@ -2,7 +2,6 @@
 
 mod convert;
 mod custom_resource_definition;
-mod nested_schemas;
 
 pub(super) use custom_resource_definition::CustomResourceDefinition;
 

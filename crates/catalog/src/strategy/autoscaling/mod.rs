@@ -5,7 +5,6 @@ mod behavior;
 mod convert;
 mod horizontal_pod_autoscaler;
 mod metrics;
-mod targets;
 
 use pintle_schema::Strategy;
 

@@ -1,14 +1,13 @@
-//! Job: defaults, generated labels and selector.
+//! Job: defaults, generated labels and selector, and the table cells with its progress.
 
-mod progress;
-
-use crate::cells::{count_at, is_set};
+use crate::cells::{condition, count_at, is_set};
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{definition, set_at};
 use crate::strategy::gated_fields::{GatedFields, drop_gated, gated, has, remove};
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
 use pintle_meta::field::go_quote;
+use pintle_meta::time::{Duration, Time, human_duration};
 use pintle_meta::{GroupVersionKind, Object, Value};
 use pintle_schema::strategy::LabelDefault;
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
@@ -92,9 +91,9 @@ impl Strategy for Job {
     fn table_cells(&self, object: &Value, now_unix_seconds: i64) -> Vec<Value> {
         let [names, images] = names_and_images(object.at(&POD_SPEC));
         vec![
-            progress::status_cell(object).into(),
-            progress::completions_cell(object).into(),
-            progress::duration_cell(object, now_unix_seconds).into(),
+            status_cell(object).into(),
+            completions_cell(object).into(),
+            duration_cell(object, now_unix_seconds).into(),
             names,
             images,
         ]
@@ -182,11 +181,52 @@ fn ty() -> &'static Struct {
     definition("io.k8s.api.batch.v1.Job")
 }
 
+/// Status by conditions and deletion.
+fn status_cell(job: &Value) -> &'static str {
+    let has =
+        |kind: &str| condition(job, kind).is_some_and(|condition| condition.text_at(&["status"]) == "True");
+    if has("Complete") {
+        "Complete"
+    } else if has("Failed") {
+        "Failed"
+    } else if job.deletion_timestamp().is_some() {
+        "Terminating"
+    } else if has("Suspended") {
+        "Suspended"
+    } else if has("FailureTarget") {
+        "FailureTarget"
+    } else if has("SuccessCriteriaMet") {
+        "SuccessCriteriaMet"
+    } else {
+        "Running"
+    }
+}
+
+/// `succeeded/completions`. Without completions the job needs one success of its parallel pods.
+fn completions_cell(job: &Value) -> String {
+    let succeeded = count_at(job, &["status", "succeeded"]);
+    if let Some(desired) = job["spec"]["completions"].as_int() {
+        return format!("{succeeded}/{desired}");
+    }
+
+    match count_at(job, &["spec", "parallelism"]) {
+        parallelism if parallelism > 1 => format!("{succeeded}/1 of {parallelism}"),
+        _ => format!("{succeeded}/1"),
+    }
+}
+
+/// Time from start to completion, or until now.
+fn duration_cell(job: &Value, now: i64) -> String {
+    let time = |member: &str| Time::parse(job.text_at(&["status", member])).ok().map(Time::unix);
+    let Some(start) = time("startTime") else { return String::new() };
+    let end = time("completionTime").unwrap_or(now);
+    human_duration(Duration::between(start, end))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::cells::tests::check_default;
-    use crate::feature_gates::FeatureGates;
     use pintle_meta::value::{parse, to_json};
     use pintle_testkit::json_text;
 
@@ -267,6 +307,41 @@ mod tests {
             let mut object = with.clone();
             Job::default().prepare_for_update(&mut object, old, &ctx);
             assert_eq!(&object, old);
+        }
+    }
+
+    #[test]
+    fn table_cells_match_kube_apiserver() {
+        for (job, cells) in [
+            (r#"{}"#, ["Running", "0/1", ""]),
+            (
+                r#"{"spec":{"completions":3,"parallelism":2},"status":{"succeeded":1,"startTime":"1970-01-01T00:00:00Z"}}"#,
+                ["Running", "1/3", "16m"],
+            ),
+            (
+                r#"{"spec":{"parallelism":2},"status":{"startTime":"1970-01-01T00:00:00Z","completionTime":"1970-01-01T00:00:09Z",
+                    "conditions":[{"type":"Suspended","status":"True"},{"type":"Complete","status":"True"}]}}"#,
+                ["Complete", "0/1 of 2", "9s"],
+            ),
+            (
+                r#"{"metadata":{"deletionTimestamp":"1970-01-01T00:00:00Z"},"status":{"conditions":[{"type":"Failed","status":"False"}]}}"#,
+                ["Terminating", "0/1", ""],
+            ),
+            (
+                r#"{"status":{"conditions":[{"type":"SuccessCriteriaMet","status":"True"}]}}"#,
+                ["SuccessCriteriaMet", "0/1", ""],
+            ),
+            (
+                r#"{"status":{"conditions":[{"type":"SuccessCriteriaMet","status":"True"},{"type":"FailureTarget","status":"True"}]}}"#,
+                ["FailureTarget", "0/1", ""],
+            ),
+        ] {
+            let object = parse(job.as_bytes()).unwrap();
+            assert_eq!(
+                [status_cell(&object), &completions_cell(&object), &duration_cell(&object, 1000)],
+                cells,
+                "{job}"
+            );
         }
     }
 }

@@ -1,12 +1,16 @@
 //! Service.
 
 pub mod allocation;
-mod dependent;
+
+#[cfg(test)]
+mod tests;
 
 use crate::cells::{count_at, is_set, joined, load_balancer_addresses};
 use crate::fields::{definition, items_mut, set, set_at};
+use allocation::has_node_ports;
 use pintle_meta::Value;
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
+use std::collections::HashSet;
 
 const AFFINITY: [&str; 2] = ["spec", "sessionAffinityConfig"];
 const AFFINITY_TIMEOUT: [&str; 4] = ["spec", "sessionAffinityConfig", "clientIP", "timeoutSeconds"];
@@ -39,7 +43,7 @@ impl Strategy for Service {
     }
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
-        dependent::drop_type_dependent_fields(object, old);
+        drop_type_dependent_fields(object, old);
     }
 
     /// The status is stored as it is sent.
@@ -202,5 +206,65 @@ fn ty() -> &'static Struct {
     definition("io.k8s.api.core.v1.Service")
 }
 
-#[cfg(test)]
-mod tests;
+/// Fields of services with a cluster IP. Fields in one group change together.
+const ADDRESSES: [&[&str]; 3] = [&["clusterIP", "clusterIPs"], &["ipFamilies"], &["ipFamilyPolicy"]];
+
+/// Drops from an update of `old` the fields that only some types of services have. A change of the type drops those
+/// that the client did not change too.
+fn drop_type_dependent_fields(service: &mut Value, old: &Value) {
+    let no_longer = |holds: fn(&Value) -> bool, service: &Value| holds(old) && !holds(service);
+
+    if no_longer(needs_cluster_ip, service) {
+        for members in ADDRESSES {
+            drop_if_unchanged(service, old, members);
+        }
+    }
+
+    if no_longer(has_node_ports, service) && !adds_node_port(service, old) {
+        for port in items_mut(service, &["spec", "ports"]) {
+            port.take_at(&["nodePort"]);
+        }
+    }
+
+    if no_longer(needs_health_check_node_port, service) {
+        drop_if_unchanged(service, old, &["healthCheckNodePort"]);
+    }
+
+    if no_longer(is_load_balancer, service) {
+        drop_if_unchanged(service, old, &["allocateLoadBalancerNodePorts"]);
+        drop_if_unchanged(service, old, &["loadBalancerClass"]);
+    }
+
+    if no_longer(is_externally_accessible, service) {
+        drop_if_unchanged(service, old, &["externalTrafficPolicy"]);
+    }
+
+    if !is_load_balancer(service) && !service["status"]["loadBalancer"].is_empty() {
+        set_at(ty(), service, &["status", "loadBalancer"], Value::map());
+    }
+}
+
+/// Drops fields of the spec if all of them are unchanged.
+fn drop_if_unchanged(service: &mut Value, old: &Value, members: &[&str]) {
+    if members.iter().all(|member| service["spec"][*member] == old["spec"][*member]) {
+        for member in members {
+            service.take_at(&["spec", member]);
+        }
+    }
+}
+
+fn needs_cluster_ip(service: &Value) -> bool {
+    service.text_at(&["spec", "type"]) != "ExternalName"
+}
+
+fn is_load_balancer(service: &Value) -> bool {
+    ServiceType::of(service) == ServiceType::LoadBalancer
+}
+
+fn adds_node_port(service: &Value, old: &Value) -> bool {
+    let ports = |service: &Value| -> HashSet<i64> {
+        let ports = service.items_at(&["spec", "ports"]).iter().map(|port| count_at(port, &["nodePort"]));
+        ports.filter(|port| *port != 0).collect()
+    };
+    !ports(service).is_subset(&ports(old))
+}

@@ -1,10 +1,8 @@
 //! resource.k8s.io (dynamic resource allocation).
 
-mod claim_features;
 mod convert;
 mod device_class;
 mod device_taint_rule;
-mod requests;
 mod resource_claim;
 mod resource_pool_status_request;
 mod resource_slice;

@@ -1,11 +1,13 @@
-//! ResourceClaim and ResourceClaimTemplate.
+//! ResourceClaim and ResourceClaimTemplate: a device request is for exactly one device by default, and some fields have
+//! feature gates that may be off.
 
-use super::claim_features::{SPEC_FIELDS, STATUS_FIELDS};
-use super::{convert, requests};
+use super::convert;
 use crate::cells::is_set;
-use crate::strategy::gated_fields::{drop_gated, drop_gated_below};
+use crate::feature_gates::Gate;
+use crate::fields;
+use crate::strategy::gated_fields::{GatedFields, drop_gated, drop_gated_below, gated};
 use pintle_meta::{Str, Value};
-use pintle_schema::{FieldMask, Strategy, ValidationContext};
+use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
 use std::collections::HashSet;
 
 const REQUESTS: [&str; 3] = ["spec", "devices", "requests"];
@@ -21,7 +23,7 @@ pub(super) struct ResourceClaim;
 
 impl Strategy for ResourceClaim {
     fn set_defaults(&self, version: &str, object: &mut Value) {
-        requests::default_requests(version, object, &REQUESTS);
+        default_requests(version, object, &REQUESTS);
     }
 
     fn defaulting_inputs(&self) -> FieldMask {
@@ -60,7 +62,7 @@ pub(super) struct ResourceClaimTemplate;
 
 impl Strategy for ResourceClaimTemplate {
     fn set_defaults(&self, version: &str, object: &mut Value) {
-        requests::default_requests(version, object, &REQUESTS_OF_TEMPLATE);
+        default_requests(version, object, &REQUESTS_OF_TEMPLATE);
     }
 
     fn defaulting_inputs(&self) -> FieldMask {
@@ -120,10 +122,99 @@ fn state(object: &Value) -> String {
     states.join(",")
 }
 
+/// Sets the defaults of the requests at `path`. v1beta1 has flat requests without `exactly`, which have no defaults if
+/// they only list alternatives.
+fn default_requests(version: &str, object: &mut Value, path: &[&str]) {
+    if object.items_at(path).is_empty() {
+        return;
+    }
+
+    let ty = |name: &str| fields::definition(&format!("io.k8s.api.resource.{version}.{name}"));
+    let Some(Value::List(requests)) = object.entry_at(path) else { return };
+    for request in requests.make_mut() {
+        let is_flat = version == "v1beta1";
+        if is_flat && !request.text_at(&["deviceClassName"]).is_empty() {
+            default_request(ty("DeviceRequest"), request);
+        }
+
+        let Value::Map(members) = request else { continue };
+        if !is_flat && let Some(exactly) = members.get_mut("exactly") {
+            default_request(ty("ExactDeviceRequest"), exactly);
+        }
+        if let Some(Value::List(alternatives)) = members.get_mut("firstAvailable") {
+            for alternative in alternatives.make_mut() {
+                default_request(ty("DeviceSubRequest"), alternative);
+            }
+        }
+    }
+}
+
+fn default_request(ty: &Struct, request: &mut Value) {
+    if request.text_at(&["allocationMode"]).is_empty() {
+        fields::set(ty, request, "allocationMode", "ExactCount");
+    }
+
+    let is_exact_count = request.text_at(&["allocationMode"]) == "ExactCount";
+    if is_exact_count && request.get("count").is_none_or(Value::is_empty) {
+        fields::set(ty, request, "count", 1);
+    }
+}
+
+/// Fields of the spec of a claim, also in a template.
+///
+/// Upstream: resourceclaimspec.DropDisabledFields
+pub(super) const SPEC_FIELDS: [GatedFields; 5] = [
+    gated(Gate::DRAAdminAccess, &["devices.requests.*.exactly?.adminAccess"]),
+    gated(
+        Gate::DRAConsumableCapacity,
+        &[
+            "devices.constraints.*.distinctAttribute",
+            "devices.requests.*.exactly?.capacity",
+            "devices.requests.*.firstAvailable.*.capacity",
+        ],
+    ),
+    gated(
+        Gate::DRADerivedAttributes,
+        &[
+            "devices.requests.*.exactly?.derivedAttributes",
+            "devices.requests.*.firstAvailable.*.derivedAttributes",
+        ],
+    ),
+    gated(
+        Gate::DRADeviceTaints,
+        &["devices.requests.*.exactly?.tolerations", "devices.requests.*.firstAvailable.*.tolerations"],
+    ),
+    gated(Gate::DRAPrioritizedList, &["devices.requests.*.firstAvailable"]),
+];
+
+const ALLOCATED_ACCESS: &str = "status.allocation.devices.results.*.adminAccess";
+const ALLOCATED_SHARES: &str = "status.allocation.devices.results.*.shareID|consumedCapacity";
+const REPORTED_SHARES: &str = "status.devices.*.shareID";
+
+/// Upstream: resourceclaim.dropDisabledStatusFields
+const STATUS_FIELDS: [GatedFields; 5] = [
+    gated(Gate::DRAAdminAccess, &[ALLOCATED_ACCESS])
+        .kept_by(&[ALLOCATED_ACCESS, "spec.devices.requests.*.exactly?.adminAccess"]),
+    gated(Gate::DRAConsumableCapacity, &[ALLOCATED_SHARES, REPORTED_SHARES]).kept_by(&[
+        ALLOCATED_SHARES,
+        REPORTED_SHARES,
+        "spec.devices.constraints.*.distinctAttribute",
+        "spec.devices.requests.*.exactly?.capacity",
+        "spec.devices.requests.*.firstAvailable.*.capacity",
+    ]),
+    gated(
+        Gate::DRADeviceBindingConditions,
+        &["status.allocation.devices.results.*.bindingConditions|bindingFailureConditions"],
+    ),
+    gated(Gate::DRAOptionalNodeOperations, &["status.allocation.devices.results.*.skipNodeOperations"]),
+    gated(Gate::DRAResourceClaimDeviceStatus, &["status.devices"]),
+];
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cells::tests::check;
+    use crate::cells::tests::{check, check_default};
+    use crate::strategy::resource::resource_claim::{ResourceClaim, ResourceClaimTemplate};
     use pintle_meta::value::parse;
     use pintle_testkit::{json_text, quoted};
 
@@ -188,6 +279,37 @@ mod tests {
                     r#"["deleted,allocated,reserved"]"#,
                 ),
             ],
+        );
+    }
+
+    #[test]
+    fn requests_default_to_one_device() {
+        check_default(
+            &ResourceClaim,
+            "v1",
+            &[
+                (r#"{"spec":{"devices":{}}}"#, r#"{"spec":{"devices":{}}}"#),
+                (
+                    r#"{"spec":{"devices":{"requests":[{"name":"a","exactly":{"deviceClassName":"c"}},
+                        {"name":"b","exactly":{"deviceClassName":"c","allocationMode":"All"}},
+                        {"name":"c","firstAvailable":[{"name":"x","deviceClassName":"c","count":2}]}]}}}"#,
+                    r#"{"spec":{"devices":{"requests":[
+                        {"name":"a","exactly":{"deviceClassName":"c","allocationMode":"ExactCount","count":1}},
+                        {"name":"b","exactly":{"deviceClassName":"c","allocationMode":"All"}},
+                        {"name":"c","firstAvailable":[{"name":"x","deviceClassName":"c",
+                        "allocationMode":"ExactCount","count":2}]}]}}}"#,
+                ),
+            ],
+        );
+
+        check_default(
+            &ResourceClaimTemplate,
+            "v1beta1",
+            &[(
+                r#"{"spec":{"spec":{"devices":{"requests":[{"name":"a","deviceClassName":"c"},{"name":"b"}]}}}}"#,
+                r#"{"spec":{"spec":{"devices":{"requests":[
+                    {"name":"a","deviceClassName":"c","allocationMode":"ExactCount","count":1},{"name":"b"}]}}}}"#,
+            )],
         );
     }
 }

@@ -1,8 +1,9 @@
 //! Rules that came after the first CRDs: an update may keep errors that the old CRD has.
 
 use super::custom_resource_definition::is_established;
-use super::schema::{is_structural, lists, walk};
-use super::{conversion, schema};
+use super::schema::is_structural;
+use super::{schema, spec};
+use crate::validation::apiextensions::schema::keywords;
 use pintle_cel::Compatibility;
 use pintle_meta::Value;
 use pintle_schema::structural::SchemaType;
@@ -56,8 +57,8 @@ impl<'a> Options<'a> {
         let spec = old.value().get("spec");
         let conversion = spec.and_then(|spec| spec.get("conversion"));
         Options {
-            requires_known_reviews: conversion::has_known_review_or_none(conversion),
-            allows_invalid_ca_bundle: !is_established(old) || conversion::has_invalid_ca_bundle(conversion),
+            requires_known_reviews: spec::has_known_review_or_none(conversion),
+            allows_invalid_ca_bundle: !is_established(old) || spec::has_invalid_ca_bundle(conversion),
             old_spec: spec,
             ..Options::new(compatibility)
         }
@@ -86,8 +87,9 @@ impl<'a> Options<'a> {
     pub(super) fn for_update(old: &FieldValue<'a>, compatibility: &'a Compatibility) -> Options<'a> {
         let spec = old.value().get("spec").unwrap_or(&Value::Null);
         let schemas = || schema::of_spec(spec);
-        let any_schema =
-            |predicate: &dyn Fn(&Value) -> bool| schemas().any(|schema| walk::schema_has(schema, predicate));
+        let any_schema = |predicate: &dyn Fn(&Value) -> bool| {
+            schemas().any(|schema| schema::schema_has(schema, predicate))
+        };
         let has_unknown_type = |schema: &Value| {
             let ty = schema.text_at(&["type"]);
             !ty.is_empty() && SchemaType::parse(ty).is_none()
@@ -98,8 +100,8 @@ impl<'a> Options<'a> {
             requires_known_types: !any_schema(&has_unknown_type),
             requires_structural_schemas: schemas().all(is_structural),
             requires_pruned_defaults: !schemas().any(schema::has_unpruned_defaults),
-            requires_atomic_set_items: !any_schema(&lists::has_non_atomic_set_type),
-            requires_list_keys: !any_schema(&lists::has_invalid_map_list_keys),
+            requires_atomic_set_items: !any_schema(&keywords::has_non_atomic_set_type),
+            requires_list_keys: !any_schema(&keywords::has_invalid_map_list_keys),
             ..Options::strict_for_update(old, compatibility)
         }
     }

@@ -1,11 +1,12 @@
-//! `spec` of a CRD.
+//! `spec` of a CRD, with the names of its resource and the conversion between its versions.
 
-use super::names::{validate_dns_label, validate_names};
 use super::options::Options;
-use super::versions::{SchemaLocation, validate_columns, validate_subresources, validate_version};
-use super::{conversion, schema, selectable_fields};
+use super::schema;
+use super::versions::{self, SchemaLocation, validate_columns, validate_subresources, validate_version};
 use crate::cells::is_set;
-use pintle_meta::{FieldError, Value, names};
+use crate::validation::webhook;
+use pintle_meta::names::{self, dns1035_label};
+use pintle_meta::{FieldError, Value, base64};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
@@ -79,19 +80,13 @@ pub(super) fn validate_spec(spec: &FieldValue<'_>, options: &Options<'_>, errors
         schema::validate_schema(&spec.get("validation"), first_version.text(), has_status, &options, errors);
     validate_subresources(&spec.get("subresources"), errors);
     validate_columns(&spec.get("additionalPrinterColumns"), errors);
-    selectable_fields::validate_selectable_fields(
-        spec,
-        SchemaLocation::Spec,
-        compiled.as_deref(),
-        &options,
-        errors,
-    );
+    versions::validate_selectable_fields(spec, SchemaLocation::Spec, compiled.as_deref(), &options, errors);
 
     let strategy = spec.get("conversion.strategy");
     if !is_pruned && spec.get("conversion").is_set() && strategy.text() != "None" {
         errors.push(strategy.invalid("must be None if spec.preserveUnknownFields is true"));
     }
-    conversion::validate_conversion(&spec.get("conversion"), &options, errors);
+    validate_conversion(&spec.get("conversion"), &options, errors);
 }
 
 fn validate_group(group: &FieldValue<'_>, errors: &mut ErrorList) {
@@ -136,4 +131,130 @@ fn validate_required_schemas(
 /// See upstream: apiextensions.getSubresourcesForVersion, apiextensions.hasAnyStatusEnabled
 fn declares_status(holder: &Value) -> bool {
     is_set(holder, &["subresources", "status"])
+}
+
+/// Names that may be missing, as in the status.
+///
+/// Upstream: apiextensions-apiserver/apis/apiextensions.ValidateCustomResourceDefinitionNames
+pub(super) fn validate_names(names: &FieldValue<'_>, errors: &mut ErrorList) {
+    for name in ["plural", "singular"] {
+        let field = names.get(name);
+        if !field.is_empty() {
+            validate_dns_label(&field, field.text(), "", errors);
+        }
+    }
+
+    for name in ["kind", "listKind"] {
+        let field = names.get(name);
+        if !field.is_empty() {
+            let prefix = "may have mixed case, but should otherwise match: ";
+            validate_dns_label(&field, &field.text().to_lowercase(), prefix, errors);
+        }
+    }
+
+    let short_names = names.get("shortNames");
+    short_names.items().for_each(|name| validate_dns_label(&name, name.text(), "", errors));
+
+    let kind = names.get("kind");
+    let list_kind = names.get("listKind");
+    if !kind.is_empty() && kind.text() == list_kind.text() {
+        errors.push(list_kind.invalid("kind and listKind may not be the same"));
+    }
+
+    let categories = names.get("categories");
+    categories.items().for_each(|name| validate_dns_label(&name, name.text(), "", errors));
+}
+
+/// Text that must be a DNS label. All messages are in one error, after `prefix`.
+fn validate_dns_label(field: &FieldValue<'_>, text: &str, prefix: &str, errors: &mut ErrorList) {
+    let messages = dns1035_label(text);
+    if !messages.is_empty() {
+        errors.push(field.invalid(format!("{prefix}{}", messages.join(","))));
+    }
+}
+
+/// Upstream: apiextensions-apiserver/apis/apiextensions.validateCustomResourceConversion
+fn validate_conversion(conversion: &FieldValue<'_>, options: &Options<'_>, errors: &mut ErrorList) {
+    if !conversion.is_set() {
+        return;
+    }
+
+    let strategy = conversion.get("strategy");
+    match strategy.text() {
+        "" => errors.push(strategy.required("")),
+        "None" | "Webhook" => {}
+        _ => errors.push(strategy.not_supported(&["None", "Webhook"])),
+    }
+
+    let client_config = conversion.get("webhookClientConfig");
+    let review_versions = conversion.get("conversionReviewVersions");
+    if strategy.text() != "Webhook" {
+        let detail = "should not be set when strategy is not set to Webhook";
+        if client_config.is_set() {
+            errors.push(client_config.forbidden(detail));
+        }
+        if !review_versions.is_empty() {
+            errors.push(review_versions.forbidden(detail));
+        }
+        return;
+    }
+
+    if client_config.is_set() {
+        webhook::validate_client_config(&client_config, errors);
+        let bundle = client_config.get("caBundle");
+        if !options.allows_invalid_ca_bundle
+            && let Some(error) = ca_bundle_error(bundle.text())
+        {
+            errors.push(bundle.invalid(error));
+        }
+    } else {
+        errors.push(client_config.required("required when strategy is set to Webhook"));
+    }
+
+    validate_conversion_review_versions(&review_versions, options.requires_known_reviews, errors);
+}
+
+/// Upstream: apiextensions-apiserver/apis/apiextensions.validateConversionReviewVersions
+fn validate_conversion_review_versions(
+    versions: &FieldValue<'_>,
+    requires_known: bool,
+    errors: &mut ErrorList,
+) {
+    if versions.is_empty() {
+        errors.push(versions.required(""));
+        return;
+    }
+    webhook::validate_review_versions(versions, requires_known, errors);
+}
+
+/// Whether a stored conversion has a known version of ConversionReview, or none at all.
+///
+/// See upstream: apiextensions.hasValidConversionReviewVersionOrEmpty
+pub(super) fn has_known_review_or_none(conversion: Option<&Value>) -> bool {
+    let versions = conversion.and_then(|conversion| conversion.get("conversionReviewVersions"));
+    versions.is_none_or(|versions| versions.is_empty() || webhook::has_known_review(versions))
+}
+
+/// Whether the CA bundle of a stored conversion is malformed.
+///
+/// Upstream: apiextensions-apiserver/apis/apiextensions.allowInvalidCABundle
+pub(super) fn has_invalid_ca_bundle(conversion: Option<&Value>) -> bool {
+    let bundle = conversion.map(|conversion| conversion.text_at(&["webhookClientConfig", "caBundle"]));
+    bundle.and_then(ca_bundle_error).is_some()
+}
+
+/// Whether the CA bundle of the conversion webhook of a CRD in v1 is malformed.
+pub(crate) fn has_invalid_webhook_ca_bundle(crd: &Value) -> bool {
+    ca_bundle_error(crd.text_at(&["spec", "conversion", "webhook", "clientConfig", "caBundle"])).is_some()
+}
+
+/// Error of a bundle in base64 without a certificate; an empty one is valid.
+///
+/// See upstream: webhook.ValidateCABundle
+fn ca_bundle_error(bundle: &str) -> Option<String> {
+    let text = base64::decode(bundle.as_bytes()).unwrap_or_default();
+    if text.is_empty() {
+        return None;
+    }
+    pintle_x509::root_certificates(&text).err().map(|error| error.to_string())
 }

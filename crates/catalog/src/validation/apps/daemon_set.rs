@@ -2,10 +2,10 @@
 //!
 //! `spec.templateGeneration`, which kube-apiserver validates too, is always valid: the strategy sets it.
 
-use super::counts::{non_negative_each, validate_collision_count};
-use super::rolling_update;
-use super::selector::{validate_matches_template, validate_non_empty_selector, validate_ratcheted_selector};
-use super::template::validate_restart_always;
+use super::{
+    non_negative_each, rolling_update, validate_collision_count, validate_matches_template,
+    validate_non_empty_selector, validate_ratcheted_selector, validate_restart_always,
+};
 use crate::validation::pod::{self, PodOptions};
 use pintle_meta::LabelSelector;
 use pintle_schema::validation::{

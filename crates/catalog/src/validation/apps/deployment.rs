@@ -1,10 +1,9 @@
 //! Deployment.
 
-use super::counts::{each_at_most, non_negative_each, validate_collision_count};
-use super::rolling_update;
-use super::selector::validate_required_selector;
-use super::template::validate_replica_set_template;
-use super::warnings::workload_warnings;
+use super::{
+    each_at_most, non_negative_each, rolling_update, validate_collision_count, validate_replica_set_template,
+    validate_required_selector, workload_warnings,
+};
 use crate::validation::pod::PodOptions;
 use pintle_meta::Value;
 use pintle_schema::validation::{

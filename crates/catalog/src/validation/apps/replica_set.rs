@@ -1,9 +1,9 @@
 //! ReplicaSet.
 
-use super::counts::{each_at_most, non_negative_each};
-use super::selector::validate_required_selector;
-use super::template::validate_replica_set_template;
-use super::warnings::workload_warnings;
+use super::{
+    each_at_most, non_negative_each, validate_replica_set_template, validate_required_selector,
+    workload_warnings,
+};
 use crate::validation::pod::PodOptions;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,

@@ -1,6 +1,6 @@
 //! `rollingUpdate` of each workload: how many pods may be unavailable or surplus.
 
-use super::int_or_percent::{at_most_100_percent, is_zero, validate_positive_int_or_percent};
+use super::{at_most_100_percent, is_zero, validate_positive_int_or_percent};
 use pintle_schema::validation::{ErrorList, FieldValue, validate_nonnegative_field};
 
 /// Deployment: not both limits are 0.

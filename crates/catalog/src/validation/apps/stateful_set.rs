@@ -1,10 +1,9 @@
 //! StatefulSet.
 
-use super::counts::{each_at_most, non_negative_each, validate_collision_count};
-use super::rolling_update;
-use super::selector::{validate_matches_template, validate_required_selector};
-use super::template::validate_restart_always;
-use super::warnings::template_warnings;
+use super::{
+    each_at_most, non_negative_each, rolling_update, template_warnings, validate_collision_count,
+    validate_matches_template, validate_required_selector, validate_restart_always,
+};
 use crate::feature_gates::Gate;
 use crate::validation::core::{claim_warnings, validate_persistent_volume_claim_spec};
 use crate::validation::pod::{self, PodOptions};

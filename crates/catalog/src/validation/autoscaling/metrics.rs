@@ -1,6 +1,6 @@
 //! Metrics of an autoscaler: a type, its source, and the target value.
 
-use super::reference::{VersionRule, validate_object_reference, validate_path_segment};
+use super::{VersionRule, validate_object_reference, validate_path_segment};
 use crate::validation::pod::validate_container_resource_name;
 use pintle_meta::names;
 use pintle_schema::validation::{ErrorList, FieldValue, quantity};

@@ -1,7 +1,7 @@
 //! ClusterTrustBundle: CA certificates in PEM, optionally those of a signer.
 
 use super::pkcs10::parse_certificate_der;
-use super::signer_name::validate_signer_name;
+use super::validate_signer_name;
 use pintle_meta::{Value, names};
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, object_meta, validate_immutable_field,

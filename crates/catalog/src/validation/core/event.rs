@@ -1,4 +1,4 @@
-//! Event of core/v1. Events of events.k8s.io are validated by `events/event.rs` too.
+//! Event of core/v1. Events of events.k8s.io are validated by `validation/events.rs` too.
 
 use pintle_meta::{Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext};

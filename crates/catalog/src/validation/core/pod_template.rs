@@ -1,6 +1,6 @@
 //! PodTemplate.
 
-use crate::validation::apps::warnings::template_warnings;
+use crate::validation::apps::template_warnings;
 use crate::validation::pod::{PodOptions, validate_pod_template_spec};
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,

@@ -1,6 +1,6 @@
 //! ReplicationController.
 
-use crate::validation::apps::warnings::{template_warnings, workload_warnings};
+use crate::validation::apps::{template_warnings, workload_warnings};
 use crate::validation::pod::{PodOptions, validate_pod_template_spec};
 use pintle_meta::field::FieldErrorKind;
 use pintle_meta::{FieldError, Value};

@@ -1,12 +1,12 @@
 //! The tags `+k8s:beta` of upstream's types, in the order of the fields, with the paths of the storage versions.
 
-use super::formats::{
-    driver_name_errors, validate_extended_resource_name, validate_fully_qualified_name, validate_pool_name,
-    validate_uuid,
-};
 use super::rules::Rule::{
     self, Custom, EachItem, EachKey, EachValue, Enum, Field, Format, Immutable, MaxBytes, MaxItems,
     MaxLength, Minimum, NoModify, OnlyInMode, Required, RequiredInMode, RequiredPointer, Union, Unique,
+};
+use super::rules::{
+    driver_name_errors, validate_extended_resource_name, validate_fully_qualified_name, validate_pool_name,
+    validate_uuid,
 };
 use pintle_meta::names::{dns1123_label, dns1123_subdomain, qualified_name};
 use pintle_meta::{FieldError, Value};

@@ -1,15 +1,14 @@
-//! Validation of flowcontrol.apiserver.k8s.io.
+//! Validation of flowcontrol.apiserver.k8s.io. The specs of mandatory FlowSchemas and PriorityLevelConfigurations are
+//! fixed.
 
 mod flow_schema;
-mod mandatory;
-mod policy_rules;
 mod priority_level_configuration;
-mod queuing;
-mod subject;
 
-use pintle_schema::Lookup;
-use pintle_schema::Validation;
+use crate::bootstrap;
+use pintle_meta::{Object, Value};
 use pintle_schema::validation::{ErrorList, FieldValue};
+use pintle_schema::{Lookup, Validation};
+use std::sync::LazyLock;
 
 /// Validation of a kind in this group; `None` if only its metadata is validated.
 pub(super) fn of(kind: &str) -> Option<Box<dyn Validation>> {
@@ -36,4 +35,19 @@ fn validate_conditions(conditions: &FieldValue<'_>, errors: &mut ErrorList) {
             errors.push(ty.required(""));
         }
     }
+}
+
+/// Fixed spec of the mandatory object with this resource and name; `None` for other objects.
+fn mandatory_spec(resource: &str, name: &str) -> Option<&'static Value> {
+    static OBJECTS: LazyLock<Vec<(String, Value)>> = LazyLock::new(|| {
+        let fixed = bootstrap().into_iter().filter(|entry| {
+            matches!(entry.resource.as_str(), "flowschemas" | "prioritylevelconfigurations")
+                && matches!(entry.object.name(), "exempt" | "catch-all")
+        });
+        fixed.map(|entry| (entry.resource.to_string(), entry.object)).collect()
+    });
+
+    let found =
+        OBJECTS.iter().find(|(object_resource, object)| object_resource == resource && object.name() == name);
+    found.and_then(|(_, object)| object.get("spec"))
 }

@@ -1,6 +1,6 @@
 //! IngressClass.
 
-use super::reference;
+use super::validate_typed_reference;
 use pintle_meta::names;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
@@ -47,7 +47,7 @@ impl Validation for IngressClass {
 
 /// Upstream: networking.validateIngressClassParametersReference
 fn validate_parameters_reference(parameters: &FieldValue<'_>, errors: &mut ErrorList) {
-    reference::validate_typed_reference(parameters, errors);
+    validate_typed_reference(parameters, errors);
 
     let scope = parameters.get("scope");
     let namespace = parameters.get("namespace");

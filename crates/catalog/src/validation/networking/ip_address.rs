@@ -1,6 +1,6 @@
 //! IPAddress: its name is the address in canonical form.
 
-use super::reference::validate_path_segment;
+use super::validate_path_segment;
 use pintle_meta::names;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,

@@ -1,7 +1,6 @@
 //! Annotations of pods and pod templates that kube-apiserver validates.
 
-use super::claims::MIRROR;
-use super::{PodOptions, scheduling, security};
+use super::{MIRROR, PodOptions, scheduling, security};
 use crate::feature_gates::Gate;
 use pintle_meta::value::{check_depth, parse, syntax_error};
 use pintle_meta::{Map, Str, Value};

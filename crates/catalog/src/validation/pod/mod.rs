@@ -6,12 +6,8 @@
 //! ```
 
 mod annotations;
-mod claims;
 mod containers;
-mod eviction_responders;
 mod network;
-mod options;
-mod printed;
 mod references;
 mod resources;
 mod scheduling;
@@ -25,8 +21,6 @@ mod warnings;
 pub(super) use annotations::validate_pod_specific_annotations;
 pub(crate) use containers::uses_restart_rules;
 pub(super) use containers::validate_container_only_for_pod;
-pub(super) use options::PodOptions;
-pub(super) use printed::with_host_in_context;
 pub(super) use resources::{
     is_extended, is_huge_page, is_native, is_overcommit_allowed, validate_container_resource_name,
     validate_overhead, validate_resource_name, validate_resource_quantity_value,
@@ -40,10 +34,17 @@ pub(super) use volumes::{
 };
 pub(super) use warnings::{pod_warnings, warnings_for_pod_template};
 
+use crate::feature_gates::{FeatureGates, Gate};
+use crate::validation::declarative::Rule::{
+    self, Custom, EachItem, Field, MaxItems, Minimum, Required, RequiredPointer, Unique,
+};
+use crate::validation::declarative::{validate_maximum, validate_rules};
 use containers::PodContext;
-use pintle_meta::{Value, names};
+use pintle_meta::{FieldError, Value, names};
 use pintle_schema::Lookup;
-use pintle_schema::validation::{self, ErrorList, FieldValue, validate_labels};
+use pintle_schema::validation::{self, ErrorList, FieldValue, ValidationContext, validate_labels};
+use resources::Claims;
+use std::cell::RefCell;
 use steps::{matches_rule, optional_name, required_enum};
 
 /// Metadata and spec of a pod template.
@@ -92,8 +93,8 @@ pub(super) fn validate_pod_spec(
     let pod_name = metadata.get("name");
     let volume_list = spec.get("volumes");
     let volumes = &volumes::validate_volumes(&volume_list, pod_name.text(), options, errors);
-    claims::validate_pod_resource_claims(&spec.get("resourceClaims"), metadata, errors);
-    let claims = &claims::gather_pod_resource_claim_names(spec);
+    validate_pod_resource_claims(&spec.get("resourceClaims"), metadata, errors);
+    let claims = &gather_pod_resource_claim_names(spec);
 
     let context = PodContext { spec, volumes, claims, host_users: network::has_host_users(spec), options };
     containers::validate_containers(&context, errors);
@@ -124,7 +125,7 @@ pub(super) fn validate_pod_spec(
 
     security::validate_os(spec, options.gates, errors);
     validate_scheduling_group(&spec.get("schedulingGroup"), errors);
-    eviction_responders::validate_eviction_responders(spec, errors);
+    validate_eviction_responders(spec, errors);
     containers::validate_file_key_ref_volumes(spec, errors);
 }
 
@@ -192,4 +193,173 @@ fn validate_simple_fields(spec: &FieldValue<'_>, options: &PodOptions<'_>, error
     if overhead.is_set() {
         resources::validate_overhead(&overhead, options, errors);
     }
+}
+
+/// Options of this write, and the old spec. An update may keep errors that the old spec has already (validation
+/// ratcheting). The old spec is examined only if a rule fails, and once for each rule, so that valid objects cost
+/// nothing.
+#[derive(Clone, Debug, Default)]
+pub(super) struct PodOptions<'a> {
+    /// Privileged containers are allowed.
+    pub(super) allows_privileged: bool,
+    /// The spec belongs to a pod, not to a template.
+    pub(super) is_pod: bool,
+    /// Feature gates of the server.
+    pub(super) gates: FeatureGates,
+    old: Option<FieldValue<'a>>,
+    /// Results of the checks of the old spec, by the address of the function.
+    results: RefCell<Vec<(usize, bool)>>,
+}
+
+impl<'a> PodOptions<'a> {
+    /// For a new spec, or for an update of the spec `old`.
+    pub(super) fn new(ctx: &ValidationContext<'_>, old: Option<&FieldValue<'a>>) -> PodOptions<'a> {
+        let allows_privileged = ctx.allow_privileged;
+        PodOptions { allows_privileged, gates: ctx.gates, old: old.copied(), ..PodOptions::default() }
+    }
+
+    /// For the spec of a pod.
+    pub(super) fn of_pod(self) -> PodOptions<'a> {
+        PodOptions { is_pod: true, ..self }
+    }
+
+    /// Whether `predicate` is true of the old spec. Call it last: it may examine the whole spec.
+    pub(super) fn old_matches(&self, predicate: fn(&FieldValue<'_>) -> bool) -> bool {
+        self.check_old_once(predicate as usize, predicate)
+    }
+
+    /// Whether the spec may use a feature: its gate is on, or `is_in_use` is true of the old spec.
+    pub(super) fn allows(&self, gate: Gate, is_in_use: fn(&FieldValue<'_>) -> bool) -> bool {
+        self.gates.is_enabled(gate) || self.old_matches(is_in_use)
+    }
+
+    /// Whether `rule` fails for the old spec.
+    pub(super) fn old_fails(&self, rule: fn(&FieldValue<'_>, &mut ErrorList)) -> bool {
+        self.check_old_once(rule as usize, |old| {
+            let mut errors = ErrorList::new();
+            rule(old, &mut errors);
+            !errors.is_empty()
+        })
+    }
+
+    /// Caches the result by the `address` of the function. Functions with the same address are identical.
+    fn check_old_once(&self, address: usize, check: impl FnOnce(&FieldValue<'_>) -> bool) -> bool {
+        let Some(old) = &self.old else { return false };
+        let cached = self.results.borrow().iter().find(|(other, _)| *other == address).copied();
+        if let Some((_, result)) = cached {
+            return result;
+        }
+
+        let result = check(old);
+        self.results.borrow_mut().push((address, result));
+        result
+    }
+}
+
+const RESPONDERS: &[Rule] = &[MaxItems(10), Unique("name"), EachItem(RESPONDER)];
+const RESPONDER: &[Rule] = &[
+    Field("name", &[Required, Custom(validate_name)]),
+    Field("priority", &[RequiredPointer, Minimum(0), Custom(validate_priority)]),
+];
+
+/// `evictionResponders` of a pod spec. New objects lose the field, but an update can change one that kube-apiserver has
+/// stored.
+///
+/// See upstream: core/v1.Validate_EvictionResponder
+fn validate_eviction_responders(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+    let responders = spec.get("evictionResponders");
+    if responders.is_empty() {
+        return;
+    }
+
+    let group = spec.get("schedulingGroup");
+    if group.is_set() {
+        errors.push(group.forbidden("may not be set when evictionResponders is set"));
+    }
+    validate_rules(&responders, None, RESPONDERS, errors);
+}
+
+fn validate_name(name: &FieldValue<'_>, errors: &mut ErrorList) {
+    errors.extend(name.each_invalid(names::qualified_name(name.text())));
+
+    let Some((domain, _)) = name.text().split_once('/') else {
+        errors.push(name.invalid("must include a prefix (e.g. 'example.com/key')"));
+        return;
+    };
+    let domain = format!(".{domain}");
+    if domain.ends_with(".k8s.io") || domain.ends_with(".kubernetes.io") {
+        errors.push(name.invalid("domain names *.k8s.io, *.kubernetes.io are reserved"));
+    }
+}
+
+fn validate_priority(priority: &FieldValue<'_>, errors: &mut ErrorList) {
+    validate_maximum(priority, 100_000, errors);
+    if (0..1000).contains(&priority.int()) {
+        errors.push(priority.invalid("priorities 0-999 are reserved for responders with *.k8s.io suffix"));
+    }
+}
+
+/// Annotation of mirror pods, which represent static pods of a kubelet.
+const MIRROR: &str = "kubernetes.io/config.mirror";
+
+/// Names that containers can refer to.
+fn gather_pod_resource_claim_names<'a>(spec: &FieldValue<'a>) -> Claims<'a> {
+    let names = spec.value().items_at(&["resourceClaims"]).iter().map(|claim| claim.text_at(&["name"]));
+    Lookup::of(names.filter(|name| !name.is_empty()))
+}
+
+/// Resource claims with unique names; `metadata` is that of the pod.
+///
+/// Upstream: core.validatePodResourceClaims, core.validatePodResourceClaim
+fn validate_pod_resource_claims(claims: &FieldValue<'_>, metadata: &FieldValue<'_>, errors: &mut ErrorList) {
+    let is_mirror = !claims.is_empty() && metadata.get("annotations").key(MIRROR).is_set();
+    let mut seen = Lookup::new();
+
+    for (claim, value) in claims.items().zip(claims.list()) {
+        if is_mirror {
+            errors.push(FieldError::forbidden("", "static pods do not support resource claims"));
+            continue;
+        }
+
+        let name = claim.get("name");
+        if name.text().is_empty() || seen.add(value.text_at(&["name"])) {
+            required_name(&name, names::dns1123_label, errors);
+        } else {
+            errors.push(name.duplicate());
+        }
+
+        let sources = ["resourceClaimName", "resourceClaimTemplateName"].map(|member| claim.get(member));
+        match sources.iter().filter(|source| source.is_set()).count() {
+            0 => errors
+                .push(claim.invalid("must specify one of: `resourceClaimName`, `resourceClaimTemplateName`")),
+            1 => {}
+            _ => errors.push(claim.invalid(
+                "at most one of `resourceClaimName` or `resourceClaimTemplateName` may be specified",
+            )),
+        }
+        for source in sources.iter().filter(|source| source.is_set()) {
+            matches_rule(source, names::dns1123_subdomain, errors);
+        }
+    }
+}
+
+/// Before 1.37, kube-apiserver shows host namespaces as a part of the security context. The copies are printed only if
+/// the line `printed` of PodSecurityContext names them, so the table of types decides for each version.
+pub(crate) fn with_host_in_context(spec: &Value) -> Value {
+    const MOVED: [(&str, &str); 5] = [
+        ("hostNetwork", "HostNetwork"),
+        ("hostPID", "HostPID"),
+        ("hostIPC", "HostIPC"),
+        ("shareProcessNamespace", "ShareProcessNamespace"),
+        ("hostUsers", "HostUsers"),
+    ];
+
+    let mut result = spec.clone();
+    for (member, go_name) in MOVED {
+        let Some(value) = spec.get(member).filter(|value| !value.is_null()) else { continue };
+        if let Some(context) = result.entry_at(&["securityContext"]).and_then(Value::as_map_mut) {
+            context.insert(go_name, value.clone());
+        }
+    }
+    result
 }

@@ -1,17 +1,15 @@
-//! Device of a ResourceSlice.
+//! Device of a ResourceSlice, with its attributes.
 
 use super::allocation::validate_device_binding_parameters;
-use super::attributes::{count_values, validate_device_attribute};
 use super::capacity::validate_device_capacity;
-use super::lists::{validate_map, validate_set, validate_slice};
 use super::names::{validate_label, validate_qualified_name};
-use super::node_resources::{validate_capacity_key, validate_node_allocatable_resources};
 use super::resource_slice::validate_named_counters;
 use super::taints::validate_device_taint;
+use super::{validate_map, validate_set, validate_slice};
 use crate::feature_gates::FeatureGates;
-use crate::validation::declarative::{Rule, validate_rules};
-use crate::validation::pod::{is_native, validate_node_selector};
-use pintle_meta::{Value, names};
+use crate::validation::declarative::{Rule, validate_rules, validate_union};
+use crate::validation::pod::{is_huge_page, is_native, validate_node_selector};
+use pintle_meta::{Map, Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue, quantity};
 
 /// Attributes and capacities together.
@@ -184,4 +182,144 @@ pub(super) fn validate_node_selection(
     }
 
     is_slice && holder.get("perDeviceNodeSelection").flag()
+}
+
+/// Bytes of a text value.
+const TEXT_MAX: usize = 64;
+
+/// Fields of an attribute with one value.
+const SINGLES: [&str; 4] = ["bool", "int", "string", "version"];
+/// Fields of an attribute with several values.
+const LISTS: [&str; 4] = ["bools", "ints", "strings", "versions"];
+
+/// Exactly one value, or one list of values.
+///
+/// Upstream: resource.validateDeviceAttribute
+fn validate_device_attribute(attribute: &FieldValue<'_>, errors: &mut ErrorList) {
+    validate_string_value(&attribute.get("string"), errors);
+    if attribute.get("version").is_set() {
+        validate_version_value(&attribute.get("version"), errors);
+    }
+
+    for name in LISTS {
+        let list = attribute.get(name);
+        if list.is_set() && list.is_empty() {
+            errors.push(list.invalid("must not be empty if specified"));
+        }
+        match name {
+            "strings" => list.items().for_each(|item| validate_string_value(&item, errors)),
+            "versions" => list.items().for_each(|item| validate_version_value(&item, errors)),
+            _ => {}
+        }
+    }
+
+    match SINGLES.iter().chain(&LISTS).filter(|member| attribute.get(member).is_set()).count() {
+        1 => {}
+        0 => {
+            errors.push(attribute.with_value(&Value::from("")).invalid("exactly one value must be specified"))
+        }
+        _ => errors.push(attribute.invalid("exactly one value must be specified")),
+    }
+}
+
+/// Upstream: resource.validateDeviceAttributeStringValue
+fn validate_string_value(text: &FieldValue<'_>, errors: &mut ErrorList) {
+    if text.byte_len() > TEXT_MAX {
+        errors.push(text.too_long(TEXT_MAX));
+    }
+}
+
+/// Upstream: resource.validateDeviceAttributeVersionValue
+fn validate_version_value(version: &FieldValue<'_>, errors: &mut ErrorList) {
+    if semver::Version::parse(version.text()).is_err() {
+        errors.push(version.invalid("must be a string compatible with semver.org spec 2.0.0"));
+    }
+    validate_string_value(version, errors);
+}
+
+/// Number of values in all attributes of a device.
+///
+/// See upstream: resource.numEntriesDeviceAttribute
+fn count_values(device: &Value) -> usize {
+    let count_list_items =
+        |attribute: &Value| LISTS.iter().map(|list| attribute.items_at(&[list]).len()).sum::<usize>();
+    attributes_of(device).map(|attribute| count_list_items(attribute).max(1)).sum()
+}
+
+/// Whether an attribute of the device is a list.
+pub(super) fn has_lists(device: &Value) -> bool {
+    attributes_of(device).any(|attribute| LISTS.iter().any(|list| !attribute[*list].is_null()))
+}
+
+fn attributes_of(device: &Value) -> impl Iterator<Item = &Value> {
+    device["attributes"].as_map().into_iter().flat_map(Map::values)
+}
+
+/// `nodeAllocatableResources` of a device: what it takes from the CPU and memory of its node.
+///
+/// See upstream: resource.validateNodeAllocatableResources
+fn validate_node_allocatable_resources(device: &FieldValue<'_>, errors: &mut ErrorList) {
+    for (name, resource) in device.get("nodeAllocatableResources").entries() {
+        if !matches!(name, "cpu" | "memory") && !is_huge_page(name) {
+            errors
+                .push(resource.with_value(&name.into()).invalid("must be a node allocatable resource name"));
+        }
+
+        let mapping = resource.get("mapping");
+        let overhead = resource.get("overhead");
+        if !mapping.is_set() && !overhead.is_set() {
+            errors.push(resource.required("at least one of mapping or overhead must be set"));
+        }
+        if mapping.is_set() {
+            validate_mapping(&mapping, &device.get("capacity"), errors);
+        }
+        if overhead.is_set() {
+            validate_overhead(&overhead, errors);
+        }
+    }
+}
+
+/// See upstream: resource.validateNodeAllocatableMapping
+fn validate_mapping(mapping: &FieldValue<'_>, capacities: &FieldValue<'_>, errors: &mut ErrorList) {
+    let key = mapping.get("capacityKey");
+    validate_capacity_key(&key, capacities, errors);
+
+    let of_capacity = mapping.get("capacityMultiplier");
+    if key.is_set() && !of_capacity.is_set() {
+        errors.push(of_capacity.required("capacityMultiplier is required when capacityKey is set"));
+    } else if key.is_set() && quantity(&of_capacity).sign() <= 0 {
+        errors.push(of_capacity.invalid("must be positive"));
+    }
+
+    let of_device = mapping.get("deviceMultiplier");
+    if of_device.is_set() && quantity(&of_device).sign() <= 0 {
+        errors.push(of_device.invalid("must be positive"));
+    }
+
+    if of_capacity.is_set() && !key.is_set() {
+        errors.push(key.required("capacityKey is required when capacityMultiplier is set"));
+    }
+    validate_union(mapping, &["capacityKey", "deviceMultiplier"], errors);
+}
+
+/// Optional name of one of the device's capacities.
+fn validate_capacity_key(key: &FieldValue<'_>, capacities: &FieldValue<'_>, errors: &mut ErrorList) {
+    if key.is_set() && key.is_empty() {
+        errors.push(key.invalid("capacityKey must not be an empty string"));
+    } else if key.is_set() && !capacities.key(key.text()).is_set() {
+        errors.push(key.not_found());
+    }
+}
+
+/// See upstream: resource.validateNodeAllocatableOverheadMapping
+fn validate_overhead(overhead: &FieldValue<'_>, errors: &mut ErrorList) {
+    let amounts = [overhead.get("perPod"), overhead.get("perContainer")];
+    if !amounts.iter().any(|amount| amount.is_set()) {
+        let detail = "at least one of perPod or perContainer must be set";
+        errors.push(overhead.with_value(&Value::from("")).invalid(detail));
+    }
+
+    for amount in amounts.iter().filter(|amount| quantity(amount).sign() < 0) {
+        errors.push(amount.invalid("must be non-negative"));
+    }
 }

@@ -1,8 +1,8 @@
 //! DeviceClass.
 
-use super::lists::validate_slice;
 use super::requests::{ITEMS_MAX, validate_device_configuration};
 use super::selectors::{gates_of_stored_selectors, validate_selectors};
+use super::validate_slice;
 use crate::feature_gates::FeatureGates;
 use crate::validation::pod::is_extended;
 use pintle_meta::KubernetesVersion;

@@ -1,10 +1,9 @@
 //! ResourceSlice.
 
 use super::allocation::validate_skip_node_operations;
-use super::attributes::has_lists;
-use super::device::{validate_device, validate_node_selection};
-use super::lists::{by_name, validate_map, validate_set};
+use super::device::{has_lists, validate_device, validate_node_selection};
 use super::names::{validate_label, validate_label_key, validate_pool_name};
+use super::{by_name, validate_map, validate_set};
 use crate::feature_gates::FeatureGates;
 use crate::validation::declarative::forbid_change;
 use crate::validation::pod::validate_csi_driver_name;

@@ -1,7 +1,7 @@
 //! Selectors of devices: CEL expressions on the variable `device`.
 
-use super::lists::validate_slice;
 use super::requests::{ITEMS_MAX, TEXT_MAX};
+use super::validate_slice;
 use crate::feature_gates::{FeatureGates, Gate, default_gates};
 use crate::validation::expressions::compatibility;
 use pintle_cel::{Environment, Fields, ObjectType, SizeEstimate, SizeOf, Type};

@@ -1,9 +1,7 @@
 //! Validation of scheduling.k8s.io.
 
 mod pod_group;
-mod policy;
 mod priority_class;
-mod workload;
 
 use pintle_schema::Validation;
 
@@ -12,7 +10,7 @@ pub(super) fn of(kind: &str) -> Option<Box<dyn Validation>> {
     Some(match kind {
         "PodGroup" => Box::new(pod_group::PodGroup),
         "PriorityClass" => Box::new(priority_class::PriorityClass),
-        "Workload" => Box::new(workload::Workload),
+        "Workload" => Box::new(pod_group::Workload),
         _ => return None,
     })
 }

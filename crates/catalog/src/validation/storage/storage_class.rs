@@ -1,12 +1,14 @@
 //! StorageClass. Its provisioner, parameters, reclaim policy and binding mode are immutable.
 
-use super::parameters::{validate_parameters, validate_provisioner};
-use super::topology::validate_allowed_topologies;
+use super::{validate_parameters, validate_provisioner};
 use crate::validation::node_labels::deprecation;
+use pintle_meta::{Value, names};
+use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
     validate_object_meta_update,
 };
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// storage.k8s.io StorageClass.
 #[derive(Debug)]
@@ -61,6 +63,61 @@ impl Validation for StorageClass {
         }
         warnings
     }
+}
+
+/// Errors for one duplicate term. kube-apiserver reports one for each other term that equals it.
+const DUPLICATES_MAX: usize = 10;
+
+/// Requirements of a term without their order: values by key.
+type Requirements<'v> = BTreeMap<&'v str, BTreeSet<&'v str>>;
+
+/// `allowedTopologies`, whose terms are unique.
+///
+/// Upstream: storage.validateAllowedTopologies, core.ValidateTopologySelectorTerm
+fn validate_allowed_topologies(terms: &FieldValue<'_>, errors: &mut ErrorList) {
+    let mut seen: HashMap<Requirements<'_>, usize> = HashMap::new();
+    for (term, value) in terms.items().zip(terms.list()) {
+        let expressions = term.get("matchLabelExpressions");
+        validate_label_requirements(&expressions, errors);
+
+        let occurrences = seen.entry(requirements(value)).or_default();
+        // kube-apiserver also compares with one empty term for each term of the list.
+        let duplicates = *occurrences + if expressions.is_empty() { terms.len() } else { 0 };
+        *occurrences += 1;
+        let duplicate = || expressions.with_value(&"".into()).duplicate();
+        errors.extend(std::iter::repeat_with(duplicate).take(duplicates.min(DUPLICATES_MAX)));
+    }
+}
+
+/// Upstream: core.validateTopologySelectorLabelRequirement
+fn validate_label_requirements(expressions: &FieldValue<'_>, errors: &mut ErrorList) {
+    let mut keys = Lookup::new();
+    for (expression, value) in expressions.items().zip(expressions.list()) {
+        let key = expression.get("key");
+        let values = expression.get("values");
+        if values.is_empty() {
+            errors.push(values.required(""));
+        }
+
+        let mut seen = Lookup::new();
+        for value in values.items() {
+            if !seen.add(value.text()) {
+                errors.push(value.duplicate());
+            }
+        }
+
+        errors.extend(key.each_invalid(names::qualified_name(key.text())));
+        if !keys.add(value.text_at(&["key"])) {
+            errors.push(key.duplicate());
+        }
+    }
+}
+
+fn requirements(term: &Value) -> Requirements<'_> {
+    let expressions = term.items_at(&["matchLabelExpressions"]).iter();
+    expressions
+        .map(|expression| (expression.text_at(&["key"]), expression.texts_at(&["values"]).collect()))
+        .collect()
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! VolumeAttributesClass. Its driver and parameters are immutable.
 
-use super::parameters::{validate_parameters, validate_provisioner};
+use super::{validate_parameters, validate_provisioner};
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,
 };

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::cells::tests::{check, check_default};
+use pintle_meta::value::parse;
 
 #[test]
 fn traffic_policies_default_by_type() {
@@ -56,4 +57,33 @@ fn cells_match_kube_apiserver() {
             (r#"{"spec":{"type":"Odd"}}"#, r#"["<none>","<unknown>","<none>"]"#),
         ],
     );
+}
+
+#[test]
+fn type_change_drops_unchanged_fields() {
+    let old = r#"{"type":"LoadBalancer","clusterIP":"a","clusterIPs":["a"],"ipFamilies":["IPv4"],"ports":[{"port":1,"nodePort":3}],
+            "externalTrafficPolicy":"Local","healthCheckNodePort":4,"allocateLoadBalancerNodePorts":true}"#;
+    for (spec, expected) in [
+        (
+            r#"{"type":"ClusterIP","clusterIP":"a","clusterIPs":["a"],"ipFamilies":["IPv4"],"ports":[{"port":1,"nodePort":3}],
+                    "externalTrafficPolicy":"Local","healthCheckNodePort":4,"allocateLoadBalancerNodePorts":true}"#,
+            r#"{"type":"ClusterIP","clusterIP":"a","clusterIPs":["a"],"ipFamilies":["IPv4"],"ports":[{"port":1}]}"#,
+        ),
+        (
+            r#"{"type":"ExternalName","clusterIP":"b","clusterIPs":["a"],"ipFamilies":["IPv4"],"ports":[{"port":1,"nodePort":9}],
+                    "externalTrafficPolicy":"Cluster"}"#,
+            r#"{"type":"ExternalName","clusterIP":"b","clusterIPs":["a"],"ports":[{"port":1,"nodePort":9}],
+                    "externalTrafficPolicy":"Cluster"}"#,
+        ),
+    ] {
+        let object = |spec: &str| {
+            let status = parse(br#"{"loadBalancer":{"ingress":[{"ip":"1.1.1.1"}]}}"#).unwrap();
+            Value::from([("spec", parse(spec.as_bytes()).unwrap()), ("status", status)])
+        };
+        let mut service = object(spec);
+
+        drop_type_dependent_fields(&mut service, &object(old));
+        assert_eq!(service["spec"], parse(expected.as_bytes()).unwrap());
+        assert_eq!(service["status"], parse(br#"{"loadBalancer":{}}"#).unwrap());
+    }
 }

@@ -1,26 +1,19 @@
 //! `openAPIV3Schema` of a CRD.
 
-mod completeness;
-mod condition;
 mod defaults;
-mod expressions;
-mod keywords;
-pub(super) mod lists;
-mod root;
+pub(super) mod keywords;
 mod rules;
 mod structural;
-pub(super) mod walk;
-
-pub(crate) use condition::non_structural_condition;
 
 use super::options::Options;
 use crate::cells::is_set;
 use crate::fields;
-use expressions::Expressions;
+use pintle_meta::field::aggregate;
 use pintle_meta::{FieldError, Value};
 use pintle_schema::Struct;
 use pintle_schema::structural::{Structural, has_unknown_members};
 use pintle_schema::validation::{ErrorList, FieldValue};
+use rules::Expressions;
 use std::sync::{Arc, LazyLock};
 
 /// Type of a schema in the storage version.
@@ -44,7 +37,7 @@ pub(super) fn validate_schema(
     }
 
     let errors_before = errors.len();
-    root::validate_root(&schema, has_status, errors);
+    validate_root(&schema, has_status, errors);
     let errors_after_root = errors.len();
 
     let kubernetes = options.compatibility.version();
@@ -121,7 +114,7 @@ pub(super) fn all_versions_specify_schema(spec: &Value) -> bool {
 
 /// Whether a schema has defaults.
 pub(super) fn has_defaults(schema: &Value) -> bool {
-    walk::schema_has(schema, &|schema| is_set(schema, &["default"]))
+    schema_has(schema, &|schema| is_set(schema, &["default"]))
 }
 
 /// Whether a schema uses extensions that need a structural schema.
@@ -137,7 +130,7 @@ pub(super) fn has_kubernetes_extensions(schema: &Value) -> bool {
         "x-kubernetes-validations",
     ];
     let has = |schema: &Value, name: &&str| schema.get(name).is_some_and(|value| !value.is_empty());
-    walk::schema_has(schema, &|schema| EXTENSIONS.iter().any(|name| has(schema, name)))
+    schema_has(schema, &|schema| EXTENSIONS.iter().any(|name| has(schema, name)))
 }
 
 /// Whether a stored schema is structural.
@@ -162,4 +155,129 @@ pub(super) fn has_unpruned_defaults(schema: &Value) -> bool {
 
     has_defaults(schema)
         && Structural::compile(schema).is_ok_and(|schema| is_searched(&schema) && is_unpruned(&schema))
+}
+
+/// Members that the root cannot have beside the status subresource, whose schema is `properties.status` alone. The
+/// first three are checked before the type.
+const FORBIDDEN: [&str; 22] = [
+    "id",
+    "$schema",
+    "$ref",
+    "nullable",
+    "default",
+    "enum",
+    "maxProperties",
+    "minProperties",
+    "allOf",
+    "oneOf",
+    "anyOf",
+    "not",
+    "additionalProperties",
+    "patternProperties",
+    "dependencies",
+    "additionalItems",
+    "definitions",
+    "x-kubernetes-embedded-resource",
+    "x-kubernetes-int-or-string",
+    "x-kubernetes-list-map-keys",
+    "x-kubernetes-list-type",
+    "x-kubernetes-map-type",
+];
+
+/// Other members, by their names in Go.
+const ALLOWED: &str = "Description Type Format Title Maximum ExclusiveMaximum Minimum ExclusiveMinimum MaxLength MinLength Pattern MaxItems MinItems UniqueItems MultipleOf Required Items Properties ExternalDocs Example XPreserveUnknownFields XValidations";
+
+/// Validates the root of a schema.
+///
+/// Upstream: apiextensions-apiserver/apis/apiextensions.validateCustomResourceDefinitionValidation
+fn validate_root(schema: &FieldValue<'_>, has_status: bool, errors: &mut ErrorList) {
+    if has_status {
+        validate_root_with_status(schema, errors);
+    }
+    if flag(schema, "nullable") {
+        errors.push(schema.get("nullable").forbidden("nullable cannot be true at the root"));
+    }
+}
+
+/// Only the first error is reported.
+fn validate_root_with_status(schema: &FieldValue<'_>, errors: &mut ErrorList) {
+    let is_set = |name: &&str| match schema.value().get(name).map(Value::plain) {
+        None | Some(Value::Null) => false,
+        Some(Value::Bool(false)) => matches!(*name, "default" | "additionalProperties" | "additionalItems"),
+        Some(Value::String(text)) => !text.is_empty() || *name == "default",
+        Some(_) => true,
+    };
+
+    let ty = text(schema, "type");
+    if !FORBIDDEN[..3].iter().any(&is_set) && !matches!(ty, "" | "object") {
+        let detail = r#"only "object" is allowed as the type at the root of the schema if the status subresource is enabled"#;
+        errors.push(schema.get("type").invalid(detail));
+    } else if FORBIDDEN.iter().any(&is_set) {
+        errors.push(schema.invalid(format!(
+            "only [{ALLOWED}] fields are allowed at the root of the schema if the status subresource is enabled"
+        )));
+    }
+}
+
+const CRD: &str = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.CustomResourceDefinition";
+
+/// Status, reason and message of the condition NonStructuralSchema for a CRD in v1; `None` if it has to have no such
+/// condition. Only CRDs that were created in v1beta1 have it: v1 rejects what it reports.
+///
+/// See upstream: nonstructuralschema.calculateCondition
+pub(crate) fn non_structural_condition(crd: &Value) -> Option<(&'static str, &'static str, String)> {
+    let crd = FieldValue::root(crd, fields::definition(CRD));
+    let mut errors = Vec::new();
+
+    let preserves_unknown = crd.get("spec.preserveUnknownFields");
+    if preserves_unknown.flag() {
+        errors.push(preserves_unknown.invalid("must be false"));
+    }
+
+    let versions = crd.get("spec.versions");
+    for version in versions.items() {
+        let schema = version.get("schema.openAPIV3Schema");
+        if !schema.is_set() {
+            continue;
+        }
+        if let Err(error) = Structural::compile(schema.value()) {
+            let name = version.value().text_at(&["name"]);
+            let message = format!("failed to check validation schema for version {name}: {error}");
+            return Some(("Unknown", "StructuralError", message));
+        }
+        errors.extend(structural::validate_structural(&schema));
+    }
+
+    if errors.is_empty() {
+        return None;
+    }
+    Some(("True", "Violations", aggregate(errors)))
+}
+
+/// Whether `predicate` holds for a schema, or for one in it.
+///
+/// See upstream: apiextensions.SchemaHas
+pub(super) fn schema_has(schema: &Value, predicate: &dyn Fn(&Value) -> bool) -> bool {
+    predicate(schema) || children(schema).any(|schema| schema_has(schema, predicate))
+}
+
+/// Calls `visit` with a schema and all in it.
+pub(super) fn each_schema<'a>(schema: &'a Value, visit: &mut dyn FnMut(&'a Value)) {
+    visit(schema);
+    children(schema).for_each(|schema| each_schema(schema, visit));
+}
+
+/// Schemas directly in a schema.
+fn children(schema: &Value) -> impl Iterator<Item = &Value> {
+    let member = |name: &str| schema.get(name);
+    let lists =
+        ["items", "allOf", "anyOf", "oneOf"].into_iter().filter_map(member).filter_map(Value::as_list);
+    let single = ["items", "not", "additionalProperties", "additionalItems"].into_iter().filter_map(member);
+    let maps =
+        ["properties", "patternProperties", "definitions", "dependencies"].into_iter().filter_map(member);
+
+    let in_lists = lists.flat_map(|list| list.iter());
+    let in_maps = maps.filter_map(Value::as_map).flat_map(|map| map.values());
+    // Instead of a schema, some members can be a list or a boolean.
+    in_lists.chain(single).chain(in_maps).filter(|schema| schema.as_map().is_some())
 }

@@ -1,8 +1,7 @@
 //! Rules of structural schemas: each value has one type, which is outside of `allOf`, `anyOf`, `oneOf` and `not`.
 
-use super::{as_schema, completeness, flag, has, text};
-use pintle_meta::regexp;
-use pintle_meta::{FieldError, Value};
+use super::{as_schema, flag, has, text};
+use pintle_meta::{FieldError, Value, regexp};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Position of a schema.
@@ -19,7 +18,7 @@ enum Level {
 pub(super) fn validate_structural(schema: &FieldValue<'_>) -> Vec<FieldError> {
     let mut errors = ErrorList::new();
     validate_structural_invariants(schema, Level::Root, &mut errors);
-    completeness::validate_structural_completeness(schema, &mut errors);
+    validate_structural_completeness(schema, &mut errors);
 
     let mut errors = errors.into_vec();
     errors.sort_by_cached_key(ToString::to_string);
@@ -243,5 +242,58 @@ fn validate_nested_value_validation(schema: &FieldValue<'_>, skips: Skips, error
     }
     if schema.value().get("x-kubernetes-validations").is_some_and(|rules| !rules.is_empty()) {
         errors.push(schema.get("x-kubernetes-validations").forbidden("must be empty to be structural"));
+    }
+}
+
+/// Each value that is restricted in `allOf`, `anyOf`, `oneOf` or `not` must also be declared outside of them.
+///
+/// See upstream: apiserver/schema.validateStructuralCompleteness
+fn validate_structural_completeness(schema: &FieldValue<'_>, errors: &mut ErrorList) {
+    validate_value_validation_completeness(schema, schema, errors);
+}
+
+/// Restrictions in `rules` of the value that `declared` describes.
+///
+/// See upstream: apiserver/schema.validateValueValidationCompleteness
+fn validate_value_validation_completeness(
+    rules: &FieldValue<'_>,
+    declared: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
+    for name in ["allOf", "anyOf", "oneOf"] {
+        if has(rules, name) {
+            let junctor = rules.get(name);
+            junctor.items().for_each(|rule| validate_nested_completeness(&rule, declared, errors));
+        }
+    }
+    if has(rules, "not") {
+        validate_nested_completeness(&rules.get("not"), declared, errors);
+    }
+}
+
+/// See upstream: apiserver/schema.validateNestedValueValidationCompleteness
+fn validate_nested_completeness(rule: &FieldValue<'_>, declared: &FieldValue<'_>, errors: &mut ErrorList) {
+    if errors.is_full() {
+        return;
+    }
+    if !declared.is_set() {
+        errors.push(declared.required(format!("because it is defined in {}", rule.path())));
+        return;
+    }
+
+    validate_value_validation_completeness(rule, declared, errors);
+    if has(rule, "items") {
+        as_schema(&rule.get("items"), |rule| {
+            as_schema(&declared.get("items"), |declared| {
+                validate_nested_completeness(rule, declared, errors)
+            });
+        });
+    }
+    if has(rule, "properties") {
+        let rules = rule.get("properties");
+        let properties = declared.get("properties");
+        rules
+            .entries()
+            .for_each(|(name, rule)| validate_nested_completeness(&rule, &properties.key(name), errors));
     }
 }

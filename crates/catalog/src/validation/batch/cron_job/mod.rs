@@ -1,10 +1,9 @@
 //! CronJob.
 
 mod schedule;
-mod time_zone;
 
 use super::job::{job_warnings, validate_job_spec, validate_scheduling_update};
-use crate::validation::apps::warnings::name_warning;
+use crate::validation::apps::name_warning;
 use crate::validation::pod::PodOptions;
 use pintle_meta::Object;
 use pintle_schema::validation::{
@@ -95,7 +94,7 @@ fn validate_cron_job_spec(
     validate_nonnegative_field(&spec.get("startingDeadlineSeconds"), errors);
 
     if time_zone.is_set() && old.is_none_or(|old| old.get("timeZone").value() != time_zone.value()) {
-        time_zone::validate_time_zone(&time_zone, errors);
+        schedule::validate_time_zone(&time_zone, errors);
     }
 
     let policy = spec.get("concurrencyPolicy");

@@ -3,10 +3,10 @@
 //!
 //! Each rule applies only if the update changes its fields, so that an invalid old status does not block updates.
 
-use super::status::{has_condition, is_condition_true, is_job_finished, validate_uncounted_pods};
 use super::{indexes, spec};
 use crate::feature_gates::{FeatureGates, Gate};
-use crate::validation::apps::counts::non_negative_each;
+use crate::validation::apps::non_negative_each;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Status of `job` as an update of that of `old`.
@@ -277,6 +277,43 @@ impl StatusUpdate<'_> {
             && !self.spec.get("suspend").flag()
         {
             errors.push(start_time.invalid("field is immutable for unsuspended job once set"));
+        }
+    }
+}
+
+/// Whether the condition of this type is true.
+pub(super) fn is_condition_true(status: &FieldValue<'_>, condition: &str) -> bool {
+    has_condition(status, condition, "True")
+}
+
+/// Whether the condition of this type has this status.
+fn has_condition(status: &FieldValue<'_>, condition: &str, wanted: &str) -> bool {
+    let conditions = status.get("conditions");
+    let mut conditions = conditions.list().iter();
+    conditions.any(|found| found.text_at(&["type"]) == condition && found.text_at(&["status"]) == wanted)
+}
+
+/// Whether the job is complete or failed.
+fn is_job_finished(status: &FieldValue<'_>) -> bool {
+    is_condition_true(status, "Complete") || is_condition_true(status, "Failed")
+}
+
+/// Terminated pods that are not counted yet: each uid is in one list, once.
+///
+/// Upstream: batch.validateJobStatus
+fn validate_uncounted_pods(status: &FieldValue<'_>, errors: &mut ErrorList) {
+    let uncounted = status.get("uncountedTerminatedPods");
+    let mut seen = Lookup::new();
+    let succeeded = uncounted.get("succeeded");
+    let failed = uncounted.get("failed");
+
+    for list in [&succeeded, &failed] {
+        for uid in list.items() {
+            if uid.text().is_empty() {
+                errors.push(uid.invalid("must not be empty"));
+            } else if !seen.add(uid.text()) {
+                errors.push(uid.duplicate());
+            }
         }
     }
 }

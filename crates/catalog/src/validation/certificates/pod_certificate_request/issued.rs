@@ -1,7 +1,6 @@
 //! The certificate of an issued PodCertificateRequest: it has the requested key, and the times of the status.
 
-use super::HOUR;
-use super::key::requested_key;
+use super::{HOUR, requested_key};
 use crate::validation::certificates::pkcs10::parse_certificate_der;
 use pintle_meta::{FieldError, Value};
 use pintle_schema::structural::Format;

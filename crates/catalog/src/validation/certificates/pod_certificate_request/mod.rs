@@ -1,15 +1,16 @@
 //! PodCertificateRequest: a kubelet asks a signer for the certificate of a pod. Its spec is immutable.
 
 mod issued;
-mod key;
-mod status;
 
-use super::signer_name::validate_signer_name;
-use pintle_meta::names;
+use super::validate_signer_name;
+use crate::validation::certificates::certificate_signing_request::decode_bytes;
+use crate::validation::certificates::pkcs10::parse_request_der;
+use pintle_meta::{FieldError, names};
 use pintle_schema::validation::{
-    ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
-    validate_object_meta_update,
+    ErrorList, FieldValue, Validation, ValidationContext, validate_conditions, validate_immutable_field,
+    validate_object_meta, validate_object_meta_update,
 };
+use pintle_x509::{Algorithm, CertificateRequest, Curve, Hash, PublicKey};
 use std::ops::RangeInclusive;
 
 const HOUR: i64 = 60 * 60;
@@ -49,7 +50,7 @@ impl Validation for PodCertificateRequest {
             errors.push(lifetime.invalid(detail));
         }
 
-        if let Err(error) = key::validate_proof_of_possession(&spec) {
+        if let Err(error) = validate_proof_of_possession(&spec) {
             errors.push(error);
         }
     }
@@ -68,7 +69,7 @@ impl Validation for PodCertificateRequest {
         if ctx.subresource != "status" {
             validate_immutable_field(&object.get("spec"), &old.get("spec"), errors);
         } else if errors.len() == errors_before {
-            status::validate_status_update(object, old, ctx.now_unix_seconds, errors);
+            validate_status_update(object, old, ctx.now_unix_seconds, errors);
         }
     }
 }
@@ -112,4 +113,173 @@ pub(in crate::validation) fn validate_user_annotations(annotations: &FieldValue<
     if size > ANNOTATIONS_MAX {
         errors.push(annotations.too_long(ANNOTATIONS_MAX));
     }
+}
+
+/// Bytes of a certificate request, a key or a signature.
+const DER_MAX: usize = 10 * 1024;
+
+const UNKNOWN_TYPE: &str = "unknown public key type; supported types are Ed25519, ECDSA, and RSA";
+const NOT_A_KEY: &str = "must be a valid PKIX-serialized public key";
+
+/// Validates the key of a request, and the proof that the requester has its private part.
+///
+/// A signed certificate request, or the older form: a key, and its signature of the pod's UID.
+fn validate_proof_of_possession(spec: &FieldValue<'_>) -> Result<(), FieldError> {
+    let request = spec.get("stubPKCS10Request");
+    let key = spec.get("pkixPublicKey");
+    let proof = spec.get("proofOfPossession");
+
+    match (request.is_empty(), key.is_empty(), proof.is_empty()) {
+        (false, true, true) => validate_stub_pkcs10_request(&request),
+        (true, false, false) => validate_deprecated_pkix_public_key(&key, &proof, spec.get("podUID").text()),
+        _ => {
+            let detail =
+                "exactly one of (stubPKCS10Request) or (pkixPublicKey, proofOfPossession) must be set";
+            Err(spec.invalid_without_value(detail))
+        }
+    }
+}
+
+/// The key to be certified.
+fn requested_key(spec: &FieldValue<'_>) -> Result<PublicKey, FieldError> {
+    let request = spec.get("stubPKCS10Request");
+    if !request.is_empty() {
+        return Ok(parse_request(&request)?.key);
+    }
+
+    let key = spec.get("pkixPublicKey");
+    PublicKey::parse(&decode_bytes(&key)).map_err(|_| key.invalid_without_value(NOT_A_KEY))
+}
+
+/// Upstream: certificates.validateStubPKCS10Request
+fn validate_stub_pkcs10_request(field: &FieldValue<'_>) -> Result<(), FieldError> {
+    let request = parse_request(field)?;
+    if request.key == PublicKey::Unsupported {
+        return Err(field.invalid_without_value(UNKNOWN_TYPE));
+    }
+    check_key_strength(&request.key, field, "P256, P384, or P521")?;
+    request.check_signature().map_err(|_| field.invalid_without_value("invalid signature"))
+}
+
+/// Upstream: certificates.validateDeprecatedPKIXPublicKey
+fn validate_deprecated_pkix_public_key(
+    key_field: &FieldValue<'_>,
+    proof: &FieldValue<'_>,
+    uid: &str,
+) -> Result<(), FieldError> {
+    let der = decode_limited(key_field)?;
+    let signature = decode_limited(proof)?;
+    let key = PublicKey::parse(&der).map_err(|_| key_field.invalid(NOT_A_KEY))?;
+    // kube-apiserver accepts P521 here too, but does not say so.
+    check_key_strength(&key, key_field, "P256 or P384")?;
+
+    let message = uid.as_bytes();
+    let is_verified = match key {
+        PublicKey::Ed25519(_) => key.verify(Algorithm::Ed25519, message, &signature).is_ok(),
+        PublicKey::Ecdsa { .. } => key.verify(Algorithm::Ecdsa(Hash::Sha256), message, &signature).is_ok(),
+        PublicKey::Rsa { .. } => key.verifies_pss(Hash::Sha256, message, &signature),
+        PublicKey::Unsupported => return Err(key_field.invalid(UNKNOWN_TYPE)),
+    };
+    if !is_verified {
+        return Err(proof.invalid_without_value("could not verify proof-of-possession signature"));
+    }
+    Ok(())
+}
+
+/// `curves` names the allowed ones in the error.
+fn check_key_strength(key: &PublicKey, field: &FieldValue<'_>, curves: &str) -> Result<(), FieldError> {
+    match key {
+        PublicKey::Ecdsa { curve: Curve::P224, .. } => {
+            let detail = format!("elliptic public keys must use curve {curves}");
+            Err(FieldError::invalid(field.path(), &"curve P-224".into(), detail))
+        }
+        PublicKey::Rsa { modulus, .. } if !matches!(modulus.len() * 8, 3072 | 4096) => {
+            let size = format!("{}-bit modulus", modulus.len() * 8);
+            let detail = "RSA keys must have modulus size 3072 or 4096";
+            Err(FieldError::invalid(field.path(), &size.into(), detail))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn parse_request(field: &FieldValue<'_>) -> Result<CertificateRequest, FieldError> {
+    parse_request_der(&decode_limited(field)?)
+        .ok_or_else(|| field.invalid_without_value("must be a valid PKCS#10 CSR"))
+}
+
+fn decode_limited(field: &FieldValue<'_>) -> Result<Vec<u8>, FieldError> {
+    let der = decode_bytes(field);
+    if der.len() > DER_MAX { Err(field.too_long(DER_MAX)) } else { Ok(der) }
+}
+
+const OUTCOMES: [&str; 3] = ["Issued", "Denied", "Failed"];
+
+/// Fields that only an issued request has.
+const CERTIFICATE_FIELDS: [&str; 4] = ["certificateChain", "notBefore", "beginRefreshAt", "notAfter"];
+
+/// The status changes once, to Issued, Denied or Failed.
+///
+/// Upstream: certificates.ValidatePodCertificateRequestStatusUpdate
+fn validate_status_update(
+    request: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    now_unix_seconds: i64,
+    errors: &mut ErrorList,
+) {
+    let status = request.get("status");
+    let old_status = old.get("status");
+
+    let errors_before = errors.len();
+    validate_single_outcome(&status.get("conditions"), errors);
+    validate_conditions(&status.get("conditions"), errors);
+    if errors.len() > errors_before {
+        return;
+    }
+
+    let has_changed = !status.is_equal(&old_status);
+    let has_certificate = CERTIFICATE_FIELDS.iter().any(|member| !status.get(member).is_empty());
+    let detail = match (outcome(&old_status), outcome(&status)) {
+        (Some(_), _) if has_changed => "immutable after PodCertificateRequest is issued, denied, or failed",
+        (None, Some("Issued")) => {
+            issued::validate_certificate(request, now_unix_seconds, errors);
+            return;
+        }
+        (None, Some(_)) if has_certificate => {
+            "non-condition status fields must be empty when denying or failing the PodCertificateRequest"
+        }
+        (None, None) if has_changed => {
+            r#"status is immutable unless transitioning to "Issued", "Denied", or "Failed""#
+        }
+        _ => return,
+    };
+    errors.push(status.invalid_without_value(detail));
+}
+
+/// At most one condition, which is true.
+fn validate_single_outcome(conditions: &FieldValue<'_>, errors: &mut ErrorList) {
+    let mut has_outcome = false;
+    for (index, condition) in conditions.list().iter().enumerate() {
+        // kube-apiserver has a dot before the index.
+        let path = |member: &str| format!("{}.[{index}].{member}", conditions.path());
+        let ty = &condition["type"];
+        if !OUTCOMES.contains(&condition.text_at(&["type"])) {
+            errors.push(FieldError::not_supported(path("type"), ty, &OUTCOMES));
+            continue;
+        }
+
+        if has_outcome {
+            let detail = r#"There may be at most one condition with type "Issued", "Denied", or "Failed""#;
+            errors.push(FieldError::invalid(path("type"), ty, detail));
+        }
+        has_outcome = true;
+        if condition.text_at(&["status"]) != "True" {
+            errors.push(FieldError::not_supported(path("status"), &condition["status"], &["True"]));
+        }
+    }
+}
+
+fn outcome<'a>(status: &FieldValue<'a>) -> Option<&'a str> {
+    let conditions = status.value().items_at(&["conditions"]).iter();
+    let true_conditions = conditions.filter(|condition| condition.text_at(&["status"]) == "True");
+    true_conditions.map(|condition| condition.text_at(&["type"])).find(|ty| OUTCOMES.contains(ty))
 }

@@ -8,16 +8,15 @@
 //! status                --> status
 //! ```
 
-mod annotations;
 mod change;
-mod ephemeral;
-mod gated;
 mod resize;
 mod status;
 #[cfg(test)]
 mod tests;
 
 use crate::validation::pod::{self, PodOptions};
+use pintle_meta::field::go_quote;
+use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,
 };
@@ -68,7 +67,7 @@ impl Validation for Pod {
             validate_pod_metadata_and_spec(object, ctx, &options, errors);
         }
         if ctx.subresource != "resize" {
-            annotations::validate_pod_specific_annotation_updates(object, old, errors);
+            validate_pod_specific_annotation_updates(object, old, errors);
             let spec = object.get("spec");
             pod::validate_pod_specific_annotations(
                 &object.get("metadata").get("annotations"),
@@ -80,7 +79,7 @@ impl Validation for Pod {
 
         match ctx.subresource {
             "status" => status::validate_pod_status_update(object, old, ctx.gates, errors),
-            "ephemeralcontainers" => ephemeral::validate_pod_ephemeral_containers_update(object, old, errors),
+            "ephemeralcontainers" => validate_pod_ephemeral_containers_update(object, old, errors),
             "resize" => resize::validate_pod_resize(object, old, ctx.gates, errors),
             _ => change::validate_pod_spec_update(&object.get("spec"), &old_spec, &options, errors),
         }
@@ -144,5 +143,79 @@ fn update_forbidden(pod: &FieldValue<'_>, subresource: &str) -> Option<&'static 
         "resize" if is_mirror() => Some("static pods cannot be resized"),
         "resize" if pod.get("spec.os.name").text() == "windows" => Some("windows pods cannot be resized"),
         _ => None,
+    }
+}
+
+const APP_ARMOR: &str = "container.apparmor.security.beta.kubernetes.io/";
+
+/// Some annotations of a pod are immutable. Returns errors for changed annotations, then for new ones.
+///
+/// Upstream: core.ValidatePodSpecificAnnotationUpdates
+fn validate_pod_specific_annotation_updates(
+    pod: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
+    let annotations = pod.get("metadata.annotations");
+    let old_annotations = old.get("metadata.annotations");
+    if annotations.value() == old_annotations.value() {
+        return;
+    }
+
+    for (key, old_value) in old_annotations.entries() {
+        let value = annotations.key(key);
+        if value.value() != old_value.value()
+            && let Some(name) = description(key)
+        {
+            errors.push(value.forbidden(format!("may not remove or update {name}")));
+        }
+    }
+
+    for (key, value) in annotations.entries() {
+        if !old_annotations.key(key).is_set()
+            && let Some(name) = description(key)
+        {
+            errors.push(value.forbidden(format!("may not add {name}")));
+        }
+    }
+}
+
+/// Name of the annotation in errors; `None` if it can change.
+fn description(key: &str) -> Option<&'static str> {
+    if key.starts_with(APP_ARMOR) {
+        Some("AppArmor annotations")
+    } else if key == MIRROR {
+        Some("mirror pod annotation")
+    } else {
+        None
+    }
+}
+
+/// Validates an update of the ephemeral containers of the pod `old`. They can be added, but not changed or removed.
+///
+/// Upstream: core.ValidatePodEphemeralContainersUpdate
+fn validate_pod_ephemeral_containers_update(
+    pod: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    errors: &mut ErrorList,
+) {
+    let containers = pod.get("spec.ephemeralContainers");
+    let old_containers = old.get("spec.ephemeralContainers");
+    // Patches may reorder them. Of duplicate names the last one counts.
+    let indexes = Lookup::last(containers.list().iter().map(|container| container.text_at(&["name"])));
+
+    for old_container in old_containers.items() {
+        let name = old_container.get("name");
+        let quoted = go_quote(name.text());
+        let container = indexes.get(name.text()).map(|index| containers.item(index));
+        let detail = match container {
+            None => format!("existing ephemeral containers {quoted} may not be removed\n"),
+            Some(container) if !container.is_equal(&old_container) => {
+                let difference = container.difference(&old_container);
+                format!("existing ephemeral containers {quoted} may not be changed\n{difference}")
+            }
+            Some(_) => continue,
+        };
+        errors.push(containers.forbidden(detail));
     }
 }

@@ -1,7 +1,6 @@
 //! Updates of a service: the primary cluster IP and family are immutable, the secondary ones can be added and removed.
 
-use super::policies::needs_health_check;
-use super::{is_headless, service_type};
+use super::{is_headless, needs_health_check, service_type};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Detail of errors for fields that are set once.

@@ -1,6 +1,6 @@
 //! Probes and lifecycle hooks of containers.
 
-use super::ports::validate_port_number;
+use super::validate_port_number;
 use crate::fields::definition;
 use crate::validation::pod::steps::{optional_enum, required};
 use pintle_meta::{Value, names};

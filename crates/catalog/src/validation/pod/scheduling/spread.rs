@@ -1,8 +1,7 @@
 //! `topologySpreadConstraints`.
 
 use super::super::PodOptions;
-use super::label_keys;
-use super::ratchet::ratcheted;
+use super::{ratcheted, validate_merged_label_keys, validate_unmerged_label_keys};
 use crate::feature_gates::Gate;
 use pintle_meta::Value;
 use pintle_schema::Lookup;
@@ -48,20 +47,20 @@ pub(in crate::validation::pod) fn validate_topology_spread_constraints(
 /// The gates decide whether the selector has the requirements of the keys already. An update may keep the other form.
 fn validate_match_label_keys(constraint: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
     if !options.gates.is_enabled(Gate::MatchLabelKeysInPodTopologySpread) {
-        label_keys::validate_unmerged_label_keys(constraint, errors);
+        validate_unmerged_label_keys(constraint, errors);
     } else if options.gates.is_enabled(Gate::MatchLabelKeysInPodTopologySpreadSelectorMerge) {
         let rule = |lenient: bool, errors: &mut ErrorList| validate_keys(constraint, lenient, errors);
         ratcheted(options, merged_key_errors, rule, errors);
     } else if options.old_fails(unmerged_key_errors) {
-        label_keys::validate_merged_label_keys(constraint, errors);
+        validate_merged_label_keys(constraint, errors);
     } else {
-        label_keys::validate_unmerged_label_keys(constraint, errors);
+        validate_unmerged_label_keys(constraint, errors);
     }
 }
 
 fn unmerged_key_errors(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     for constraint in spec.get("topologySpreadConstraints").items() {
-        label_keys::validate_unmerged_label_keys(&constraint, errors);
+        validate_unmerged_label_keys(&constraint, errors);
     }
 }
 
@@ -79,9 +78,9 @@ fn selector_errors(spec: &FieldValue<'_>, errors: &mut ErrorList) {
 
 fn validate_keys(constraint: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {
     if lenient {
-        label_keys::validate_unmerged_label_keys(constraint, errors);
+        validate_unmerged_label_keys(constraint, errors);
     } else {
-        label_keys::validate_merged_label_keys(constraint, errors);
+        validate_merged_label_keys(constraint, errors);
     }
 }
 
