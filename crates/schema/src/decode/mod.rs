@@ -4,7 +4,6 @@
 //! Unknown and duplicate fields are collected. After a type error decoding continues, as in Go, so that the first error
 //! is the one that kube-apiserver reports.
 
-mod builder;
 mod conform;
 mod errors;
 mod mark;
@@ -12,23 +11,22 @@ mod normal;
 mod open;
 pub mod raw;
 mod regular;
-mod source;
 pub(crate) mod special;
 mod walk;
 
-pub(crate) use builder::StructBuilder;
 pub(crate) use normal::zero_of;
 pub(crate) use normal::{Slots, assemble, assemble_set, printed};
 pub use normal::{set_field, zero};
 pub use open::{in_name_order, stored};
 pub(crate) use open::{remove_malformed, sorted};
+pub(crate) use regular::StructBuilder;
 
 use crate::types::{Special, Struct};
+use conform::ValueSource;
 use errors::{DecodeErrors, ErrorStyle};
 use pintle_meta::value::{ParseError, check_depth, parse, replace_invalid_text, syntax_error};
 use pintle_meta::{Str, Value};
 use serde::de::DeserializeSeed;
-use source::ValueSource;
 use walk::StructSeed;
 
 /// Document in canonical form, and its strict errors.

@@ -1,15 +1,22 @@
 //! Server-side apply (KEP-555). The applied configuration has the fields that its manager wants to own. They are merged
 //! into the object. Fields that the manager dropped are removed unless others own them. Different values of fields that
 //! others own are conflicts.
+//!
+//! Upgrade from client-side apply: server-side apply can change the fields in kubectl's last-applied annotation without
+//! a conflict, and updates the annotation, so that client-side apply still works.
 
 use super::change::{ChangedFields, Changes, Conflicts, Live, ManagedFieldsError, Write, reconcile_all};
-use super::check::Duplicates;
-use super::compare::NewDocument;
+use super::check::{self, Duplicates};
+use super::compare::{self, NewDocument};
 use super::managers::{ManagedFields, ManagedSet, Manager};
 use super::merge::merge;
 use super::prune::prune;
 use super::update::created;
-use super::{check, compare, fields_of, last_applied, unowned};
+use super::{Comparison, FieldSet, PathElement, fields_of, unowned};
+use crate::decode::sorted;
+use crate::validation::object_meta::ANNOTATIONS_MAX;
+use pintle_meta::field::go_quote;
+use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Object, ObjectMut, Value};
 
 /// Manager of fields that existed before the first apply.
@@ -86,8 +93,8 @@ pub fn apply(
 
     let applied = match merge_and_prune(write, &live, config, &managers, force) {
         // kubectl takes over the fields of its client-side apply without a conflict.
-        Err(ApplyError::Conflict(conflicts)) if write.manager == last_applied::KUBECTL_MANAGER => {
-            let conflicts = conflicts.without(&last_applied::last_applied_fields(write, &live_object));
+        Err(ApplyError::Conflict(conflicts)) if write.manager == KUBECTL_MANAGER => {
+            let conflicts = conflicts.without(&last_applied_fields(write, &live_object));
             if !conflicts.is_empty() {
                 return Err(ApplyError::Conflict(conflicts));
             }
@@ -97,8 +104,8 @@ pub fn apply(
     };
     let mut applied = applied?;
 
-    if write.manager == last_applied::KUBECTL_MANAGER {
-        last_applied::update_last_applied(&mut applied.document, &live_object, config);
+    if write.manager == KUBECTL_MANAGER {
+        update_last_applied(&mut applied.document, &live_object, config);
     }
 
     let is_changed =
@@ -179,4 +186,156 @@ fn existing_fields_error(write: &Write<'_>, live: &Value, error: ManagedFieldsEr
 fn object_gvknn(config: &Value) -> String {
     let kind = config.group_version_kind().map(|kind| kind.to_string()).unwrap_or_default();
     format!("{}/{}; {kind}", config.namespace(), config.name())
+}
+
+/// Bytes of the conflicts that are listed. In a deep object, each one has a long path.
+const LISTED_BYTES_MAX: usize = 4 * 1024 * 1024;
+
+/// Field that another manager owns. It is shown in the text of an apply conflict.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Conflict {
+    /// The manager in the format of messages: `"kubectl" with subresource "status" using v1`.
+    pub manager: String,
+    /// Field path: `.spec.containers[name="c"].image`.
+    pub path: String,
+}
+
+impl Conflicts {
+    /// The conflicts, grouped by manager, up to a limited size.
+    pub fn each(&self) -> Vec<Conflict> {
+        let mut conflicts = Vec::new();
+        self.visit_listed(|manager, path| conflicts.push(Conflict { manager: manager_text(manager), path }));
+        conflicts
+    }
+
+    /// The number of conflicts, and [`Conflicts::each`], in one text.
+    pub fn text(&self) -> String {
+        let mut lines = Vec::new();
+        let mut previous = None;
+        let count = self.visit_listed(|manager, path| {
+            if previous != Some(manager) {
+                lines.push(format!("conflicts with {}:", manager_text(manager)));
+                previous = Some(manager);
+            }
+            lines.push(format!("- {path}"));
+        });
+
+        if count == 1
+            && let [conflict] = &self.each()[..]
+        {
+            return format!(
+                "Apply failed with 1 conflict: conflict with {}: {}",
+                conflict.manager, conflict.path
+            );
+        }
+        format!("Apply failed with {count} conflicts: {}", lines.join("\n"))
+    }
+
+    /// Calls `visit` with the manager and the path of the first conflicts. Returns the number of all conflicts.
+    fn visit_listed<'a>(&'a self, mut visit: impl FnMut(&'a Manager, String)) -> usize {
+        let mut count = 0;
+        let mut size = 0;
+        for (manager, fields) in &self.0 {
+            fields.each_path(&mut |path| {
+                count += 1;
+                if size < LISTED_BYTES_MAX {
+                    let path = path_text(path);
+                    size += manager.name.len() + path.len();
+                    visit(manager, path);
+                }
+            });
+        }
+        count
+    }
+
+    /// Conflicts that are not in `allowed`.
+    #[must_use]
+    pub(super) fn without(self, allowed: &FieldSet) -> Conflicts {
+        let remaining = self.0.into_iter().map(|(manager, fields)| (manager, fields.difference(allowed)));
+        Conflicts(remaining.filter(|(_, fields)| !fields.is_empty()).collect())
+    }
+
+    /// Whether there are no conflicts.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+fn path_text(path: &[PathElement]) -> String {
+    path.iter().map(ToString::to_string).collect()
+}
+
+fn manager_text(manager: &Manager) -> String {
+    let mut text = go_quote(&manager.name);
+    if !manager.subresource.is_empty() {
+        text.push_str(&format!(" with subresource {}", go_quote(&manager.subresource)));
+    }
+    if !manager.applies {
+        text.push_str(&format!(" using {}", manager.api_version));
+    }
+    text
+}
+
+/// The only manager that upgrades.
+const KUBECTL_MANAGER: &str = "kubectl";
+/// Annotation of client-side apply.
+const ANNOTATION: &str = "kubectl.kubernetes.io/last-applied-configuration";
+
+/// Fields in the annotation whose values did not change since; none if the annotation is invalid.
+fn last_applied_fields(write: &Write<'_>, live: &Value) -> FieldSet {
+    let applied = annotation_text(live).and_then(|text| parse(text.as_bytes()).ok());
+    let is_comparable =
+        |applied: &Value| applied.api_version() == write.api_version && applied.kind() == live.kind();
+    let Some(applied) = applied.filter(is_comparable) else {
+        return FieldSet::new();
+    };
+    if check::check(write.schema, &applied, Duplicates::Rejected).is_err() {
+        return FieldSet::new();
+    }
+
+    let Ok(comparison) = Comparison::of(write.schema, &applied, live) else { return FieldSet::new() };
+    fields_of(write.schema, &applied)
+        .difference(&comparison.modified)
+        .difference(&comparison.added)
+        .difference(&comparison.removed)
+}
+
+/// Updates the annotation, if there is one, to the applied configuration.
+fn update_last_applied(document: &mut Option<Value>, live: &Value, config: &Value) {
+    let object = document.as_ref().unwrap_or(live);
+    if annotation_text(object).is_none() {
+        return;
+    }
+
+    let mut annotations = object.annotations().cloned().unwrap_or_default();
+    annotations.remove(ANNOTATION);
+
+    let config = config_text(config);
+    let size: usize =
+        annotations.iter().map(|(key, value)| key.len() + value.as_str().unwrap_or_default().len()).sum();
+    // An annotation that would exceed the size limit of all annotations is dropped.
+    if size + ANNOTATION.len() + config.len() <= ANNOTATIONS_MAX {
+        annotations.insert(ANNOTATION, config);
+    }
+
+    if object.annotations() == Some(&annotations) {
+        return;
+    }
+
+    let mut object = object.clone();
+    object.set_meta("annotations", annotations);
+    *document = Some(object);
+}
+
+fn annotation_text(object: &Value) -> Option<&str> {
+    object.annotations()?.get(ANNOTATION)?.as_str().filter(|text| !text.is_empty())
+}
+
+/// JSON of the configuration without the annotation, as kube-apiserver encodes unstructured objects.
+fn config_text(config: &Value) -> String {
+    let mut config = config.clone();
+    config.take_at(&["metadata", "annotations", ANNOTATION]);
+    let mut text = to_json(&sorted(&config).unwrap_or(config));
+    text.push(b'\n');
+    String::from_utf8_lossy(&text).into_owned()
 }

@@ -1,8 +1,13 @@
 //! Type check of applied configurations. Like structured-merge-diff's typed.Validate.
+//!
+//! Errors show values as kube-apiserver prints structured-merge-diff's `value.Value`.
 
+use super::PathElement;
 use super::shape::{FieldType, Scalar, Shape, item_element};
-use super::{PathElement, go_text};
+use crate::patch::strategic::go_map_text;
 use crate::types::{ListMarker, ListType, Struct};
+use crate::yaml::format_float_shortest;
+use pintle_meta::field::go_quote;
 use pintle_meta::{Map, Value};
 use std::collections::BTreeSet;
 
@@ -28,7 +33,7 @@ pub(super) fn check(ty: &Struct, document: &Value, duplicates: Duplicates) -> Re
     match document {
         Value::Map(map) => errors.members(Shape::Struct(ty), map),
         Value::Null => {}
-        other => errors.add(format!("expected map, got {}", go_text::unstructured_text(other))),
+        other => errors.add(format!("expected map, got {}", unstructured_text(other))),
     }
 
     match &errors.messages[..] {
@@ -75,11 +80,9 @@ impl TypeErrors {
             (_, Value::Null) | (Shape::Any, _) => {}
             (Shape::Scalar(scalar), value) => self.scalar(scalar, value),
             (Shape::List(ty), Value::List(list)) => self.items(ty, list),
-            (Shape::List(_), other) => {
-                self.add(format!("expected list, got {}", go_text::unstructured_text(other)))
-            }
+            (Shape::List(_), other) => self.add(format!("expected list, got {}", unstructured_text(other))),
             (shape, Value::Map(map)) => self.members(shape, map),
-            (_, other) => self.add(format!("expected map, got {}", go_text::unstructured_text(other))),
+            (_, other) => self.add(format!("expected map, got {}", unstructured_text(other))),
         }
     }
 
@@ -91,9 +94,9 @@ impl TypeErrors {
         let text = match scalar {
             Scalar::Anything => return,
             Scalar::Number => format!("expected numeric (int or float), got {}", value.go_type()),
-            Scalar::Text => format!("expected string, got {}", go_text::unstructured_syntax(value)),
-            Scalar::Boolean => format!("expected boolean, got {}", go_text::unstructured_text(value)),
-            Scalar::Untyped => format!("expected any scalar, got {}", go_text::unstructured_text(value)),
+            Scalar::Text => format!("expected string, got {}", unstructured_syntax(value)),
+            Scalar::Boolean => format!("expected boolean, got {}", unstructured_text(value)),
+            Scalar::Untyped => format!("expected any scalar, got {}", unstructured_text(value)),
         };
         self.add(text);
     }
@@ -139,6 +142,41 @@ impl TypeErrors {
                 self.add(format!("duplicate entries for key {element}"));
             }
             self.step(element, FieldType::of(&ty.item), item);
+        }
+    }
+}
+
+/// `%v`: `&{[x]}`
+fn unstructured_text(value: &Value) -> String {
+    format!("&{{{}}}", go_map_text(value))
+}
+
+/// `%#v`: `&value.valueUnstructured{Value:1}`
+fn unstructured_syntax(value: &Value) -> String {
+    format!("&value.valueUnstructured{{Value:{}}}", go_syntax(value))
+}
+
+fn go_syntax(value: &Value) -> String {
+    match value {
+        Value::Null => "interface {}(nil)".to_owned(),
+        Value::Bool(flag) => flag.to_string(),
+        Value::Int(number) => number.to_string(),
+        Value::Float(number) => format_float_shortest(*number),
+        Value::Number(text) => text.to_string(),
+        Value::String(text) => go_quote(text),
+        Value::Lossy(lossy) => go_quote(lossy.text()),
+        Value::List(list) => {
+            let items: Vec<String> = list.iter().map(go_syntax).collect();
+            format!("{}{{{}}}", value.go_type(), items.join(", "))
+        }
+        Value::Map(map) => {
+            let mut members: Vec<_> = map.iter().collect();
+            members.sort_by_key(|(key, _)| *key);
+            let members: Vec<String> = members
+                .into_iter()
+                .map(|(key, value)| format!("{}:{}", go_quote(key), go_syntax(value)))
+                .collect();
+            format!("{}{{{}}}", value.go_type(), members.join(", "))
         }
     }
 }

@@ -12,38 +12,30 @@
 //! This module has no clock (the time is a parameter), and leaves conversions to its caller ([`Versions`]).
 
 mod apply;
-mod cap;
 mod change;
 mod check;
 mod compare;
-mod conflict;
 mod element;
-mod entry;
 mod fields;
 pub mod fields_v1;
 mod fields_v1_scan;
-mod go_text;
-mod last_applied;
 mod managers;
 mod merge;
-mod mutation;
 mod no_change;
 mod prune;
 mod reconcile;
-mod remove;
 mod set;
 mod shape;
 mod update;
 mod versions;
 
-pub use apply::{Applied, ApplyError, apply};
+pub use apply::{Applied, ApplyError, Conflict, apply};
 pub use change::{Conflicts, ManagedFieldsError, Write};
 pub use compare::{Comparison, Incomparable};
-pub use conflict::Conflict;
 pub use element::PathElement;
 pub use fields::fields_of;
 pub use managers::{ManagedFields, ManagedSet, Manager, RequestedFields};
-pub use mutation::merge_configuration;
+pub use merge::merge_configuration;
 pub use no_change::only_times_differ;
 pub use set::FieldSet;
 pub use update::update;

@@ -1,18 +1,17 @@
-//! Managed fields after a create or update: the manager owns the fields that it changed.
+//! Managed fields after a create or update: the manager owns the fields that it changed. The number of managers that
+//! update is limited.
 //!
 //! Most updates leave the fields of most managers as they are, also those of the writer. Such entries keep
 //! their FieldsV1, and only the others are parsed and printed.
 
-use super::cap::{UPDATERS_MAX, cap_managers};
 use super::change::{ChangedFields, Changes, Live, ManagedFieldsError, Write, reconcile_all};
 use super::compare::NewDocument;
-use super::entry::{self, Entry};
 use super::fields_v1_scan::count_written;
-use super::managers::{ManagedFields, ManagedSet, Manager};
+use super::managers::{self, Entry, ManagedFields, ManagedSet, Manager};
 use super::{FieldSet, unowned};
 use crate::decode;
 use crate::object_meta::set_meta;
-use pintle_meta::{KubernetesVersion, Object, ObjectMut, Value};
+use pintle_meta::{KubernetesVersion, Object, ObjectMut, Str, Value};
 
 /// Sets the managed fields of `object`, which replaces `live` (a zero document if the object is new).
 ///
@@ -28,7 +27,7 @@ pub fn update(write: &Write<'_>, live: &Value, object: &mut Value) {
     let requested = if write.subresource.is_empty() { sent } else { None };
     let update = Update { write, writer: write.writer(false), live: &live, object };
     let list = match update.entries_after(requested, stored.clone()) {
-        Ok(entries) => entry::to_list(entries),
+        Ok(entries) => managers::to_list(entries),
         Err(_) if write.kubernetes >= KubernetesVersion::new(37) => stored,
         Err(_) => None,
     };
@@ -123,7 +122,7 @@ impl Update<'_> {
     /// `None` if kube-apiserver rejects one of the entries.
     fn read_managers(&self, entries: &[Value], changed: &ChangedFields) -> Option<Managers> {
         let mut managers = Managers::default();
-        if entry::is_reset(entries) {
+        if managers::is_reset(entries) {
             return Some(managers);
         }
 
@@ -168,5 +167,62 @@ impl Update<'_> {
             time: self.write.now.into(),
         };
         managers.0.insert(self.writer.clone(), manager_set);
+    }
+}
+
+/// Maximum number of managers that update.
+const UPDATERS_MAX: usize = 10;
+/// Name of the merged managers.
+const OLD_UPDATES_MANAGER: &str = "ancient-changes";
+
+/// Merges the oldest managers that update, by version, until the limit is met. Like kube-apiserver's
+/// capManagersManager.
+fn cap_managers(managers: &mut ManagedFields) {
+    let updaters = managers.0.iter().filter(|(manager, _)| !manager.applies);
+    if updaters.clone().count() <= UPDATERS_MAX {
+        return;
+    }
+
+    let mut updaters: Vec<(Str, String, Manager)> = updaters
+        .map(|(manager, manager_set)| (manager_set.time.clone(), manager.identifier(), manager.clone()))
+        .collect();
+    updaters.sort();
+
+    let mut remaining = updaters.len();
+    let mut first_by_version: Vec<(Str, Manager)> = Vec::new();
+    for (_, _, manager) in updaters {
+        if remaining <= UPDATERS_MAX {
+            return;
+        }
+
+        let Some((_, first)) = first_by_version.iter().find(|(version, _)| *version == manager.api_version)
+        else {
+            first_by_version.push((manager.api_version.clone(), manager));
+            continue;
+        };
+        merge_into_bucket(managers, &first.clone(), &manager);
+        remaining -= 1;
+    }
+}
+
+/// Merges a manager into the one for its version, which the first such manager becomes.
+fn merge_into_bucket(managers: &mut ManagedFields, first: &Manager, manager: &Manager) {
+    let bucket = Manager {
+        name: OLD_UPDATES_MANAGER.into(),
+        applies: false,
+        api_version: manager.api_version.clone(),
+        subresource: Str::new(),
+    };
+
+    let Some(removed) = managers.0.remove(manager) else { return };
+    if !managers.0.contains_key(&bucket)
+        && let Some(manager_set) = managers.0.remove(first)
+    {
+        managers.0.insert(bucket.clone(), manager_set);
+    }
+
+    if let Some(manager_set) = managers.0.get_mut(&bucket) {
+        manager_set.fields = std::mem::take(&mut manager_set.fields).union(removed.fields);
+        manager_set.time = removed.time;
     }
 }

@@ -3,7 +3,7 @@
 //! ```text
 //! Resource ---> resource.rs --\                        /--> v3.rs: a document per group version \
 //!               server.rs ----- > operations ---------<                                          > proto/
-//! Struct -----> definition.rs, field.rs -> schemas ----\--> v2.rs: one document (shared.rs)      /
+//! Struct -----> definition.rs -----------> schemas ----\--> v2.rs: one document                  /
 //! ```
 //!
 //! # Requirements for serving
@@ -34,15 +34,11 @@ mod custom;
 mod custom_schema;
 mod definition;
 mod document;
-mod field;
-mod index;
 mod operation;
 mod parameter;
 pub mod proto;
 mod resource;
 mod server;
-mod shared;
-mod stream;
 mod v2;
 mod v3;
 
@@ -97,6 +93,5 @@ pub struct Api<'a> {
 }
 
 pub use custom_schema::CustomKind;
-pub use index::{v3_address, v3_index};
 pub use v2::document as v2_document;
-pub use v3::{document as v3_document, names as v3_names};
+pub use v3::{document as v3_document, names as v3_names, v3_address, v3_index};

@@ -1,20 +1,19 @@
-//! Operations of a resource, from its verbs, scope and subresources.
+//! Operations of a resource, from its verbs, scope and subresources. They include operations with streams: logs, exec,
+//! attach, port-forward, proxies, and deprecated watch paths.
 
-use super::Types;
-use super::custom;
 use super::operation::{
     Body, Method, Model, Operation, Parameter, ResponseCode, identifier, sort, tag_and_scope,
 };
-use super::parameter;
 use super::server::machinery;
+use super::{Types, custom, parameter};
 use crate::resource::{Access, Resource, Scope, Subresource, Verb, Version};
 use crate::types::Struct;
 use pintle_meta::{GroupVersionKind, Str};
 use std::sync::Arc;
 
-pub(super) const ANYTHING: &[&str] = &["*/*"];
+const ANYTHING: &[&str] = &["*/*"];
 const DOCUMENTS: &[&str] = &["application/json", "application/yaml", "application/vnd.kubernetes.protobuf"];
-pub(super) const WATCHED: &[&str] = &[
+const WATCHED: &[&str] = &[
     "application/json",
     "application/yaml",
     "application/vnd.kubernetes.protobuf",
@@ -72,10 +71,10 @@ pub(super) fn operations(types: &dyn Types, resource: &Resource, version: &Versi
 }
 
 /// Operations of a version of a resource.
-pub(super) struct Paths<'a> {
-    pub(super) types: &'a dyn Types,
+struct Paths<'a> {
+    types: &'a dyn Types,
     resource: &'a Resource,
-    pub(super) version: &'a Version,
+    version: &'a Version,
     tag: String,
     scope: String,
     namespaced: bool,
@@ -83,19 +82,19 @@ pub(super) struct Paths<'a> {
 }
 
 /// Names and texts that differ between the operations of a resource.
-pub(super) struct OperationNames<'a> {
-    pub(super) method: Method,
+struct OperationNames<'a> {
+    method: Method,
     /// First word of the operation's id.
-    pub(super) verb: &'static str,
+    verb: &'static str,
     /// Text between it and the kind.
-    pub(super) infix: &'static str,
+    infix: &'static str,
     /// Text after the kind.
-    pub(super) suffix: &'a str,
-    pub(super) action: &'static str,
+    suffix: &'a str,
+    action: &'static str,
     /// For people; the kind follows.
-    pub(super) description: String,
+    description: String,
     /// Kind of the request and response.
-    pub(super) kind: &'a GroupVersionKind,
+    kind: &'a GroupVersionKind,
 }
 
 impl Paths<'_> {
@@ -264,7 +263,7 @@ impl Paths<'_> {
         self.push(operation);
     }
 
-    pub(super) fn operation(&self, path: String, names: OperationNames<'_>) -> Operation {
+    fn operation(&self, path: String, names: OperationNames<'_>) -> Operation {
         let kind = &self.version.kind.kind;
         let namespaced = self.namespaced && !names.suffix.ends_with("ForAllNamespaces");
         let infix = names.infix;
@@ -294,12 +293,12 @@ impl Paths<'_> {
         }
     }
 
-    pub(super) fn push(&mut self, mut operation: Operation) {
+    fn push(&mut self, mut operation: Operation) {
         sort(&mut operation.parameters);
         self.operations.push(operation);
     }
 
-    pub(super) fn options(&self, kind: &str, hidden: &[&str]) -> Vec<Parameter> {
+    fn options(&self, kind: &str, hidden: &[&str]) -> Vec<Parameter> {
         let ty = self.types.definition(kind);
         ty.map(|ty| parameter::of_options(self.types, ty, hidden)).unwrap_or_default()
     }
@@ -320,11 +319,118 @@ fn responses(codes: &[ResponseCode], schema: Option<&Arc<Struct>>) -> Vec<(Respo
     codes.iter().map(|code| (*code, model.clone())).collect()
 }
 
-pub(super) fn suffix_of(subresource: Option<&Subresource>) -> String {
+fn suffix_of(subresource: Option<&Subresource>) -> String {
     subresource.map(|subresource| identifier(&subresource.name, true)).unwrap_or_default()
 }
 
 /// Part of a description that names the subresource: ` status of`.
-pub(super) fn subresource_phrase(subresource: Option<&Subresource>) -> String {
+fn subresource_phrase(subresource: Option<&Subresource>) -> String {
     subresource.map(|subresource| format!(" {} of", subresource.name)).unwrap_or_default()
+}
+
+const TEXT: &[&str] =
+    &["text/plain", "application/json", "application/yaml", "application/vnd.kubernetes.protobuf"];
+
+impl Paths<'_> {
+    /// Adds the operation of a subresource that returns text: a log.
+    fn text(&mut self, path: String, subresource: &Subresource, options: &Struct) {
+        let names = OperationNames {
+            method: Method::Get,
+            verb: "read",
+            infix: "",
+            suffix: &suffix_of(Some(subresource)),
+            action: "get",
+            description: format!("read{} one", subresource_phrase(Some(subresource))),
+            kind: &subresource.kind,
+        };
+
+        let mut operation = self.operation(path, names);
+        operation.produces = TEXT;
+        operation.parameters.extend(parameter::of_options(self.types, options, &[]));
+        operation.responses = vec![(ResponseCode::Ok, Model::Text)];
+        self.push(operation);
+    }
+
+    /// Adds operations of a connect subresource, such as `exec` or `proxy`: one for each method, and with `subpath`
+    /// also for the path below.
+    fn connect(&mut self, path: &str, subresource: &Subresource, subpath: bool) {
+        self.connect_at(path, subresource);
+        if subpath {
+            self.connect_at(&format!("{path}/{{path}}"), subresource);
+        }
+    }
+
+    fn connect_at(&mut self, path: &str, subresource: &Subresource) {
+        let has_subpath = path.ends_with("/{path}");
+        for method in Method::ALL.into_iter().filter(|method| has_method(subresource, *method)) {
+            let suffix = suffix_of(Some(subresource)) + if has_subpath { "WithPath" } else { "" };
+            let method_name = method.key().to_uppercase();
+            let names = OperationNames {
+                method,
+                verb: "connect",
+                infix: method_title(method),
+                suffix: &suffix,
+                action: "connect",
+                description: format!("connect {method_name} requests to {} of one", subresource.name),
+                kind: &subresource.kind,
+            };
+
+            let mut operation = self.operation(path.to_owned(), names);
+            operation.produces = ANYTHING;
+            operation.parameters.retain(|parameter| parameter.name != "pretty");
+            if has_subpath {
+                operation.parameters.push(parameter::subpath());
+            }
+            if let Some(options) = &subresource.schema {
+                operation.parameters.extend(parameter::of_options(self.types, options, &[]));
+            }
+            operation.responses = vec![(ResponseCode::Ok, Model::Text)];
+            self.push(operation);
+        }
+    }
+
+    fn watch(&mut self, path: String, action: &'static str, suffix: &str) {
+        let alternative = match action {
+            "watch" => "; a list with `watch` and a `fieldSelector` for the name does the same",
+            _ => "; a list with `watch` does the same",
+        };
+        let names = OperationNames {
+            method: Method::Get,
+            verb: "watch",
+            infix: "",
+            suffix,
+            action,
+            description: format!("(deprecated{alternative}) watch changes of kind"),
+            kind: &self.version.kind,
+        };
+
+        let mut operation = self.operation(path, names);
+        operation.produces = WATCHED;
+        operation.parameters.extend(self.options(machinery::LIST_OPTIONS, &[]));
+        operation.responses = vec![(ResponseCode::Ok, Model::Definition(machinery::WATCH_EVENT.into()))];
+        self.push(operation);
+    }
+}
+
+/// Verbs are methods here. A subresource with all methods also has those without a verb.
+fn has_method(subresource: &Subresource, method: Method) -> bool {
+    match method {
+        Method::Get => subresource.verbs.has(Verb::Get),
+        Method::Post => subresource.verbs.has(Verb::Create),
+        Method::Put | Method::Options | Method::Head => subresource.verbs.has(Verb::Update),
+        Method::Delete => subresource.verbs.has(Verb::Delete),
+        Method::Patch => subresource.verbs.has(Verb::Patch),
+    }
+}
+
+fn method_title(method: Method) -> &'static str {
+    match method {
+        Method::Get => "Get",
+        Method::Put => "Put",
+        Method::Post => "Post",
+        Method::Delete => "Delete",
+        Method::Options => "Options",
+        Method::Head => "Head",
+        Method::Patch => "Patch",
+    }
 }

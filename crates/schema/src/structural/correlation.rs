@@ -1,6 +1,6 @@
 //! Correlation of an object with the stored one: which old value belongs to a value, and whether it has changed.
 
-use super::item_key::ItemKey;
+use super::lists::ItemKey;
 use super::schema::{ListType, SchemaType, Structural};
 use crate::Lookup;
 use pintle_meta::{List, Map, Str, Value};

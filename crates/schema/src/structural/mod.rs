@@ -13,11 +13,9 @@ mod correlation;
 mod defaults;
 mod embedded;
 mod format;
-mod item_key;
 mod lists;
 mod path_stack;
 mod prune;
-mod prune_defaults;
 mod schema;
 mod validate;
 
@@ -27,8 +25,8 @@ pub use embedded::{MalformedMetadata, coerce_embedded_metadata, validate_embedde
 pub use format::Format;
 pub use lists::validate_lists;
 pub(crate) use path_stack::{PathStack, PathStep};
+pub(crate) use prune::prune_defaults;
 pub use prune::{has_unknown_members, prune};
-pub(crate) use prune_defaults::prune_defaults;
 pub use schema::{AdditionalProperties, Constraints, ListType, SchemaType, Structural};
 pub use validate::{Checks, default_errors, validate_values};
 

@@ -5,13 +5,10 @@
 mod marks;
 mod message;
 mod open;
-mod open_api;
-mod tag;
 
 pub(crate) use marks::{Checks, is_known_sorted, note_sorted};
-pub(crate) use message::{Content, Entry, MessageLayout};
+pub(crate) use message::{Content, Entry, MessageLayout, Tag, Unset};
 pub use open::OpenSchema;
-pub(crate) use tag::{Tag, Unset};
 
 use crate::names::Names;
 use crate::protobuf::stored::Plan;

@@ -7,12 +7,10 @@
 
 mod compile;
 mod declared_type;
-mod field_path;
 mod validate;
 
-pub use compile::{CompiledRule, compile};
+pub use compile::{CompiledRule, FieldPathError, compile, find_field, normalize_field_path};
 pub use declared_type::declared_type;
-pub use field_path::{FieldPathError, find_field, normalize_field_path};
 pub use validate::{Budget, ValidationRules};
 
 #[cfg(test)]

@@ -1,24 +1,23 @@
 //! Strategic merge patch: a merge patch that depends on the type. Lists of objects are merged by a key, lists of
 //! primitives are united, and there are directives (`$patch`, `$retainKeys`, `$setElementOrder/F`,
 //! `$deleteFromPrimitiveList/F`). Results and errors are those of apimachinery's strategicpatch package.
+//!
+//! Errors show documents as Go's `%v` prints them.
 
-mod identity;
 mod list;
 mod order;
-mod schema;
-mod text;
 
-pub use text::go_map_text;
+#[cfg(test)]
+mod tests;
 
 use super::{PatchError, parse_object};
 use crate::edit::{self, Edit};
-use crate::types::Struct;
+use crate::types::{Field, Patch, Struct, Type};
 use list::merge_slice;
+use pintle_meta::value::float_text;
 use pintle_meta::{List, Map, Str, Value};
-use schema::Schema;
 use std::collections::HashSet;
 use std::mem::{discriminant, take};
-use text::{go_string_text, go_type};
 
 const DIRECTIVE: &str = "$patch";
 const RETAIN_KEYS: &str = "$retainKeys";
@@ -208,5 +207,120 @@ fn bad_type(expected: &str, found: &Value) -> PatchError {
     PatchError::Directive(format!("expected a {expected}, but received a {}", go_type(found)))
 }
 
-#[cfg(test)]
-mod tests;
+/// Schema of the members of a map: the patch strategy and merge key of the fields of a type.
+///
+/// Upstream: strategicpatch.PatchMetaFromStruct
+#[derive(Clone, Copy)]
+enum Schema<'a> {
+    /// They are fields of a struct.
+    Struct(&'a Struct),
+    /// Go struct with this name that has its own JSON format.
+    Opaque(&'static str),
+    /// No schema: they belong to a value of this Go kind, which is not a struct.
+    Other(&'static str),
+}
+
+impl<'a> Schema<'a> {
+    fn of(ty: &'a Type) -> Schema<'a> {
+        match ty {
+            Type::Struct(ty) => Schema::Struct(ty),
+            Type::Special(special) => Schema::Opaque(special.go_name()),
+            Type::Map(_) => Schema::Other("map"),
+            Type::List(_) | Type::Bytes => Schema::Other("slice"),
+            Type::Bool => Schema::Other("bool"),
+            Type::Int(int) => Schema::Other(int.go_kind()),
+            Type::Float => Schema::Other("float64"),
+            Type::String => Schema::Other("string"),
+        }
+    }
+
+    /// The Go kind of the type.
+    fn kind(self) -> &'static str {
+        match self {
+            Schema::Struct(_) | Schema::Opaque(_) => "struct",
+            Schema::Other(kind) => kind,
+        }
+    }
+
+    /// The field `key`, into which a patch is merged.
+    fn field(self, key: &str) -> Result<&'a Field, PatchError> {
+        let (go_name, field) = match self {
+            Schema::Struct(ty) => (ty.go_name.as_str(), ty.field(key)),
+            Schema::Opaque(go_name) => (go_name, None),
+            Schema::Other(kind) => {
+                return Err(PatchError::Directive(format!(
+                    "merging an object in json but data type is not struct, instead is: {kind}"
+                )));
+            }
+        };
+
+        let text = || format!("unable to find api field in struct {go_name} for the json field {key:?}");
+        field.map(|(_, field)| field).ok_or_else(|| PatchError::Directive(text()))
+    }
+
+    /// Schema of the items of the list `key`, and their patch strategy.
+    fn list(self, key: &str) -> Result<(Schema<'a>, &'a Patch), PatchError> {
+        let field = self.field(key)?;
+        let item = match &field.ty {
+            Type::List(list) if matches!(list.item, Type::List(_) | Type::Bytes) => {
+                return Err(PatchError::Directive("unexpected slice of slice".to_owned()));
+            }
+            Type::List(list) => Schema::of(&list.item),
+            Type::Bytes => Schema::Other("uint8"),
+            ty if field.pointer => Schema::of(ty),
+            _ => {
+                let text = format!("expected slice or array type, but got: {}", self.kind());
+                return Err(PatchError::Directive(text));
+            }
+        };
+        Ok((item, &field.patch))
+    }
+}
+
+/// Go type of a value that was decoded from JSON.
+fn go_type(value: &Value) -> &'static str {
+    match value {
+        Value::Null => "%!s(<nil>)",
+        other => other.go_type(),
+    }
+}
+
+/// Document as printed by Go's `%s`, which adds the type of values that are not strings: `%!s(int64=7)`.
+fn go_string_text(value: &Value) -> String {
+    match value.plain() {
+        Value::String(text) => text.to_string(),
+        Value::Null => go_type(value).to_owned(),
+        Value::List(list) => {
+            format!("[{}]", list.iter().map(go_string_text).collect::<Vec<_>>().join(" "))
+        }
+        Value::Map(map) => {
+            let mut members: Vec<String> =
+                map.iter().map(|(key, value)| format!("{key}:{}", go_string_text(value))).collect();
+            members.sort_unstable();
+            format!("map[{}]", members.join(" "))
+        }
+        scalar => format!("%!s({}={})", go_type(scalar), go_map_text(scalar)),
+    }
+}
+
+/// `map[a:1 b:[x y]]`
+pub fn go_map_text(value: &Value) -> String {
+    match value {
+        Value::Null => "<nil>".to_owned(),
+        Value::Bool(flag) => flag.to_string(),
+        Value::Int(number) => number.to_string(),
+        Value::Float(number) => float_text(*number),
+        Value::String(text) | Value::Number(text) => text.to_string(),
+        Value::Lossy(lossy) => lossy.text().to_owned(),
+        Value::List(list) => format!("[{}]", list.iter().map(go_map_text).collect::<Vec<_>>().join(" ")),
+        Value::Map(map) => {
+            let mut members: Vec<(&str, &Value)> =
+                map.iter().map(|(key, value)| (key.as_str(), value)).collect();
+            members.sort_by_key(|(key, _)| *key);
+
+            let members: Vec<String> =
+                members.into_iter().map(|(key, value)| format!("{key}:{}", go_map_text(value))).collect();
+            format!("map[{}]", members.join(" "))
+        }
+    }
+}

@@ -1,10 +1,9 @@
 //! Order of merged lists: as close as possible to those of the live list and of the patch.
 
-use super::identity::Identity;
-use super::list::{Directives, has_objects, merge_slice, remaining};
-use super::schema::Schema;
+use super::list::{Directives, Identity, has_objects, merge_slice, remaining};
 use super::{
-    DIRECTIVE, PatchError, SET_ORDER, bad_type, field_of, go_map_text, items_without_directives, malformed,
+    DIRECTIVE, PatchError, SET_ORDER, Schema, bad_type, field_of, go_map_text, items_without_directives,
+    malformed,
 };
 use crate::Lookup;
 use pintle_meta::{List, Map, Str, Value};

@@ -4,19 +4,16 @@
 //! else the result is `None`, and the caller decodes the message.
 
 mod check;
-mod field_set;
 mod plan;
 mod print;
 mod revise;
 mod scalars;
 mod scan;
-mod verbatim;
 
 pub(crate) use check::check;
 pub use check::is_complete;
 pub(crate) use plan::Plan;
 pub use print::print;
-pub(crate) use print::print_object_members;
+pub(crate) use print::{EscapedRegions, print_object_members};
 pub(crate) use revise::{Revised, put_header};
 pub(crate) use scalars::Decimal;
-pub(crate) use verbatim::EscapedRegions;

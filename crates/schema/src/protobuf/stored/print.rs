@@ -8,7 +8,6 @@ mod values;
 use super::plan::{Kind, Member, Members, NAME_BLOCK, Plan, Role, Rules, Shape};
 use super::scalars::{Decimal, put_prefix};
 use super::scan::{Scanner, Span};
-use super::verbatim::{EscapedRegions, Verbatim};
 use crate::protobuf::wire::{BYTES, VARINT};
 use crate::types::Struct;
 
@@ -299,4 +298,49 @@ fn before(index: usize) -> Members {
 /// The members after the one at `index`.
 fn after(index: usize) -> Members {
     Members::MAX << index << 1
+}
+
+/// Number of regions into which a message is divided.
+const REGIONS: u32 = u32::BITS;
+
+/// Regions of a message, one bit each, in which a text may begin that is not the same in JSON: a string with
+/// escapes, or a quantity or field set that is not canonical.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct EscapedRegions(pub(crate) u32);
+
+impl EscapedRegions {
+    /// For a message that has not been printed yet.
+    pub(crate) const ALL: EscapedRegions = EscapedRegions(u32::MAX);
+}
+
+/// What is known of the texts of one message before it is printed, and what is found meanwhile. Which texts are the
+/// same in JSON is remembered, so that they are examined only once.
+struct Verbatim {
+    /// A position shifted by this is its region.
+    shift: u32,
+    suspected: u32,
+    found: u32,
+}
+
+impl Verbatim {
+    fn new(message_len: usize, suspected: EscapedRegions) -> Verbatim {
+        let position_bits = usize::BITS - message_len.leading_zeros();
+        Verbatim { shift: position_bits.saturating_sub(REGIONS.ilog2()), suspected: suspected.0, found: 0 }
+    }
+
+    /// Whether the text at this position can be copied without being examined.
+    #[inline(always)]
+    fn is_known(&self, position: usize) -> bool {
+        let region = position >> self.shift;
+        (self.suspected >> region) & 1 == 0
+    }
+
+    /// Notes that the text at this position is not the same in JSON.
+    fn mark_escaped(&mut self, position: usize) {
+        self.found |= 1 << (position >> self.shift);
+    }
+
+    fn found(&self) -> EscapedRegions {
+        EscapedRegions(self.found)
+    }
 }

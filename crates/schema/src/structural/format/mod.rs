@@ -1,14 +1,16 @@
 //! Formats of text, as kube-openapi checks them.
+//!
+//! Some formats are numbers with checksums. Others are colors, social security numbers, and names of hosts and devices.
 
 mod email;
-mod numbers;
-mod texts;
 
 use super::schema::SchemaType;
 use pintle_meta::net::{Cidr, parse_exact_ip, parse_ip};
+use pintle_meta::regexp::Regexp;
 use pintle_meta::time::Time;
 use pintle_meta::url::Url;
 use pintle_meta::{KubernetesVersion, names, strfmt};
+use std::sync::LazyLock;
 
 /// `format` of a text. Each also has the name that its documentation in OpenAPI uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -139,7 +141,7 @@ impl Format {
             Format::BsonObjectId => text.len() == 24 && is_hex(text),
             Format::Byte => strfmt::is_base64(text),
             Format::Cidr => Cidr::parse(text).is_some(),
-            Format::CreditCard => numbers::is_credit_card(text),
+            Format::CreditCard => is_credit_card(text),
             Format::Date => Time::parse_date(text).is_ok(),
             Format::DateTime => strfmt::is_date_time(text),
             Format::Duration => strfmt::parse_duration(text).is_ok(),
@@ -148,18 +150,18 @@ impl Format {
                 let digits = text.strip_prefix('#').unwrap_or(text);
                 matches!(digits.len(), 3 | 6) && is_hex(digits)
             }
-            Format::Hostname => texts::is_hostname(text),
+            Format::Hostname => is_hostname(text),
             Format::Ipv4 => text.contains('.') && parse_ip(text).is_some(),
             Format::Ipv6 => text.contains(':') && parse_exact_ip(text).is_some(),
-            Format::Isbn => numbers::is_isbn10(text) || numbers::is_isbn13(text),
-            Format::Isbn10 => numbers::is_isbn10(text),
-            Format::Isbn13 => numbers::is_isbn13(text),
+            Format::Isbn => is_isbn10(text) || is_isbn13(text),
+            Format::Isbn10 => is_isbn10(text),
+            Format::Isbn13 => is_isbn13(text),
             Format::LongName => names::dns1123_subdomain(text).is_empty(),
             Format::ShortName => names::dns1123_label(text).is_empty(),
-            Format::Mac => texts::is_mac(text),
+            Format::Mac => is_mac(text),
             Format::Password | Format::Number => true,
-            Format::RgbColor => texts::is_rgb_color(text),
-            Format::Ssn => texts::is_ssn(text),
+            Format::RgbColor => is_rgb_color(text),
+            Format::Ssn => is_ssn(text),
             Format::Uri => Url::parse_request_uri(text).is_ok(),
             Format::Uuid => strfmt::is_uuid(text, None),
             Format::Uuid3 => strfmt::is_uuid(text, Some('3')),
@@ -167,6 +169,118 @@ impl Format {
             Format::Uuid5 => strfmt::is_uuid(text, Some('5')),
         }
     }
+}
+
+static CREDIT_CARD: LazyLock<Regexp> = LazyLock::new(|| {
+    let visa = "4[0-9]{12}(?:[0-9]{3})?";
+    let mastercard = "5[1-5][0-9]{14}";
+    let discover = "6(?:011|5[0-9][0-9])[0-9]{12}";
+    let amex = "3[47][0-9]{13}";
+    let diners = "3(?:0[0-5]|[68][0-9])[0-9]{11}";
+    let jcb = r"(?:2131|1800|35\d{3})\d{11}";
+    Regexp::new(format!("^(?:{visa}|{mastercard}|{discover}|{amex}|{diners}|{jcb})$"))
+});
+
+/// Upstream: govalidator.IsCreditCard
+fn is_credit_card(text: &str) -> bool {
+    let digits: String = text.chars().filter(char::is_ascii_digit).collect();
+    let luhn = digits.bytes().rev().enumerate().map(|(index, byte)| {
+        let digit = u32::from(byte - b'0');
+        if index % 2 == 0 { digit } else { digit * 2 % 10 + digit / 5 }
+    });
+    CREDIT_CARD.is_match(&digits).unwrap_or_default() && luhn.sum::<u32>().is_multiple_of(10)
+}
+
+/// Text without spaces and dashes.
+fn compact(text: &str) -> Vec<u8> {
+    text.bytes().filter(|byte| !matches!(byte, b'-' | b' ' | b'\t' | b'\n' | b'\r' | 0xc)).collect()
+}
+
+/// Upstream: govalidator.IsISBN
+fn is_isbn10(text: &str) -> bool {
+    let text = compact(text);
+    let [digits @ .., last] = text.as_slice() else { return false };
+    let last = match last {
+        b'X' => 10,
+        b'0'..=b'9' => u32::from(last - b'0'),
+        _ => return false,
+    };
+    if digits.len() != 9 || !digits.iter().all(u8::is_ascii_digit) {
+        return false;
+    }
+
+    let sum: u32 = (1..).zip(digits).map(|(factor, digit)| factor * u32::from(digit - b'0')).sum();
+    (sum + 10 * last).is_multiple_of(11)
+}
+
+/// Upstream: govalidator.IsISBN
+fn is_isbn13(text: &str) -> bool {
+    let text = compact(text);
+    if text.len() != 13 || !text.iter().all(u8::is_ascii_digit) {
+        return false;
+    }
+
+    let factors = [1, 3].into_iter().cycle();
+    let sum: u32 = factors.zip(&text).map(|(factor, digit)| factor * u32::from(digit - b'0')).sum();
+    sum.is_multiple_of(10)
+}
+
+static RGB_COLOR: LazyLock<Regexp> = LazyLock::new(|| {
+    let part = r"\s*(0|[1-9]\d?|1\d\d?|2[0-4]\d|25[0-5])\s*";
+    Regexp::new(format!(r"^rgb\({part},{part},{part}\)$"))
+});
+static SSN: LazyLock<Regexp> = LazyLock::new(|| Regexp::new(r"^\d{3}[- ]?\d{2}[- ]?\d{4}$"));
+static HOST_CHARACTERS: LazyLock<Regexp> = LazyLock::new(|| Regexp::new(r"^[a-zA-Z0-9\p{S}\p{L}]*$"));
+static LETTERS: LazyLock<Regexp> = LazyLock::new(|| Regexp::new(r"^[a-zA-Z\p{L}]*$"));
+
+fn matches(regexp: &Regexp, text: &str) -> bool {
+    regexp.is_match(text).unwrap_or_default()
+}
+
+fn is_rgb_color(text: &str) -> bool {
+    matches(&RGB_COLOR, text)
+}
+
+fn is_ssn(text: &str) -> bool {
+    text.len() == 11 && matches(&SSN, text)
+}
+
+/// A name without dots can only have a dash after its first character.
+///
+/// Upstream: validation/strfmt.IsHostname
+fn is_hostname(text: &str) -> bool {
+    if text.len() > 255 || text.split('.').any(|label| label.len() > 63) {
+        return false;
+    }
+
+    let is_plain = |text: &str| matches(&HOST_CHARACTERS, text);
+    let Some((labels, last)) = text.rsplit_once('.') else {
+        let Some(first) = text.chars().next() else { return false };
+        let (first, rest) = text.split_at(first.len_utf8());
+        return is_plain(first) && is_plain(rest.strip_prefix('-').unwrap_or(rest));
+    };
+
+    let is_label = |label: &str| {
+        !label.is_empty()
+            && !label.starts_with('-')
+            && !label.ends_with('-')
+            && is_plain(&label.replace('-', ""))
+    };
+    labels.split('.').all(is_label) && last.chars().count() >= 2 && matches(&LETTERS, last)
+}
+
+/// Upstream: net.ParseMAC
+fn is_mac(text: &str) -> bool {
+    let (separator, digits) = match text.as_bytes() {
+        [_, _, separator @ (b':' | b'-'), ..] => (*separator, 2),
+        [_, _, _, _, b'.', ..] => (b'.', 4),
+        digits => return matches!(digits.len(), 12 | 16 | 40) && digits.iter().all(u8::is_ascii_hexdigit),
+    };
+
+    let mut groups = text.split(char::from(separator));
+    let is_group = |group: &str| group.len() == digits && group.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let byte_count = groups.clone().count() * digits / 2;
+    matches!(byte_count, 6 | 8 | 20) && groups.all(is_group)
 }
 
 #[cfg(test)]

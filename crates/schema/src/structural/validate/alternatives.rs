@@ -1,7 +1,6 @@
 //! Schemas of which one, several or none must match.
 
-use super::outcome::Outcome;
-use super::{Constraints, Path, Structural, Validator};
+use super::{Constraints, Outcome, Path, Structural, Validator};
 use pintle_meta::Value;
 use pintle_meta::field::go_quote;
 

@@ -1,7 +1,6 @@
 //! Lists and objects: their sizes, and the values in them.
 
-use super::outcome::Outcome;
-use super::{FieldErrorKind, Path, Validator, length};
+use super::{FieldErrorKind, Outcome, Path, Validator, length};
 use crate::structural::correlation::OldItems;
 use crate::structural::schema::{AdditionalProperties, Structural};
 use pintle_meta::field::go_quote;

@@ -4,9 +4,6 @@
 
 mod alternatives;
 mod containers;
-mod numbers;
-mod outcome;
-mod path;
 mod scalars;
 
 use super::Scope;
@@ -15,11 +12,10 @@ use super::defaults::{TooManyDefaults, too_many_defaults};
 use super::format::Format;
 use super::schema::{Constraints, SchemaType, Structural};
 use crate::validation::{ErrorList, FieldValue, error_size};
-use outcome::Outcome;
-pub(super) use path::Path;
 use pintle_meta::field::FieldErrorKind;
 use pintle_meta::{FieldError, KubernetesVersion, Value};
 use std::collections::HashSet;
+use std::fmt;
 
 /// Limit of checks, each of which compares one value with one schema. Long texts count several times. Real objects
 /// need less than a thousandth.
@@ -281,4 +277,73 @@ impl<'a> Validator<'a> {
 
 fn length(length: usize) -> i64 {
     i64::try_from(length).unwrap_or(i64::MAX)
+}
+
+/// Errors of a value, and how much of a schema it matches.
+#[derive(Debug)]
+struct Outcome {
+    /// Errors in order. Some are missing if there are too many.
+    errors: Vec<FieldError>,
+    /// Whether there was no error.
+    is_valid: bool,
+    /// Number of checks that applied. Of several alternatives that fail, the errors of the one with the highest
+    /// number are returned.
+    matches: u64,
+}
+
+impl Default for Outcome {
+    fn default() -> Outcome {
+        Outcome { errors: Vec::new(), is_valid: true, matches: 0 }
+    }
+}
+
+impl Outcome {
+    /// Adds the result of a part of the value, or of another schema.
+    fn merge(&mut self, mut other: Outcome) {
+        if self.errors.is_empty() {
+            self.errors = other.errors;
+        } else {
+            self.errors.append(&mut other.errors);
+        }
+        self.is_valid &= other.is_valid;
+        self.matches += other.matches;
+    }
+}
+
+/// Path from the validated value, as kube-openapi's messages show it. Paths are on the stack and only become text for
+/// errors.
+#[derive(Debug)]
+pub(super) enum Path<'a> {
+    /// The validated value.
+    Root,
+    /// Property of an object.
+    Member(&'a Path<'a>, &'a str),
+    /// Value of a map.
+    Key(&'a Path<'a>, &'a str),
+    /// Item of a list.
+    Index(&'a Path<'a>, usize),
+}
+
+impl fmt::Display for Path<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Path::Root => Ok(()),
+            Path::Member(Path::Root, name) => f.write_str(name),
+            Path::Member(parent, name) | Path::Key(parent, name) => write!(f, "{parent}.{name}"),
+            Path::Index(parent, index) => write!(f, "{parent}[{index}]"),
+        }
+    }
+}
+
+impl Path<'_> {
+    /// Field path below `prefix`, which may be empty.
+    fn below(&self, prefix: &str) -> String {
+        let path = self.to_string();
+        match (prefix, path.strip_prefix('.').unwrap_or(&path)) {
+            ("", "") => "<nil>".to_owned(),
+            ("", path) => path.to_owned(),
+            (prefix, "") => prefix.to_owned(),
+            (prefix, path) => format!("{prefix}.{path}"),
+        }
+    }
 }

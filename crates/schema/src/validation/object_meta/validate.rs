@@ -1,9 +1,10 @@
-//! Validation of metadata, in the order of kube-apiserver's errors.
+//! Validation of metadata and of its updates, in the order of kube-apiserver's errors.
 
-use super::managed_fields::managed_fields_errors;
+use super::managed_fields_errors;
 use crate::validation::ErrorList;
-use pintle_meta::field::FieldErrorKind;
+use pintle_meta::field::{FieldErrorKind, go_quote};
 use pintle_meta::{FieldError, GroupVersion, KubernetesVersion, Map, Object, Value, names};
+use std::collections::{BTreeSet, HashSet};
 
 /// Bytes of all annotations of an object.
 pub(crate) const ANNOTATIONS_MAX: usize = 256 * 1024;
@@ -75,7 +76,7 @@ pub(crate) fn name_errors(
     errors
 }
 
-pub(super) fn labels_and_annotations(metadata: &Value, errors: &mut ErrorList) {
+fn labels_and_annotations(metadata: &Value, errors: &mut ErrorList) {
     if let Some(labels) = metadata["labels"].as_map() {
         label_errors(labels, &|| "metadata.labels".into(), errors);
     }
@@ -135,7 +136,7 @@ pub(crate) fn annotation_errors(annotations: &Map, path: Path<'_>, errors: &mut 
 /// The error for a second controller shows the whole list, so these errors have a limit.
 ///
 /// Upstream: apimachinery/api.ValidateOwnerReferences
-pub(super) fn owner_reference_errors(metadata: &Value, version: KubernetesVersion) -> ErrorList {
+fn owner_reference_errors(metadata: &Value, version: KubernetesVersion) -> ErrorList {
     let name =
         |reference: &Value| format!("{}/{}", reference.text_at(&["kind"]), reference.text_at(&["name"]));
 
@@ -230,4 +231,69 @@ fn push_invalid(path: Path<'_>, value: &str, messages: Vec<String>, errors: &mut
     for message in messages {
         errors.push(FieldError::new(FieldErrorKind::Invalid, path(), message).showing(&Value::from(value)));
     }
+}
+
+/// Immutable fields.
+const IMMUTABLE: [&str; 6] =
+    ["name", "namespace", "uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds"];
+
+/// Metadata of `object` as an update of `old`.
+///
+/// Upstream: apimachinery/api.ValidateObjectMetaUpdate, apimachinery/api.ValidateObjectMetaAccessorUpdate
+pub fn validate_update(object: &Value, old: &Value, version: KubernetesVersion) -> Vec<FieldError> {
+    let metadata = &object["metadata"];
+    let mut errors = ErrorList::new();
+    errors.extend(change_errors(object, old));
+    labels_and_annotations(metadata, &mut errors);
+    errors.extend(owner_reference_errors(metadata, version));
+    errors.extend(managed_fields_errors(metadata, version));
+    errors.into_vec()
+}
+
+/// Errors that only an update can have.
+pub(super) fn change_errors(object: &Value, old: &Value) -> Vec<FieldError> {
+    let metadata = &object["metadata"];
+    let old_metadata = &old["metadata"];
+    let mut errors = Vec::new();
+
+    if !old_metadata.text_at(&["deletionTimestamp"]).is_empty() {
+        errors.extend(validate_no_new_finalizers(object, old));
+    }
+
+    if metadata.text_at(&["resourceVersion"]).is_empty() {
+        let detail = "must be specified for an update";
+        errors.push(FieldError::invalid("metadata.resourceVersion", &Value::from(""), detail));
+    }
+
+    let generation = metadata["generation"].as_int().unwrap_or_default();
+    if generation < old_metadata["generation"].as_int().unwrap_or_default() {
+        let shown = Value::Int(generation);
+        errors.push(FieldError::invalid("metadata.generation", &shown, "must not be decremented"));
+    }
+
+    for key in IMMUTABLE {
+        let value = &metadata[key];
+        if *value != old_metadata[key] {
+            errors.push(FieldError::invalid(format!("metadata.{key}"), value, "field is immutable"));
+        }
+    }
+    errors
+}
+
+/// An object that is being deleted accepts no new finalizers.
+///
+/// Upstream: apimachinery/api.ValidateNoNewFinalizers
+fn validate_no_new_finalizers(object: &Value, old: &Value) -> Option<FieldError> {
+    let old_finalizers: HashSet<&str> = old.finalizers().collect();
+    let added: BTreeSet<&str> = object.finalizers().filter(|name| !old_finalizers.contains(name)).collect();
+    let added: Vec<String> = added.into_iter().map(go_quote).collect();
+    if added.is_empty() {
+        return None;
+    }
+
+    let detail = format!(
+        "no new finalizers can be added if the object is being deleted, found new finalizers []string{{{}}}",
+        added.join(", ")
+    );
+    Some(FieldError::forbidden("metadata.finalizers", detail))
 }

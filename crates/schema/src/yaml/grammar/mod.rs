@@ -1,15 +1,13 @@
 //! Tokens to events: libyaml's grammar as a stack of states, so that nesting costs no call stack.
 
 mod block;
-mod directive;
 mod flow;
-mod node;
 
 use super::YamlError;
 use super::scan::{Scanner, TokenKind};
 use super::text::Text;
-use directive::Directives;
 use std::borrow::Cow;
+use std::collections::HashMap;
 
 /// Parser event, and the line it starts in, from 0.
 #[derive(Debug)]
@@ -210,4 +208,136 @@ fn is_document_start(kind: &TokenKind<'_>) -> bool {
         kind,
         TokenKind::VersionDirective { .. } | TokenKind::TagDirective { .. } | TokenKind::DocumentStart
     )
+}
+
+/// Anchor and tag before the content of a node. A node is an alias, or properties and then a scalar or the start of a
+/// collection.
+struct Properties<'a> {
+    anchor: Option<&'a str>,
+    tag: Box<str>,
+}
+
+impl<'a> Grammar<'a> {
+    /// Reads a node; `block` if it may be a block collection, `indentless` if entries may start at once.
+    fn parse_node(&mut self, block: bool, indentless: bool) -> Next<'a> {
+        let line = self.line()?;
+        if let TokenKind::Alias(name) = *self.peek()? {
+            self.scanner.take()?;
+            self.pop();
+            return Ok(Event { kind: EventKind::Alias(name), line });
+        }
+
+        let Properties { anchor, tag } = self.parse_properties()?;
+        let kind = match self.peek()? {
+            TokenKind::Scalar { .. } => return self.parse_scalar(anchor, tag, line),
+            TokenKind::BlockEntry if indentless => {
+                self.state = State::IndentlessEntry;
+                EventKind::SequenceStart { anchor }
+            }
+            TokenKind::FlowSequenceStart => {
+                self.state = State::FlowEntry { first: true };
+                EventKind::SequenceStart { anchor }
+            }
+            TokenKind::FlowMappingStart => {
+                self.state = State::FlowKey { first: true };
+                EventKind::MappingStart { anchor }
+            }
+            TokenKind::BlockSequenceStart if block => {
+                self.state = State::BlockEntry { first: true };
+                EventKind::SequenceStart { anchor }
+            }
+            TokenKind::BlockMappingStart if block => {
+                self.state = State::BlockKey { first: true };
+                EventKind::MappingStart { anchor }
+            }
+            _ if anchor.is_some() || !tag.is_empty() => {
+                self.pop();
+                let implicit = tag.is_empty();
+                EventKind::Scalar(Scalar { anchor, text: Cow::Borrowed(""), tag, implicit })
+            }
+            _ => return self.fail("did not find expected node content"),
+        };
+        Ok(Event { kind, line })
+    }
+
+    fn parse_scalar(&mut self, anchor: Option<&'a str>, tag: Box<str>, line: usize) -> Next<'a> {
+        self.pop();
+        let TokenKind::Scalar { text, plain } = self.scanner.take()?.kind else {
+            unreachable!("the token was seen to be a scalar")
+        };
+        let implicit = (tag.is_empty() && plain) || *tag == *"!";
+        Ok(Event { kind: EventKind::Scalar(Scalar { anchor, text, tag, implicit }), line })
+    }
+
+    /// Reads an anchor and a tag, in either order.
+    fn parse_properties(&mut self) -> Result<Properties<'a>, YamlError> {
+        let mut anchor = None;
+        let mut tag = None;
+        loop {
+            match self.peek()? {
+                TokenKind::Anchor(name) if anchor.is_none() => anchor = Some(*name),
+                TokenKind::Tag { handle, suffix } if tag.is_none() => {
+                    tag = Some((handle.clone(), suffix.clone(), self.line()?));
+                }
+                _ => break,
+            }
+            self.scanner.take()?;
+        }
+
+        let tag = match tag {
+            None => Box::default(),
+            Some((handle, suffix, line)) => {
+                let undefined = || YamlError::grammar(line, "found undefined tag handle");
+                self.directives.resolve(&handle, &suffix).ok_or_else(undefined)?
+            }
+        };
+        Ok(Properties { anchor, tag })
+    }
+}
+
+/// The `%YAML` and `%TAG` directives of one document, and the tags that they define.
+#[derive(Debug, Default)]
+struct Directives {
+    prefixes: HashMap<String, String>,
+}
+
+impl Directives {
+    /// Full tag of a handle and a suffix; `None` if the handle is not defined.
+    fn resolve(&self, handle: &str, suffix: &str) -> Option<Box<str>> {
+        let prefix = match (self.prefixes.get(handle), handle) {
+            (Some(prefix), _) => prefix,
+            (None, "" | "!") => handle,
+            (None, "!!") => "tag:yaml.org,2002:",
+            (None, _) => return None,
+        };
+        Some(format!("{prefix}{suffix}").into_boxed_str())
+    }
+}
+
+impl Grammar<'_> {
+    /// Reads the directives before a document.
+    fn process_directives(&mut self) -> Result<(), YamlError> {
+        let mut has_version = false;
+        loop {
+            let line = self.line()?;
+            match self.peek()? {
+                TokenKind::VersionDirective { .. } if has_version => {
+                    return Err(YamlError::grammar(line, "found duplicate %YAML directive"));
+                }
+                TokenKind::VersionDirective { major: 1, minor: 1 } => has_version = true,
+                TokenKind::VersionDirective { .. } => {
+                    return Err(YamlError::grammar(line, "found incompatible YAML document"));
+                }
+                TokenKind::TagDirective { handle, prefix } => {
+                    let handle = handle.to_string();
+                    let prefix = prefix.to_string();
+                    if self.directives.prefixes.insert(handle, prefix).is_some() {
+                        return Err(YamlError::grammar(line, "found duplicate %TAG directive"));
+                    }
+                }
+                _ => return Ok(()),
+            }
+            self.scanner.take()?;
+        }
+    }
 }

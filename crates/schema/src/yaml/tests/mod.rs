@@ -4,7 +4,6 @@ mod bounds;
 mod emitting;
 mod errors;
 mod reading;
-mod scalars;
 
 use super::*;
 use pintle_meta::value::to_json;

@@ -1,6 +1,6 @@
 //! Prints single values: scalars, and the types with a JSON format of their own.
 
-use super::super::field_set::is_compact_set;
+use super::super::check::is_compact_set;
 use super::super::plan::Kind;
 use super::super::scalars::{put_int, put_prefix};
 use super::super::scan::{Scanner, Span};
