@@ -10,7 +10,6 @@
 
 mod ast;
 mod check;
-mod compatibility;
 mod cost;
 mod declarations;
 #[cfg(test)]
@@ -28,9 +27,8 @@ mod specification;
 mod types;
 mod value;
 
-pub use compatibility::Compatibility;
 pub use cost::estimate::{CostEstimate, Node, SizeEstimate, SizeOf};
-pub use environment::Environment;
+pub use environment::{Compatibility, Environment};
 pub use eval::{EvalError, Variables, try_within};
 pub use program::{CALL_COST_MAX, INSTANTIATION_FAILED, Program, Usage};
 pub use reserved::is_reserved;

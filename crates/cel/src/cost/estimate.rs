@@ -3,8 +3,7 @@
 //! Upstream: checker.Cost
 
 use super::path::Path;
-use super::range::Range;
-use super::{CHARACTER, PATTERN_CHARACTER, functions, runtime};
+use super::{CHARACTER, PATTERN_CHARACTER, Range, functions, runtime};
 use crate::ast::{Call, Comprehension, Element, Entry, ExprId, ExprKind, Literal};
 use crate::check::{Checked, Reference};
 use crate::types::Type;

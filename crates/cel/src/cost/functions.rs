@@ -1,8 +1,7 @@
 //! Estimates for the functions of Kubernetes' libraries.
 
 use super::estimate::{CallEstimate, CostEstimate, Node, SizeEstimate, SizeOf};
-use super::range::Range;
-use super::{AUTHORIZATION_CHECK, CHARACTER, PATTERN_CHARACTER};
+use super::{AUTHORIZATION_CHECK, CHARACTER, PATTERN_CHARACTER, Range};
 use crate::ast::Literal;
 use crate::types::Type;
 

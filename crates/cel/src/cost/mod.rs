@@ -6,7 +6,6 @@
 pub(crate) mod estimate;
 mod functions;
 mod path;
-mod range;
 pub(crate) mod runtime;
 #[cfg(test)]
 mod tests;
@@ -22,4 +21,40 @@ const AUTHORIZATION_CHECK: u64 = 350_000;
 fn scale(size: u64, factor: f64) -> u64 {
     // `as` saturates at the bounds of `u64`.
     (size as f64 * factor).ceil() as u64
+}
+
+/// Least and greatest value of a size or a cost. All operations are limited to the range of `u64`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Range {
+    /// Least value.
+    pub min: u64,
+    /// Greatest value.
+    pub max: u64,
+}
+
+impl Range {
+    const UNKNOWN: Range = Range { min: 0, max: u64::MAX };
+    /// Neutral element of [`Range::union`].
+    const NONE: Range = Range { min: u64::MAX, max: 0 };
+
+    const fn fixed(value: u64) -> Range {
+        Range { min: value, max: value }
+    }
+
+    fn plus(self, other: Range) -> Range {
+        Range { min: self.min.saturating_add(other.min), max: self.max.saturating_add(other.max) }
+    }
+
+    fn times(self, other: Range) -> Range {
+        Range { min: self.min.saturating_mul(other.min), max: self.max.saturating_mul(other.max) }
+    }
+
+    /// Multiplies by a factor and rounds up.
+    fn scaled(self, factor: f64) -> Range {
+        Range { min: scale(self.min, factor), max: scale(self.max, factor) }
+    }
+
+    fn union(self, other: Range) -> Range {
+        Range { min: self.min.min(other.min), max: self.max.max(other.max) }
+    }
 }

@@ -2,8 +2,7 @@
 //!
 //! Upstream: interpreter.CostTracker, library.CostEstimator.CallCost
 
-use super::range::Range;
-use super::{AUTHORIZATION_CHECK, CHARACTER, PATTERN_CHARACTER, functions, scale};
+use super::{AUTHORIZATION_CHECK, CHARACTER, PATTERN_CHARACTER, Range, functions, scale};
 use crate::eval::Context;
 use crate::value::{Extension, Val};
 

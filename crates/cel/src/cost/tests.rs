@@ -1,6 +1,6 @@
 //! Estimated and actual costs of whole expressions.
 
-use super::range::Range;
+use super::Range;
 use crate::{
     CALL_COST_MAX, Compatibility, DeclaredKind, DeclaredObject, DeclaredType, Environment, ListKind, Program,
 };

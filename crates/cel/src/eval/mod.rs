@@ -4,14 +4,10 @@ mod attribute;
 mod call;
 mod comprehension;
 mod context;
-mod dispatch;
-mod error;
-mod trial;
 
+pub(crate) use call::dispatch;
 pub(crate) use context::Context;
-pub(crate) use dispatch::dispatch;
-pub use error::EvalError;
-pub use trial::try_within;
+pub use context::try_within;
 
 use crate::ast::{Element, Entry, ExprId, ExprKind, Field};
 use crate::cost::runtime;
@@ -59,7 +55,7 @@ impl<'v, 'a> Evaluation<'v, 'a> {
         limit: u64,
     ) -> (Evaluated<'a>, Usage) {
         let mut context = Context::new(&program.checked.patterns, limit);
-        let trial_steps = trial::trial_steps_left();
+        let trial_steps = context::trial_steps_left();
         if let Some(steps) = trial_steps {
             context.limit_steps(steps);
         }
@@ -67,7 +63,7 @@ impl<'v, 'a> Evaluation<'v, 'a> {
         let mut evaluation = Evaluation { program, variables, locals: Vec::new(), cost: 0, limit, context };
         let result = evaluation.expression(program.checked.ast.root);
         let is_stopped = matches!(result, Err(EvalError::CostLimit));
-        trial::spend_in_trial(if is_stopped { u64::MAX } else { evaluation.context.steps_taken() });
+        context::spend_in_trial(if is_stopped { u64::MAX } else { evaluation.context.steps_taken() });
 
         let usage = Usage {
             cost: evaluation.cost,
@@ -187,4 +183,32 @@ fn set_entry<'a>(
         }
     };
     Ok(())
+}
+
+/// Why an expression has no value.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum EvalError {
+    /// Error of a function or of the data. It is shared, because a loop passes it on in each iteration.
+    #[error("{0}")]
+    Failed(Arc<str>),
+    /// A function does not accept the types of its arguments.
+    #[error("no such overload")]
+    NoOverload,
+    /// Like `NoOverload`, with the name of the function and possibly those types.
+    #[error("no such overload: {0}")]
+    NoOverloadOf(Arc<str>),
+    /// The evaluation is too expensive and was stopped.
+    #[error("operation cancelled: actual cost limit exceeded")]
+    CostLimit,
+}
+
+impl EvalError {
+    /// Whether a function does not accept the types of its arguments, with or without their names in the message.
+    pub fn is_no_overload(&self) -> bool {
+        matches!(self, EvalError::NoOverload | EvalError::NoOverloadOf(_))
+    }
+
+    pub(crate) fn new(message: impl Into<String>) -> EvalError {
+        EvalError::Failed(message.into().into())
+    }
 }

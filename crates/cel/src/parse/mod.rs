@@ -4,7 +4,6 @@
 
 mod aggregates;
 mod lexer;
-mod literal;
 mod macros;
 mod operands;
 mod operators;

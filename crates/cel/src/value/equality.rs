@@ -1,8 +1,14 @@
 //! Equality and order of values.
+//!
+//! Sets and lists with keys have their own `==` and `+`. Items are compared as the values that expressions see.
+//! Kubernetes compares those with plain JSON, and reads keys by their escaped names, so that some of its lists differ
+//! from themselves. Upstream: common.unstructuredMapList, common.unstructuredSetList
 
-use super::{DeclaredKind, Extension, List, ListKind, Map, Val, keyed};
+use super::{DeclaredKind, Extension, Key, List, ListKind, Map, Timestamp, Val};
 use crate::eval::{Context, EvalError};
+use pintle_meta::Str;
 use std::cmp::Ordering;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 
 impl Val<'_> {
@@ -115,7 +121,7 @@ fn lists_equal(first: &List<'_>, second: &List<'_>, context: &Context<'_>) -> Re
         return Ok(false);
     }
     if *first.kind() != ListKind::Atomic {
-        return keyed::has_same_items(first, second, context);
+        return has_same_items(first, second, context);
     }
 
     for (item, other) in first.iter().zip(second.iter()) {
@@ -159,4 +165,166 @@ fn maps_equal(first: &Map<'_>, second: &Map<'_>, context: &Context<'_>) -> Resul
         }
     }
     Ok(true)
+}
+
+/// Ordered form of a value, by which an item is found. Equal values have the same one.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Identity {
+    Null,
+    Plain(Key),
+    /// Bit pattern of a double that cannot be a [`Key`].
+    Double(u64),
+    Bytes(Vec<u8>),
+    Duration(i64),
+    Timestamp(Timestamp),
+    List(Vec<Identity>),
+    Map(BTreeMap<Key, Identity>),
+}
+
+impl Identity {
+    fn of(value: &Val<'_>, context: &Context<'_>) -> Result<Identity, EvalError> {
+        context.work(1)?;
+        context.read(value.bytes())?;
+
+        if let Some(key) = Key::of(value) {
+            return Ok(Identity::Plain(key));
+        }
+        match value {
+            Val::Null => Ok(Identity::Null),
+            Val::Double(number) => Ok(Identity::Double(number.to_bits())),
+            Val::Duration(nanos) => Ok(Identity::Duration(*nanos)),
+            Val::Timestamp(time) => Ok(Identity::Timestamp(*time)),
+            Val::Bytes(bytes) => {
+                context.write(bytes.len())?;
+                Ok(Identity::Bytes(bytes.to_vec()))
+            }
+            Val::List(list) => Identity::of_list(list, context),
+            Val::Map(map) => Identity::of_map(map, context),
+            _ => Err(EvalError::NoOverload),
+        }
+    }
+
+    fn of_list(list: &List<'_>, context: &Context<'_>) -> Result<Identity, EvalError> {
+        context.copy(list.len())?;
+
+        let items = list.iter().map(|item| Identity::of(&item?, context));
+        let mut items = items.collect::<Result<Vec<_>, _>>()?;
+        if *list.kind() != ListKind::Atomic {
+            items.sort();
+        }
+        Ok(Identity::List(items))
+    }
+
+    fn of_map(map: &Map<'_>, context: &Context<'_>) -> Result<Identity, EvalError> {
+        context.copy(map.len())?;
+
+        let json = map.as_json();
+        let mut members = BTreeMap::new();
+        for key in json.keys() {
+            let value = match map.member(&key)? {
+                Some(declared) => declared,
+                None => json.get(&key)?.unwrap_or(Val::Null),
+            };
+            members.insert(key, Identity::of(&value, context)?);
+        }
+        Ok(Identity::Map(members))
+    }
+}
+
+/// Positions of the items of a list.
+struct Index<'a> {
+    /// Names of the keys in JSON; `None` for a set.
+    keys: Option<&'a [Str]>,
+    /// Of several items with the same keys, the last one counts.
+    positions: BTreeMap<Identity, usize>,
+}
+
+impl<'a> Index<'a> {
+    fn new(list: &List<'a>, context: &Context<'_>) -> Result<Index<'a>, EvalError> {
+        let keys = match list.kind() {
+            ListKind::Map(keys) => Some(&keys[..]),
+            _ => None,
+        };
+
+        context.copy(list.len())?;
+        let mut index = Index { keys, positions: BTreeMap::new() };
+        for (position, item) in list.iter().enumerate() {
+            // An item that can't be read equals no other.
+            let Ok(item) = item else { continue };
+            let identity = index.identity(&item, context)?;
+            index.positions.insert(identity, position);
+        }
+        Ok(index)
+    }
+
+    fn identity(&self, item: &Val<'_>, context: &Context<'_>) -> Result<Identity, EvalError> {
+        let (Some(keys), Val::Map(map)) = (self.keys, item) else { return Identity::of(item, context) };
+
+        // Keys are unique as JSON: `60s` and `1m` name two items.
+        let json = map.as_json();
+        let mut values = Vec::with_capacity(keys.len());
+        for key in keys {
+            context.read(key.len())?;
+            let value = json.get_str(key)?.unwrap_or(Val::Null);
+            values.push(Identity::of(&value, context)?);
+        }
+        Ok(Identity::List(values))
+    }
+}
+
+/// Whether a set or a list with keys has the items of `second`, which is as long.
+fn has_same_items(first: &List<'_>, second: &List<'_>, context: &Context<'_>) -> Result<bool, EvalError> {
+    let index = Index::new(first, context)?;
+
+    let mut found = BTreeSet::new();
+    for other in second.iter() {
+        let other = other?;
+        let identity = index.identity(&other, context)?;
+        let Some(position) = index.positions.get(&identity) else { return Ok(false) };
+        if index.keys.is_some() && !first.get(*position)?.unwrap_or(Val::Null).equals(&other, context)? {
+            return Ok(false);
+        }
+        found.insert(*position);
+    }
+
+    // A duplicate in `second` must not hide a further value of `first`, as it does before Kubernetes 1.37.
+    Ok(found.len() == index.positions.len())
+}
+
+/// Items of both lists. Sets keep each item once, and in lists with keys the items of `second` replace those of
+/// `first`.
+pub(crate) fn join<'a>(
+    context: &Context<'_>,
+    first: &List<'a>,
+    second: &List<'a>,
+) -> Result<List<'a>, EvalError> {
+    context.copy(first.len() + second.len())?;
+
+    let read = |item: Result<Val<'a>, EvalError>| item.and_then(|item| first.read_added(item));
+    let mut items: Vec<_> = first.iter().collect();
+    if *first.kind() == ListKind::Atomic {
+        items.extend(second.iter().map(read));
+        return Ok(List::sum(items, first.ty()));
+    }
+
+    let mut index = Index::new(first, context)?;
+    for item in second.iter() {
+        let Ok(value) = &item else {
+            items.push(item);
+            continue;
+        };
+
+        let identity = index.identity(value, context)?;
+        let has_keys = index.keys.is_some();
+        match index.positions.get(&identity).copied() {
+            Some(position) if has_keys => items[position] = read(item),
+            Some(_) => {}
+            None if has_keys => items.push(read(item)),
+            None => {
+                index.positions.insert(identity, items.len());
+                items.push(read(item));
+            }
+        }
+    }
+    Ok(List::sum(items, first.ty()))
 }

@@ -6,18 +6,17 @@ mod declared;
 mod equality;
 mod extension;
 mod float;
-mod keyed;
 mod list;
 mod map;
 mod time;
 
 pub(crate) use declared::take_parsed_bytes;
 pub use declared::{DeclaredKind, DeclaredObject, DeclaredType, ListKind, escape};
+pub(crate) use equality::join;
 pub use extension::{
     Attributes, Authorize, Authorizer, Decision, Extension, NamedFormat, ResourceAttributes,
 };
 pub(crate) use float::{float_text, parse_float};
-pub(crate) use keyed::join;
 pub use list::List;
 pub use map::{Key, Map};
 pub use time::Timestamp;
