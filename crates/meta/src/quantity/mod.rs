@@ -6,7 +6,6 @@
 
 mod amount;
 mod parse;
-mod print;
 mod suffix;
 
 pub use parse::QuantityError;
@@ -90,7 +89,7 @@ impl Quantity {
     pub fn to_value(&self) -> Value {
         match &self.text {
             Some(text) => Value::String(text.clone()),
-            None => Value::from(print::canonical_text(self.amount, self.format)),
+            None => Value::from(parse::canonical_text(self.amount, self.format)),
         }
     }
 
@@ -171,7 +170,7 @@ impl fmt::Display for Quantity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.text {
             Some(text) => f.write_str(text),
-            None => f.write_str(&print::canonical_text(self.amount, self.format)),
+            None => f.write_str(&parse::canonical_text(self.amount, self.format)),
         }
     }
 }

@@ -6,8 +6,7 @@
 
 use super::class::is_word;
 use super::parse::{Assertion, Repetition};
-use super::program::{Operation, Program};
-use super::unicode;
+use super::{Operation, Program, unicode};
 use std::cell::LazyCell;
 use std::collections::HashMap;
 use std::ops::Range;

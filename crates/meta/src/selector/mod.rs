@@ -7,10 +7,8 @@
 //! ```
 //! Matching does not allocate. Parse errors have Kubernetes' messages, because clients receive them with code 400.
 
-mod document;
 mod field_selector;
 mod label_selector;
-mod lexer;
 mod parser;
 mod requirement;
 

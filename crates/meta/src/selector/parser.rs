@@ -2,8 +2,10 @@
 //!
 //! `key`, `!key`, `key in (a,b)`, `key notin (a)`, `key=a`, `key==a`, `key!=a`, `key>1`, `key<1`. `in` and `notin` are
 //! operators only after a key.
+//!
+//! The lexer splits the text into tokens. As in Kubernetes, a zero byte ends a word, and a zero byte at the start of a
+//! token ends the selector.
 
-use super::lexer::{Token, tokens};
 use super::requirement::{LabelOperator, LabelRequirement, key_error};
 use crate::value::Str;
 use std::collections::BTreeSet;
@@ -176,4 +178,109 @@ impl<'a> Parser<'a> {
             (_, found) => Err(format!("found '{found}', expected: identifier")),
         }
     }
+}
+
+/// The kind of a token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Token {
+    End,
+    Closed,
+    Comma,
+    Not,
+    DoubleEquals,
+    Equals,
+    Greater,
+    Word,
+    In,
+    Less,
+    NotEquals,
+    NotIn,
+    Open,
+}
+
+/// The tokens of `text` with their spelling. The last one is always [`Token::End`].
+fn tokens(text: &str) -> Vec<(Token, &str)> {
+    let mut lexer = Lexer { text, at: 0 };
+    let mut tokens = Vec::new();
+    loop {
+        let token = lexer.next();
+        tokens.push(token);
+        if token.0 == Token::End {
+            return tokens;
+        }
+    }
+}
+
+struct Lexer<'a> {
+    text: &'a str,
+    at: usize,
+}
+
+impl<'a> Lexer<'a> {
+    fn next(&mut self) -> (Token, &'a str) {
+        while self.peek().is_some_and(is_space) {
+            self.at += 1;
+        }
+        match self.peek() {
+            None | Some(0) => (Token::End, ""),
+            Some(byte) if is_special(byte) => self.symbol(),
+            Some(_) => self.word(),
+        }
+    }
+
+    fn peek(&self) -> Option<u8> {
+        self.text.as_bytes().get(self.at).copied()
+    }
+
+    /// Reads the longest operator, which has one or two bytes.
+    fn symbol(&mut self) -> (Token, &'a str) {
+        let rest = &self.text[self.at..];
+        let (token, length) = match rest.as_bytes() {
+            [b'=', b'=', ..] => (Token::DoubleEquals, 2),
+            [b'!', b'=', ..] => (Token::NotEquals, 2),
+            [b'=', ..] => (Token::Equals, 1),
+            [b'!', ..] => (Token::Not, 1),
+            [b'>', ..] => (Token::Greater, 1),
+            [b'<', ..] => (Token::Less, 1),
+            [b'(', ..] => (Token::Open, 1),
+            [b',', ..] => (Token::Comma, 1),
+            _ => (Token::Closed, 1),
+        };
+
+        self.at += length;
+        self.skip_zero();
+        (token, &rest[..length])
+    }
+
+    fn word(&mut self) -> (Token, &'a str) {
+        let rest = &self.text[self.at..];
+        let length = rest
+            .bytes()
+            .position(|byte| byte == 0 || is_special(byte) || is_space(byte))
+            .unwrap_or(rest.len());
+        self.at += length;
+        self.skip_zero();
+
+        let word = &rest[..length];
+        let token = match word {
+            "in" => Token::In,
+            "notin" => Token::NotIn,
+            _ => Token::Word,
+        };
+        (token, word)
+    }
+
+    fn skip_zero(&mut self) {
+        if self.peek() == Some(0) {
+            self.at += 1;
+        }
+    }
+}
+
+fn is_space(byte: u8) -> bool {
+    matches!(byte, b' ' | b'\t' | b'\r' | b'\n')
+}
+
+fn is_special(byte: u8) -> bool {
+    matches!(byte, b'=' | b'!' | b'(' | b')' | b',' | b'>' | b'<')
 }

@@ -1,6 +1,6 @@
 //! Parses RFC 3339 element by element, as Go's time.Parse does, so that errors name the element that is wrong.
 
-use super::civil::Civil;
+use super::Civil;
 use super::quote::quote;
 
 /// Why a text is not a time, with Go's message.

@@ -13,12 +13,14 @@ mod map;
 mod print;
 mod reader;
 mod release;
-mod text;
 mod words;
 
 pub use ecow::EcoString as Str;
 pub use go_json::syntax_error;
-pub use json::{DEPTH_MAX, ParseError, STACK_SIZE, STORED_DEPTH_MAX, check_depth, parse, parse_regular};
+pub use json::{
+    DEPTH_MAX, ParseError, STACK_SIZE, STORED_DEPTH_MAX, check_depth, parse, parse_regular,
+    replace_invalid_text,
+};
 pub use list::List;
 pub use lossy::{Lossy, Original, lossy_text};
 pub use map::Map;
@@ -27,7 +29,6 @@ pub use print::{
     write_json_utf8,
 };
 pub use reader::JsonReader;
-pub use text::replace_invalid_text;
 pub use words::same_text;
 
 /// A JSON document, or a part of one.
