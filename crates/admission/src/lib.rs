@@ -17,7 +17,6 @@ mod configuration_file;
 mod dynamic;
 mod lister;
 mod lister_snapshot;
-mod measured_plugin;
 mod metrics;
 mod plugin;
 mod plugin_chains;
@@ -25,27 +24,25 @@ mod plugin_registry;
 mod plugins;
 mod quota;
 mod request;
-mod settings_error;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]
 mod tests;
-mod watched_resources;
 
 pub use access_check::AccessCheck;
 pub use attributes::{Attributes, Operation};
+pub use configuration_file::AdmissionConfigError;
 pub use dynamic::{
     CompileError, ManifestError, ManifestLoad, ManifestNames, WebhookState, compile_errors, run_expressions,
     type_warnings, webhook_type,
 };
 pub use lister::{Call, CallResult, Finding, Lister};
+pub use lister_snapshot::WatchedResource;
 pub use metrics::AdmissionPhase;
 pub use plugin::{Mutates, PluginPhases, Rejection, Retry, Validates};
 pub use plugin_registry::{PLUGINS, PluginEntry};
 pub use quota::{CountLimits, EncodedQuota, QuotaCharge, QuotaReservation, StoredQuota};
 pub use request::{AdmissionRequest, OperationOptions};
-pub use settings_error::AdmissionConfigError;
-pub use watched_resources::WatchedResource;
 
 use configuration_file::ConfigurationFile;
 use dynamic::{DynamicAdmission, Reinvocation};

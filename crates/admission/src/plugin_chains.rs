@@ -1,15 +1,14 @@
 //! The enabled plugins of each resource, in order.
 
-use super::AdmissionConfigError;
 use super::configuration_file::ConfigurationFile;
-use super::measured_plugin::MeasuredPlugin;
+use super::lister_snapshot::WatchedResources;
 use super::plugin_registry::ChainKey;
-use super::watched_resources::WatchedResources;
 use super::{
-    AdmissionRequest, Attributes, MUTATING_STAGE, Mutates, PLUGINS, PluginEntry, PluginPhases,
-    VALIDATING_STAGE, Validates,
+    AdmissionConfigError, AdmissionRequest, Attributes, MUTATING_STAGE, Mutates, PLUGINS, PluginEntry,
+    PluginPhases, Rejection, VALIDATING_STAGE, Validates,
 };
-use crate::metrics::AdmissionPhase::{Admit, Validate};
+use crate::metrics::AdmissionDurations;
+use crate::metrics::AdmissionPhase::{self, Admit, Validate};
 use foldhash::HashMap;
 use pintle_auth::Authorization;
 use pintle_context::Sensitivity;
@@ -157,5 +156,37 @@ impl PluginChains {
         let other =
             if attributes.namespace.is_empty() { &self.other_cluster_scoped } else { &self.other_namespaced };
         self.named.get(&attributes.resource).unwrap_or(other)
+    }
+}
+
+/// Plugin in one phase, for one resource. Its duration is measured.
+#[derive(Debug)]
+struct MeasuredPlugin<P: ?Sized> {
+    name: &'static str,
+    plugin: Arc<P>,
+    durations: AdmissionDurations,
+}
+
+impl<P: ?Sized> MeasuredPlugin<P> {
+    fn new(name: &'static str, phase: AdmissionPhase, plugin: Arc<P>) -> MeasuredPlugin<P> {
+        MeasuredPlugin { name, plugin, durations: AdmissionDurations::of_plugin(name, phase) }
+    }
+
+    /// Runs the plugin, whose time starts at `clock`. Leaves its end there for the next plugin, which
+    /// halves the reads of the clock.
+    ///
+    /// # Errors
+    /// That of the plugin.
+    fn run(
+        &self,
+        attributes: &Attributes<'_>,
+        clock: &mut Instant,
+        run: impl FnOnce(&P) -> Result<(), Rejection>,
+    ) -> Result<(), Rejection> {
+        let outcome = run(&self.plugin);
+
+        let started = std::mem::replace(clock, Instant::now());
+        self.durations.record(attributes.operation.position(), outcome.is_err(), *clock - started);
+        outcome
     }
 }

@@ -3,7 +3,7 @@
 //! here.
 
 use super::PluginPhases;
-use super::configuration_file::{ConfigurationFile, PluginSettings};
+use super::configuration_file::{AdmissionConfigError, ConfigurationFile, PluginSettings, SettingsError};
 use super::plugins::{
     AlwaysDeny, AlwaysPullImages, CertificateApproval, CertificateSigning, CertificateSubjectRestriction,
     ClusterTrustBundleAttest, DefaultIngressClass, DefaultStorageClass, DefaultTolerationSeconds,
@@ -14,7 +14,6 @@ use super::plugins::{
     PodResizeValidator, PodSecurity, PodTolerationRestriction, PodTopologyLabels, Priority, RuntimeClass,
     ServiceAccount, StorageObjectInUseProtection, TaintNodesByCondition,
 };
-use super::settings_error::{AdmissionConfigError, SettingsError};
 use pintle_meta::{GroupResource, KubernetesVersion};
 
 /// Makes a plugin from its settings, or says what is wrong with them.

@@ -1,7 +1,6 @@
 //! Helpers for tests of admission plugins: requests from JSON, and a lister without a watch cache.
 
-use super::configuration_file::PluginSettings;
-use super::settings_error::SettingsError;
+use super::configuration_file::{PluginSettings, SettingsError};
 use super::{
     AccessCheck, Attributes, Call, CallResult, Finding, Lister, Mutates, Operation, Rejection, Validates,
     WatchedResource,

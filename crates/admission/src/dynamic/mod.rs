@@ -17,26 +17,23 @@
 //! custom object stay through both phases, and are not stored.
 
 mod authorizer;
-mod compile_errors;
 mod configurations;
 mod context;
 mod expression;
 mod manifests;
-mod matching;
 mod metrics;
 mod policy;
-mod printed;
 mod reinvocation;
 mod source;
 mod webhook;
 mod workload;
 
-pub use compile_errors::compile_errors;
 pub use expression::CompileError;
 pub use manifests::{ManifestError, ManifestLoad, ManifestNames};
 pub use metrics::webhook_type;
 pub use policy::type_warnings;
 pub(super) use reinvocation::Reinvocation;
+pub use source::compile_errors;
 pub use webhook::WebhookState;
 pub use workload::run_expressions;
 

@@ -2,18 +2,20 @@
 //! change compiles what has changed. Those of manifests are compiled when they are loaded, and come first.
 
 use super::configurations::{BoundPolicy, Configurations};
-use super::expression::CompileError;
+use super::expression::{CompileError, Expression};
 use super::manifests::{ManifestDirectory, ManifestLoad};
 use super::policy::{Binding, Policy};
 use super::webhook::{Clients, Webhook};
-use super::{GROUP, PhaseNames, compile_errors};
+use super::{GROUP, MUTATING, PhaseNames, VALIDATING};
 use crate::metrics::AdmissionPhase;
 use metrics::gauge;
 use parking_lot::{Mutex, RwLock};
+use pintle_catalog::admission_expressions::Compiler;
 use pintle_catalog::validation::excluded_resources_named_by_rule;
 use pintle_config::{FeatureGates, Gate};
 use pintle_meta::{Object, Status, Str, Value};
 use pintle_resources::CachedResource;
+use pintle_schema::Resource;
 use pintle_storage::Revision;
 use pintle_watchcache::{Freshness, WatchCache};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -205,9 +207,7 @@ impl Source {
             let read = |configuration: &Value| self.compile_webhooks(configuration, clients);
             let current = compile(webhooks, webhook_written, &compiled.webhooks, read).await?;
             report_errors(webhooks, &compiled.webhooks, &current, |configuration| {
-                compile_errors::webhook_compile_errors(
-                    configuration.iter().map(|webhook| &webhook.conditions),
-                )
+                webhook_compile_errors(configuration.iter().map(|webhook| &webhook.conditions))
             });
             compiled.webhooks = current;
         }
@@ -326,4 +326,31 @@ fn log_excluded_resources(resource: &CachedResource, configuration: &Value) {
         "webhook configuration names resources that are excluded from admission webhooks; its rules have no \
          effect on them"
     );
+}
+
+/// Compiles a policy or a webhook configuration as admission does. Other objects have no errors. This server rejects
+/// expressions that do not compile in a write, but kube-apiserver or a newer release may have stored them. With
+/// `failurePolicy: Ignore`, no client notices.
+pub fn compile_errors(resource: &Resource, object: &Value) -> Vec<CompileError> {
+    if resource.group != GROUP {
+        return Vec::new();
+    }
+
+    let plural = resource.names.plural.as_str();
+    if [MUTATING.policies, VALIDATING.policies].contains(&plural) {
+        return Policy::new(object).compile_errors();
+    }
+
+    let compiler = Compiler::new(false);
+    let webhooks = object.items_at(&["webhooks"]).iter();
+    webhook_compile_errors(webhooks.map(|webhook| Expression::conditions(&compiler, webhook)))
+}
+
+/// Errors in the match conditions of each webhook of a configuration.
+fn webhook_compile_errors(webhooks: impl Iterator<Item = impl AsRef<[Expression]>>) -> Vec<CompileError> {
+    let mut errors = Vec::new();
+    for (at, conditions) in webhooks.enumerate() {
+        errors.extend(Expression::condition_errors(conditions.as_ref(), &format!("webhooks[{at}]")));
+    }
+    errors
 }

@@ -1,7 +1,6 @@
 //! EventRateLimit: limits the rate at which events are written, on each API server.
 
-use crate::configuration_file::PluginSettings;
-use crate::settings_error::SettingsError;
+use crate::configuration_file::{PluginSettings, SettingsError};
 use crate::{Attributes, Lister, Rejection, Retry, Validates};
 use lru::LruCache;
 use parking_lot::Mutex;

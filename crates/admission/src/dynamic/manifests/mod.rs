@@ -3,12 +3,11 @@
 //!
 //! Upstream: manifest.LoadFiles, source.StaticPolicySource, source.staticWebhookSource
 
-mod documents;
 mod objects;
 #[cfg(test)]
 mod tests;
 
-use crate::settings_error::{PathProblem, SettingsError};
+use crate::configuration_file::{PathProblem, SettingsError};
 use objects::{InvalidManifest, Objects};
 use pintle_config::{FeatureGates, Gate};
 use pintle_meta::{Str, Value};

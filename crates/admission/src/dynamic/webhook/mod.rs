@@ -4,21 +4,18 @@
 
 mod breaker;
 mod call;
-mod clients;
-mod response_error;
 mod review;
 
-pub(super) use clients::Clients;
+pub(super) use call::Clients;
 
 use super::Reinvocation;
-use super::configurations::WebhookCandidate;
+use super::configurations::{MatchResources, WebhookCandidate};
 use super::context::{AdmissionContext, VersionedAttributes};
 use super::expression::{Expression, Inputs};
-use super::matching::MatchResources;
 use super::metrics::{ConditionMetrics, WebhookMetrics};
 use crate::metrics::AdmissionPhase;
 use crate::{AdmissionRequest, MUTATING_STAGE, VALIDATING_STAGE};
-use clients::Server;
+use call::Server;
 use futures_util::future::join_all;
 use pintle_catalog::admission_expressions::Compiler;
 use pintle_context::{Sensitivity, Step, Verdict};

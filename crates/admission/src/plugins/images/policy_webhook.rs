@@ -1,7 +1,6 @@
 //! ImagePolicyWebhook: asks a webhook whether the images of a pod are allowed.
 
-use crate::configuration_file::PluginSettings;
-use crate::settings_error::SettingsError;
+use crate::configuration_file::{PluginSettings, SettingsError};
 use crate::{Attributes, CallResult, Finding, Lister, Operation, Rejection, Validates};
 use aws_lc_rs::digest::{SHA256, digest};
 use futures_util::FutureExt;

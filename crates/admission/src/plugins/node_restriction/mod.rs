@@ -3,7 +3,6 @@
 //!
 //! Upstream: noderestriction.Plugin.Admit
 
-mod api_reference;
 mod node;
 mod pod_certificate;
 mod pods;

@@ -1,8 +1,7 @@
 //! PodNodeSelector: gives pods the node selector of their namespace, and limits which ones they may have.
 
-use crate::configuration_file::PluginSettings;
+use crate::configuration_file::{PluginSettings, SettingsError};
 use crate::plugins::namespace_lifecycle::namespace_of;
-use crate::settings_error::SettingsError;
 use crate::{Attributes, Lister, Mutates, Rejection, Validates};
 use pintle_catalog::fields::set_at;
 use pintle_meta::{Map, Object, Status, Str, Value, names};

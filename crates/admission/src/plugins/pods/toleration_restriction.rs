@@ -2,9 +2,8 @@
 //! they may have.
 
 use super::{TOLERATIONS, tolerations};
-use crate::configuration_file::PluginSettings;
+use crate::configuration_file::{PluginSettings, SettingsError};
 use crate::plugins::namespace_lifecycle::namespace_of;
-use crate::settings_error::SettingsError;
 use crate::{Attributes, Lister, Mutates, Rejection, Validates};
 use pintle_catalog::fields::{canonical_names, definition, set_at};
 use pintle_catalog::quality_of_service;
