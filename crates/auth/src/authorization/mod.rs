@@ -15,8 +15,10 @@ mod factory;
 pub(crate) mod impersonation;
 mod node;
 pub(crate) mod rbac;
-mod trace;
 mod webhook;
+
+#[cfg(test)]
+mod tests;
 
 pub use abac::{Abac, PolicyFileError};
 pub use attributes::Attributes;
@@ -31,9 +33,10 @@ pub(crate) use webhook::Webhook;
 use crate::metrics::{AuthorizationResult, record_authorization};
 use arc_swap::ArcSwap;
 use impersonation::Acting;
-use pintle_context::{Received, Tracer};
+use pintle_context::{Received, Sensitivity, Tracer, Verdict};
 use pintle_identity::{ANONYMOUS, MASTERS, User};
 use pintle_meta::Status;
+use std::fmt;
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -253,5 +256,63 @@ fn metric_result(evaluation: &Evaluation) -> AuthorizationResult {
     }
 }
 
-#[cfg(test)]
-mod tests;
+/// What a user wants to do: `list pods in namespace a`. It is shown in the steps of authorization in the trace of a
+/// request.
+struct Action<'a>(&'a Attributes<'a>);
+
+impl Authorization {
+    /// Records a decision with its reason.
+    fn trace(
+        &self,
+        tracer: Tracer<'_>,
+        stage: &'static str,
+        attributes: &Attributes<'_>,
+        evaluation: &Evaluation,
+    ) {
+        if !tracer.is_on() {
+            return;
+        }
+
+        let is_allowed = evaluation.decision == Decision::Allow;
+        let mut step = tracer.report(stage, Action(attributes));
+        step.verdict(if is_allowed { Verdict::Allowed } else { Verdict::Rejected });
+        if attributes.user.is_in(MASTERS) {
+            step.note(Sensitivity::None, format_args!("the group {MASTERS} needs no binding"));
+            return;
+        }
+
+        let authorizers = self.0.load();
+        let is_explained =
+            authorizers.iter().any(|authorizer| authorizer.explain(attributes, evaluation, &mut step));
+        if is_explained {
+            return;
+        }
+
+        if !evaluation.reason.is_empty() {
+            step.note(Sensitivity::None, &evaluation.reason);
+        } else if is_allowed {
+            step.note(Sensitivity::None, "by an authorizer other than RBAC, which gives no reason");
+        }
+        if let Some(error) = &evaluation.error {
+            step.note(Sensitivity::None, format_args!("an authorizer failed: {error}"));
+        }
+    }
+}
+
+impl fmt::Display for Action<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Action(attributes) = self;
+        if !attributes.is_resource {
+            return write!(f, "{} {}", attributes.verb, attributes.path);
+        }
+
+        write!(f, "{} {}", attributes.verb, attributes.qualified_resource())?;
+        if !attributes.name.is_empty() {
+            write!(f, " {}", attributes.name)?;
+        }
+        if !attributes.namespace.is_empty() {
+            write!(f, " in namespace {}", attributes.namespace)?;
+        }
+        Ok(())
+    }
+}

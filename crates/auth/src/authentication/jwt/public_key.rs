@@ -1,10 +1,10 @@
-//! Public keys.
+//! Public keys, and the PEM files that contain them.
 
 use super::{Algorithm, decode, encode};
 use aws_lc_rs::digest::{SHA256, digest};
 use aws_lc_rs::signature::{self, UnparsedPublicKey};
 use pintle_meta::{Map, Value};
-use pintle_x509::Hash;
+use pintle_x509::{Certificate, Hash, PrivateKey, pem};
 
 /// RSA or ECDSA key that verifies tokens.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -206,4 +206,22 @@ fn ec_key(jwk: &Value) -> Option<Key> {
 
 fn decode_member(jwk: &Value, name: &str) -> Option<Vec<u8>> {
     decode(jwk.get(name)?.as_str()?)
+}
+
+/// Public keys of a PEM file with public keys, private keys and certificates, whatever their labels. Other
+/// blocks are ignored.
+///
+/// Upstream: keyutil.ParsePublicKeysPEM
+pub(crate) fn keys_from_pem(text: &[u8]) -> Vec<PublicKey> {
+    pem::file_blocks(text).iter().filter_map(|block| public_key(&block.bytes)).collect()
+}
+
+fn public_key(der: &[u8]) -> Option<PublicKey> {
+    if let Some(private) = PrivateKey::parse(der) {
+        return PublicKey::new(private.public);
+    }
+    if let Ok(certificate) = Certificate::parse_tolerantly(der) {
+        return PublicKey::new(certificate.key);
+    }
+    PublicKey::from_der(der)
 }

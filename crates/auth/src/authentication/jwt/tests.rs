@@ -1,7 +1,6 @@
 //! Tokens and keys of all algorithms, and tokens that must be invalid.
 
-use super::key_set::SignatureError;
-use super::*;
+use super::{SignatureError, *};
 use aws_lc_rs::encoding::{AsDer, EcPrivateKeyRfc5915Der};
 use aws_lc_rs::hmac;
 use aws_lc_rs::rand::SystemRandom;

@@ -2,25 +2,19 @@
 //!
 //! ```text
 //! JwtAuthenticators      the issuers of --oidc-* or --authentication-config; replaced when the file changes
-//!   JwtAuthenticator     one issuer
-//!     provider           discovery document, with the URL of the keys
-//!     verifier           claims of a valid token
-//!       id_token         claims that decide whether it is valid
+//!   JwtAuthenticator     one issuer, and the groups that another server of the issuer knows
+//!     verifier           claims of a valid token, and those that decide whether it is valid
 //!       remote_keys      keys of the issuer, fetched again when a token has an unknown one
-//!     distributed_claims groups that another server of the issuer knows
 //!     user               user that the claims describe
 //!       expression       CEL expressions on claims and users
-//!   client               HTTPS client
+//!   client               HTTPS client, and the discovery document with the URL of the keys
 //! ```
 //!
 //! Upstream: plugin/pkg/authenticator/token/oidc
 
 mod client;
-mod distributed_claims;
 mod expression;
-mod id_token;
 mod jwt_authenticator;
-mod provider;
 mod remote_keys;
 mod user;
 mod verifier;

@@ -1,9 +1,9 @@
 //! Authenticator for the tokens of service accounts.
 
+use super::bound;
 use super::keys::VerificationKeys;
-use super::legacy_token_uses::LegacyTokenUses;
+use super::legacy::{self, LegacyTokenUses};
 use super::objects::TokenObjects;
-use super::{bound, legacy};
 use crate::authentication::jwt::{Algorithm, Claims, Json, Jwt};
 use crate::authentication::token::{intersect_audiences, quoted};
 use crate::authentication::{TokenAuthenticator, TokenError, TokenUser};

@@ -4,7 +4,7 @@
 //! Upstream: serviceaccount.validator
 
 use super::objects::{self, Reference, TokenObjects};
-use super::user::{Extra, user};
+use super::{Extra, user};
 use crate::authentication::jwt::{self, Claims, InvalidClaim, TimeError, is_before};
 use crate::authentication::{TokenError, TokenUser};
 use pintle_meta::time::Time;

@@ -6,23 +6,25 @@
 //!
 //! Upstream: impersonation.WithConstrainedImpersonation
 
-mod headers;
 mod mode;
-mod rights;
 
-pub use headers::wanted_user;
+#[cfg(test)]
+mod tests;
+
 pub use mode::associated_node;
 
 use super::{Attributes, Authorization};
 use crate::authentication::Authenticated;
 use crate::authentication::trace::describe_user;
+use http::{HeaderMap, HeaderValue};
 use mode::{MODES, Mode};
 use parking_lot::Mutex;
 use pintle_config::{FeatureGates, Gate};
-use pintle_context::{Received, Sensitivity, Verdict};
-use pintle_identity::{MASTERS, User};
+use pintle_context::{Received, Sensitivity, Verdict, header_text};
+use pintle_identity::{MASTERS, User, unescaped_extra_key};
 use pintle_meta::Status;
-use std::collections::HashMap;
+use pintle_meta::field::go_quote;
+use std::collections::{BTreeMap, HashMap};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
@@ -150,5 +152,67 @@ fn trace(received: &Received, wanted: &User, outcome: Result<&User, &Status>) {
     }
 }
 
-#[cfg(test)]
-mod tests;
+const PREFIX: &str = "impersonate-";
+const EXTRA_PREFIX: &str = "impersonate-extra-";
+
+/// User that the `Impersonate-*` headers name; `None` without such headers.
+///
+/// Upstream: impersonation.processImpersonationHeaders
+///
+/// # Errors
+/// 400 if the headers have no user name.
+pub fn wanted_user(headers: &HeaderMap) -> Result<Option<User>, Status> {
+    if !headers.keys().any(|name| name.as_str().starts_with(PREFIX)) {
+        return Ok(None);
+    }
+
+    let text = |value: &HeaderValue| header_text(value.as_bytes()).into_owned();
+    let first = |name: &str| headers.get(name).map(text).unwrap_or_default();
+
+    let mut extra: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for name in headers.keys() {
+        let Some(key) = name.as_str().strip_prefix(EXTRA_PREFIX) else { continue };
+        let values = extra.entry(unescaped_extra_key(key)).or_default();
+        values.extend(headers.get_all(name).iter().map(text));
+    }
+
+    let user = User {
+        name: first("impersonate-user"),
+        uid: first("impersonate-uid"),
+        groups: headers.get_all("impersonate-group").iter().map(text).collect(),
+        extra: extra.into_iter().collect(),
+    };
+
+    if !user.name.is_empty() {
+        return Ok(Some(user));
+    }
+    if user.uid.is_empty() && user.groups.is_empty() && user.extra.is_empty() {
+        return Ok(None);
+    }
+    Err(Status::bad_request(format!("requested {} without impersonating a user name", go_user(&user))))
+}
+
+/// The user as Go prints it with `%#v`.
+fn go_user(user: &User) -> String {
+    let name = go_quote(&user.name);
+    let uid = go_quote(&user.uid);
+    let groups = if user.groups.is_empty() { "[]string(nil)".to_owned() } else { go_slice(&user.groups) };
+    let extra = go_map(&user.extra);
+
+    format!("&user.DefaultInfo{{Name:{name}, UID:{uid}, Groups:{groups}, Extra:{extra}}}")
+}
+
+fn go_slice(texts: &[String]) -> String {
+    let items: Vec<String> = texts.iter().map(|text| go_quote(text)).collect();
+    format!("[]string{{{}}}", items.join(", "))
+}
+
+fn go_map(extra: &[(String, Vec<String>)]) -> String {
+    if extra.is_empty() {
+        return "map[string][]string(nil)".to_owned();
+    }
+
+    let entries: Vec<String> =
+        extra.iter().map(|(key, values)| format!("{}:{}", go_quote(key), go_slice(values))).collect();
+    format!("map[string][]string{{{}}}", entries.join(", "))
+}

@@ -4,7 +4,7 @@ use super::super::{Authorizer, Decision, Evaluation, UserRules};
 use super::mode::{MODES, Mode};
 use super::*;
 use futures_util::future::BoxFuture;
-use std::sync::Arc;
+use http::HeaderName;
 
 /// Allows these actions: `verb resource/subresource name`.
 #[derive(Debug)]
@@ -105,4 +105,48 @@ fn constrained_modes_need_their_gate() {
 
     let gates = gates.with(Gate::ConstrainedImpersonation, false);
     assert_eq!(modes(&LastModes::default(), &client, gates), [Mode::Legacy]);
+}
+
+fn headers(lines: &[(&str, &str)]) -> HeaderMap {
+    let header = |(name, value): &(&str, &str)| (name.parse::<HeaderName>().unwrap(), value.parse().unwrap());
+    lines.iter().map(header).collect()
+}
+
+#[test]
+fn headers_name_user_groups_and_extra() {
+    let user = wanted_user(&headers(&[
+        ("Impersonate-User", "jane"),
+        ("Impersonate-Group", "b"),
+        ("Impersonate-Group", "a"),
+        ("Impersonate-Extra-Acme.com%2FProject", "x"),
+        ("Impersonate-Extra-Scopes", "1"),
+        ("Impersonate-Extra-Scopes", "2"),
+    ]));
+
+    let user = user.unwrap().unwrap();
+    assert_eq!(user.name.as_str(), "jane");
+    assert_eq!(&user.groups[..], &["b".to_owned(), "a".to_owned()][..]);
+
+    let extra = [("acme.com/project", vec!["x"]), ("scopes", vec!["1", "2"])];
+    let extra = extra.map(|(key, values)| (key.to_owned(), values.into_iter().map(str::to_owned).collect()));
+    assert_eq!(user.extra, extra);
+
+    assert_eq!(wanted_user(&headers(&[("authorization", "x")])), Ok(None));
+}
+
+#[test]
+fn other_headers_need_a_user_name() {
+    for (name, value, printed) in [
+        ("impersonate-group", "devs", "UID:\"\", Groups:[]string{\"devs\"}, Extra:map[string][]string(nil)"),
+        ("impersonate-uid", "1", "UID:\"1\", Groups:[]string(nil), Extra:map[string][]string(nil)"),
+        (
+            "impersonate-extra-a",
+            "b",
+            "Groups:[]string(nil), Extra:map[string][]string{\"a\":[]string{\"b\"}}",
+        ),
+    ] {
+        let status = wanted_user(&headers(&[(name, value)])).unwrap_err();
+        assert_eq!(status.code, 400);
+        assert!(status.message.contains(printed), "{}", status.message);
+    }
 }

@@ -12,7 +12,6 @@
 //! Upstream: node.NodeAuthorizer
 
 mod node_objects;
-mod pod_references;
 #[cfg(test)]
 mod tests;
 

@@ -2,9 +2,12 @@
 //!
 //! All changes up to a revision are applied together. Otherwise a user who was removed from a binding could
 //! get rules that its role gained later.
+//!
+//! The age of the index is bounded. A storage watch can stall or fall behind while storage responds to reads, and a
+//! deleted binding would grant for as long as that lasts.
 
 use super::index::Index;
-use super::{Rbac, Shared};
+use super::{CATCH_UP_TIMEOUT, Rbac, Shared};
 use futures_util::FutureExt;
 use futures_util::future::select_all;
 use pintle_resources::CachedResource;
@@ -13,6 +16,7 @@ use pintle_watchcache::{EventKind, Informer, InformerError, WatchEvent};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::{Instant, timeout};
 
 /// Wait after a failure of a watch.
 const RETRY: Duration = Duration::from_millis(200);
@@ -89,5 +93,38 @@ fn apply(index: &mut Index, resource: &CachedResource, event: &WatchEvent) {
         index.set_role(namespace, name, object.as_ref());
     } else {
         index.set_binding(namespace, name, object.as_ref());
+    }
+}
+
+/// Longest time for which an index counts as fresh. It allows for a few failed checks, such as during an
+/// election.
+const MAX_AGE: Duration = Duration::from_secs(20);
+/// Number of times that a check waits for the watch cache, for a few seconds each.
+const WAITS: usize = 5;
+
+impl Rbac {
+    /// Waits until the index has caught up with storage, and notes the time. A failure changes nothing.
+    pub async fn check_freshness(&self) {
+        let begun = Instant::now();
+        let view = self.0.resources[0].view();
+        let Ok(Ok(revision)) = timeout(CATCH_UP_TIMEOUT, view.current_revision()).await else { return };
+
+        // The watch cache comes first. Informers that wait for it in vain build the index again, on a server
+        // that is overloaded already.
+        for _ in 0..WAITS {
+            if view.wait_for_revision(revision).await.is_err() {
+                continue;
+            }
+            if self.reach(revision).await.is_ok() {
+                *self.0.complete_at.lock() = begun;
+            }
+            return;
+        }
+    }
+
+    /// Whether the index is known to have every write that is more than 20 seconds old.
+    /// [`check_freshness`](Self::check_freshness) has to run regularly.
+    pub fn is_fresh(&self) -> bool {
+        self.0.complete_at.lock().elapsed() <= MAX_AGE
     }
 }

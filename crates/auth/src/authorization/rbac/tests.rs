@@ -1,7 +1,6 @@
 //! Decisions of the index, and how it keeps up with storage.
 
 use super::*;
-use crate::authorization::Decision;
 use futures_util::FutureExt;
 use pintle_meta::Value;
 use pintle_schema::yaml;
@@ -89,5 +88,35 @@ async fn only_writes_of_roles_and_bindings_wait_for_the_index() {
         let copy = CachedResource::new(&cache, group, plural).resource().clone();
         let outcome = rbac.wrote(&copy, Revision::new(7)).now_or_never();
         assert_eq!(outcome.is_none(), waits, "{plural}");
+    }
+}
+
+#[test]
+fn commands_name_the_right_and_have_only_plain_words() {
+    let user = |name: &str| User { name: name.to_owned(), ..User::default() };
+    let account = user("system:serviceaccount:b:app");
+    let scale = Attributes {
+        namespace: "a",
+        subresource: "scale",
+        ..Attributes::of_resource(&account, "get", "apps", "deployments")
+    };
+
+    let name = "get-deployments.apps-scale";
+    assert_eq!(
+        commands(&scale).unwrap(),
+        [
+            format!("kubectl create role {name} --namespace=a --verb=get --resource=deployments.apps/scale"),
+            format!("kubectl create rolebinding {name} --namespace=a --role={name} --serviceaccount=b:app"),
+        ]
+    );
+
+    for name in ["$(id)", "a b", ANONYMOUS] {
+        assert_eq!(commands(&Attributes { user: &user(name), ..scale.clone() }), None);
+    }
+    for verb in ["", "--insecure"] {
+        assert_eq!(commands(&Attributes { verb, ..scale.clone() }), None);
+    }
+    for resource in ["*", "pods,secrets"] {
+        assert_eq!(commands(&Attributes { resource, ..scale.clone() }), None);
     }
 }

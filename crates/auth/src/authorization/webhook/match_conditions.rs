@@ -1,14 +1,15 @@
 //! Match conditions: CEL expressions that decide which requests a webhook gets.
 
-use super::metrics::record_match_conditions;
 use super::review;
 use crate::authorization::Attributes;
+use metrics::{counter, histogram};
 use pintle_cel::{
     CALL_COST_MAX, CompileError, DeclaredKind, DeclaredObject, DeclaredType, Environment, Program, Type, Val,
 };
 use pintle_meta::Value;
 use pintle_meta::field::aggregate;
 use std::sync::{Arc, LazyLock};
+use std::time::Duration;
 use tokio::time::Instant;
 
 /// String fields of `resourceAttributes`.
@@ -164,6 +165,21 @@ fn set_default(object: &mut Value, name: &'static str, value: Value) {
         && !map.contains_key(name)
     {
         map.insert(name, value);
+    }
+}
+
+/// Records that the conditions of a webhook were evaluated for a request.
+///
+/// Upstream: cel.matcherMetrics
+fn record_match_conditions(webhook: &str, duration: Duration, is_excluded: bool, has_failed: bool) {
+    let labels = [("type", "Webhook".to_owned()), ("name", webhook.to_owned())];
+    histogram!("apiserver_authorization_match_condition_evaluation_seconds", &labels).record(duration);
+
+    if is_excluded {
+        counter!("apiserver_authorization_match_condition_exclusions_total", &labels).increment(1);
+    }
+    if has_failed {
+        counter!("apiserver_authorization_match_condition_evaluation_errors_total", &labels).increment(1);
     }
 }
 

@@ -5,7 +5,6 @@
 
 mod client;
 mod refresh;
-mod responses;
 
 use super::token_issuer::EXPIRATION_MIN;
 use crate::authentication::jwt::{KeySet, encode};
@@ -138,7 +137,7 @@ impl ExternalSigner {
         let signed = self.client.sign(claims).await?;
 
         // Others could not verify such a token.
-        let id = responses::validated_key_id(&signed.header)?;
+        let id = client::validated_key_id(&signed.header)?;
         let keys = self.keys_with(&id).await;
         if keys.is_some_and(|keys| keys.excluded.has(&id)) {
             let why = format!("key used for signing JWT (kid: {id}) is excluded from OIDC discovery docs");

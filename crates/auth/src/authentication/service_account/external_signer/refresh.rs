@@ -3,8 +3,8 @@
 //!
 //! Upstream: plugin.keyCache.scheduleSync
 
-use super::client::SignerClient;
-use super::{SignerError, SignerKeys, code_label, responses};
+use super::client::{self, SignerClient};
+use super::{SignerError, SignerKeys, code_label};
 use crate::authentication::service_account::token_issuer::EXPIRATION_MIN;
 use metrics::{counter, gauge};
 use pintle_retry::{Backoff, Outage, OutageChange};
@@ -70,7 +70,7 @@ impl Refresh {
         };
 
         let response = self.client.keys().await?;
-        let keys = responses::validated_keys(&response, max_expiration)?;
+        let keys = client::validated_keys(&response, max_expiration)?;
 
         let read_at = response.data_timestamp.unwrap_or_default();
         let read_at = read_at.seconds as f64 + f64::from(read_at.nanos) / 1e9;

@@ -1,16 +1,126 @@
-//! TokenReview: the request to a webhook, and its response.
+//! `--authentication-token-webhook-config-file`: a server that reviews tokens which no other authenticator
+//! accepts. It gets a TokenReview.
+//!
+//! Upstream: webhook.WebhookTokenAuthenticator
 
+use super::token::{CacheKey, CacheSecret};
+use super::{TokenAuthenticator, TokenError, TokenUser};
 use crate::authentication::token::intersect_audiences;
-use crate::authentication::{TokenError, TokenUser};
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use pintle_config::{EgressSelector, Network, TokenWebhookConfig};
 use pintle_identity::User;
+use pintle_meta::value::to_json;
 use pintle_meta::{Map, Value};
-use pintle_transport::WebhookError;
+use pintle_sources::Sources;
+use pintle_transport::{Kubeconfig, KubeconfigError, WebhookClient, WebhookError, WebhookRetry};
+use pintle_watchcache::{Caches, TtlCache};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Time limit for one response.
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// Maximum number of cached responses.
+const RESPONSES_MAX: usize = 32 * 1024;
+
+/// Webhook that reviews tokens.
+#[derive(Debug)]
+pub struct TokenWebhook {
+    client: WebhookClient,
+    /// `apiVersion` of the reviews.
+    api_version: String,
+    /// Audiences of this API server, for responses without audiences.
+    implicit: Vec<String>,
+    secret: CacheSecret,
+    /// Users and rejections, but no errors, by token and audiences. `cache_ttl` covers changes in the webhook.
+    responses: Arc<TtlCache<CacheKey, Option<TokenUser>>>,
+    cache_ttl: Duration,
+    sources: Sources,
+}
+
+impl TokenWebhook {
+    /// Client of the webhook. `audiences` are those of this API server.
+    ///
+    /// # Errors
+    /// [`KubeconfigError`] for an invalid kubeconfig file.
+    pub fn new(
+        config: &TokenWebhookConfig,
+        audiences: &[String],
+        egress: &EgressSelector,
+        sources: Sources,
+        caches: &Caches,
+    ) -> Result<TokenWebhook, KubeconfigError> {
+        let kubeconfig = Kubeconfig::read(&config.config_file)?;
+        let responses = Arc::new(TtlCache::new(RESPONSES_MAX));
+        caches.add("token_webhook", &responses);
+
+        Ok(TokenWebhook {
+            client: WebhookClient::new(kubeconfig.with_egress(egress.to(Network::ControlPlane)))?,
+            api_version: format!("authentication.k8s.io/{}", config.version),
+            implicit: audiences.to_vec(),
+            secret: CacheSecret::default(),
+            responses,
+            cache_ttl: config.cache_ttl,
+            sources,
+        })
+    }
+
+    async fn review(&self, token: &str, audiences: &[String]) -> Result<Option<TokenUser>, TokenError> {
+        let key = self.secret.key(token, audiences);
+        if let Some(user) = self.responses.peek(&key) {
+            return Ok(user);
+        }
+
+        let status = match self.request(token, audiences).await {
+            Ok(status) => status,
+            Err(error) => {
+                let error = without_token(error.to_string(), token);
+                tracing::error!(error, "token webhook request failed; rejecting the token");
+                return Err(TokenError(error));
+            }
+        };
+
+        let user = status.user(audiences, &self.implicit)?;
+        self.responses.insert(key, user.clone(), self.cache_ttl);
+        Ok(user)
+    }
+
+    async fn request(&self, token: &str, audiences: &[String]) -> Result<ReviewStatus, ReviewError> {
+        let body = Bytes::from(to_json(&review_request(&self.api_version, token, audiences)));
+        let post = || self.client.post_bytes(body.clone(), TIMEOUT);
+
+        let response = WebhookRetry::default().retry(self.sources, post).await?;
+        ReviewStatus::read(&response, &self.api_version)
+    }
+}
+
+impl TokenAuthenticator for TokenWebhook {
+    fn name(&self) -> &'static str {
+        "token webhook"
+    }
+
+    fn authenticate<'a>(
+        &'a self,
+        token: &'a str,
+        audiences: &'a [String],
+    ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>> {
+        Box::pin(self.review(token, audiences))
+    }
+}
+
+/// The webhook may repeat the request in its error.
+fn without_token(error: String, token: &str) -> String {
+    if token.is_empty() {
+        return error;
+    }
+    error.replace(token, "[token]")
+}
 
 const KIND: &str = "TokenReview";
 
 /// `status` of a TokenReview.
 #[derive(Debug, Default, PartialEq)]
-pub(super) struct ReviewStatus {
+struct ReviewStatus {
     is_authenticated: bool,
     user: User,
     audiences: Vec<String>,
@@ -19,7 +129,7 @@ pub(super) struct ReviewStatus {
 
 /// Webhook call without a valid TokenReview as its response.
 #[derive(Debug, PartialEq, thiserror::Error)]
-pub(super) enum ReviewError {
+enum ReviewError {
     #[error(transparent)]
     Call(#[from] WebhookError),
     #[error("the response of the webhook is not a TokenReview")]
@@ -31,7 +141,7 @@ pub(super) enum ReviewError {
 }
 
 /// TokenReview that asks for the user of a token.
-pub(super) fn review_request(api_version: &str, token: &str, audiences: &[String]) -> Value {
+fn review_request(api_version: &str, token: &str, audiences: &[String]) -> Value {
     let mut spec = Map::new();
     spec.insert("token", token);
     if !audiences.is_empty() {
@@ -53,7 +163,7 @@ impl ReviewStatus {
     ///
     /// # Errors
     /// If it is no TokenReview of this version.
-    pub(super) fn read(review: &Value, api_version: &str) -> Result<ReviewStatus, ReviewError> {
+    fn read(review: &Value, api_version: &str) -> Result<ReviewStatus, ReviewError> {
         let Value::Map(map) = review else { return Err(ReviewError::NotObject) };
         let review = Fields { map, prefix: String::new() };
 
@@ -75,11 +185,7 @@ impl ReviewStatus {
     }
 
     /// User, if the token is valid for one of `audiences`, or if there are none.
-    pub(super) fn user(
-        self,
-        audiences: &[String],
-        implicit: &[String],
-    ) -> Result<Option<TokenUser>, TokenError> {
+    fn user(self, audiences: &[String], implicit: &[String]) -> Result<Option<TokenUser>, TokenError> {
         let found = if self.audiences.is_empty() { implicit } else { &self.audiences };
         let shared = intersect_audiences(audiences, found);
         if !audiences.is_empty() && shared.is_empty() {
@@ -164,7 +270,7 @@ impl<'a> Fields<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pintle_meta::value::{parse, to_json};
+    use pintle_meta::value::parse;
 
     const V1: &str = "authentication.k8s.io/v1";
 
