@@ -14,7 +14,7 @@ pub use request::RequestHandler;
 pub use request::read::all_objects;
 pub use request::route::build_info;
 pub use request::write::clients::controller::{ControllerAuthorizer, ControllerClient};
-pub use request::write::clients::managed_loopback::ManagedLoopback;
+pub use request::write::clients::loopback::ManagedLoopback;
 pub use server::{
     AccessControl, Allocations, Apis, Flows, History, KeyCheck, Lifecycle, Monitoring, Network, Server,
     ServerStorage, ShutdownSignals, StartHook, StorageHealth, key_prefixes,

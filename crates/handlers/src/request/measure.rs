@@ -1,17 +1,25 @@
 //! Measures requests: from their arrival until their response has been sent, or given up by the client.
 //!
 //! Upstream: metrics.InstrumentRouteFunc
+//!
+//! A request that has not reached its route, such as one that is rejected or times out, is measured too.
 
-use super::accounting::Accounting;
 use super::request_log::RequestLine;
-use super::unrouted;
 use crate::server::{InFlightGuard, Server};
-use http::header;
+use http::header::{self, USER_AGENT};
 use http::request::Parts;
+use http::{HeaderMap, HeaderName, StatusCode};
+use http_body::Body as _;
 use metrics::Gauge;
-use pintle_context::{MeasuredRequest, Received, SystemClient};
+use pintle_context::{
+    DryRun, EndpointLabels, EndpointMetrics, MeasuredRequest, Query, Received, RequestInfo, Scope,
+    SystemClient, VerbLabel, header_text,
+};
+use pintle_flowcontrol::accounts::{Key, Meter};
 use pintle_flowcontrol::{RequestUsage, Wait};
-use pintle_transport::{Response, UpgradedConnection};
+use pintle_resources::ResourceEndpoint;
+use pintle_transport::{LongTarget, Response, UpgradedConnection};
+use std::borrow::Cow;
 use std::sync::Arc;
 
 /// Request without a response.
@@ -52,7 +60,7 @@ impl Measurement {
     pub(super) fn timed_out(&self, server: &Server, head: &Parts) {
         match self.request.endpoint.get() {
             Some(endpoint) => endpoint.terminated(504),
-            None => unrouted::unrouted_endpoint_metrics(server, head).terminated(504),
+            None => unrouted_endpoint_metrics(server, head).terminated(504),
         }
     }
 
@@ -116,4 +124,119 @@ impl Drop for OpenResponse {
             line.sent = Some(sent);
         }
     }
+}
+
+/// Parses a request again. Few are rejected or dumped, so none keeps a copy of its `RequestInfo` for that.
+pub(super) fn request_info(head: &Parts) -> Option<RequestInfo> {
+    let path = head.extensions.get::<LongTarget>().map_or(head.uri.path(), |target| target.parts().0);
+    RequestInfo::of(&head.method, path, head.extensions.get::<Query>()?).ok()
+}
+
+/// Metrics of the endpoint that would have served a request. Unknown resources count like the paths that are
+/// none, so that clients can't create series.
+pub(super) fn unrouted_endpoint_metrics(server: &Server, head: &Parts) -> Arc<EndpointMetrics> {
+    resource_metrics(server, head)
+        .unwrap_or_else(|| server.monitoring.requests.path("", VerbLabel::of_method(&head.method)))
+}
+
+fn resource_metrics(server: &Server, head: &Parts) -> Option<Arc<EndpointMetrics>> {
+    let info = request_info(head)?;
+    let served = server.served();
+    let (resource, version) = served.resource(&info.group, &info.version, &info.resource)?;
+
+    let mut endpoint = ResourceEndpoint::new(Arc::clone(resource), version);
+    if !info.subresource.is_empty() {
+        endpoint = endpoint.with_subresource(&info.subresource)?;
+    }
+    Some(endpoint.metrics(&server.monitoring.requests, labels(head, &info)))
+}
+
+/// Upstream: metrics.RecordDroppedRequest
+fn labels(head: &Parts, info: &RequestInfo) -> EndpointLabels {
+    let content_type = head.headers.get(header::CONTENT_TYPE);
+    let verb = match info.verb.as_str() {
+        "list" => VerbLabel::List,
+        "watch" => VerbLabel::Watch,
+        "patch" if content_type.is_some_and(|ty| ty == "application/apply-patch+yaml") => VerbLabel::Apply,
+        _ => VerbLabel::of_method(&head.method),
+    };
+
+    let scope = if info.parts.len() > 1 || info.verb == "create" {
+        Scope::Object
+    } else if info.namespace.is_empty() {
+        Scope::Cluster
+    } else {
+        Scope::Namespace
+    };
+
+    let dry_run = head.extensions.get::<Query>().map_or(DryRun::No, |query| DryRun::of(query.all("dryRun")));
+    EndpointLabels { verb, scope, dry_run }
+}
+
+const IMPERSONATE_USER: HeaderName = HeaderName::from_static("impersonate-user");
+
+/// Number of bytes of a header that are read. A key keeps fewer.
+const HEADER_MAX: usize = 256;
+
+/// Size of a body, in bytes, above which its request is counted while it is sent: its client may never read
+/// it.
+const SHORT_BODY_MAX: u64 = 16 << 10;
+
+/// Accounting of one request. Dropping it charges the request to the account of its user, user agent, verb and
+/// resource, for `/debug/top`. No name of an object or namespace gets into an account.
+#[derive(Debug)]
+pub(super) struct Accounting(Meter);
+
+impl Accounting {
+    pub(super) fn begin(server: &Server, received: &Received) -> Accounting {
+        let key = key(&received.head.headers, &received.info);
+        Accounting(server.flows.accounts.meter(key, &received.usage))
+    }
+
+    pub(super) fn authenticated(&mut self, user: &str) {
+        self.0.authenticated(user);
+    }
+
+    /// Takes note of the response. Its body has to count its bytes, and keep the result.
+    pub(super) fn responding(mut self, response: &Response) -> Accounting {
+        if matches!(response.status(), StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) {
+            self.0.usage().sent.mark_denial();
+        }
+
+        let is_upgrade = response.extensions().get::<UpgradedConnection>().is_some();
+        let is_short = response.body().size_hint().upper().is_some_and(|size| size <= SHORT_BODY_MAX);
+        if is_upgrade || !is_short {
+            self.0.start_stream();
+        }
+        self
+    }
+
+    /// Goes on until the end of a response that is not measured.
+    pub(super) fn responded(self, response: Response) -> Response {
+        let accounting = self.responding(&response);
+        response.map(|body| body.counted_in(accounting.0.usage()).keeping(accounting))
+    }
+}
+
+/// An impersonated user is a part of the user agent. As the user, it would let one client spread its cost
+/// over any number of accounts.
+fn key(headers: &HeaderMap, info: &RequestInfo) -> Key {
+    let agent = header(headers, &USER_AGENT);
+    let impersonated = header(headers, &IMPERSONATE_USER);
+    let agent: &[&str] =
+        if impersonated.is_empty() { &[&agent] } else { &["as ", &impersonated, ": ", &agent] };
+
+    if !info.is_resource {
+        let first_segment = info.path.split('/').nth(1).unwrap_or_default();
+        return Key::new(agent, &info.verb, &["/", first_segment]);
+    }
+
+    let dot = if info.group.is_empty() { "" } else { "." };
+    let slash = if info.subresource.is_empty() { "" } else { "/" };
+    Key::new(agent, &info.verb, &[&info.resource, dot, &info.group, slash, &info.subresource])
+}
+
+fn header<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Cow<'a, str> {
+    let bytes = headers.get(name).map(|value| value.as_bytes()).unwrap_or_default();
+    header_text(&bytes[..bytes.len().min(HEADER_MAX)])
 }

@@ -11,14 +11,12 @@
 //! [`respond_to`] is around them: it opens the audit record once the user is known, and turns every outcome
 //! into a response.
 
-mod accounting;
 mod browser_headers;
 mod flow_control;
 mod guard;
 mod login;
 mod measure;
 mod open_request;
-mod query_summary;
 pub(crate) mod read;
 pub(crate) mod receive;
 mod request_log;
@@ -26,7 +24,6 @@ pub(crate) mod respond;
 mod retry_after;
 pub(crate) mod route;
 mod traced;
-mod unrouted;
 pub(crate) mod write;
 
 use crate::server::Server;

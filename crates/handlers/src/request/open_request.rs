@@ -1,9 +1,8 @@
 //! A request between its arrival and its response. Whatever the outcome of its stages, it gets a response
 //! here, and metrics, logs, traces and accounts learn of it.
 
-use super::accounting::Accounting;
 use super::guard::Outcome;
-use super::measure::Measurement;
+use super::measure::{Accounting, Measurement};
 use super::traced::TracedRequest;
 use super::{flow_control, receive, respond};
 use crate::server::Server;

@@ -1,18 +1,16 @@
 //! Start and end of the trace of a request. A request is traced if its client asks for that and may read
 //! traces, or as a sample while somebody looks at the recent requests. Nothing here changes a response.
 
-mod rejection;
-
-use super::query_summary::summarize_query;
 use crate::server::Server;
 use pintle_auth::{Attributes, Authenticated};
 use pintle_context::{
-    FinishedTrace, ObjectRef, Purpose, Received, RequestInfo, Sensitivity, Stages, TRACE_PATH, Tracer,
-    Verdict, Warnings, is_polled_by_page,
+    FinishedTrace, ObjectRef, Purpose, Query, Received, RequestInfo, Sensitivity, Stages, Step, TRACE_PATH,
+    Tracer, Verdict, Warnings, is_polled_by_page,
 };
 use pintle_flowcontrol::{RequestUsage, Wait};
 use pintle_identity::User;
-use pintle_meta::Status;
+use pintle_meta::status::Cause;
+use pintle_meta::{Reason, Status};
 use pintle_sources::Sources;
 use pintle_storage::trace::shorten;
 use pintle_transport::Response;
@@ -143,7 +141,7 @@ impl Running {
 
         self.report_flow();
         if let Some(status) = response.and_then(|response| response.extensions().get::<Status>()) {
-            rejection::report_rejection(&self.stages, status);
+            report_rejection(&self.stages, status);
         }
         self.report_response(response, has_object);
 
@@ -226,4 +224,118 @@ fn report_audit_level(tracer: Tracer<'_>, level: Option<&str>) {
         Some(level) => tracer.report("audit", format_args!("level {level}")),
         None => tracer.report("audit", "disabled"),
     };
+}
+
+/// Names the stage that has rejected a request with `status`, if none of its steps says so. Checks of the path, the
+/// body and the stored object record no steps, so the stage follows from the error that they return. An error that
+/// several stages can return gets no step.
+fn report_rejection(stages: &Stages, status: &Status) {
+    let tracer = stages.tracer();
+    let mut is_explained = false;
+    let mut is_write = false;
+    tracer.edit(|trace| {
+        // The step may be among those that are left out.
+        is_explained = trace.is_truncated || trace.has_failed_step();
+        is_write = trace.has_object();
+    });
+    if is_explained {
+        return;
+    }
+
+    let times = stages.times();
+    let has_run = |stage: &str| times.iter().any(|(name, ..)| *name == stage);
+    let is_before_admission = !has_run("mutating admission");
+    let names_object = status.details.as_ref().is_some_and(|details| !details.name.is_empty());
+
+    match status.reason {
+        Reason::Conflict => report_conflict(tracer, status),
+        Reason::AlreadyExists => {
+            rejected(tracer, "storage", "create: the key exists");
+        }
+        Reason::NotFound if names_object => {
+            let stage = if has_run("cacher.Get") { "cacher.Get" } else { "storage" };
+            rejected(tracer, stage, "read: the key does not exist");
+        }
+        Reason::NotFound | Reason::MethodNotAllowed if status.details.is_some() && is_before_admission => {
+            rejected(tracer, "routing", "path and verb");
+        }
+        Reason::BadRequest
+        | Reason::Invalid
+        | Reason::RequestEntityTooLarge
+        | Reason::UnsupportedMediaType
+            if is_write && is_before_admission =>
+        {
+            rejected(tracer, "decoding", "body and options").note(Sensitivity::Values, &status.message);
+        }
+        _ => {}
+    }
+}
+
+fn report_conflict(tracer: Tracer<'_>, status: &Status) {
+    let causes = status.details.iter().flat_map(|details| &details.causes);
+    let fields: Vec<&Cause> = causes.filter(|cause| cause.reason == "FieldManagerConflict").collect();
+    if fields.is_empty() {
+        rejected(tracer, "storage", "preconditions of the write").note(Sensitivity::Values, &status.message);
+        return;
+    }
+
+    let mut step = rejected(tracer, "managed fields", "field managers");
+    for cause in fields {
+        step.note(Sensitivity::Fields, format_args!("{}: {}", cause.field, cause.message));
+    }
+}
+
+fn rejected<'a>(tracer: Tracer<'a>, stage: &'static str, name: &str) -> Step<'a> {
+    let mut step = tracer.report(stage, name);
+    step.verdict(Verdict::Rejected);
+    step
+}
+
+/// Options of the API whose values say nothing about the content of an object.
+const SHOWN: [&str; 17] = [
+    "allowWatchBookmarks",
+    "dryRun",
+    "fieldManager",
+    "fieldValidation",
+    "follow",
+    "force",
+    "gracePeriodSeconds",
+    "includeObject",
+    "limit",
+    "propagationPolicy",
+    "resourceVersion",
+    "resourceVersionMatch",
+    "sendInitialEvents",
+    "tailLines",
+    "timeout",
+    "timeoutSeconds",
+    "watch",
+];
+/// Options that are shown without their values, which may quote objects or secrets.
+const NAMED: [&str; 6] =
+    ["command", "container", "continue", "fieldSelector", "labelSelector", "shardSelector"];
+/// Maximum length of a shown value, in bytes. It is that of a field manager.
+const VALUE_MAX: usize = 128;
+
+/// The query of a request as a trace may show it. A query can hold secrets, such as the command of an exec, so
+/// only what is known to be harmless is kept.
+///
+/// The first value of each known option, not URL-encoded. Unknown parameters are left out, names included.
+fn summarize_query(info: &RequestInfo, query: &Query) -> String {
+    // The proxied server gives these parameters their meaning.
+    if info.verb == "proxy" || info.subresource == "proxy" {
+        return String::new();
+    }
+
+    let mut parameters = Vec::new();
+    for name in SHOWN.iter().chain(&NAMED) {
+        let Some(value) = query.first(name) else { continue };
+
+        if SHOWN.contains(name) && value.len() <= VALUE_MAX {
+            parameters.push(format!("{name}={value}"));
+        } else {
+            parameters.push(format!("{name}=(hidden)"));
+        }
+    }
+    parameters.join("&")
 }

@@ -1,30 +1,35 @@
 //! `Server`: the state that all requests share. Built once; only the parts with their own locks change.
 
-mod access;
-mod apis;
-mod flows;
 mod lifecycle;
 mod monitoring;
-mod network;
 mod storage;
 
-pub use access::AccessControl;
-pub use apis::Apis;
-pub use flows::Flows;
 pub(crate) use lifecycle::OpenWatch;
 pub use lifecycle::{Lifecycle, ShutdownSignals, StartHook};
 pub use monitoring::Monitoring;
 pub(crate) use monitoring::{CommitTimes, FailingChecks, InFlightGuard, record_health_check};
-pub(crate) use network::LoopbackClient;
-pub use network::Network;
 pub use storage::{History, KeyCheck, ServerStorage, StorageHealth, key_prefixes};
 
-use pintle_config::Config;
-use pintle_meta::{GroupResource, Status};
+use arc_swap::{ArcSwap, Guard};
+use futures_util::future::BoxFuture;
+use pintle_admission::Admission;
+use pintle_audit::Audit;
+use pintle_auth::{Authentication, Authorization, LastModes, Rbac};
+use pintle_config::{ConcurrencyConfig, Config};
+use pintle_flowcontrol::accounts::Accounts;
+use pintle_flowcontrol::cpu::CpuScheduler;
+use pintle_flowcontrol::memory::MemoryBudget;
+use pintle_flowcontrol::priority::{FlowControl, Mode};
+use pintle_meta::{GroupResource, Status, Value};
+use pintle_resources::{
+    Aggregation, ClusterServices, Conversions, Crds, Peers, Placements, ResourceEndpoint, ServedResources,
+};
 use pintle_sources::Sources;
-use pintle_watchcache::Freshness;
+use pintle_transport::{Kubelets, MovableConnections, UpgradedConnections};
+use pintle_watchcache::{Freshness, WatchCache};
 use std::net::SocketAddr;
-use tokio::sync::Notify;
+use std::sync::Arc;
+use tokio::sync::{Notify, watch};
 use tokio_util::task::TaskTracker;
 
 /// State of one API server, which its requests and background loops share. No part starts a loop.
@@ -85,4 +90,161 @@ impl std::fmt::Debug for Server {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Server").finish_non_exhaustive()
     }
+}
+
+/// The served resources, which [`Server::served`] returns, and what they are made of. They are the built-in resources,
+/// those of CRDs, and those of extension API servers.
+pub struct Apis {
+    /// CustomResourceDefinitions, and how far the served resources are synced with them.
+    pub crds: Crds,
+    /// Which custom resources are not in the main storage cluster.
+    pub placements: Placements,
+    /// Webhooks that convert custom objects.
+    pub conversions: Conversions,
+    /// Extension API servers.
+    pub aggregation: Aggregation,
+    /// Other API servers on the same storage.
+    pub peers: Peers,
+    served: ArcSwap<ServedResources>,
+    /// Announces changes of `served`. Its lock lets one writer at a time make the next state, while readers
+    /// go on.
+    served_changes: watch::Sender<()>,
+}
+
+impl Apis {
+    /// Serves the built-in resources; those of CRDs follow when they are synced. `services` finds the conversion
+    /// webhooks that run behind Services.
+    pub fn new(
+        config: &Config,
+        cache: &WatchCache,
+        services: &Arc<ClusterServices>,
+        aggregation: Aggregation,
+    ) -> Apis {
+        let built_in = ServedResources::new(&config.runtime_config, config.feature_gates, Sources.now());
+
+        Apis {
+            crds: Crds::new(cache),
+            placements: Placements::new(cache),
+            conversions: Conversions::new(services, cache.caches()),
+            aggregation,
+            peers: Peers::new(config, &built_in),
+            served: ArcSwap::from_pointee(built_in),
+            served_changes: watch::Sender::new(()),
+        }
+    }
+}
+
+impl Server {
+    /// Resources served now. A request calls this once, so that it sees one state from start to end.
+    pub fn served(&self) -> Arc<ServedResources> {
+        self.apis.served.load_full()
+    }
+
+    /// Like [`served`](Self::served), but counts no reference. It gets slower while a thread holds many results.
+    pub(crate) fn borrow_served(&self) -> Guard<Arc<ServedResources>> {
+        self.apis.served.load()
+    }
+
+    /// Replaces the served resources by what `change` makes of them.
+    pub fn change_served(&self, change: impl FnOnce(&ServedResources) -> ServedResources) {
+        self.apis.served_changes.send_modify(|()| {
+            let changed = Arc::new(change(&self.served()));
+            self.apis.served.store(changed);
+        });
+    }
+
+    /// Receiver that is woken by each later change of the served resources.
+    pub fn served_changes(&self) -> watch::Receiver<()> {
+        self.apis.served_changes.subscribe()
+    }
+}
+
+/// Authentication, authorization, admission and audit: who a client is, what it may do, and the record of what it did.
+pub struct AccessControl {
+    /// Accepted credentials.
+    pub authentication: Authentication,
+    /// Authorizers, in order.
+    pub authorization: Arc<Authorization>,
+    /// Modes of impersonation that clients used last.
+    pub impersonation_modes: LastModes,
+    /// Roles and bindings, also if no authorizer uses them: writes of them are checked.
+    pub rbac: Rbac,
+    /// Enabled admission plugins, with policies and webhooks.
+    pub admission: Admission,
+    /// Audit policy, and the backends that get the events.
+    pub audit: Audit,
+}
+
+/// How the flows of requests share a server: seats, CPU time and memory, and the accounts of their use.
+pub struct Flows {
+    /// Flows, seats and queues.
+    pub priority: FlowControl,
+    /// Shares CPU time between flows.
+    pub cpu: CpuScheduler,
+    /// Memory that requests and connections may take.
+    pub memory: Arc<MemoryBudget>,
+    /// What clients have cost in the last minutes.
+    pub accounts: Accounts,
+}
+
+impl Flows {
+    /// Call it on the runtime whose workers are to be scheduled.
+    pub fn new(limits: ConcurrencyConfig) -> Flows {
+        let mode = if limits.priority_and_fairness {
+            Mode::PriorityAndFairness(limits.reads.saturating_add(limits.writes))
+        } else {
+            Mode::MaxInFlight { reads: limits.reads, writes: limits.writes }
+        };
+
+        Flows {
+            priority: FlowControl::new(mode),
+            cpu: CpuScheduler::for_current_runtime(),
+            memory: Arc::default(),
+            accounts: Accounts::default(),
+        }
+    }
+}
+
+/// Where a server listens, and how it reaches nodes and itself.
+pub struct Network {
+    /// Listening address. With port 0 in the settings, this has the port that was chosen.
+    pub address: SocketAddr,
+    /// Client for the logs, streams and proxies of nodes.
+    pub kubelets: Kubelets,
+    /// Client connections that were upgraded to another protocol.
+    pub upgraded_connections: UpgradedConnections,
+    /// Client connections that can be handed over to other servers.
+    pub movable_connections: MovableConnections,
+    /// Client of the server itself.
+    pub loopback: &'static dyn LoopbackClient,
+}
+
+/// Client of the server itself: its writes go through the same stages as those of clients. Stages of a write
+/// use it for other objects that they need, such as the IPAddress of a Service.
+///
+/// Upstream: genericapiserver.Config.LoopbackClientConfig
+pub trait LoopbackClient: std::fmt::Debug + Send + Sync {
+    /// Creates an object.
+    fn create<'a>(
+        &self,
+        server: &'a Arc<Server>,
+        endpoint: &'a ResourceEndpoint,
+        object: Value,
+    ) -> BoxFuture<'a, Result<Value, Status>>;
+
+    /// The object with the name and namespace of `named`, read from storage.
+    fn get<'a>(
+        &self,
+        server: &'a Arc<Server>,
+        endpoint: &'a ResourceEndpoint,
+        named: &'a Value,
+    ) -> BoxFuture<'a, Result<Option<Value>, Status>>;
+
+    /// Deletes the object with this UID, if it still exists.
+    fn delete<'a>(
+        &self,
+        server: &'a Arc<Server>,
+        endpoint: &'a ResourceEndpoint,
+        object: &'a Value,
+    ) -> BoxFuture<'a, Result<(), Status>>;
 }

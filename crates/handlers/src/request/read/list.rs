@@ -1,13 +1,14 @@
-//! LIST: reads one page at one revision and encodes it.
+//! LIST: reads one page at one revision and encodes it. The server itself lists all objects at once.
 
 use super::list_options::ListOptions;
 use super::list_query::ListQuery;
 use crate::request::respond::{Negotiated, ResponseEncoder};
 use crate::server::Server;
 use pintle_auth::Authorized;
-use pintle_meta::Status;
-use pintle_resources::ResourceEndpoint;
+use pintle_meta::{Status, Value};
+use pintle_resources::{ResourceEndpoint, cache_status, decode_entry};
 use pintle_transport::Response;
+use pintle_watchcache::{Entry, Freshness, ListRequest};
 use std::sync::Arc;
 
 pub(super) async fn list(
@@ -33,4 +34,32 @@ pub(super) async fn list(
     };
     let page = stages.run("cacher.GetList", read_page).await?;
     stages.run("SerializeObject", encoder.list(page)).await
+}
+
+/// Objects that are decoded before the task yields.
+const BATCH_SIZE: usize = 256;
+
+/// All objects of a resource from the watch cache, for the server itself.
+///
+/// # Errors
+/// Those of a list.
+pub async fn all_objects(
+    server: &Server,
+    endpoint: &ResourceEndpoint,
+    freshness: Freshness,
+) -> Result<Vec<Value>, Status> {
+    let storage = endpoint.resource.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
+    let view = server.storage.cache.resource(&storage.prefix);
+    let found = view.list(ListRequest::new(view.range(None), freshness)).await.map_err(cache_status)?;
+    let entries: Vec<Arc<Entry>> = found.iter().cloned().collect();
+
+    let mut objects = Vec::with_capacity(entries.len());
+    for batch in entries.chunks(BATCH_SIZE) {
+        for entry in batch {
+            objects.push(decode_entry(&endpoint.resource, endpoint.version(), entry)?);
+        }
+        // Other requests share this thread.
+        tokio::task::yield_now().await;
+    }
+    Ok(objects)
 }

@@ -1,27 +1,21 @@
 //! GET, LIST and WATCH. The watch cache serves them, never a full read of storage. Only ComponentStatus is
 //! not in it.
 
-mod all_objects;
 mod component_statuses;
-mod continue_token;
 mod conversion;
 mod get;
 mod list;
 mod list_options;
 mod list_query;
-mod open_watch;
 mod selection_predicate;
 mod watch;
 mod watch_body;
 mod watch_events;
 mod watch_gzip;
-mod watch_memory;
 mod watch_metrics;
-mod watch_selection;
-mod watch_timer;
 
-pub use all_objects::all_objects;
 pub(crate) use get::{object, objects};
+pub use list::all_objects;
 pub(crate) use list_options::ListOptions;
 pub(crate) use list_query::ListQuery;
 

@@ -1,27 +1,32 @@
 //! WATCH: initial events if requested, then every change, until the timeout or until the client disconnects.
+//!
+//! The watch cache takes as much as possible of the selectors in an index, and the rest in a filter that all watches
+//! with these selectors share.
 
 use super::conversion::ConvertingSelection;
 use super::list_options::{self, ListOptions};
 use super::selection_predicate::SelectionPredicate;
-use super::watch_body::WatchBody;
+use super::watch_body::{WatchBody, WatchMemory};
 use super::watch_events::WatchEvents;
 use super::watch_gzip::GzipWatchBody;
-use super::watch_memory::WatchMemory;
 use super::watch_metrics::WatchMetrics;
-use super::watch_selection;
 use crate::request::respond::{self, Format, Negotiated, ResponseEncoder, SchedulesItself};
 use crate::server::Server;
 use bytes::Bytes;
+use http::HeaderValue;
+use http::header::{self, USER_AGENT};
 use http::request::Parts;
-use http::{HeaderValue, header};
 use pintle_auth::{Authorized, TOKEN_PROTOCOL};
 use pintle_config::Gate;
-use pintle_meta::{Reason, ResourceVersion, Status};
+use pintle_context::{ListedWatch, WatchClient};
+use pintle_meta::selector::FieldRequirement;
+use pintle_meta::{Object, Reason, ResourceVersion, Status, Str, Value};
 use pintle_resources::{ResourceEndpoint, cache_status};
 use pintle_storage::Revision;
+use pintle_storage::trace::shorten;
 use pintle_transport::response::whole;
 use pintle_transport::{Body, Response, websocket};
-use pintle_watchcache::{Error as CacheError, Freshness, Placement, Start, WatchRequest};
+use pintle_watchcache::{Error as CacheError, Freshness, Placement, Start, WatchRequest, WatchScope};
 use std::sync::Arc;
 use tokio_tungstenite::tungstenite::{Message, Utf8Bytes};
 
@@ -51,14 +56,13 @@ pub(super) async fn watch(
     let selection = SelectionPredicate::new(&endpoint, &view, &options).for_watch();
     let namespace = endpoint.namespace_of(info).unwrap_or_default();
     let start = start(&options)?;
-    let listed = super::open_watch::add_to_open_watches(&server, request, prefix, namespace, &selection);
+    let listed = add_to_open_watches(&server, request, prefix, namespace, &selection);
 
-    let mut watch =
-        WatchRequest::new(start).scope(watch_selection::indexed_scope(&endpoint, &selection, namespace));
+    let mut watch = WatchRequest::new(start).scope(indexed_scope(&endpoint, &selection, namespace));
     let converting_selection = ConvertingSelection::new(&server, &endpoint, &selection)
         .map(|selection| selection.for_read(&encoder));
     if converting_selection.is_none() {
-        watch = watch_selection::filtered(watch, &endpoint, &options, selection);
+        watch = filtered(watch, &endpoint, &options, selection);
     }
 
     view.check_reachable().map_err(cache_status)?;
@@ -223,4 +227,89 @@ fn start(options: &ListOptions) -> Result<Start, Status> {
         (None, ResourceVersion::Unset | ResourceVersion::Any) => Start::InitialThenLive(Freshness::Any),
         (Some(false) | None, ResourceVersion::At(revision)) => Start::After(Revision::new(revision)),
     })
+}
+
+/// Lists a watch of the resource with this storage prefix. `namespace` is "" for all. By the list of open watches,
+/// traces name the clients that get an event.
+fn add_to_open_watches(
+    server: &Server,
+    request: &Authorized,
+    prefix: &Str,
+    namespace: &str,
+    selection: &SelectionPredicate,
+) -> ListedWatch {
+    let namespace = Str::from(namespace);
+    let selection = selection.clone();
+    let selects = move |object: &Value| {
+        (namespace.is_empty() || namespace == object.namespace()) && selection.matches_object(object)
+    };
+
+    let user_agent = request.received.head.headers.get(USER_AGENT).and_then(|value| value.to_str().ok());
+    let client = WatchClient {
+        user: shorten(&request.user.name).into(),
+        user_agent: shorten(user_agent.unwrap_or("no user agent")).into(),
+        selects: Box::new(selects),
+    };
+    server.monitoring.open_watches.add(prefix, client)
+}
+
+/// The objects that an index of the watch cache finds. `namespace` is "" for all.
+fn indexed_scope(endpoint: &ResourceEndpoint, selection: &SelectionPredicate, namespace: &str) -> WatchScope {
+    let mut scope = selection.scope(namespace);
+    // With the empty namespace, the cache looks up one key instead of scanning all objects.
+    if !endpoint.is_namespaced() && scope.name.is_some() {
+        scope.namespace = Some(Str::new());
+    }
+    scope
+}
+
+/// Adds the selectors to a request that has its scope. They must apply to objects as they are stored.
+fn filtered(
+    mut request: WatchRequest,
+    endpoint: &ResourceEndpoint,
+    options: &ListOptions,
+    selection: SelectionPredicate,
+) -> WatchRequest {
+    let ListOptions { labels, fields, shard, .. } = options;
+    let mut requirements = fields.requirements().iter();
+    let has_only_fields = labels.is_everything() && shard.is_none();
+    if has_only_fields && requirements.all(|field| is_in_scope(field, &request.scope, endpoint)) {
+        return request;
+    }
+
+    let version = endpoint.version().group_version();
+    let generation = endpoint.resource.generation;
+    request.filter_key =
+        Some(Str::from(format!("{version} {generation} {labels} {:?} {shard:?}", fields.requirements())));
+    request.filter(selection)
+}
+
+/// Whether all objects in `scope` meet the requirement.
+fn is_in_scope(requirement: &FieldRequirement, scope: &WatchScope, endpoint: &ResourceEndpoint) -> bool {
+    if requirement.negated {
+        return false;
+    }
+
+    let value = match requirement.field.as_str() {
+        "metadata.name" => scope.name.as_ref(),
+        "metadata.namespace" => scope.namespace.as_ref(),
+        field_name => indexed_value(field_name, scope, endpoint),
+    };
+    value == Some(&requirement.value)
+}
+
+/// The value that `scope` requires of a field.
+fn indexed_value<'a>(
+    field_name: &str,
+    scope: &'a WatchScope,
+    endpoint: &ResourceEndpoint,
+) -> Option<&'a Str> {
+    // A change of the CRD may remove the index before the watch begins.
+    if endpoint.resource.is_custom() {
+        return None;
+    }
+
+    let (path, value) = scope.field.as_ref()?;
+    let selectable = endpoint.version().selectable_fields.iter().find(|field| field.label == field_name)?;
+    if selectable.field == *path { Some(value) } else { None }
 }

@@ -66,7 +66,7 @@ pub(crate) fn reserve_memory(received: &Received) -> Result<(), Status> {
     let admitted = if is_streamed {
         memory.admit(flow, Part::Response, STREAM_BYTES)
     } else {
-        let announced = received.body.size_hint().lower().min(super::body::BODY_MAX as u64) as usize;
+        let announced = received.body.size_hint().lower().min(super::BODY_MAX as u64) as usize;
         memory.admit(flow, Part::Body, memory.reserved(Part::Body).max(COPIES * announced))
     };
     admitted.map_err(too_many_requests)

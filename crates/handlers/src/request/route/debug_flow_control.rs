@@ -3,7 +3,7 @@
 //! Upstream: flowcontrol.configController.Install
 
 use super::not_found;
-use crate::request::unrouted::request_info;
+use crate::request::measure::request_info;
 use crate::server::Server;
 use http::request::Parts;
 use pintle_auth::Authorized;

@@ -16,7 +16,6 @@ mod front_proxy;
 mod health;
 mod hidden_names;
 pub(crate) mod history;
-mod index;
 mod issuer;
 mod known_apis;
 mod measure;

@@ -4,11 +4,11 @@
 //! kube-apiserver.
 
 use super::connect::backend_response::streamed;
+use super::known_apis::KnownApis;
 use super::{
-    debug_encryption, debug_flags, debug_webhooks, discovery, health, index, issuer, metrics, not_found,
-    openapi, ui, version,
+    debug_encryption, debug_flags, debug_pprof, debug_webhooks, discovery, health, issuer, metrics,
+    not_found, openapi, status_pages, ui, version,
 };
-use super::{debug_pprof, status_pages};
 use crate::request::respond;
 use crate::server::Server;
 use axum::Router;
@@ -20,8 +20,9 @@ use http::header;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use pintle_auth::{Authorized, OPENID_CONFIGURATION_PATH, OPENID_KEYS_PATH};
 use pintle_context::UI_PATH;
-use pintle_meta::Status;
-use pintle_transport::Response;
+use pintle_meta::value::to_pretty_json;
+use pintle_meta::{Status, Value};
+use pintle_transport::{Response, response};
 use std::sync::{Arc, LazyLock};
 use tower_service::Service;
 
@@ -33,8 +34,8 @@ const ROUTED_MAX: usize = 256;
 static ROUTER: LazyLock<Router> = LazyLock::new(|| {
     let flow_control = percent_encode(super::debug_flow_control::PATH.as_bytes(), ESCAPED).to_string();
     let mut router = Router::new()
-        .route("/", handler(index::list_paths))
-        .route("/index.html", handler(index::list_paths))
+        .route("/", handler(list_paths))
+        .route("/index.html", handler(list_paths))
         .merge(subtree("/version", handler(version::respond)))
         .merge(subtree("/api", handler(discovery::respond)))
         .merge(subtree("/apis", handler(discovery::respond)))
@@ -112,6 +113,49 @@ fn erased_handler(handler: Arc<ErasedHandler>) -> MethodRouter {
         let head = Arc::clone(&arguments.request.received.head);
         handler(arguments).await.unwrap_or_else(|status| respond::status(&head, status))
     })
+}
+
+/// Paths that every server has, besides those of health checks.
+const FIXED_PATHS: [&str; 9] = [
+    "/api",
+    "/apis",
+    "/apis/",
+    "/metrics",
+    super::metrics::SLIS_PATH,
+    "/openapi/v2",
+    "/openapi/v3",
+    "/openapi/v3/",
+    "/version",
+];
+
+/// Responds to `/` with the list of all paths.
+async fn list_paths(server: Arc<Server>, _: Authorized) -> Result<Response, Status> {
+    let mut paths = Vec::from(FIXED_PATHS.map(str::to_owned));
+    paths.extend(api_paths(&KnownApis::of(&server)?));
+    paths.extend(super::health::paths(&server));
+    paths.extend(super::issuer::paths(&server));
+    paths.extend(super::status_pages::paths(&server).map(str::to_owned));
+    paths.sort();
+    paths.dedup();
+
+    let document = Value::from([("paths", paths.into_iter().map(Value::from).collect())]);
+    Ok(response::bytes(200, "application/json", to_pretty_json(&document)))
+}
+
+/// Paths of all groups and versions, also those of extension servers.
+fn api_paths(apis: &KnownApis) -> Vec<String> {
+    let mut paths = Vec::new();
+    for group in apis.served.published_groups() {
+        let base = if group.name.is_empty() { "/api".to_owned() } else { format!("/apis/{}", group.name) };
+        paths.extend(group.versions.iter().map(|version| format!("{base}/{}", version.version)));
+        paths.push(base);
+    }
+
+    for extension in apis.api_services.extensions() {
+        paths.push(format!("/apis/{}", extension.group));
+        paths.push(extension.path());
+    }
+    paths
 }
 
 #[cfg(test)]

@@ -10,6 +10,9 @@
 //!
 //! Steps that few writes take are boxed: the future of a write is as large as its largest step, and is copied
 //! once for each request.
+//!
+//! The CRD of a write may change before it is stored. If only its descriptions or checks have changed, the server
+//! repeats the write itself, because many clients don't retry a 503.
 
 use super::context::options::WriteOptions;
 use super::context::{WriteContext, trace};
@@ -25,7 +28,10 @@ use pintle_catalog::UngatedChange;
 use pintle_context::check_object_name;
 use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_meta::{Object, ResourceVersion, Status, Str, Value};
+use pintle_resources::ResourceEndpoint;
 use pintle_schema::object_meta;
+use pintle_transport::Response;
+use std::sync::Arc;
 
 /// How many generated names are tried.
 ///
@@ -375,4 +381,37 @@ async fn finish_deletion(
 async fn authorize_create(ctx: &WriteContext) -> Result<(), Status> {
     let attributes = Attributes { verb: "create", ..Attributes::of_request(&ctx.user, &ctx.info) };
     ctx.server.access.authorization.check_traced(&attributes, ctx.tracer()).await
+}
+
+/// Error of a write that has stored nothing, because an older CRD prepared its object.
+pub(super) fn changed_crd_error() -> Status {
+    let text = "the definition of the custom resource has changed; please try again";
+    Status::service_unavailable(text).retry_after(1)
+}
+
+/// Context in which a write with this outcome starts again; `None` if the outcome is final. Each repetition takes
+/// another change of the CRD, and the deadline of the request stays.
+pub(super) fn context_after_crd_change(
+    ctx: &WriteContext,
+    outcome: &Result<Response, Status>,
+) -> Option<WriteContext> {
+    if *outcome.as_ref().err()? != changed_crd_error() {
+        return None;
+    }
+
+    let old = &ctx.endpoint.resource;
+    let served = ctx.server.served();
+    let (new, at) = served.resource(&old.group, &ctx.endpoint.version().name, &old.names.plural)?;
+    // After other changes, the request may have another route.
+    let has_same_route = new.generation == old.generation && new.validation.create_forbidden().is_none();
+    if !has_same_route || new.spec_generation == old.spec_generation {
+        return None;
+    }
+
+    let resource = ResourceEndpoint::new(Arc::clone(new), at);
+    let endpoint = match ctx.subresource() {
+        "" => resource,
+        name => resource.with_subresource(name)?,
+    };
+    Some(WriteContext { endpoint, name: ctx.info.name.clone(), conversions: Arc::default(), ..ctx.clone() })
 }

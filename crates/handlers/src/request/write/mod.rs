@@ -9,7 +9,6 @@
 //! ```
 
 mod attempt;
-mod changed_crd;
 pub(crate) mod clients;
 mod context;
 mod scale;

@@ -8,7 +8,6 @@
 //! Only this module and the write actions depend on specific kinds.
 
 pub(super) mod backend_response;
-mod container;
 pub(super) mod headers;
 mod log;
 mod options;

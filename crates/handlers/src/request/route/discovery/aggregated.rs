@@ -1,7 +1,7 @@
 //! Aggregated discovery (apidiscovery.k8s.io, KEP-3352): everything below `/api` or `/apis` in one document.
 
 use super::legacy::{insert_names, resource_verbs, verb_list};
-use super::listing::{ListedGroup, ListedVersion};
+use super::{ListedGroup, ListedVersion};
 use crate::request::respond::{self, Negotiated};
 use aws_lc_rs::digest;
 use http::request::Parts;

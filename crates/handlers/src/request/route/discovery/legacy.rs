@@ -1,6 +1,6 @@
 //! Unaggregated discovery: APIVersions, APIGroupList, APIGroup, APIResourceList.
 
-use super::listing::{ListedGroup, ListedVersion};
+use super::{ListedGroup, ListedVersion};
 use pintle_catalog::storage_version_hash;
 use pintle_meta::{GroupVersionKind, Map, Str, Value};
 use pintle_resources::{ServedResources, ServedVersion};

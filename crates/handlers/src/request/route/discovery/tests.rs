@@ -31,7 +31,7 @@ fn discovery_documents_match_the_recorded_ones() {
 /// Builds the document of a name in `recorded.json`.
 fn build(served: &ServedResources, name: &str) -> Option<Value> {
     let api_services = pintle_resources::ApiServices::default();
-    let listed = super::listing::listed_groups(served, &api_services, &[]);
+    let listed = super::listed_groups(served, &api_services, &[]);
     let parts: Vec<&str> = name.split("__").collect();
 
     Some(match parts[..] {

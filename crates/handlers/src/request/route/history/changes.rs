@@ -2,10 +2,9 @@
 
 use super::describe::{Detail, describe};
 use super::objects::not_stored;
-use super::report::ChangesReport;
 use super::source::Source;
 use super::viewer::{Listed, NAMESPACES};
-use super::{HistoryRequest, PAGE_BYTES};
+use super::{ChangesReport, HistoryRequest, PAGE_BYTES};
 use bytes::Bytes;
 use pintle_archive::{Record, Timestamp, is_at_limit};
 use pintle_meta::Status;

@@ -3,10 +3,9 @@
 
 use super::changes::VERSIONS_MAX;
 use super::objects::{Location, not_stored};
-use super::report::{DeletedObject, DeletedReport};
 use super::source::Source;
 use super::viewer::{Listed, NAMESPACES};
-use super::{HistoryRequest, PAGE_BYTES};
+use super::{DeletedObject, DeletedReport, HistoryRequest, PAGE_BYTES};
 use bytes::Bytes;
 use pintle_archive::{Record, Timestamp};
 use pintle_context::mask_secret;

@@ -1,8 +1,7 @@
 //! One write as people read it: what it did, its field managers, and its diff.
 
-use super::HistoryRequest;
 use super::objects::{Location, Unreadable};
-use super::report::{ChangeAction, ObjectChange};
+use super::{ChangeAction, HistoryRequest, ObjectChange};
 use crate::request::route::diff;
 use pintle_archive::Record;
 use pintle_context::changed_parts;

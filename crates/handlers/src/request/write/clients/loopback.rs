@@ -10,6 +10,7 @@ use crate::request::write::context::options::WriteOptions;
 use crate::request::write::context::{Origin, WriteContext};
 use crate::request::write::stages::commit::CommitOptions;
 use crate::request::write::stages::{field_manager, live, metadata, mutating_admission};
+use crate::request::write::verbs::apply::ApplyConfiguration;
 use crate::request::write::verbs::delete;
 use crate::request::write::verbs::update::Replacement;
 use crate::server::{LoopbackClient, Server};
@@ -18,6 +19,7 @@ use futures_util::future::BoxFuture;
 use http::HeaderValue;
 use pintle_context::{Query, RequestInfo, Warnings};
 use pintle_identity::{AUTHENTICATED, MASTERS, User};
+use pintle_meta::value::to_json;
 use pintle_meta::{Object, ObjectMut, Status, Str, Value};
 use pintle_resources::ResourceEndpoint;
 use pintle_schema::{decode, form, object_meta};
@@ -252,4 +254,54 @@ fn normalize(ctx: &WriteContext, object: Value) -> Result<Value, Status> {
     form::default(&ctx.endpoint.resource, version, &mut object);
     object.set_group_version_kind(&version.kind);
     Ok(object)
+}
+
+/// Client of the server itself, as one field manager. It is for the loops that have a field manager of their own in
+/// kube-apiserver.
+#[derive(Clone, Copy, Debug)]
+pub struct ManagedLoopback<'a> {
+    /// Server whose stages the writes pass.
+    pub server: &'a Arc<Server>,
+    /// Resource or subresource that is written.
+    pub endpoint: &'a ResourceEndpoint,
+    /// Name in `metadata.managedFields`. It is put in a query without escaping.
+    pub manager: &'static str,
+}
+
+impl ManagedLoopback<'_> {
+    /// Creates an object.
+    ///
+    /// # Errors
+    /// Those that a client would get.
+    pub async fn create(&self, object: Value) -> Result<Value, Status> {
+        let ctx = self.context(&object, "")?;
+        Box::pin(create_in(&ctx, object)).await
+    }
+
+    /// Replaces an object.
+    ///
+    /// # Errors
+    /// Those that a client would get.
+    pub async fn update(&self, object: Value) -> Result<Value, Status> {
+        let ctx = self.context(&object, "")?;
+        Box::pin(update_in(&ctx, object)).await
+    }
+
+    /// Applies a configuration with force. Kind and version are added.
+    ///
+    /// # Errors
+    /// Those that a client would get.
+    pub async fn apply(&self, mut configuration: Value) -> Result<(), Status> {
+        let ctx = self.context(&configuration, "&force=true")?;
+        configuration.set_group_version_kind(self.endpoint.document_kind());
+
+        let body = to_json(&configuration);
+        let configuration = ApplyConfiguration::read(&body, &ctx.query);
+        Box::pin(attempt::update(&ctx, &configuration, &WriteOptions::default())).await.map(drop)
+    }
+
+    fn context(&self, object: &Value, parameters: &str) -> Result<WriteContext, Status> {
+        let query = Query::parse(&format!("fieldManager={}{parameters}", self.manager));
+        Ok(WriteContext { query, ..WriteContext::loopback(self.server, self.endpoint, object)? })
+    }
 }

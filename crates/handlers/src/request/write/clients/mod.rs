@@ -2,4 +2,3 @@
 
 pub(crate) mod controller;
 pub(crate) mod loopback;
-pub(crate) mod managed_loopback;

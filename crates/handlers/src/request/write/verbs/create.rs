@@ -1,10 +1,10 @@
 //! POST: creates an object.
 
+use crate::request::write::attempt;
 use crate::request::write::context::WriteContext;
 use crate::request::write::context::options::{OptionsKind, WriteOptions};
 use crate::request::write::stages::commit::CommitOptions;
 use crate::request::write::stages::{decode, field_manager, metadata, mutating_admission};
-use crate::request::write::{attempt, changed_crd};
 use bytes::Bytes;
 use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_meta::{Object, Status, Value};
@@ -17,7 +17,7 @@ pub(crate) async fn create(mut ctx: WriteContext, body: Incoming) -> Result<Resp
 
     loop {
         let outcome = create_once(&mut ctx, format, &body).await;
-        let Some(next) = changed_crd::context_after_crd_change(&ctx, &outcome) else { return outcome };
+        let Some(next) = attempt::context_after_crd_change(&ctx, &outcome) else { return outcome };
         ctx = next;
     }
 }

@@ -4,12 +4,12 @@ use super::apply::ApplyConfiguration;
 use crate::request::write::attempt::{self, UpdatedObjectInfo};
 use crate::request::write::context::WriteContext;
 use crate::request::write::context::options::{FieldValidation, OptionsKind, WriteOptions};
+use crate::request::write::scale;
 use crate::request::write::stages::decode::{
     conversion_error, defaulted, has_type, no_conversion, other_version,
 };
 use crate::request::write::stages::live::{self, LiveObject};
 use crate::request::write::stages::{field_manager, metadata};
-use crate::request::write::{changed_crd, scale};
 use bytes::Bytes;
 use pintle_catalog::UngatedChange;
 use pintle_context::check_object_name;
@@ -43,7 +43,7 @@ pub(crate) async fn patch(mut ctx: WriteContext, body: Incoming) -> Result<Respo
 
     loop {
         let outcome = patch_once(&ctx, kind, &body).await;
-        let Some(next) = changed_crd::context_after_crd_change(&ctx, &outcome) else { return outcome };
+        let Some(next) = attempt::context_after_crd_change(&ctx, &outcome) else { return outcome };
         ctx = next;
     }
 }

@@ -3,9 +3,9 @@
 use crate::request::write::attempt::{self, UpdatedObjectInfo};
 use crate::request::write::context::WriteContext;
 use crate::request::write::context::options::{OptionsKind, WriteOptions};
+use crate::request::write::scale;
 use crate::request::write::stages::live::LiveObject;
 use crate::request::write::stages::{decode, field_manager, metadata};
-use crate::request::write::{changed_crd, scale};
 use bytes::Bytes;
 use pintle_meta::{Object, ObjectMut, Status, Value};
 use pintle_transport::{Incoming, Response};
@@ -18,7 +18,7 @@ pub(crate) async fn update(mut ctx: WriteContext, body: Incoming) -> Result<Resp
 
     loop {
         let outcome = update_once(&ctx, &body).await;
-        let Some(next) = changed_crd::context_after_crd_change(&ctx, &outcome) else { return outcome };
+        let Some(next) = attempt::context_after_crd_change(&ctx, &outcome) else { return outcome };
         ctx = next;
     }
 }

@@ -11,17 +11,18 @@ mod copy;
 mod exec_status;
 mod session;
 mod spdy_tunnel;
-mod upgrade;
 
-pub(in crate::request::route) use upgrade::join;
-
-use super::{Connect, container, headers};
-use http::{Method, Uri};
+use super::backend_response::rejected;
+use super::{Connect, headers, options};
+use crate::server::Server;
+use bytes::Bytes;
+use http::header::{self, HeaderMap, HeaderName, HeaderValue};
+use http::{Method, StatusCode, Uri};
+use hyper::body::Incoming;
 use pintle_auth::{Attributes, Decision};
 use pintle_config::Gate;
 use pintle_meta::{GroupResource, Object, Status, Value};
-use pintle_transport::{Backend, Response};
-use upgrade::Upgrade;
+use pintle_transport::{Backend, Response, SPDY_PROTOCOL, Unreachable, response, websocket};
 
 /// Option names, and the query parameters of the kubelet for them.
 const FLAGS: [(&str, &str); 4] =
@@ -36,7 +37,7 @@ impl Connect {
         let path = if is_port_forward {
             format!("/portForward/{}/{}", pod.namespace(), pod.name())
         } else {
-            let container = container::choose_container(&pod, self.options.text_at(&["container"]))?;
+            let container = options::choose_container(&pod, self.options.text_at(&["container"]))?;
             format!("/{}/{}/{}/{container}", self.info.subresource, pod.namespace(), pod.name())
         };
 
@@ -138,4 +139,66 @@ impl Connect {
 
         Upgrade { peer: Backend::Kubelet, method: Method::POST, url, headers: wanted }.into_spdy(protocols)
     }
+}
+
+/// Header with the stream protocol on top of SPDY.
+const STREAM_PROTOCOL: HeaderName = HeaderName::from_static("x-stream-protocol-version");
+
+/// Upgrade request to a backend. The client gets 101 only after the backend has accepted.
+struct Upgrade {
+    peer: Backend,
+    method: Method,
+    url: Uri,
+    headers: HeaderMap,
+}
+
+impl Upgrade {
+    /// Changes the request to upgrade to SPDY, with `protocols` as the offered stream protocols.
+    fn into_spdy(mut self, protocols: &[&str]) -> Upgrade {
+        self.headers.insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));
+        self.headers.insert(header::UPGRADE, HeaderValue::from_static(SPDY_PROTOCOL));
+        self.headers.remove(&STREAM_PROTOCOL);
+        for protocol in protocols.iter().filter_map(|protocol| HeaderValue::from_str(protocol).ok()) {
+            self.headers.append(STREAM_PROTOCOL, protocol);
+        }
+        self
+    }
+
+    /// Sends the request. The backend may not accept the upgrade.
+    async fn send(self, server: &Server) -> Result<http::Response<Incoming>, Unreachable> {
+        let mut request = http::Request::new(response::whole(Bytes::new()));
+        *request.method_mut() = self.method;
+        *request.uri_mut() = self.url;
+        *request.headers_mut() = self.headers;
+
+        server.network.kubelets.send(self.peer, request).await
+    }
+}
+
+impl Connect {
+    /// Upgrades the client connection and connects it to the backend, if that accepts; else returns the
+    /// response of the backend.
+    async fn upgrade(&self, upgrade: Upgrade) -> Result<Response, Status> {
+        let client = websocket::takeover(&self.head)?;
+        let response = upgrade.send(&self.server).await;
+        let response =
+            response.map_err(|error| Status::unclassified(format!("error dialing backend: {error}")))?;
+        join(&self.server, client, response)
+    }
+}
+
+/// Connects the client to a backend that has accepted its upgrade. No other response leaves a tunnel
+/// (CVE-2018-1002105).
+pub(in crate::request::route) fn join(
+    server: &Server,
+    client: hyper::upgrade::OnUpgrade,
+    mut response: http::Response<Incoming>,
+) -> Result<Response, Status> {
+    if response.status() != StatusCode::SWITCHING_PROTOCOLS {
+        return rejected(response);
+    }
+
+    let backend = hyper::upgrade::on(&mut response);
+    let accepted = response.map(|_| response::whole(Bytes::new()));
+    Ok(server.network.upgraded_connections.serve(accepted, copy::between(client, backend)))
 }

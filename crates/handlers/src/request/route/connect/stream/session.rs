@@ -9,8 +9,7 @@
 use super::super::Connect;
 use super::super::backend_response::read_text;
 use super::copy::{BUFFER, CLOSE_TIMEOUT, IdleTimer};
-use super::exec_status;
-use super::upgrade::{STREAM_PROTOCOL, Upgrade};
+use super::{STREAM_PROTOCOL, Upgrade, exec_status};
 use crate::server::Server;
 use bytes::{BufMut, Bytes, BytesMut};
 use futures_util::stream::{SplitSink, SplitStream};

@@ -2,8 +2,8 @@
 
 use super::super::Connect;
 use super::super::backend_response::rejected;
+use super::STREAM_PROTOCOL;
 use super::copy::{self, BUFFER, IdleTimer};
-use super::upgrade::STREAM_PROTOCOL;
 use bytes::BytesMut;
 use futures_util::{SinkExt, StreamExt};
 use http::header::{self, HeaderName};

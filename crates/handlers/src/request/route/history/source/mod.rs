@@ -2,9 +2,8 @@
 //! last timeline, and then what storage has not compacted. If the archive can't be opened, only storage is read.
 
 mod read;
-mod stored;
 
-pub(super) use stored::storage_failure;
+pub(super) use read::storage_failure;
 
 use super::coverage::{Coverage, Period, Point};
 use crate::server::Server;
@@ -64,7 +63,7 @@ impl<'a> Source<'a> {
 
         let archived: Vec<Period> = reader.iter().flat_map(spans_of).map(period_of).collect();
         let wanted = archived.last().map_or(1, |period| period.last.revision);
-        let oldest = stored::oldest_revision(&*storage, wanted).await?;
+        let oldest = read::oldest_revision(&*storage, wanted).await?;
         let current = storage.revision().await.map_err(storage_failure)?.get();
 
         let (_, time) = server.storage.history.times_of(cluster, oldest);

@@ -8,7 +8,6 @@ mod addresses_and_ports;
 mod ip_addresses;
 mod node_ports;
 mod service;
-mod service_cidrs;
 
 pub use addresses_and_ports::Owner;
 pub use ip_addresses::{ip_address, is_managed, parent};

@@ -4,7 +4,7 @@
 //! A transaction can't compare a CRD in another cluster. There it compares the fence, which has a revision of the CRD.
 //! The first write after a change of the CRD advances it, and so stops the servers that are behind.
 
-use crate::request::write::changed_crd;
+use crate::request::write::attempt;
 use crate::request::write::context::WriteContext;
 use bytes::Bytes;
 use pintle_meta::Status;
@@ -55,13 +55,9 @@ async fn advance_fence(ctx: &WriteContext, fence: &Fence) -> Result<(), Status> 
     wait_for_crd(ctx).await?;
 
     // The fence is deleted with the CRD.
-    let current = found.kvs.first().ok_or_else(changed_crd::changed_crd_error)?;
-    let revision = ctx
-        .server
-        .apis
-        .crds
-        .revision_of(&ctx.endpoint.resource)
-        .ok_or_else(changed_crd::changed_crd_error)?;
+    let current = found.kvs.first().ok_or_else(attempt::changed_crd_error)?;
+    let revision =
+        ctx.server.apis.crds.revision_of(&ctx.endpoint.resource).ok_or_else(attempt::changed_crd_error)?;
     let value = fence_value(revision);
     if current.bytes() == Ok(&value) {
         return Ok(());
@@ -91,7 +87,7 @@ async fn wait_for_crd(ctx: &WriteContext) -> Result<(), Status> {
         return Ok(());
     }
 
-    Err(changed_crd::changed_crd_error())
+    Err(attempt::changed_crd_error())
 }
 
 fn custom_prefix(ctx: &WriteContext) -> Option<&str> {

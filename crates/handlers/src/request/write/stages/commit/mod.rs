@@ -6,7 +6,6 @@
 
 mod custom;
 mod quota;
-mod separate_quotas;
 mod stored;
 
 pub(crate) use stored::{Stored, to_stored};
@@ -143,7 +142,7 @@ async fn put(
             Err(status) => Err(status),
         },
         // Boxed, so that other writes don't reserve memory for it.
-        Some(charge) => Box::pin(separate_quotas::store_after_quotas(&mut put, charge)).await,
+        Some(charge) => Box::pin(quota::store_after_quotas(&mut put, charge)).await,
     };
     if charge.is_some() {
         trace::charged(ctx, outcome.as_ref().err());

@@ -2,7 +2,6 @@
 //! ResourceClaims and PodCertificateRequests it includes the rights of the user to some fields, as in
 //! kube-apiserver's strategies.
 
-mod pod_certificates;
 mod policy_params;
 mod resource_claims;
 
@@ -10,10 +9,11 @@ use super::live::{self, LiveObject};
 use super::prepare::Prepared;
 use crate::request::write::context::WriteContext;
 use pintle_admission::run_expressions;
+use pintle_auth::{Attributes, Decision};
+use pintle_meta::field::go_quote;
 use pintle_meta::{FieldError, Object, Status, Value};
 use pintle_schema::resource::Storage;
-use pintle_schema::validation::object_meta;
-use pintle_schema::validation::{ErrorList, FieldValue};
+use pintle_schema::validation::{ErrorList, FieldValue, object_meta};
 use pintle_schema::{Struct, form};
 use std::borrow::Cow;
 
@@ -66,9 +66,7 @@ impl Guard {
             }
             (resource_claims::GROUP, "resourceclaims") => Some(Guard::Claim),
             (resource_claims::GROUP, "resourceclaimtemplates") => Some(Guard::ClaimTemplate),
-            (pod_certificates::CERTIFICATES_GROUP, "podcertificaterequests")
-                if ctx.subresource() == "status" =>
-            {
+            (CERTIFICATES_GROUP, "podcertificaterequests") if ctx.subresource() == "status" => {
                 Some(Guard::PodCertificateStatus)
             }
             _ => None,
@@ -90,7 +88,7 @@ impl Guard {
                 denied.always = resource_claims::check_status(ctx, object, old).await?;
             }
             (Guard::PodCertificateStatus, _) => {
-                denied.if_valid = pod_certificates::check_pod_certificate_status(ctx, object, old).await?;
+                denied.if_valid = check_pod_certificate_status(ctx, object, old).await?;
             }
             // The spec is immutable, and the status is restored.
             (Guard::Claim | Guard::ClaimTemplate, Some(_)) => {}
@@ -234,4 +232,42 @@ fn accept(ctx: &WriteContext, object: Value, errors: &ErrorList) -> Result<Valid
     // A custom object may have another kind than its resource, which is one of the errors.
     let shown = if ctx.endpoint.resource.is_custom() { object.kind() } else { &kind.kind };
     Err(Status::invalid(&kind.group, shown, object.name(), errors))
+}
+
+/// API group of the requests and of signers.
+const CERTIFICATES_GROUP: &str = "certificates.k8s.io";
+
+/// The error for a user who changes the status of a PodCertificateRequest and may not sign. That needs the verb `sign`
+/// for its signer, or for `DOMAIN/*`.
+///
+/// Upstream: podcertificaterequest.StatusStrategy.ValidateUpdate
+async fn check_pod_certificate_status(
+    ctx: &WriteContext,
+    request: &Value,
+    old: Option<&Value>,
+) -> Result<Option<FieldError>, Status> {
+    if old.is_some_and(|old| old["status"] == request["status"]) {
+        return Ok(None);
+    }
+
+    let signer = request.text_at(&["spec", "signerName"]);
+    let (domain, _) = signer.split_once('/').unwrap_or((signer, ""));
+    for name in [signer, &format!("{domain}/*")] {
+        let attributes = Attributes {
+            version: "*",
+            name,
+            ..Attributes::of_resource(&ctx.user, "sign", CERTIFICATES_GROUP, "signers")
+        };
+        let evaluation = ctx.server.access.authorization.evaluate(&attributes).await.loaded()?;
+        if evaluation.decision == Decision::Allow {
+            return Ok(None);
+        }
+    }
+
+    let detail = format!(
+        "User {} is not permitted to \"sign\" for signer {}",
+        go_quote(&ctx.user.name),
+        go_quote(signer)
+    );
+    Ok(Some(FieldError::forbidden("spec.signerName", detail)))
 }

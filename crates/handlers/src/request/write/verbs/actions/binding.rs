@@ -1,7 +1,7 @@
 //! Binding: assigns a pod to a node. Schedulers do this once for every pod, so it reads no more than it
 //! needs.
 
-use super::condition;
+use super::replace_condition;
 use crate::request::write::attempt::retry;
 use crate::request::write::context::WriteContext;
 use crate::request::write::context::options::WriteOptions;
@@ -125,7 +125,7 @@ impl Binding {
 
         let scheduled =
             [("type", "PodScheduled".into()), ("status", "True".into()), ("lastProbeTime", Value::Null)];
-        condition::replace_condition(&mut pod, Value::from(scheduled), now);
+        replace_condition(&mut pod, Value::from(scheduled), now);
         pod
     }
 }

@@ -1,6 +1,6 @@
 //! PodDisruptionBudget: whether it allows the eviction of a pod, and its status after that.
 
-use super::condition;
+use super::replace_condition;
 use pintle_meta::selector::LabelSelector;
 use pintle_meta::status::Cause;
 use pintle_meta::{GroupResource, Map, Object, Status, Value};
@@ -56,7 +56,7 @@ pub(super) fn decrement(budget: &Value, pod: &str, now: &str) -> Result<Value, S
     }
     if allowed == 1 {
         let generation = count(&budget, "observedGeneration");
-        condition::replace_condition(&mut budget, insufficient(generation), now);
+        replace_condition(&mut budget, insufficient(generation), now);
     }
     if let Some(slot) = budget.entry_at(&["status", "disruptedPods", pod]) {
         *slot = now.into();

@@ -7,7 +7,7 @@
 //! no disruption allowed: 429; several budgets: 500
 //! ```
 
-use super::{budget, condition};
+use super::{budget, replace_condition};
 use crate::request::read;
 use crate::request::write::attempt::{self, UpdatedObjectInfo};
 use crate::request::write::context::WriteContext;
@@ -261,7 +261,7 @@ fn with_disruption_target(pod: &Value, now: &str) -> Value {
         ("reason", "EvictionByEvictionAPI".into()),
         ("message", "Eviction API: evicting".into()),
     ];
-    condition::replace_condition(&mut pod, Value::from(condition), now);
+    replace_condition(&mut pod, Value::from(condition), now);
     pod
 }
 

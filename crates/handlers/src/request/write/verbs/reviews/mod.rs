@@ -1,8 +1,6 @@
 //! Reviews: documents that the server evaluates and returns, but does not store.
 
 mod access;
-mod rules;
-mod subject;
 
 use crate::request::write::context::options::{OptionsKind, WriteOptions};
 use crate::request::write::context::{WriteContext, begin};
@@ -10,9 +8,10 @@ use crate::request::write::stages::{
     decode, field_manager, metadata, mutating_admission, validate, validating_admission,
 };
 use crate::server::Server;
-use pintle_auth::{Authorized, review_token};
+use pintle_auth::{Authorized, PolicyRule, UserRules, review_token};
 use pintle_context::Warnings;
-use pintle_meta::{Object, Status, Value};
+use pintle_identity::user_info;
+use pintle_meta::{Map, Object, Status, Str, Value};
 use pintle_resources::ResourceEndpoint;
 use pintle_schema::object_meta;
 use pintle_transport::{Incoming, Response};
@@ -99,8 +98,8 @@ async fn respond(ctx: WriteContext, review: Review, body: Incoming) -> Result<Re
     let reviewed = match review {
         Review::SubjectAccess => access::subject(&ctx, document).await,
         Review::SelfSubjectAccess => access::self_subject(&ctx, document).await,
-        Review::SelfSubjectRules => rules::review_rules(&ctx, &document).await,
-        Review::SelfSubject => subject::review_subject(&ctx),
+        Review::SelfSubjectRules => review_rules(&ctx, &document).await,
+        Review::SelfSubject => review_subject(&ctx),
         Review::Token => review_token(&ctx.server.access.authentication.tokens, document).await?,
     };
     ctx.respond(201, reviewed)
@@ -112,4 +111,48 @@ fn with_status(mut document: Value, status: Value) -> Value {
         map.insert("status", status);
     }
     document
+}
+
+/// SelfSubjectRulesReview: what the client may do in a namespace, by the rules of all authorizers that can list them.
+///
+/// Upstream: selfsubjectrulesreview.REST
+async fn review_rules(ctx: &WriteContext, document: &Value) -> Value {
+    let namespace = document.text_at(&["spec", "namespace"]);
+    let UserRules { rules, is_incomplete, errors } =
+        ctx.server.access.authorization.rules(&ctx.user, namespace).await;
+
+    // Validation does not allow both in one rule.
+    let (resources, paths): (Vec<PolicyRule>, Vec<PolicyRule>) =
+        rules.into_iter().partition(|rule| rule.non_resource_urls.is_empty());
+    let list = |rules: &[PolicyRule]| rules.iter().map(PolicyRule::to_value).collect::<Value>();
+
+    let mut status = Map::new();
+    status.insert("resourceRules", list(&resources));
+    status.insert("nonResourceRules", list(&paths));
+    status.insert("incomplete", is_incomplete);
+    if !errors.is_empty() {
+        status.insert("evaluationError", pintle_meta::field::aggregate(errors));
+    }
+
+    let kind = ctx.endpoint.document_kind();
+    Value::from([
+        ("kind", Value::from(kind.kind.clone())),
+        ("apiVersion", Str::from(kind.group_version().to_string()).into()),
+        ("metadata", Value::map()),
+        ("spec", Value::map()),
+        ("status", Value::Map(status)),
+    ])
+}
+
+/// SelfSubjectReview: who the client is.
+///
+/// Upstream: selfsubjectreview.REST
+fn review_subject(ctx: &WriteContext) -> Value {
+    let kind = ctx.endpoint.document_kind();
+    Value::from([
+        ("kind", Value::from(kind.kind.clone())),
+        ("apiVersion", Str::from(kind.group_version().to_string()).into()),
+        ("metadata", Value::from([("creationTimestamp", ctx.now().into())])),
+        ("status", Value::from([("userInfo", user_info(&ctx.user))])),
+    ])
 }

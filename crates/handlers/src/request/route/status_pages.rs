@@ -2,18 +2,16 @@
 //!
 //! Upstream: statusz.Install, flagz.Install
 
-mod negotiate;
-
 use super::version::GO_VERSION;
 use super::{measure, not_found};
-use crate::request::respond::{self, Negotiated};
+use crate::request::respond::{self, As, Clause, Format, Negotiated, accept_clauses, negotiate_kind};
 use crate::server::Server;
+use http::request::Parts;
 use http::{HeaderValue, header};
-use negotiate::{GROUP, Representation, negotiate};
 use pintle_auth::Authorized;
 use pintle_config::Gate;
 use pintle_meta::time::Time;
-use pintle_meta::{Map, Status, Value};
+use pintle_meta::{GroupVersionKind, Map, Status, Value};
 use pintle_transport::{Response, response};
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
@@ -89,7 +87,7 @@ impl Page {
                 let text = format!("\n{COMPONENT} {}\n{TEXT_WARNING}\n{}", self.name(), (self.text)(server));
                 response::bytes(200, "text/plain; charset=utf-8", text)
             }
-            None => negotiate::not_acceptable(head),
+            None => not_acceptable(head),
         }
     }
 
@@ -182,6 +180,57 @@ fn unix_date(since_epoch: Duration) -> String {
     format!("{weekday} {month} {:>2} {time} UTC {year}", day.trim_start_matches('0'))
 }
 
+/// API group of the documents.
+const GROUP: &str = "config.k8s.io";
+const VERSIONS: [&str; 2] = ["v1beta1", "v1alpha1"];
+const MEDIA_TYPES: [&str; 3] = ["application/json", "application/yaml", "text/plain"];
+
+/// Form of a page.
+#[derive(Debug, PartialEq)]
+enum Representation {
+    Text,
+    Document { version: &'static str, negotiated: Negotiated },
+}
+
+/// Returns the first form that the client accepts. That is text, unless the client names the kind of the document.
+///
+/// Upstream: negotiate.StatuszEndpointRestrictions
+fn negotiate(head: &Parts, kind: &str) -> Option<Representation> {
+    accept_clauses(&head.headers).iter().find_map(|clause| representation(head, clause, kind))
+}
+
+fn representation(head: &Parts, clause: &Clause, kind: &str) -> Option<Representation> {
+    if clause.parameter("stream").is_some() || clause.parameter("sv").is_some() {
+        return None;
+    }
+    if ["g", "v", "as"].iter().all(|name| clause.parameter(name).is_none()) {
+        let is_text = matches!(clause.media_type.as_str(), "text/plain" | "text/*" | "*/*");
+        return if is_text { Some(Representation::Text) } else { None };
+    }
+
+    let format = match clause.media_type.as_str() {
+        "application/json" | "application/*" | "*/*" => Format::Json,
+        "application/yaml" => Format::Yaml,
+        _ => return None,
+    };
+    let version = VERSIONS.into_iter().find(|version| clause.parameter("v") == Some(*version))?;
+    if clause.parameter("g") != Some(GROUP) || clause.parameter("as") != Some(kind) {
+        return None;
+    }
+
+    let kind = GroupVersionKind { group: GROUP.into(), version: version.into(), kind: kind.into() };
+    let pretty = negotiate_kind(head, &kind)?.pretty;
+    Some(Representation::Document { version, negotiated: Negotiated { format, pretty, shape: As::Object } })
+}
+
+/// 406. These pages have no protobuf, not even for errors.
+fn not_acceptable(head: &Parts) -> Response {
+    let status = Status::not_acceptable(&MEDIA_TYPES);
+    let negotiated = respond::negotiate_plain(head).ok().filter(|plain| plain.format != Format::Protobuf);
+    let fallback = Negotiated { format: Format::Json, pretty: true, shape: As::Object };
+    respond::status_document(status.code, &negotiated.unwrap_or(fallback), status)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -190,5 +239,32 @@ mod tests {
     fn days_are_padded_with_a_space() {
         assert_eq!(unix_date(Duration::from_secs(61)), "Thu Jan  1 00:01:01 UTC 1970");
         assert_eq!(unix_date(Duration::from_secs(9 * 86_400)), "Sat Jan 10 00:00:00 UTC 1970");
+    }
+
+    #[test]
+    fn documents_are_served_only_by_their_kind() {
+        for (accept, expected) in [
+            ("", "text"),
+            ("text/*;q=0.5", "text"),
+            ("application/json,text/plain", "text"),
+            ("application/json;g=config.k8s.io;v=v1alpha1;as=Statusz", "Json v1alpha1"),
+            ("application/yaml;as=Statusz;g=config.k8s.io;v=v1beta1", "Yaml v1beta1"),
+            ("*/*;as=Statusz;g=config.k8s.io;v=v1beta1", "Json v1beta1"),
+            ("application/json", "406"),
+            ("application/json;g=config.k8s.io;v=v1beta1;as=Flagz", "406"),
+            ("application/json;g=config.k8s.io;v=v1;as=Statusz", "406"),
+            ("application/vnd.kubernetes.protobuf;as=Statusz;g=config.k8s.io;v=v1beta1", "406"),
+            ("text/plain;as=Statusz;g=config.k8s.io;v=v1beta1", "406"),
+        ] {
+            let head = http::Request::get("/").header("accept", accept).body(()).unwrap().into_parts().0;
+            let found = match negotiate(&head, "Statusz") {
+                Some(Representation::Text) => "text".to_owned(),
+                Some(Representation::Document { version, negotiated }) => {
+                    format!("{:?} {version}", negotiated.format)
+                }
+                None => "406".to_owned(),
+            };
+            assert_eq!(found, expected, "{accept}");
+        }
     }
 }

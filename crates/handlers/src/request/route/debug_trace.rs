@@ -3,19 +3,16 @@
 //! Without a query it lists the last ones, and makes the server sample further requests. `?id=` or
 //! `?auditID=` returns one with its steps, as far as the viewer may read the objects that they quote.
 
-mod viewer;
-
 use super::{diff, hidden_names, only_get};
 use crate::server::Server;
-use pintle_auth::Authorized;
-use pintle_context::{Change, FinishedTrace, RecordedStep, Sensitivity};
+use pintle_auth::{Attributes, Authorization, Authorized, Decision};
+use pintle_context::{Change, FinishedTrace, ObjectRef, RecordedStep, Sensitivity, Trace};
 use pintle_identity::User;
 use pintle_meta::value::to_json;
 use pintle_meta::{Map, Reason, Status, Value};
 use pintle_transport::{Response, response};
 use std::sync::Arc;
 use std::time::Duration;
-use viewer::Viewer;
 
 /// Order of the stages. Others, such as those of reads, come at the place of "".
 const ORDER: [&str; 21] = [
@@ -171,4 +168,80 @@ fn step(recorded: &RecordedStep, viewer: &Viewer<'_>) -> Value {
 
 fn micros(time: Duration) -> i64 {
     i64::try_from(time.as_micros()).unwrap_or(i64::MAX)
+}
+
+/// Stages whose steps may quote the URL of the request.
+const QUOTING_STAGES: [&str; 4] = ["impersonation", "authorization", "second authorization", "response"];
+
+/// Rights of a user to the objects of one trace. They see only what quotes objects that they may get or list.
+struct Viewer<'a> {
+    sources: &'a [ObjectRef],
+    readable: Vec<&'a ObjectRef>,
+    /// Name in the URL, if the viewer may not see it.
+    hidden_name: Option<&'a str>,
+}
+
+impl<'a> Viewer<'a> {
+    async fn new(authorization: &Authorization, user: &User, trace: &'a Trace) -> Viewer<'a> {
+        let mut objects: Vec<&ObjectRef> = trace.sources.iter().collect();
+        for note in trace.steps.iter().flat_map(|step| &step.notes) {
+            if let Sensitivity::Object(object) = &note.sensitivity
+                && !objects.contains(&object)
+            {
+                objects.push(object);
+            }
+        }
+
+        let mut readable = Vec::new();
+        for object in objects {
+            if may_read(authorization, user, object).await {
+                readable.push(object);
+            }
+        }
+
+        let mut hidden_name = None;
+        if let Some(target) = &trace.target
+            && trace.user != user.name
+            && !hidden_names::may_see(authorization, user, target).await
+        {
+            hidden_name = Some(target.name.as_str());
+        }
+        Viewer { sources: &trace.sources, readable, hidden_name }
+    }
+
+    /// The name or a note of a step in this stage, as the viewer may see it.
+    fn text(&self, stage: &str, text: &str) -> String {
+        match self.hidden_name {
+            Some(name) if QUOTING_STAGES.contains(&stage) => hidden_names::in_text(text, name),
+            _ => text.to_owned(),
+        }
+    }
+
+    /// Text that replaces something of this sensitivity; `None` if the viewer may see it.
+    fn denial(&self, sensitivity: &Sensitivity) -> Option<String> {
+        let quoted: &[ObjectRef] = match sensitivity {
+            Sensitivity::None => &[],
+            Sensitivity::Object(object) => std::slice::from_ref(object),
+            Sensitivity::Fields | Sensitivity::Values => self.sources,
+        };
+        let ObjectRef { resource, namespace, .. } =
+            quoted.iter().find(|object| !self.readable.contains(object))?;
+
+        let scope = if namespace.is_empty() { String::new() } else { format!(" in namespace {namespace}") };
+        Some(format!("(hidden: you may not read {resource}{scope})"))
+    }
+}
+
+async fn may_read(authorization: &Authorization, user: &User, object: &ObjectRef) -> bool {
+    for verb in ["get", "list"] {
+        let attributes = Attributes {
+            namespace: &object.namespace,
+            name: &object.name,
+            ..Attributes::of_resource(user, verb, &object.resource.group, &object.resource.resource)
+        };
+        if authorization.evaluate(&attributes).await.decision == Decision::Allow {
+            return true;
+        }
+    }
+    false
 }

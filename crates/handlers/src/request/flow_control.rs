@@ -3,20 +3,16 @@
 //!
 //! Upstream: filters.WithPriorityAndFairness, filters.WithMaxInFlightLimit
 
-mod rejection;
-
-pub(super) use rejection::too_many_requests;
-
-use super::receive;
+use super::{measure, receive};
 use crate::server::Server;
 use http::request::Parts;
-use http::{HeaderName, HeaderValue, StatusCode};
+use http::{HeaderName, HeaderValue, StatusCode, header};
 use http_body::Body as _;
 use pintle_context::Received;
 use pintle_flowcontrol::priority::{Permit, Request, Schema, StreamedResponse};
 use pintle_flowcontrol::{Rejection, RequestUsage};
 use pintle_identity::User;
-use pintle_transport::{LongRunning, Response};
+use pintle_transport::{LongRunning, Response, response};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -93,7 +89,7 @@ pub(super) fn finish(
     if let Some(rejection) = usage.rejection.get()
         && response.status() == StatusCode::TOO_MANY_REQUESTS
     {
-        rejection::complete_rejection(server, head, usage.schema(), *rejection, &mut response);
+        complete_rejection(server, head, usage.schema(), *rejection, &mut response);
     }
 
     let Some(schema) = usage.schema() else { return response };
@@ -117,6 +113,34 @@ fn add_uids(schema: &Schema, response: &mut Response) {
         if let Some(of_extension) = of_extension {
             headers.append(name, of_extension);
         }
+    }
+}
+
+/// Response to a rejected request. [`complete_rejection`] adds `Retry-After`.
+///
+/// Upstream: filters.tooManyRequests
+pub(super) fn too_many_requests() -> Response {
+    response::text(429, "Too many requests, please try again later.\n")
+}
+
+/// Counts a rejection, and tells the client when to come back.
+fn complete_rejection(
+    server: &Server,
+    head: &Parts,
+    schema: Option<&Schema>,
+    rejection: Rejection,
+    response: &mut Response,
+) {
+    let seconds = schema.map_or(1, |schema| schema.reject(rejection));
+    response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from(seconds));
+
+    // A handler that gets no memory responds with a Status, and is counted like any other.
+    let content_type = response.headers().get(header::CONTENT_TYPE);
+    let is_plain = content_type.is_some_and(|ty| ty.as_bytes().starts_with(b"text/plain"));
+    if is_plain {
+        let metrics = measure::unrouted_endpoint_metrics(server, head);
+        metrics.add_responses(429, None, 1);
+        metrics.terminated(429);
     }
 }
 
