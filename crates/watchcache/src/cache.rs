@@ -1,15 +1,7 @@
-//! `WatchCache`: finds the cache of each resource, in the copy of its storage cluster.
+//! `WatchCache`: finds the cache of each resource, in the copy of its storage cluster. It also reports sizes and
+//! counts, for metrics.
 
 mod cluster;
-
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
-use parking_lot::RwLock;
-use pintle_storage::{ClusterIndex, StorageClusters, is_custom_prefix};
-use tokio::sync::Notify;
-use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
 
 use crate::budget::Budget;
 use crate::caches::{Cache, CacheSize, Caches};
@@ -17,11 +9,17 @@ use crate::config::{Config, ResourceConfig};
 use crate::context::CacheContext;
 use crate::encodings::Encodings;
 use crate::entry::IndexedField;
-use crate::placement::Placement;
 use crate::read::ResourceView;
 use crate::reflector::{Reflector, missing_values};
 use crate::resource::ResourceCache;
-use crate::stats::Stats;
+use bytes::Bytes;
+use parking_lot::RwLock;
+use pintle_storage::{ClusterIndex, Revision, StorageClusters, is_custom_prefix};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
 
 pub use cluster::ClusterCache;
 
@@ -357,4 +355,68 @@ impl WatchCache {
             placement,
         }
     }
+}
+
+/// Where the objects of a resource are. Unlike that of a built-in resource, the storage cluster from which a custom
+/// resource is served can change while the server runs.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Placement {
+    /// A custom resource is in the main cluster, and a built-in one where the overrides say.
+    #[default]
+    Default,
+    /// In the cluster that has this fence.
+    Override(Arc<Fence>),
+    /// Not known to this server, for this reason. All reads fail, because the objects must not seem deleted.
+    Unreachable(Arc<str>),
+}
+
+/// Key that marks the cluster of a custom resource, and that its writes compare in place of the CRD.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Fence {
+    /// The cluster that has the key.
+    pub cluster: ClusterIndex,
+    /// The whole key.
+    pub key: Bytes,
+    /// Revision of its creation. The resource has no earlier history in this cluster.
+    pub created: Revision,
+}
+
+/// Sizes and counts of one resource.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ResourceStats {
+    /// Cached objects; 0 if the resource is not cached.
+    pub objects: usize,
+    /// Bytes of cached objects.
+    pub bytes: usize,
+    /// Changes that storage sent since the start.
+    pub events_received: u64,
+    /// Revision of the last change.
+    pub revision: Revision,
+}
+
+/// Sizes and counts of the cache. Sizes are estimates and include the overhead of keeping an item.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Stats {
+    /// Cached objects.
+    pub entries: usize,
+    /// Bytes of cached objects.
+    pub entry_bytes: usize,
+    /// Changes in the ring buffers.
+    pub changes: usize,
+    /// Bytes that only the ring buffers keep alive.
+    pub ring_bytes: usize,
+    /// Copies of resources as of recent revisions, for lists at a past revision.
+    pub checkpoints: usize,
+    /// Bytes that only the checkpoints keep alive.
+    pub checkpoint_bytes: usize,
+    /// Open watches.
+    pub watchers: usize,
+    /// Watches without undelivered events.
+    pub idle_watchers: usize,
+    /// Number of times a watcher was woken since the start.
+    pub wakeups: u64,
+    /// Encoded objects.
+    pub encodings: usize,
+    /// Bytes of encoded objects and watch events.
+    pub encodings_bytes: usize,
 }

@@ -1,7 +1,8 @@
-//! Filters of lists and watches.
+//! Filters of lists and watches, and the part of a label selector that the index of labels can look up.
 
 use crate::entry::Entry;
-use crate::label_hint::LabelHint;
+use pintle_meta::Str;
+use pintle_meta::selector::{LabelOperator, LabelSelector};
 
 /// Selects objects, for example by a label selector. It must always return the same for the same entry. Entries that
 /// could not be decrypted, or are not objects, bypass the filter, so that the client gets an error.
@@ -24,4 +25,62 @@ impl<F: Fn(&Entry) -> bool + Send + Sync> Filter for F {
 /// Whether the filter selects the object. One that is [opaque](Entry::is_opaque) is always selected.
 pub(crate) fn passes(filter: &dyn Filter, entry: &Entry) -> bool {
     entry.is_opaque() || filter.matches(entry)
+}
+
+/// Labels that every selected object has. A list need not visit other objects, and their changes wake no watcher.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LabelHint {
+    pub(crate) required: Vec<RequiredLabel>,
+    /// Whether objects without any labels may be selected, too.
+    pub(crate) includes_unlabeled: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct RequiredLabel {
+    pub(crate) key: Str,
+    /// The label has one of them; `None` if any will do.
+    pub(crate) values: Option<Vec<Str>>,
+}
+
+/// Most requirements of a selector that are looked up.
+const REQUIRED_MAX: usize = 8;
+
+impl LabelHint {
+    /// `None` if the selector requires no label to be present.
+    pub fn of(selector: &LabelSelector) -> Option<LabelHint> {
+        let mut required = Vec::new();
+        for requirement in selector.requirements() {
+            let values = match requirement.operator() {
+                LabelOperator::In | LabelOperator::Equals | LabelOperator::DoubleEquals => {
+                    Some(requirement.values().to_vec())
+                }
+                LabelOperator::Exists | LabelOperator::GreaterThan | LabelOperator::LessThan => None,
+                LabelOperator::NotIn | LabelOperator::NotEquals | LabelOperator::DoesNotExist => continue,
+            };
+            // Leaving out a requirement is safe: the filter still checks the whole selector.
+            if required.len() < REQUIRED_MAX {
+                required.push(RequiredLabel { key: requirement.key().into(), values });
+            }
+        }
+
+        if required.is_empty() { None } else { Some(LabelHint { required, includes_unlabeled: false }) }
+    }
+
+    /// Key and value of a label that all selected objects have.
+    pub(crate) fn exact(&self) -> Option<(&Str, &Str)> {
+        if self.includes_unlabeled {
+            return None;
+        }
+
+        self.required.iter().find_map(|label| match label.values.as_deref()? {
+            [value] => Some((&label.key, value)),
+            _ => None,
+        })
+    }
+
+    /// For resources whose objects get default labels if they are stored without any.
+    #[must_use]
+    pub fn or_unlabeled(self) -> LabelHint {
+        LabelHint { includes_unlabeled: true, ..self }
+    }
 }

@@ -1,10 +1,12 @@
 //! Texts of an object's selectable fields, extracted by the caller. They are cached here, so that each object is
 //! decoded once and not for each selector.
+//!
+//! Indexed fields are read from the stored bytes instead, by their path.
 
-use std::sync::Arc;
-
+use super::{Entry, json, protobuf};
 use parking_lot::Mutex;
 use pintle_meta::Str;
+use std::sync::Arc;
 
 /// Identifies the selectable fields of a resource in one API version.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,6 +46,40 @@ impl FieldTexts {
         let extracted = Extracted { id: id.clone(), texts: Arc::clone(&texts) };
         *self.0.lock() = Some(Arc::new(extracted));
         texts
+    }
+}
+
+/// A selectable field that many watchers select by, such as `spec.nodeName` of pods. The index wakes only the watchers
+/// that select the object's value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IndexedField {
+    /// Name in field selectors: `spec.nodeName`.
+    pub name: Str,
+    /// Path of JSON members in the stored version.
+    pub json: Vec<Str>,
+    /// Path of protobuf field numbers in the object's message. Empty for resources that are stored as JSON only. The
+    /// field itself must be a string.
+    pub protobuf: Vec<u32>,
+}
+
+impl IndexedField {
+    /// Value of the field in a stored object, "" if it is not set.
+    pub fn value(&self, entry: &Entry) -> Str {
+        self.find(entry).unwrap_or_default()
+    }
+
+    fn find(&self, entry: &Entry) -> Option<Str> {
+        let bytes = entry.value().ok()?;
+        if !bytes.starts_with(protobuf::MAGIC) {
+            let raw = json::find(bytes, &self.json)?;
+            return json::scalar(raw).map(|text| Str::from(text.as_ref()));
+        }
+
+        if self.protobuf.is_empty() {
+            return None;
+        }
+        let found = protobuf::find(protobuf::enveloped(bytes)?, &self.protobuf)?;
+        std::str::from_utf8(found).ok().map(Str::from)
     }
 }
 

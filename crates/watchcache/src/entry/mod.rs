@@ -1,29 +1,26 @@
 //! Entries: the stored bytes of one object with its revisions. Immutable, and shared by the map, the ring buffer,
 //! snapshots and responses. Labels and indexed fields are found by scanning the bytes; entries are not decoded here.
+//!
+//! So are the parts of the metadata that decide about deletion. A reader of all changes can skip most objects with
+//! them, instead of decoding each.
 
 mod field_texts;
-mod indexed_field;
 mod json;
-mod label_set;
 mod labels;
-mod metadata;
 mod protobuf;
 
-pub use field_texts::SelectableFieldsId;
-pub use indexed_field::IndexedField;
+pub use field_texts::{IndexedField, SelectableFieldsId};
 pub use labels::Labels;
 
-use std::hint::black_box;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
-
 use bytes::Bytes;
+use field_texts::FieldTexts;
+use labels::LabelSet;
 use pintle_meta::Str;
 use pintle_schema::serve::Verdict;
 use pintle_storage::{KeyValue, Payload, Revision};
-
-use field_texts::FieldTexts;
-use label_set::LabelSet;
+use std::hint::black_box;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 /// Estimated size of an entry without key and value.
 const OVERHEAD: usize = 240;
@@ -262,5 +259,36 @@ impl Entry {
     /// Estimated bytes that the entry keeps alive.
     pub fn size(&self) -> usize {
         OVERHEAD + self.key.len() + self.value().map_or(0, |bytes| bytes.len())
+    }
+}
+
+/// Members of ObjectMeta: the name in JSON and the field number in protobuf.
+const UID: (&str, u32) = ("uid", 5);
+const DELETION_TIMESTAMP: (&str, u32) = ("deletionTimestamp", 9);
+const OWNER_REFERENCES: (&str, u32) = ("ownerReferences", 13);
+
+impl Entry {
+    /// UID of the object; "" if it can't be read.
+    pub fn uid(&self) -> Str {
+        let text = self.metadata_member(UID).and_then(|bytes| std::str::from_utf8(bytes).ok());
+        text.unwrap_or_default().trim_matches('"').into()
+    }
+
+    /// Whether the object has a deletionTimestamp.
+    pub fn is_terminating(&self) -> bool {
+        self.metadata_member(DELETION_TIMESTAMP).is_some()
+    }
+
+    /// Whether the object has the member ownerReferences.
+    pub fn has_owner_references(&self) -> bool {
+        self.metadata_member(OWNER_REFERENCES).is_some()
+    }
+
+    fn metadata_member(&self, (name, number): (&str, u32)) -> Option<&[u8]> {
+        let bytes = self.value().ok()?;
+        if bytes.starts_with(protobuf::MAGIC) {
+            return protobuf::find(protobuf::enveloped(bytes)?, &[1, number]);
+        }
+        json::find(bytes, &["metadata", name]).filter(|raw| *raw != b"null")
     }
 }

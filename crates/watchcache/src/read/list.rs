@@ -1,15 +1,15 @@
-//! List of a key range.
-
-use pintle_meta::Str;
-use pintle_storage::{KeyRange, Revision};
-use tokio::sync::SemaphorePermit;
-use tokio::time::timeout_at;
+//! List of a key range. The first lists that select by a label build its index.
 
 use super::view::ResourceView;
 use crate::error::{Error, Result};
-use crate::filter::Filter;
+use crate::filter::{Filter, LabelHint};
 use crate::freshness::Freshness;
 use crate::resource::{EntryMap, IndexLookup, Snapshot, undo};
+use pintle_meta::Str;
+use pintle_storage::{KeyRange, Revision};
+use std::sync::atomic::Ordering;
+use tokio::sync::SemaphorePermit;
+use tokio::time::timeout_at;
 
 /// Request to list objects.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -102,7 +102,7 @@ impl ResourceView {
     }
 
     /// Lists from the cache. Returns `None` if it is not fresh enough, and storage must be read.
-    pub(super) async fn read_cache(&self, request: &ListRequest) -> Result<Option<Snapshot>> {
+    async fn read_cache(&self, request: &ListRequest) -> Result<Option<Snapshot>> {
         self.check_reachable()?;
 
         match request.freshness {
@@ -162,6 +162,28 @@ impl ResourceView {
         match timeout_at(self.deadline(), self.context.storage_lists.acquire()).await {
             Ok(Ok(permit)) => Ok(permit),
             Ok(Err(_)) | Err(_) => Err(Error::NotReady),
+        }
+    }
+}
+
+/// Most objects in a range that is read without an index.
+const SCANNED_MAX: usize = 128;
+
+/// Bytes of objects that are indexed at a time, while no change can be published.
+const STEP_BYTES: usize = 64 << 10;
+
+impl ResourceView {
+    /// Indexes the labels of `hint`, unless `range` is small. Concurrent callers share the work, and the next one
+    /// continues that of a caller that was cancelled.
+    async fn index_labels(&self, hint: &LabelHint, range: &KeyRange) {
+        let lookup = self.resource.label_lookups.fetch_add(1, Ordering::Relaxed);
+        let is_needed = self.resource.read(|state| {
+            state.map.note_label_lookup(hint, lookup) && state.map.range(range).nth(SCANNED_MAX).is_some()
+        });
+
+        // Each step holds the lock of the resource. Changes are published in between.
+        while is_needed && self.resource.index_labels(hint, lookup, STEP_BYTES) {
+            tokio::task::yield_now().await;
         }
     }
 }

@@ -7,15 +7,12 @@
 //!   Exact(r) ----------------------------------\--------'--> not available: storage, at that revision
 //! ```
 
-mod contents;
 mod from_storage;
 mod get;
-mod label_indexing;
 mod list;
 mod list_reader;
 mod undecryptable;
 mod view;
-mod wait;
 mod watch;
 
 pub use get::GetResponse;

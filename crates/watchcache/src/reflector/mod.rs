@@ -15,22 +15,19 @@ mod backfill;
 pub(crate) mod initial_list;
 pub(crate) mod list_and_watch;
 pub(crate) mod missing_values;
-mod resources;
-mod synced_revision;
-
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-
-use bytes::Bytes;
-use parking_lot::{RwLock, RwLockWriteGuard};
-use pintle_storage::{Event, KeyRange, KeyValue, Op, Result, Revision, Storage, Txn, WatchUpdate};
-use tokio::sync::{Notify, watch};
 
 use crate::event::EndReason;
 use crate::latch::Latch;
 use crate::resource::{LoadedResource, ResourceCache, Retention};
-use resources::ResourcesByPrefix;
-use synced_revision::SyncedRevision;
+use bytes::Bytes;
+use foldhash::fast::FixedState;
+use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
+use pintle_storage::{Event, KeyRange, KeyValue, Op, Result, Revision, Storage, Txn, WatchUpdate};
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use tokio::sync::{Notify, oneshot, watch};
+use tokio::time::{Instant, timeout_at};
 
 /// Key below the storage prefix that is written in place of a progress request.
 const PROGRESS_MARKER: &[u8] = b"pintle-progress";
@@ -210,5 +207,153 @@ fn take_for<T>(grouped: &mut [(&Arc<ResourceCache>, Vec<T>)], resource: &Arc<Res
     match grouped.binary_search_by(|(other, _)| other.prefix.cmp(&resource.prefix)) {
         Ok(index) => std::mem::take(&mut grouped[index].1),
         Err(_) => Vec::new(),
+    }
+}
+
+/// Resources of a reflector by key prefix.
+#[derive(Debug)]
+pub(crate) struct ResourcesByPrefix {
+    /// Length of the storage prefix.
+    base: usize,
+    resources: HashMap<Box<[u8]>, Arc<ResourceCache>, FixedState>,
+    /// Keys of no registered resource.
+    unregistered: Arc<ResourceCache>,
+}
+
+impl ResourcesByPrefix {
+    pub(crate) fn new(base: usize, unregistered: Arc<ResourceCache>) -> ResourcesByPrefix {
+        ResourcesByPrefix { base, resources: HashMap::default(), unregistered }
+    }
+
+    /// The registered resource with the key's first two segments as its prefix, or else the first one; otherwise the
+    /// unregistered keys.
+    pub(crate) fn for_key(&self, key: &[u8]) -> &Arc<ResourceCache> {
+        let mut slashes = (self.base..key.len()).filter(|&index| key[index] == b'/');
+        let by_one_segment = slashes.next().and_then(|index| self.resources.get(&key[..=index]));
+        let by_two_segments = slashes.next().and_then(|index| self.resources.get(&key[..=index]));
+        by_two_segments.or(by_one_segment).unwrap_or(&self.unregistered)
+    }
+
+    pub(crate) fn get(&self, prefix: &[u8]) -> Option<&Arc<ResourceCache>> {
+        self.resources.get(prefix)
+    }
+
+    pub(crate) fn add(&mut self, resource: Arc<ResourceCache>) {
+        self.resources.insert(resource.prefix.clone(), resource);
+    }
+
+    /// Removes an empty resource, and its history with it.
+    pub(crate) fn remove(&mut self, prefix: &[u8]) {
+        if let Some(removed) = self.resources.remove(prefix) {
+            self.unregistered.note_removal(&removed);
+        }
+    }
+
+    /// Like [`remove`](Self::remove), for all registered resources that are unused.
+    pub(crate) fn remove_if(&mut self, is_unused: impl Fn(&Arc<ResourceCache>) -> bool) {
+        for (_, removed) in self.resources.extract_if(|_, resource| is_unused(resource)) {
+            self.unregistered.note_removal(&removed);
+        }
+    }
+
+    pub(crate) fn unregistered(&self) -> &Arc<ResourceCache> {
+        &self.unregistered
+    }
+
+    /// All resources, the unregistered keys last.
+    pub(crate) fn each(&self) -> impl Iterator<Item = &Arc<ResourceCache>> {
+        self.resources.values().chain([&self.unregistered])
+    }
+}
+
+/// Revision up to which every change is in the cache, and the readers that wait for it to advance.
+#[derive(Debug)]
+pub(crate) struct SyncedRevision {
+    revision: AtomicU64,
+    /// By revision and number. A reader that stops waiting removes its entry.
+    waiters: Mutex<BTreeMap<(Revision, u64), oneshot::Sender<()>>>,
+    waiter_count: AtomicUsize,
+    next: AtomicU64,
+    /// Notified when a reader begins to wait.
+    waiter_added: Arc<Notify>,
+}
+
+/// Removes a waiting reader when it is dropped.
+struct Waiter<'a> {
+    synced: &'a SyncedRevision,
+    key: (Revision, u64),
+}
+
+impl SyncedRevision {
+    pub(crate) fn new(waiter_added: Arc<Notify>) -> SyncedRevision {
+        SyncedRevision {
+            revision: AtomicU64::new(0),
+            waiters: Mutex::default(),
+            waiter_count: AtomicUsize::new(0),
+            next: AtomicU64::new(0),
+            waiter_added,
+        }
+    }
+
+    pub(crate) fn get(&self) -> Revision {
+        Revision::new(self.revision.load(Ordering::SeqCst))
+    }
+
+    /// Marks every change up to `revision` as applied, and wakes the readers that wait for it. A lower revision than
+    /// before has no effect.
+    pub(crate) fn advance(&self, revision: Revision) {
+        // This writes the revision and then reads the count of waiters; `wait_for` does the reverse. With `SeqCst` at
+        // least one of the two sees the other's write, so no wake-up is lost.
+        self.revision.fetch_max(revision.get(), Ordering::SeqCst);
+        if !self.has_waiters() {
+            return;
+        }
+
+        let mut waiters = self.waiters.lock();
+        let still_waiting = waiters.split_off(&(revision.next(), 0));
+        let satisfied = std::mem::replace(&mut *waiters, still_waiting);
+        self.waiter_count.store(waiters.len(), Ordering::SeqCst);
+        drop(waiters);
+
+        for waiter in satisfied.into_values() {
+            // The reader may have stopped waiting.
+            let _ = waiter.send(());
+        }
+    }
+
+    /// Whether a reader waits.
+    pub(crate) fn has_waiters(&self) -> bool {
+        self.waiter_count.load(Ordering::SeqCst) > 0
+    }
+
+    /// Waits until `revision` is reached. Returns false when it is not by `deadline`.
+    pub(crate) async fn wait_for(&self, revision: Revision, deadline: Instant) -> bool {
+        if self.get() >= revision {
+            return true;
+        }
+
+        let (sender, receiver) = oneshot::channel();
+        let waiter = Waiter { synced: self, key: (revision, self.next.fetch_add(1, Ordering::Relaxed)) };
+        {
+            let mut waiters = self.waiters.lock();
+            waiters.insert(waiter.key, sender);
+            self.waiter_count.store(waiters.len(), Ordering::SeqCst);
+        }
+
+        // The revision may have advanced before the entry was visible.
+        if self.get() >= revision {
+            return true;
+        }
+
+        self.waiter_added.notify_one();
+        matches!(timeout_at(deadline, receiver).await, Ok(Ok(())))
+    }
+}
+
+impl Drop for Waiter<'_> {
+    fn drop(&mut self) {
+        let mut waiters = self.synced.waiters.lock();
+        waiters.remove(&self.key);
+        self.synced.waiter_count.store(waiters.len(), Ordering::SeqCst);
     }
 }

@@ -1,17 +1,14 @@
 //! Objects of a resource by key, in a persistent map. A clone is cheap, and later changes copy only the path to the
 //! changed entry. So a reader with a clone sees one revision, and blocks no writer.
 
-use std::ops::Bound;
-use std::sync::Arc;
-
-use imbl::OrdMap;
-use pintle_meta::Str;
-use pintle_storage::KeyRange;
-
-use super::field_index::FieldIndex;
 use super::label_index::{LabelIndex, LabelIndexStats, LabelLookup};
 use crate::entry::{Entry, IndexedField};
-use crate::label_hint::LabelHint;
+use crate::filter::LabelHint;
+use imbl::{HashMap, OrdMap, OrdSet};
+use pintle_meta::Str;
+use pintle_storage::KeyRange;
+use std::ops::Bound;
+use std::sync::Arc;
 
 /// Entries in key order, with their total size.
 #[derive(Clone, Debug, Default)]
@@ -157,5 +154,55 @@ impl EntryMap {
     /// Number of entries whose values have not been loaded.
     pub(crate) fn not_loaded(&self) -> usize {
         self.not_loaded
+    }
+}
+
+/// For each indexed field, the keys of the entries by value. It serves, for example, to list the pods of a node. It is
+/// persistent, like the map that it belongs to.
+#[derive(Clone, Debug, Default)]
+struct FieldIndex {
+    fields: Arc<[IndexedField]>,
+    /// One map per field.
+    keys: Vec<HashMap<Str, OrdSet<Arc<[u8]>>>>,
+}
+
+impl FieldIndex {
+    fn new(fields: Arc<[IndexedField]>) -> FieldIndex {
+        FieldIndex { keys: vec![HashMap::new(); fields.len()], fields }
+    }
+
+    fn fields(&self) -> &Arc<[IndexedField]> {
+        &self.fields
+    }
+
+    /// Updates the index after the entry of a key has changed.
+    fn replace(&mut self, before: Option<&Entry>, after: Option<&Entry>) {
+        for (field, keys) in self.fields.iter().zip(&mut self.keys) {
+            let old = before.map(|entry| field.value(entry));
+            let new = after.map(|entry| field.value(entry));
+            if old == new {
+                continue;
+            }
+
+            if let Some((value, entry)) = old.zip(before) {
+                remove(keys, &value, entry.key());
+            }
+            if let Some((value, entry)) = new.zip(after) {
+                keys.entry(value).or_default().insert(Arc::clone(entry.shared_key()));
+            }
+        }
+    }
+
+    /// Keys with this value in the field.
+    fn keys(&self, field: usize, value: &Str) -> Option<&OrdSet<Arc<[u8]>>> {
+        self.keys.get(field)?.get(value)
+    }
+}
+
+fn remove(keys: &mut HashMap<Str, OrdSet<Arc<[u8]>>>, value: &Str, key: &[u8]) {
+    let Some(with_value) = keys.get_mut(value) else { return };
+    with_value.remove(key);
+    if with_value.is_empty() {
+        keys.remove(value);
     }
 }

@@ -16,7 +16,7 @@ use pintle_meta::Str;
 use pintle_storage::KeyRange;
 
 use crate::entry::{Entry, Labels};
-use crate::label_hint::LabelHint;
+use crate::filter::LabelHint;
 
 /// Most labels of a resource that are indexed.
 const LABELS_MAX: usize = 16;

@@ -1,29 +1,26 @@
 //! State of one resource and its lock.
 
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
-use std::time::Duration;
-
-use parking_lot::RwLock;
-use pintle_storage::Revision;
-use tokio::sync::watch;
-use tokio::time::Instant;
-
 use super::change::Change;
 use super::checkpoints::Checkpoints;
 use super::entry_map::EntryMap;
-use super::range_counts::RangeCounts;
-use super::revocable_snapshot::RevocableSnapshot;
 use super::ring::Ring;
 use super::shared_filter::SharedFilters;
-use super::usage::Usage;
+use super::snapshot::RevocableSnapshot;
 use super::watcher_index::WatcherIndex;
 use super::watcher_state::WatcherState;
+use crate::cache::{ResourceStats, Stats};
 use crate::entry::{IndexedField, ValueBuffers};
 use crate::event::EndReason;
-use crate::label_hint::LabelHint;
+use crate::filter::LabelHint;
 use crate::latch::Latch;
-use crate::stats::{ResourceStats, Stats};
+use parking_lot::{Mutex, RwLock};
+use pintle_storage::{KeyRange, Revision};
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::Instant;
 
 /// Most changes that a read at a past revision undoes. Beyond that, storage is faster.
 const UNDO_MAX: usize = 20_000;
@@ -284,7 +281,7 @@ impl State {
     }
 
     /// Drops checkpoints and lists that the ring buffer no longer covers.
-    pub(super) fn drop_expired(&mut self) {
+    fn drop_expired(&mut self) {
         let floor = self.ring.floor();
         self.checkpoints.drop_below(floor);
 
@@ -319,5 +316,73 @@ pub(crate) fn undo(map: &mut EntryMap, changes: &[Arc<Change>]) {
             Some(previous) => map.insert(Arc::clone(previous)),
             None => map.remove(change.either().key()),
         };
+    }
+}
+
+/// Most lists whose counts are kept.
+const LISTS_MAX: usize = 64;
+
+/// Numbers of objects after the pages of recent lists. Counting them for each page would make a whole list take time
+/// proportional to the square of its length.
+///
+/// Number of objects in some ranges, each at one revision.
+#[derive(Debug, Default)]
+pub(crate) struct RangeCounts(Mutex<VecDeque<RangeCount>>);
+
+#[derive(Debug)]
+struct RangeCount {
+    revision: Revision,
+    range: KeyRange,
+    count: u64,
+}
+
+impl RangeCounts {
+    /// Removes a count and returns it.
+    pub(crate) fn take(&self, revision: Revision, range: &KeyRange) -> Option<u64> {
+        let mut counts = self.0.lock();
+        let position =
+            counts.iter().rposition(|cached| cached.revision == revision && cached.range == *range)?;
+        counts.remove(position).map(|cached| cached.count)
+    }
+
+    pub(crate) fn insert(&self, revision: Revision, range: KeyRange, count: u64) {
+        let mut counts = self.0.lock();
+        if counts.len() == LISTS_MAX {
+            counts.pop_front();
+        }
+        counts.push_back(RangeCount { revision, range, count });
+    }
+
+    pub(super) fn clear(&self) {
+        self.0.lock().clear();
+    }
+}
+
+/// Bytes that count against the memory budget. They are those of ring buffers, encoded events and checkpoints, of one
+/// resource or of all.
+#[derive(Debug, Default)]
+pub(crate) struct Usage {
+    pub(crate) ring: ByteCount,
+    pub(crate) encoded: ByteCount,
+    pub(crate) checkpoints: ByteCount,
+}
+
+/// A number of bytes that is read without a lock.
+#[derive(Debug, Default)]
+pub(crate) struct ByteCount(AtomicUsize);
+
+impl ByteCount {
+    pub(crate) fn get(&self) -> usize {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    /// Sets the count of one resource, and changes `total` by as much. Calls for one resource must not overlap.
+    fn set(&self, bytes: usize, total: &ByteCount) {
+        let before = self.get();
+        if bytes != before {
+            self.0.store(bytes, Ordering::Relaxed);
+            // For a smaller count, the difference wraps around and the addition subtracts it.
+            total.0.fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
+        }
     }
 }

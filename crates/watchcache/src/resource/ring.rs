@@ -4,20 +4,17 @@
 //! A change also keeps its encoded events, for as long as other watchers are likely to need them. They have a
 //! budget of their own, so that they take no room from the changes.
 
-use std::collections::{HashMap, VecDeque};
-use std::sync::Arc;
-use std::time::Duration;
-
+use super::change::Change;
+use super::group_key::GroupKey;
+use super::spare_capacity;
+use crate::event::{EventFormat, EventKind};
 use bytes::Bytes;
 use foldhash::fast::FixedState;
 use pintle_storage::Revision;
+use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
 use tokio::time::Instant;
-
-use super::change::Change;
-use super::group_key::GroupKey;
-use super::large_events::LargeEvents;
-use super::spare_capacity;
-use crate::event::{EventFormat, EventKind};
 
 /// Most bytes of encoded events. The newest one is kept whatever its size.
 const ENCODED_BYTES_MAX: usize = 4 << 20;
@@ -290,12 +287,65 @@ impl Ring {
     }
 }
 
+/// Size from which an event takes more memory than the rest of its watch.
+const LARGE_BYTES: usize = 16 << 10;
+
+/// Large encoded events that responses may still hold. A stalled client keeps its event long after the ring buffer
+/// has dropped it, and is not charged for a shared one. So later watchers must get the same bytes, not a copy each.
+///
+/// The large events of one resource, by the numbers of their changes. It keeps none of them alive.
+#[derive(Debug, Default)]
+struct LargeEvents(BTreeMap<Seq, Vec<LargeEvent>>);
+
+#[derive(Debug)]
+struct LargeEvent {
+    kind: EventKind,
+    format: EventFormat,
+    bytes: Weak<Bytes>,
+}
+
+/// Keeps an event findable while a response holds it.
+struct Holder(Arc<Bytes>);
+
+impl AsRef<[u8]> for Holder {
+    fn as_ref(&self) -> &[u8] {
+        &self.0
+    }
+}
+
+impl LargeEvents {
+    /// Returns the same data. If it is large, [`get`](Self::get) finds it until the last clone is dropped.
+    fn track(&mut self, seq: Seq, kind: EventKind, format: &EventFormat, bytes: Bytes) -> Bytes {
+        if bytes.len() < LARGE_BYTES {
+            return bytes;
+        }
+
+        let bytes = Arc::new(bytes);
+        let events = self.0.entry(seq).or_default();
+        events.retain(|event| event.bytes.strong_count() > 0);
+        events.reserve_exact(1);
+        events.push(LargeEvent { kind, format: format.clone(), bytes: Arc::downgrade(&bytes) });
+
+        Bytes::from_owner(Holder(bytes))
+    }
+
+    /// An event of the change with this number, if something still holds it.
+    fn get(&self, seq: Seq, kind: EventKind, format: &EventFormat) -> Option<Bytes> {
+        let event = self.0.get(&seq)?.iter().find(|event| event.kind == kind && event.format == *format)?;
+        Some(Bytes::from_owner(Holder(event.bytes.upgrade()?)))
+    }
+
+    /// Forgets the events of a change that was dropped.
+    fn remove(&mut self, seq: Seq) {
+        self.0.remove(&seq);
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use pintle_storage::{KeyValue, Payload};
-
     use super::*;
     use crate::entry::Entry;
+    use pintle_storage::{KeyValue, Payload};
 
     #[test]
     fn trimmed_ring_buffer_releases_its_slots() {

@@ -1,17 +1,16 @@
 //! Result of a list: the objects of a range at one revision.
 
-use std::ops::Bound;
-use std::sync::Arc;
-
-use bytes::Bytes;
-use pintle_meta::Str;
-use pintle_storage::{KeyRange, Revision};
-
 use super::entry_map::EntryMap;
 use super::label_index::LabelLookup;
 use crate::entry::Entry;
 use crate::error::{Error, Result};
-use crate::label_hint::LabelHint;
+use crate::filter::LabelHint;
+use bytes::Bytes;
+use parking_lot::Mutex;
+use pintle_meta::Str;
+use pintle_storage::{KeyRange, Revision};
+use std::ops::Bound;
+use std::sync::Arc;
 
 /// Objects of a key range at one revision, in key order. Immutable and cheap to take. It keeps replaced objects alive,
 /// so do not keep it while a slow client reads.
@@ -225,4 +224,25 @@ fn between<'a>(entries: &'a [Arc<Entry>], range: &KeyRange) -> &'a [Arc<Entry>] 
     });
 
     &entries[first..after_last]
+}
+
+/// Snapshot of a list that is still being read. It keeps replaced entries alive, so it is dropped when the ring buffer
+/// no longer covers its revision. A slow reader then continues from storage.
+#[derive(Debug)]
+pub(crate) struct RevocableSnapshot(Mutex<Option<Arc<Snapshot>>>);
+
+impl RevocableSnapshot {
+    pub(crate) fn new(list: Snapshot) -> RevocableSnapshot {
+        RevocableSnapshot(Mutex::new(Some(Arc::new(list))))
+    }
+
+    /// The snapshot, which must not be held across an await. `None` if it was dropped.
+    pub(crate) fn get(&self) -> Option<Arc<Snapshot>> {
+        self.0.lock().clone()
+    }
+
+    pub(crate) fn revoke(&self) {
+        // Freed after the lock is released.
+        let _list = self.0.lock().take();
+    }
 }

@@ -11,8 +11,7 @@ use super::request::WatchScope;
 use crate::entry::{Entry, IndexedField};
 use crate::error::{Error, Result};
 use crate::event::{Delivery, EndReason, EventKind, WatchEvent};
-use crate::filter::{Filter, passes};
-use crate::label_hint::LabelHint;
+use crate::filter::{Filter, LabelHint, passes};
 
 /// Initial events of a watch.
 pub(crate) struct InitialEvents {

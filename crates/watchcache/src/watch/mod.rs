@@ -12,16 +12,11 @@
 //! A watcher becomes idle when it takes its last event. So a watch without undelivered events never expires, however
 //! slow its client is.
 
-mod bookmark;
-mod encoded;
 mod initial_events;
-mod interrupts;
 mod request;
-mod scan;
 mod watcher;
 
-pub use encoded::EncodedEvent;
 pub use request::{Start, WatchRequest, WatchScope};
-pub use watcher::Watcher;
+pub use watcher::{EncodedEvent, Watcher};
 
 pub(crate) use initial_events::{InitialEvents, InitialEventsFilter};

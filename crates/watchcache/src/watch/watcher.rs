@@ -1,17 +1,23 @@
-//! Watch of one client.
-
-use std::future::poll_fn;
-use std::sync::Arc;
-use std::task::{Context, Poll, Waker, ready};
-
-use tokio::task::coop::consume_budget;
+//! Watch of one client. A scan of the ring buffer moves it to its next change.
+//!
+//! A bookmark is the revision that a `BOOKMARK` event may carry. A client that resumes its watch from there misses
+//! nothing.
+//!
+//! Interrupts are what the task of a watch waits for besides changes, such as a timer. They get a waker of their own,
+//! so that they are not polled at each event.
 
 use super::initial_events::InitialEvents;
 use super::request::{WatchRequest, WatchScope};
-use super::scan::{Scan, Visit};
-use crate::event::{Delivery, EndReason, EventKind, WatchEvent};
+use crate::event::{Delivery, EndReason, EventFormat, EventKind, WatchEvent};
 use crate::reflector::Reflector;
-use crate::resource::{Change, Registration, ResourceCache, Selected, Seq, SharedFilter};
+use crate::resource::{Change, Registration, ResourceCache, Ring, Selected, Seq, SharedFilter, State};
+use bytes::Bytes;
+use pintle_storage::Revision;
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker, ready};
+use tokio::task::coop::consume_budget;
+use tokio::time::Instant;
 
 /// Most changes to look at before the lock of the resource is released.
 const CHANGES_PER_SCAN: u64 = 512;
@@ -30,14 +36,14 @@ struct Candidate {
 /// it only has a position in the ring buffer, and at first in the list of initial events.
 pub struct Watcher {
     pub(super) resource: Arc<ResourceCache>,
-    pub(super) reflector: Arc<Reflector>,
+    reflector: Arc<Reflector>,
     pub(super) scope: WatchScope,
     /// Position of the scope's field among the indexed ones.
     pub(super) field: Option<usize>,
     pub(super) filter: Option<Arc<SharedFilter>>,
-    pub(super) registration: Registration,
-    pub(super) initial: Option<Box<InitialEvents>>,
-    pub(super) ended: Option<EndReason>,
+    registration: Registration,
+    initial: Option<Box<InitialEvents>>,
+    ended: Option<EndReason>,
     /// Copy of the waker that the publisher has, which can be compared without a lock.
     task: Option<Waker>,
 }
@@ -150,13 +156,13 @@ impl Watcher {
     }
 
     /// Waits until the publisher gives the watcher a position.
-    pub(super) fn poll_active(&mut self, context: &Context<'_>) -> Poll<()> {
+    fn poll_active(&mut self, context: &Context<'_>) -> Poll<()> {
         // Before the check, so that a position that is set in between still wakes the task.
         self.set_task(context.waker());
         if self.registration.state.position().is_some() { Poll::Ready(()) } else { Poll::Pending }
     }
 
-    pub(super) fn set_task(&mut self, task: &Waker) {
+    fn set_task(&mut self, task: &Waker) {
         if !self.task.as_ref().is_some_and(|current| current.will_wake(task)) {
             self.registration.state.set_task(task.clone());
             self.task = Some(task.clone());
@@ -195,5 +201,236 @@ impl std::fmt::Debug for Watcher {
             .field("scope", &self.scope)
             .field("state", &self.registration.state)
             .finish_non_exhaustive()
+    }
+}
+
+/// Result of a scan.
+enum Scan<T> {
+    Found(T),
+    /// Nothing yet, but there are more changes to look at.
+    Continue,
+    /// Nothing. The watcher is woken by the next change of its group.
+    Idle,
+    Ended(EndReason),
+}
+
+/// What to do with a change in scope.
+enum Visit<T> {
+    /// Move past it, and end the scan.
+    Take(T),
+    /// Move past it.
+    Skip,
+    /// End the scan before it.
+    Stop,
+}
+
+impl Watcher {
+    /// Passes the changes in scope to `visit`, with the lock held, and looks at `limit` changes at most. With the last
+    /// one the watcher becomes idle, so that the watch cannot expire while its client is busy.
+    fn scan<T>(
+        &self,
+        limit: u64,
+        mut visit: impl FnMut(&Ring, Seq, &Arc<Change>, Selected) -> Visit<T>,
+    ) -> Scan<T> {
+        let Registration { group, state: watcher, after } = &self.registration;
+        // No lock is needed: only the publisher gives an idle watcher a position, and only the watcher changes it.
+        let Some(position) = watcher.position() else { return Scan::Idle };
+
+        self.resource.read(|state| {
+            if let Some(reason) = self.abort_reason(state, position) {
+                return Scan::Ended(reason);
+            }
+
+            // Changes that were dropped meanwhile were out of scope.
+            let position = position.max(state.ring.first());
+            let end = group.end().min(state.ring.next());
+            if group.is_closed() && position >= end {
+                return Scan::Ended(EndReason::Stopped);
+            }
+
+            for seq in position..end.min(position + limit) {
+                let change =
+                    state.ring.get(seq).expect("the ring buffer holds changes that it has not dropped");
+                let selected = self.scope.select(change, self.field, &group.fields);
+                // A watch that starts at a future revision skips the changes up to it.
+                if change.revision <= *after || selected.kind().is_none() {
+                    continue;
+                }
+
+                match visit(&state.ring, seq, change, selected) {
+                    Visit::Skip => {}
+                    Visit::Take(found) => {
+                        self.advance_to(seq + 1, end);
+                        return Scan::Found(found);
+                    }
+                    Visit::Stop => {
+                        self.advance_to(seq, end);
+                        return Scan::Continue;
+                    }
+                }
+            }
+
+            let is_active = self.advance_to(position + limit, end);
+            if is_active { Scan::Continue } else { Scan::Idle }
+        })
+    }
+
+    /// Moves on to `position`, or becomes idle if there is no change from there on. Returns whether the watcher is
+    /// active. In a closed group it stays so, because nobody would wake it.
+    fn advance_to(&self, position: Seq, end: Seq) -> bool {
+        let Registration { group, state, .. } = &self.registration;
+        let is_active = position < end || group.is_closed();
+        if is_active {
+            state.set_position(Some(position.min(end)));
+        } else {
+            group.set_idle(state);
+        }
+        is_active
+    }
+
+    /// Why the watcher can't deliver the changes from `position` on.
+    fn abort_reason(&self, state: &State, position: Seq) -> Option<EndReason> {
+        let group = &self.registration.group;
+        // The watchers of a closed group deliver their remaining changes, although their epoch has ended.
+        if let Some(reason) = self.end_reason(state)
+            && !group.is_closed()
+        {
+            return Some(reason);
+        }
+
+        // No change from the end of the group on concerns the watcher, so dropping those does not expire it.
+        let was_passed = position < group.end().min(state.ring.first());
+        let has_missed = was_passed && position < self.scope.horizon(&state.ring).first;
+        if has_missed { Some(EndReason::Expired) } else { None }
+    }
+
+    fn end_reason(&self, state: &State) -> Option<EndReason> {
+        if state.epoch == self.registration.group.epoch { None } else { Some(state.end_reason) }
+    }
+
+    /// Revision of a watch bookmark: every matching event up to it has been delivered. Callers send bookmarks on their
+    /// own timer. `None` while initial events are being delivered, before the cache has reached the start of the
+    /// watch, and after its end. It never decreases, except within a revision that changed several objects: then it
+    /// is the revision before.
+    pub fn bookmark_revision(&self) -> Option<Revision> {
+        if self.initial.is_some() || self.ended.is_some() {
+            return None;
+        }
+
+        // Read before the lock is taken: then the ring buffer holds every change up to this revision.
+        let synced = self.reflector.synced.get();
+        let delivered = self.resource.read(|state| {
+            if self.end_reason(state).is_some() {
+                return None;
+            }
+            // The watch has started at a revision that may not exist yet.
+            if synced.max(state.applied) < self.registration.after {
+                return None;
+            }
+
+            let Some(position) = self.registration.state.position() else {
+                // An idle watcher has delivered everything that the cache has.
+                return Some(synced.max(state.applied));
+            };
+            let next_change = state.ring.get(position)?;
+            Some(Revision::new(next_change.revision.get() - 1))
+        })?;
+
+        Some(delivered.max(self.registration.after))
+    }
+
+    /// Whether [`poll_interrupts`](Self::poll_interrupts) has something to do.
+    pub fn has_interrupt(&self) -> bool {
+        self.registration.state.has_interrupt()
+    }
+
+    /// Calls `poll`, unless it has returned `Pending` and was not woken since.
+    pub fn poll_interrupts<T>(
+        &mut self,
+        context: &mut Context<'_>,
+        poll: impl FnOnce(&mut Context<'_>) -> Poll<T>,
+    ) -> Poll<T> {
+        // Before the check, so that no wake-up after it is lost.
+        self.set_task(context.waker());
+        let state = &self.registration.state;
+        if !state.replace_interrupt(false) {
+            return Poll::Pending;
+        }
+
+        let waker = Waker::from(Arc::clone(state));
+        let polled = poll(&mut Context::from_waker(&waker));
+        if polled.is_ready() {
+            // Nothing holds the waker now, so the next call has to poll.
+            state.replace_interrupt(true);
+        }
+        polled
+    }
+}
+
+/// Most changes that [`Watcher::poll_encoded`] looks at.
+const CHANGES_MAX: u64 = 16;
+
+/// An event as it is sent. Events are encoded once for all watchers. The first watcher that reaches a change encodes
+/// it, and leaves the bytes beside the change. The others take them from there without looking at the object.
+#[derive(Clone, Debug)]
+pub struct EncodedEvent {
+    /// The whole event.
+    pub bytes: Bytes,
+    /// Revision of the change.
+    pub revision: Revision,
+    /// When the cache received the change.
+    pub received: Instant,
+}
+
+impl Watcher {
+    /// Polls for the next event if another watcher has selected and encoded it already. This takes a short, bounded
+    /// time. `None` means that the next item needs [`poll_next`](Self::poll_next).
+    pub fn poll_encoded(
+        &mut self,
+        format: &EventFormat,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<EncodedEvent>> {
+        if self.ended.is_some() || self.initial.is_some() {
+            return Poll::Ready(None);
+        }
+
+        let scan = self.scan(CHANGES_MAX, |ring, seq, change, mut selected| {
+            if let Some(filter) = &self.filter {
+                // The lock of the resource is held, so the filter must not run. Only a remembered result counts.
+                let Some(filtered) = filter.known(seq) else { return Visit::Stop };
+                selected = selected.and(filtered);
+            }
+
+            let Some(kind) = selected.kind() else { return Visit::Skip };
+            let Some(bytes) = ring.encoded(seq, kind, format) else { return Visit::Stop };
+            Visit::Take(EncodedEvent { bytes, revision: change.revision, received: change.received })
+        });
+
+        match scan {
+            Scan::Found(event) => Poll::Ready(Some(event)),
+            Scan::Idle => self.poll_active(context).map(|()| None),
+            Scan::Continue | Scan::Ended(_) => Poll::Ready(None),
+        }
+    }
+
+    /// Returns the bytes of an event that this watcher has delivered. Calls `encode` unless another watcher has.
+    /// Initial events are not shared.
+    ///
+    /// # Errors
+    /// Those of `encode`.
+    pub fn encode_once<E>(
+        &self,
+        event: &WatchEvent,
+        format: &EventFormat,
+        encode: impl FnOnce() -> Result<Bytes, E>,
+    ) -> Result<Bytes, E> {
+        let Some(seq) = event.sequence else { return encode() };
+        if let Some(bytes) = self.resource.read(|state| state.ring.encoded(seq, event.kind, format)) {
+            return Ok(bytes);
+        }
+
+        // Without the lock. If two watchers encode at once, both send the bytes of the first.
+        let bytes = encode()?;
+        Ok(self.resource.keep_encoded(seq, event.kind, format, bytes))
     }
 }

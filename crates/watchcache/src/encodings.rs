@@ -1,16 +1,14 @@
 //! Cache of encoded objects, shared by all readers and watchers.
 
-mod key;
-
-use std::hash::BuildHasher;
-
+use crate::caches::{Cache, CacheSize};
+use crate::clock_map::ClockMap;
+use crate::entry::Entry;
 use bytes::Bytes;
 use foldhash::fast::RandomState;
 use parking_lot::Mutex;
-
-use crate::caches::{Cache, CacheSize};
-use crate::clock_map::ClockMap;
-pub use key::EncodingKey;
+use pintle_meta::Str;
+use pintle_storage::Revision;
+use std::hash::{BuildHasher, Hash, Hasher};
 
 /// Number of shards, each with its own lock. A power of two.
 const SHARDS: usize = 32;
@@ -79,5 +77,40 @@ impl Cache for Encodings {
         for shard in &self.shards {
             shard.lock().age();
         }
+    }
+}
+
+/// Key of an encoded object.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EncodingKey {
+    entry: u64,
+    /// Zero if the object is shown with its own `resourceVersion`.
+    resource_version: Revision,
+    generation: u64,
+    version: Str,
+    media_type: u32,
+}
+
+/// The other members are the same for almost all encodings of an entry.
+impl Hash for EncodingKey {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        state.write_u64(self.entry);
+        state.write_u32(self.media_type);
+    }
+}
+
+impl EncodingKey {
+    /// Key of `entry`, encoded in `version` as `media_type`, for `generation` of the resource's CRD. The
+    /// caller assigns a number to each media type.
+    /// `None` for an entry that was read for a single response.
+    pub fn current(entry: &Entry, generation: u64, version: Str, media_type: u32) -> Option<EncodingKey> {
+        let entry = entry.id()?;
+        Some(EncodingKey { entry, resource_version: Revision::ZERO, generation, version, media_type })
+    }
+
+    /// Key of the same object with the `resourceVersion` of its deletion.
+    #[must_use]
+    pub fn with_resource_version(self, revision: Revision) -> EncodingKey {
+        EncodingKey { resource_version: revision, ..self }
     }
 }
