@@ -4,27 +4,27 @@
 
 mod availability;
 mod discovery;
-mod error;
 mod extension;
 mod informer;
 mod objects;
 mod openapi;
-mod openapi_conversion;
 
 pub use availability::Availability;
 pub(crate) use discovery::of_groups;
-pub use error::{ExtensionError, ExtensionTlsError};
 pub use extension::{Extension, ExtensionResource};
 pub(crate) use extension::{FETCH_OPTIONS, add_user_headers, client_tls};
 pub use informer::ExtensionEvent;
 pub use objects::{ExtensionClient, ExtensionList};
 
-use crate::cluster_services::{ClusterServices, ServicePort};
+use crate::cluster_services::{ClusterServices, ServiceError, ServicePort};
 use crate::synced_revision::SyncedRevision;
+use http::uri::InvalidUri;
 use parking_lot::RwLock;
 use pintle_config::AggregationConfig;
+use pintle_meta::base64::Base64Error;
 use pintle_meta::{Object, Str, Value};
 use pintle_tls::TlsError;
+use pintle_transport::{SendError, UnreadableBody};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -172,4 +172,41 @@ impl ApiServices {
         let name = format!("{version}.{group}");
         self.priorities.get(name.as_str()).copied().unwrap_or(CUSTOM_PRIORITY)
     }
+}
+
+/// Why a request to an extension server has no response.
+#[derive(Debug, thiserror::Error)]
+pub enum ExtensionError {
+    /// Its Service has no address.
+    #[error("{0}")]
+    Service(ServiceError),
+    /// The address and the path make no URL.
+    #[error("invalid URL: {0}")]
+    Url(InvalidUri),
+    /// Its APIService makes no client.
+    #[error("{0}")]
+    Client(ExtensionTlsError),
+    /// The user has a text that no header may have.
+    #[error("the user can't be sent in headers: {0}")]
+    User(http::Error),
+    /// The connection has failed.
+    #[error("{0}")]
+    Connection(SendError),
+    /// The response is not complete in time.
+    #[error("context deadline exceeded")]
+    Timeout,
+    /// The body of the response is too large, or damaged.
+    #[error("{0}")]
+    Body(UnreadableBody),
+}
+
+/// Why TLS to an extension server can't be set up.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum ExtensionTlsError {
+    /// The `caBundle` of its APIService is not base64.
+    #[error("{0}")]
+    CaBundle(Base64Error),
+    /// A certificate or key is unusable.
+    #[error("{0}")]
+    Tls(TlsError),
 }

@@ -1,8 +1,7 @@
 //! OpenAPI documents of the served resources. Each is generated at its first request, then cached as bytes. A
 //! change of custom resources replaces only the documents that it affects, and in those only its own part.
 
-use super::document_parts::{Part, assemble, with_placeholders};
-use super::merge_v2::{Descriptions, merge_v2};
+use super::document_parts::{Descriptions, Part, assemble, merge_v2, with_placeholders};
 use super::{Group, ServedVersion};
 use aws_lc_rs::digest::{Context, SHA512};
 use bytes::Bytes;

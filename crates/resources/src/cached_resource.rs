@@ -1,19 +1,19 @@
 //! Objects of a built-in resource in the watch cache, decoded. Authentication, authorization and admission
 //! look up objects here.
 
-mod entry_memo;
-mod object_in_use;
-
-pub use entry_memo::EntryMemo;
-pub use object_in_use::ObjectInUse;
-
 use crate::storage_errors::{cache_status, undecodable_status};
+use futures_util::FutureExt;
+use parking_lot::RwLock;
 use pintle_catalog::catalog;
 use pintle_meta::{Status, Str, Value};
 use pintle_schema::protobuf::numbers;
 use pintle_schema::resource::{Scope, Storage, Version};
 use pintle_schema::{Resource, form};
-use pintle_watchcache::{Entry, Freshness, IndexedField, ListRequest, ResourceView, Snapshot, WatchCache};
+use pintle_storage::Revision;
+use pintle_watchcache::{
+    Caches, ClockMap, Entry, Freshness, IndexedField, ListRequest, ResourceView, Snapshot, WatchCache,
+};
+use std::hash::Hash;
 use std::sync::Arc;
 
 /// Maximum [size](decoded_size) of the decoded objects of a resource.
@@ -163,5 +163,90 @@ impl CachedResource {
 
     fn namespace<'a>(&self, namespace: &'a str) -> Option<&'a str> {
         if self.resource.scope == Scope::Namespaced { Some(namespace) } else { None }
+    }
+}
+
+/// Cache of what was computed from the entries of the watch cache.
+///
+/// Values by the ID of their watch cache entry, which stands for one object at one resource version. When
+/// their total size reaches the maximum, those that are not read make room. They also leave after some
+/// minutes. If values depend on more than the entry, the key `K` has that, too.
+#[derive(Debug)]
+pub struct EntryMemo<T, K = u64>(Arc<RwLock<ClockMap<K, Arc<T>>>>);
+
+impl<T: Send + Sync + 'static, K: Clone + Eq + Hash + Send + Sync + 'static> EntryMemo<T, K> {
+    /// Empty cache with this maximum size, in bytes. It becomes one of `caches`.
+    pub fn new(caches: &Caches, name: &'static str, size_max: usize) -> EntryMemo<T, K> {
+        let values = Arc::new(RwLock::new(ClockMap::new(size_max)));
+        caches.add(name, &values);
+        EntryMemo(values)
+    }
+
+    /// The value that was kept for an entry, unless it has been evicted since.
+    pub fn get(&self, entry: K) -> Option<Arc<T>> {
+        self.0.read().get(&entry).cloned()
+    }
+
+    /// Keeps the value of an entry. `size` is its memory, in bytes.
+    pub fn keep(&self, entry: K, size: usize, value: Arc<T>) {
+        self.0.write().insert(entry, size, value);
+    }
+}
+
+/// Object on whose existence something cached depends.
+///
+/// Object that existed at some time. One that was created later with the same name is another.
+#[derive(Clone, Debug)]
+pub struct ObjectInUse {
+    view: ResourceView,
+    key: Vec<u8>,
+    created: Revision,
+}
+
+impl ObjectInUse {
+    /// Whether the watch cache still has the object. False also while the cache is loading.
+    pub fn exists(&self) -> bool {
+        created(&self.view, &self.key) == Some(self.created)
+    }
+}
+
+impl PartialEq for ObjectInUse {
+    fn eq(&self, other: &ObjectInUse) -> bool {
+        self.key == other.key && self.created == other.created
+    }
+}
+
+impl Eq for ObjectInUse {}
+
+impl CachedResource {
+    /// The object with this name, if the watch cache has it.
+    pub fn in_use(&self, namespace: &str, name: &str) -> Option<ObjectInUse> {
+        let key = self.key(namespace, name);
+        let created = created(&self.view, &key)?;
+        Some(ObjectInUse { view: self.view.clone(), key, created })
+    }
+}
+
+fn created(view: &ResourceView, key: &[u8]) -> Option<Revision> {
+    let found = view.get(key, Freshness::Any).now_or_never()?.ok()?;
+    found.entry.map(|entry| entry.create_revision())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn full_cache_evicts_one_value_that_is_not_read() {
+        let memo: EntryMemo<u64> = EntryMemo::new(&Caches::default(), "numbers", 10);
+        for entry in 0..5 {
+            memo.keep(entry, 2, Arc::new(entry));
+            memo.keep(entry, 2, Arc::new(entry));
+        }
+        assert_eq!(memo.get(0).as_deref(), Some(&0));
+
+        memo.keep(5, 2, Arc::new(5));
+        let kept: Vec<u64> = (0..=5).filter_map(|entry| memo.get(entry)).map(|value| *value).collect();
+        assert_eq!(kept, [0, 2, 3, 4, 5]);
     }
 }

@@ -1,9 +1,5 @@
-//! Servers that objects of the cluster name by a Service or a URL: admission and conversion webhooks, and
-//! extension API servers.
-
-mod error;
-
-pub use error::{ClientConfigError, ServiceError};
+//! Servers that objects of the cluster name by a Service or a URL: admission and conversion webhooks, and extension API
+//! servers. Errors on the way to them have the words of kube-apiserver.
 
 use crate::cached_resource::CachedResource;
 use base64::Engine;
@@ -11,11 +7,12 @@ use base64::prelude::BASE64_STANDARD;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, TryFutureExt};
 use http::Uri;
+use http::uri::InvalidUri;
 use pintle_config::{EgressSelector, FeatureGates, Gate, Network};
 use pintle_meta::url::Url;
 use pintle_meta::{Status, Str, Value};
 use pintle_sources::Sources;
-use pintle_transport::{Kubeconfig, KubeconfigUsers, Resolver, WebhookClient, clean_path};
+use pintle_transport::{Kubeconfig, KubeconfigError, KubeconfigUsers, Resolver, WebhookClient, clean_path};
 use pintle_watchcache::{Entry, Freshness, Start, WatchCache, WatchRequest, WatchScope};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, OnceLock};
@@ -314,4 +311,41 @@ pub(crate) fn ready_endpoints<'a>(
             let address = endpoint.texts_at(&["addresses"]).next()?;
             Some((address, port?))
         })
+}
+
+/// Why a Service has no address to connect to.
+#[derive(Debug, thiserror::Error)]
+pub enum ServiceError {
+    /// The Service or its EndpointSlices can't be read.
+    #[error("{0}")]
+    Read(Status),
+    /// No Service has this name.
+    #[error("service {0:?} not found")]
+    NotFound(Str),
+    /// The Service lacks the port.
+    #[error("no service port {} found for service {:?}", .0.port, .0.name)]
+    NoPort(ServicePort),
+    /// No endpoint of the Service with this name is ready.
+    #[error("no endpoints available for service {0:?}")]
+    NoEndpoints(Str),
+}
+
+/// Why the `clientConfig` of a webhook makes no client.
+#[derive(Debug, thiserror::Error)]
+pub enum ClientConfigError {
+    /// Its `url` can't be parsed, for this reason.
+    #[error("{0}")]
+    Url(String),
+    /// No request can go to this URL.
+    #[error("invalid URL {0:?}: {1}")]
+    Uri(String, InvalidUri),
+    /// Its `caBundle` is not base64.
+    #[error("{0}")]
+    CaBundle(base64::DecodeError),
+    /// The credentials for the webhook are invalid, for this reason.
+    #[error("{0}")]
+    Credentials(String),
+    /// A certificate or key is unusable.
+    #[error("{0}")]
+    Client(KubeconfigError),
 }
