@@ -3,13 +3,16 @@
 //! are supported, too.
 
 use super::read_only::ReadOnlyFile;
-use super::status::damaged;
+use super::restore::{RecordFilter, select_records};
 use super::{BackupError, Progress, Stage};
 use crate::etcd_snapshot::{EtcdAuth, EtcdSnapshot, EtcdSnapshotError};
 use crate::files::File;
 use crate::key_index::Record;
+use crate::raft::{Member, members};
 use crate::snapshots::{self, MAGIC, SnapshotError, SnapshotHeader};
 use aws_lc_rs::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
+use bytes::Bytes;
+use std::collections::{BTreeMap, HashSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -165,4 +168,125 @@ fn finished(context: &Context) -> Digest {
     let mut digest = [0; SHA256_OUTPUT_LEN];
     digest.copy_from_slice(context.clone().finish().as_ref());
     digest
+}
+
+/// Summary of a verified backup.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Status {
+    /// First four bytes of the snapshot's SHA-256. Backups with the same hash have the same content.
+    pub hash: u32,
+    /// Revision of the last write.
+    pub revision: u64,
+    /// Compact revision.
+    pub compacted: u64,
+    /// Number of existing keys.
+    pub keys: u64,
+    /// Number of records: the current version of each key, and the history since the compaction.
+    pub records: u64,
+    /// Number of leases.
+    pub leases: u64,
+    /// Size of the file in bytes.
+    pub size: u64,
+    /// Whether the file has a hash, which was verified. Backups sent by a member have one.
+    pub hashed: bool,
+    /// Term and index of the last applied entry.
+    pub position: (u64, u64),
+    /// Cluster version.
+    pub cluster_version: u32,
+    /// Members at that entry, by ID.
+    pub members: BTreeMap<u64, Member>,
+}
+
+/// Reads and verifies a whole backup. Blocks.
+///
+/// # Errors
+/// [`BackupError`], also if the backup is damaged.
+pub fn status(path: &Path, progress: Progress<'_>) -> Result<Status, BackupError> {
+    let failed = |source| BackupError::Io { path: path.to_owned(), source };
+    let size = std::fs::metadata(path).map_err(failed)?.len();
+    let content = BackupFile::open(path, progress)?;
+
+    let mut live = HashSet::<Bytes>::new();
+    let mut records = 0;
+    let mut read = 0;
+    let header = content.visit::<SnapshotError>(&mut |record| {
+        records += 1;
+        read += record.encoded_len() as u64;
+        progress(Stage::Reading, content.progress(read), content.size);
+
+        if record.version.is_deletion() {
+            live.remove(&record.key);
+        } else if !live.contains(&record.key) {
+            live.insert(Bytes::copy_from_slice(&record.key));
+        }
+        Ok(())
+    })?;
+
+    let members = match header.metadata.membership {
+        Some((_, bytes)) => members(bytes).map_err(|error| damaged(path, &error.to_string()))?,
+        None => BTreeMap::new(),
+    };
+    let position = header.metadata.applied.unwrap_or_default();
+    let [a, b, c, d, ..] = content.digest;
+
+    Ok(Status {
+        hash: u32::from_be_bytes([a, b, c, d]),
+        revision: header.metadata.revision,
+        compacted: header.metadata.compacted,
+        keys: live.len() as u64,
+        records,
+        leases: header.leases.len() as u64,
+        size,
+        hashed: content.hashed,
+        position: (position.term, position.index),
+        cluster_version: header.metadata.cluster_version,
+        members,
+    })
+}
+
+pub(super) fn damaged(path: &Path, reason: &str) -> BackupError {
+    BackupError::Damaged { path: path.to_owned(), reason: reason.to_owned() }
+}
+
+/// Verified backup or snapshot of etcd. Its keys are in memory, its values stay in the file. It is for programs that
+/// inspect the current keys and values.
+pub struct BackupKeys {
+    content: BackupFile,
+    current: RecordFilter,
+}
+
+impl BackupKeys {
+    /// Opens and verifies a file, which is only read. Blocks.
+    ///
+    /// # Errors
+    /// [`BackupError`], also if the backup is damaged.
+    pub fn open(path: &Path, progress: Progress<'_>) -> Result<BackupKeys, BackupError> {
+        let content = BackupFile::open(path, progress)?;
+        let (_, current) = select_records(&content, true, progress)?;
+        Ok(BackupKeys { content, current })
+    }
+
+    /// Users and roles, if the file is a snapshot of etcd.
+    pub fn etcd_auth(&self) -> EtcdAuth {
+        self.content.etcd_auth()
+    }
+
+    /// All existing keys, unordered.
+    pub fn keys(&self) -> impl Iterator<Item = &[u8]> {
+        self.current.last.iter().flat_map(|last| last.keys()).map(|key| &key[..])
+    }
+
+    /// Passes each existing key and its value to `visit`, unordered. Blocks while the whole file is read.
+    ///
+    /// # Errors
+    /// [`BackupError`].
+    pub fn visit(&self, visit: &mut dyn FnMut(&[u8], &[u8])) -> Result<(), BackupError> {
+        self.content.visit::<SnapshotError>(&mut |record| {
+            if self.current.has(&record) {
+                visit(&record.key, &record.value);
+            }
+            Ok(())
+        })?;
+        Ok(())
+    }
 }

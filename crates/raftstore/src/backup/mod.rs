@@ -16,21 +16,21 @@
 mod backup_file;
 mod builder;
 mod check;
-mod error;
 mod export;
-mod keys;
 mod read_only;
 mod restore;
-mod status;
 
 pub use crate::etcd_snapshot::EtcdAuth;
+use crate::log;
+use crate::node::DataDirError;
+use crate::snapshots::SnapshotError;
+pub use backup_file::{BackupKeys, Status, status};
 pub use builder::BackupBuilder;
 pub use check::{CheckReport, CheckedFile, ExpectedStart, FileCondition, check};
-pub use error::BackupError;
 pub use export::{Exported, export};
-pub use keys::BackupKeys;
 pub use restore::{RestoreOptions, Restored, restore, restore_at};
-pub use status::{Status, status};
+use std::io;
+use std::path::PathBuf;
 
 /// Progress of an operation, for display.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,3 +47,86 @@ pub enum Stage {
 
 /// Called repeatedly with the finished and the total number of bytes.
 pub type Progress<'a> = &'a mut dyn FnMut(Stage, u64, u64);
+
+/// Error of reading, restoring or exporting a backup. Each message says what to do next.
+#[derive(Debug, thiserror::Error)]
+pub enum BackupError {
+    /// I/O error.
+    #[error("{path}: {source}", path = path.display())]
+    Io {
+        /// Path of the file or directory.
+        path: PathBuf,
+        /// The I/O error.
+        source: io::Error,
+    },
+    /// The file is not a backup.
+    #[error(
+        "{} is not a backup of Pintle or etcd",
+        .0.display()
+    )]
+    NotABackup(PathBuf),
+    /// The file is damaged.
+    #[error("{path} is damaged: {reason}; nothing was restored, take another backup", path = path.display())]
+    Damaged {
+        /// Path of the file.
+        path: PathBuf,
+        /// Reason.
+        reason: String,
+    },
+    /// A snapshot can't be read or written.
+    #[error(transparent)]
+    Snapshot(#[from] SnapshotError),
+    /// The data directory can't be used.
+    #[error(transparent)]
+    DataDir(#[from] DataDirError),
+    /// The data directory is not empty.
+    #[error("{} is not empty; use a new data directory to restore a member", .0.display())]
+    NotEmpty(PathBuf),
+    /// The directory is not a data directory.
+    #[error("{} is not a data directory: it has no member.json", .0.display())]
+    NotADataDir(PathBuf),
+    /// The restored cluster would admit clients that the etcd rejected.
+    #[error(
+        "the snapshot is of an etcd with authentication enabled (users: {}, roles: {}). Pintle has no users or roles: \
+         every client that can connect may read and write all keys. Nothing was restored\n\
+         help: restore with --discard-auth, and start the members with --client-cert-auth and a --trusted-ca-file that \
+         signs only clients with full access",
+        .0.users,
+        .0.roles
+    )]
+    AuthEnabled(EtcdAuth),
+    /// The log can't be written.
+    #[error("can't write the new log: {0}")]
+    Log(#[from] log::LogError),
+    /// The log can't be created.
+    #[error("can't create the new log: {0}")]
+    OpenLog(#[from] log::OpenError),
+    /// The member is not in `--initial-cluster`.
+    #[error("--initial-cluster does not name this member, --name={0}")]
+    NotAMember(String),
+    /// Two members have the same peer URLs.
+    #[error("members {0} and {1} of --initial-cluster have the same peer URLs")]
+    SameUrls(String, String),
+    /// The member ID is in use in the backed-up cluster.
+    #[error(
+        "member {name} would get the ID {id:x} of a member of the backed-up cluster; set --initial-cluster-token to \
+         another value, the same for every member"
+    )]
+    SameIds {
+        /// Name of the member.
+        name: String,
+        /// Member ID.
+        id: u64,
+    },
+    /// Existing revisions would be reused with other content.
+    #[error("--bump-revision and --mark-compacted must be used together, with a bump above 0")]
+    BumpWithoutMark,
+    /// The new revision would be out of range.
+    #[error("can't increase revision {revision} by {bump}; use a smaller --bump-revision")]
+    RevisionTooHigh {
+        /// Revision of the backup.
+        revision: u64,
+        /// Requested increase.
+        bump: u64,
+    },
+}

@@ -5,8 +5,7 @@
 //! `--mark-compacted`): keys keep their revisions, but nobody can read or watch from an earlier one. The IDs are new,
 //! so that members of the old and the new cluster reject each other.
 
-use super::backup_file::BackupFile;
-use super::status::damaged;
+use super::backup_file::{BackupFile, damaged};
 use super::{BackupError, Progress, Stage};
 use crate::compression;
 use crate::etcd_snapshot::EtcdAuth;

@@ -1,4 +1,4 @@
-//! The KV service.
+//! The KV service, and the Scan service for API servers, which extends etcd's API.
 
 use super::Service;
 use super::interceptor::wants_leader;
@@ -11,6 +11,8 @@ use pintle_wire::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse,
     RangeRequest, RangeResponse, RangeStreamResponse, TxnRequest, TxnResponse,
 };
+use pintle_wire::pintle::scan::scan_server::Scan;
+use pintle_wire::pintle::scan::{ScanRequest, ScanResponse};
 use prost::Message;
 use tonic::{Request, Response, Status, async_trait};
 
@@ -104,4 +106,15 @@ fn charged_chunk(chunk: RangeResponse, memory: Option<&CallMemory>) -> Result<Ra
         memory.reserve(Part::Response, CHUNK_COPIES * chunk.encoded_len()).map_err(NodeError::from)?;
     }
     Ok(RangeStreamResponse { range_response: Some(chunk) })
+}
+
+#[async_trait]
+impl Scan for Service {
+    type ScanStream = BoxStream<'static, Result<ScanResponse, Status>>;
+
+    async fn scan(&self, request: Request<ScanRequest>) -> Result<Response<Self::ScanStream>, Status> {
+        let request = self.admit(request)?;
+        let parts = self.node.scan(request).await?;
+        Ok(Response::new(parts.map(|part| part.map_err(Status::from)).boxed()))
+    }
 }

@@ -4,7 +4,7 @@
 //! interceptor                                     which requests a learner or a member without leader serves
 //! kv  watch  lease  cluster  maintenance  auth    one file for each of etcd's services
 //! health                                          gRPC health checks
-//! batch  scan                                     our extensions for API servers: many calls, a whole range
+//! batch                                           our extension for API servers: many calls; `kv` has that for scans
 //! status                                          errors as gRPC status
 //! ```
 
@@ -16,7 +16,6 @@ mod interceptor;
 mod kv;
 mod lease;
 mod maintenance;
-mod scan;
 mod snapshot;
 mod status;
 mod watch;

@@ -5,14 +5,15 @@ mod memory;
 pub(crate) mod permissions;
 pub(crate) mod removal;
 pub(crate) mod reserve;
-mod system;
 
 pub use memory::MemoryFiles;
-pub use system::SystemFiles;
 
+use rustix::fs::FallocateFlags;
 use std::fmt::Debug;
-use std::io;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::{fs, io};
 
 /// A directory.
 pub trait Files: Debug + Send + Sync {
@@ -88,4 +89,101 @@ pub trait File: Debug + Send + Sync {
     /// # Errors
     /// An I/O error; bytes written since the last sync may or may not be durable then.
     fn sync(&self) -> io::Result<()>;
+}
+
+/// A directory of a real file system.
+#[derive(Debug)]
+pub struct SystemFiles {
+    directory: PathBuf,
+}
+
+#[derive(Debug)]
+struct SystemFile(fs::File);
+
+impl SystemFiles {
+    /// Opens the directory at `path`, or creates it durably.
+    ///
+    /// # Errors
+    /// An I/O error.
+    pub fn open(path: &Path) -> io::Result<SystemFiles> {
+        permissions::create_directory(path)?;
+        // The name of a new directory is durable only when its parent is synced.
+        if let Some(parent) = path.parent().filter(|parent| !parent.as_os_str().is_empty()) {
+            fs::File::open(parent)?.sync_all()?;
+        }
+        Ok(SystemFiles { directory: path.to_owned() })
+    }
+}
+
+impl Files for SystemFiles {
+    fn list(&self) -> io::Result<Vec<String>> {
+        let names =
+            fs::read_dir(&self.directory)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
+        names.collect()
+    }
+
+    fn create(&self, name: &str, size: u64) -> io::Result<Arc<dyn File>> {
+        let path = self.directory.join(name);
+        let mut options = permissions::file_options();
+        let file = options.read(true).write(true).create(true).truncate(true).open(&path)?;
+        removal::protect(&file)?;
+        if size == 0 {
+            return Ok(Arc::new(SystemFile(file)));
+        }
+
+        // Space is allocated in advance, so that a later write neither fails for lack of it nor changes the file's
+        // size.
+        match rustix::fs::fallocate(&file, FallocateFlags::empty(), 0, size) {
+            Ok(()) => {}
+            // tmpfs gives up at a signal, and a CPU profile would interrupt each retry, too.
+            Err(rustix::io::Errno::OPNOTSUPP | rustix::io::Errno::INTR) => file.set_len(size)?,
+            Err(error) => {
+                // The failed call may have allocated all the remaining space.
+                fs::remove_file(path)?;
+                return Err(error.into());
+            }
+        }
+        Ok(Arc::new(SystemFile(file)))
+    }
+
+    fn open(&self, name: &str) -> io::Result<Arc<dyn File>> {
+        let file = fs::File::options().read(true).write(true).open(self.directory.join(name))?;
+        removal::protect(&file)?;
+        Ok(Arc::new(SystemFile(file)))
+    }
+
+    fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        fs::rename(self.directory.join(from), self.directory.join(to))
+    }
+
+    fn remove(&self, name: &str) -> io::Result<()> {
+        removal::remove_file(&self.directory.join(name))
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        fs::File::open(&self.directory)?.sync_all()
+    }
+}
+
+impl File for SystemFile {
+    fn size(&self) -> io::Result<u64> {
+        Ok(self.0.metadata()?.len())
+    }
+
+    fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
+        self.0.read_exact_at(buffer, offset)
+    }
+
+    fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        self.0.write_all_at(bytes, offset)
+    }
+
+    fn rewrite_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        self.write_at(bytes, offset)
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        // fdatasync: it includes the size of the file, but not its times.
+        self.0.sync_data()
+    }
 }

@@ -18,21 +18,15 @@
 //!
 //! Entries, votes and IDs are opaque bytes here.
 
-mod backlog;
 mod format;
 mod index;
-mod progress;
-mod range_checksum;
 mod reader;
 mod recover;
-mod rotation;
 mod search;
 mod segment;
 mod writer;
 
-pub use backlog::Backlog;
 pub use reader::LogReader;
-pub use rotation::Rotation;
 
 use crate::compression::Compression;
 use crate::files::Files;
@@ -41,7 +35,8 @@ use index::Index;
 use parking_lot::RwLock;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use tokio::sync::Notify;
 use writer::{Command, Writer};
 
 /// Limits of a log.
@@ -259,5 +254,105 @@ impl Log {
     pub fn purge(&mut self, purged: Purged, callback: Callback) {
         self.index.write().purge(purged.clone());
         self.writer.send(Command::Purge(purged), callback);
+    }
+}
+
+/// Progress of the writer of a log, and the commands that it has not completed. Tasks wait here while the queue is
+/// full, because a blocked thread could not even report that the disk hangs.
+#[derive(Debug)]
+pub struct Backlog {
+    capacity: usize,
+    commands: AtomicUsize,
+    steps: AtomicU64,
+    completed: Notify,
+}
+
+impl Backlog {
+    fn new(capacity: usize) -> Backlog {
+        Backlog {
+            capacity,
+            commands: AtomicUsize::new(0),
+            steps: AtomicU64::new(0),
+            completed: Notify::new(),
+        }
+    }
+
+    /// Number of the step that the writer works on; `None` while it is idle. A step has at most one sync.
+    pub fn current_step(&self) -> Option<u64> {
+        if self.commands.load(Ordering::SeqCst) == 0 {
+            return None;
+        }
+        Some(self.steps.load(Ordering::SeqCst))
+    }
+
+    /// Waits until another command can be queued without blocking.
+    pub async fn wait_for_capacity(&self) {
+        loop {
+            // Created before the check, so that a command that completes in between ends the wait.
+            let completed = self.completed.notified();
+            if self.commands.load(Ordering::SeqCst) < self.capacity {
+                return;
+            }
+            completed.await;
+        }
+    }
+
+    /// Counts a command that is about to be queued.
+    fn add(&self) {
+        self.commands.fetch_add(1, Ordering::SeqCst);
+    }
+
+    /// Ends a step within a command.
+    fn note_sync(&self) {
+        self.steps.fetch_add(1, Ordering::SeqCst);
+    }
+
+    /// Ends a step that has completed this many commands.
+    fn complete(&self, commands: usize) {
+        self.steps.fetch_add(1, Ordering::SeqCst);
+        self.commands.fetch_sub(commands, Ordering::SeqCst);
+        self.completed.notify_waiters();
+    }
+}
+
+/// Segment numbers that the writer shares with those who wait for the removal of segments. They end the open segment on
+/// request. Only sealed segments are removed, so purged entries would otherwise stay on disk until the open one is
+/// full.
+#[derive(Debug, Default)]
+pub struct Rotation {
+    newest: AtomicU64,
+    /// Segments up to this one get no further record.
+    ended: AtomicU64,
+    /// Segments up to this one are removed.
+    removed: AtomicU64,
+}
+
+impl Rotation {
+    fn new(newest: u64) -> Rotation {
+        Rotation { newest: AtomicU64::new(newest), ..Rotation::default() }
+    }
+
+    /// Makes the next record begin a new segment. Returns the number of the last segment before it.
+    pub fn request(&self) -> u64 {
+        let newest = self.newest.load(Ordering::SeqCst);
+        self.ended.fetch_max(newest, Ordering::SeqCst);
+        newest
+    }
+
+    /// Whether the segment that [`request`](Self::request) has returned is removed, and so all before it.
+    pub fn is_removed(&self, segment: u64) -> bool {
+        segment <= self.removed.load(Ordering::SeqCst)
+    }
+
+    fn is_ended(&self, segment: u64) -> bool {
+        segment <= self.ended.load(Ordering::SeqCst)
+    }
+
+    fn note_created(&self, segment: u64) {
+        self.newest.store(segment, Ordering::SeqCst);
+    }
+
+    fn note_removed(&self, segment: u64) {
+        self.removed.store(segment, Ordering::SeqCst);
     }
 }

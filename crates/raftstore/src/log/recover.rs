@@ -11,7 +11,6 @@
 
 use super::format::{self, FRAME, Operation, RecordKind};
 use super::index::{Index, SegmentFile};
-use super::progress::Progress;
 use super::search::find_record;
 use super::segment::{self, OpenSegment, SealedSegment, Segments};
 use super::{OpenError, Options, Rotation};
@@ -22,6 +21,8 @@ use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// Name of the directory in errors.
 const DIRECTORY: &str = "the log directory";
@@ -280,4 +281,28 @@ fn discard(files: &dyn Files, number: u64) -> Result<(), OpenError> {
 
 fn damaged(number: u64, offset: u64, reason: &'static str) -> OpenError {
     OpenError::Damaged { file: segment::name(number), offset, reason }
+}
+
+/// Interval between two messages.
+const INTERVAL: Duration = Duration::from_secs(5);
+
+/// Limits the progress messages of a long recovery to one per [`INTERVAL`]; a shorter recovery logs none.
+#[derive(Debug)]
+pub(super) struct Progress {
+    last: Instant,
+}
+
+impl Progress {
+    fn begin() -> Progress {
+        Progress { last: Instant::now() }
+    }
+
+    /// Whether a message is due. The next one is due an interval later.
+    pub(super) fn is_due(&mut self) -> bool {
+        let is_due = self.last.elapsed() >= INTERVAL;
+        if is_due {
+            self.last = Instant::now();
+        }
+        is_due
+    }
 }

@@ -1,20 +1,25 @@
 //! Background tasks: writing snapshots, purging the log, and watching leadership and disk space.
+//!
+//! Earlier log entries and snapshots are also removed on request. They have values that were compacted since, such as
+//! the plain text of Secrets that are now encrypted.
 
-mod disk_size;
 mod retention;
 
 pub(super) use retention::snapshot_and_purge_log;
 
-use super::{Inner, NodeError, Result};
+use super::{Inner, Node, NodeError, Result};
+use crate::compression::scaled;
 use crate::executor::{self, Device};
 use crate::raft::ReservedSpace;
 use crate::snapshots::SnapshotError;
 use pintle_storage::{Error, Reason};
+use pintle_wire::etcdserverpb::TxnRequest;
+use pintle_wire::pintle::command::command::Command;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep, timeout};
 
 /// Interval between measurements of free disk space. Other programs can fill a disk quickly.
 const SPACE_TICK: Duration = Duration::from_millis(100);
@@ -140,5 +145,133 @@ impl Inner {
             self.decide_growth();
         }
         Ok(free)
+    }
+}
+
+/// Disk space for each byte of compressed data: up to 2 in the state database before it is defragmented, 1 in the
+/// snapshot, 1.5 for a copy of either, and the rest for the log.
+const PER_BYTE: u64 = 5;
+
+/// Disk space of a member, in bytes. A member with as much as this rule says never runs out of space by itself.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct DiskSize {
+    /// Free space, and that of the member's own files.
+    pub(super) available: u64,
+    /// Space that does not depend on the data: the reserve, as much again for writes during a snapshot, and the ends
+    /// of the log.
+    fixed: u64,
+    /// Size of the data before and after compression.
+    data: u64,
+    stored: u64,
+}
+
+impl DiskSize {
+    /// Space that the current data needs.
+    pub(super) fn needed(&self) -> u64 {
+        self.fixed.saturating_add(PER_BYTE * self.stored)
+    }
+
+    /// Size of the data that the disk has space for, if it compresses as the current data does. Never 0, which clients
+    /// take for no limit.
+    pub(super) fn data_limit(&self) -> u64 {
+        let stored_limit = self.available.saturating_sub(self.fixed) / PER_BYTE;
+        scaled(stored_limit, self.data, self.stored).max(1)
+    }
+}
+
+impl Inner {
+    /// Measures the disk. What can't be measured does not count as available. May block.
+    pub(super) fn disk_size(&self) -> DiskSize {
+        // An error is logged by the task that watches the disk space.
+        let free = self.data_dir.free().unwrap_or_default();
+        let state = self.store.file_size().unwrap_or_default();
+        let snapshot = self.store.newest_snapshot().map_or(0, |snapshot| snapshot.size);
+
+        DiskSize {
+            available: free.saturating_add(state + snapshot + self.log.bytes()),
+            fixed: self
+                .resource_limits
+                .reserve_bytes
+                .saturating_add(self.resource_limits.log.segment_bytes)
+                .saturating_mul(2),
+            data: self.store.size_in_use(),
+            stored: self.store.stored_size(),
+        }
+    }
+}
+
+/// Time for consensus to purge the log after a snapshot. A leader first completes the replication of the
+/// entries.
+const PURGE_WAIT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// More than one attempt is needed if the old segments end with entries that were not committed yet.
+const ATTEMPTS_MAX: u32 = 3;
+
+impl Node {
+    /// Returns when this member's log has no entry anymore that is committed now, and its snapshots are newer. A
+    /// follower that lags behind this member then needs a snapshot.
+    ///
+    /// # Errors
+    /// [`NodeError`] without a leader, or without space for two snapshots. The member continues to run.
+    pub async fn purge_log(&self) -> Result<()> {
+        let inner = &self.inner;
+        // The new segment takes space in addition to the old one until the snapshots are written.
+        if !inner
+            .disk_quota
+            .has_free_bytes(inner.resource_limits.log.segment_bytes + 2 * inner.store.stored_size())
+        {
+            return Err(Error::NoSpace.into());
+        }
+
+        // A member that lags, or whose disk does, would write old values after the rotation.
+        self.apply_new_entry().await?;
+        inner.consensus.wait_flushed().await.map_err(NodeError::from_read)?;
+
+        let rotation = &inner.log_rotation;
+        let last_old_segment = rotation.request();
+
+        for _ in 0..ATTEMPTS_MAX {
+            // Up to two snapshots are kept, and the log back to the older one.
+            let older = self.write_later_snapshot().await?;
+            self.write_later_snapshot().await?;
+            // The background task would keep earlier entries for followers.
+            inner.consensus.purge(older).await.map_err(NodeError::from_read)?;
+
+            let removal = async {
+                while !rotation.is_removed(last_old_segment) {
+                    sleep(POLL_INTERVAL).await;
+                }
+            };
+            if timeout(PURGE_WAIT, removal).await.is_ok() {
+                return Ok(());
+            }
+        }
+
+        let why = "the log is still being replicated; try again";
+        Err(Error::NotApplied(Reason::Unavailable(why.into())).into())
+    }
+
+    /// Writes a snapshot that is later than all existing ones. Returns the index of its last entry.
+    async fn write_later_snapshot(&self) -> Result<u64> {
+        self.apply_new_entry().await?;
+        self.inner.write_snapshot().await
+    }
+
+    /// Proposes an entry that changes nothing, and waits until this member has applied it.
+    async fn apply_new_entry(&self) -> Result<()> {
+        self.inner.propose(Command::Txn(TxnRequest::default())).await.map(drop)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_data_reaches_its_limit_when_it_needs_the_whole_disk() {
+        let disk = DiskSize { available: 5400, fixed: 400, data: 3000, stored: 1000 };
+        assert_eq!((disk.needed(), disk.data_limit()), (disk.available, disk.data));
+
+        assert_eq!(DiskSize { available: 0, ..disk }.data_limit(), 1);
     }
 }

@@ -2,7 +2,7 @@
 //! is retried until the timeout; one that may have is never sent twice.
 
 use super::check::check_forwarded;
-use super::{Inner, NodeError, Result, outcome, spans};
+use super::{Inner, NodeError, Result, spans};
 use crate::raft::{ConsensusError, Lag, Leadership, PeerError, Rejection};
 use crate::state_machine::{CommandError, CommandResponse};
 use crate::store::ApplyResult;
@@ -10,7 +10,8 @@ use bytes::Bytes;
 use pintle_storage::{Error, Reason};
 use pintle_wire::etcdserverpb::TxnRequest;
 use pintle_wire::etcdserverpb::request_op::Request;
-use pintle_wire::pintle::command::{Command, command};
+use pintle_wire::pintle::command::outcome::Outcome;
+use pintle_wire::pintle::command::{self as wire, Command, command};
 use pintle_wire::pintle::peer::{ProposeRequest, ProposeResponse};
 use prost::Message;
 use std::sync::atomic::Ordering;
@@ -199,8 +200,8 @@ impl Inner {
             Err(_) => return Err(ProposeError::Final(NodeError::TIMED_OUT)),
         }
 
-        let result = outcome::outcome_from_wire(response.outcome)
-            .map_err(|error| ProposeError::Final(error.into()))?;
+        let result =
+            outcome_from_wire(response.outcome).map_err(|error| ProposeError::Final(error.into()))?;
         Ok(AppliedCommand { result, revision: response.revision })
     }
 
@@ -232,7 +233,7 @@ impl Inner {
             Ok((index, applied)) => Ok(ProposeResponse {
                 index,
                 revision: applied.revision,
-                outcome: Some(outcome::outcome_to_wire(&applied.result)),
+                outcome: Some(outcome_to_wire(&applied.result)),
             }),
             Err(ProposeError::NotDelivered) => {
                 Err(PeerError::Rejected(Rejection::NotLeader(self.consensus.leadership().leader)))
@@ -328,4 +329,55 @@ enum ProposeError {
     NotDelivered,
     /// The command must not be retried.
     Final(NodeError),
+}
+
+/// Converts the result of a command to a message between members.
+fn outcome_to_wire(result: &std::result::Result<CommandResponse, CommandError>) -> wire::Outcome {
+    let outcome = match result {
+        Ok(CommandResponse::Txn(response)) => Outcome::Txn(response.clone()),
+        Ok(CommandResponse::Done) => Outcome::Done(wire::Done {}),
+        Ok(CommandResponse::Lease { id, ttl }) => Outcome::Lease(wire::LeaseGranted { id: *id, ttl: *ttl }),
+        Err(error) => Outcome::Refusal(i32::from(refusal(*error))),
+    };
+    wire::Outcome { outcome: Some(outcome) }
+}
+
+/// Decodes the result from the leader.
+///
+/// # Errors
+/// [`Error::Unknown`] if this version does not know the type of the result. The command was applied.
+fn outcome_from_wire(
+    outcome: Option<wire::Outcome>,
+) -> std::result::Result<std::result::Result<CommandResponse, CommandError>, Error> {
+    let unknown = || Error::Unknown(Reason::Unavailable("unknown type of response from the leader".into()));
+    match outcome.and_then(|outcome| outcome.outcome).ok_or_else(unknown)? {
+        Outcome::Txn(response) => Ok(Ok(CommandResponse::Txn(response))),
+        Outcome::Done(_) => Ok(Ok(CommandResponse::Done)),
+        Outcome::Lease(lease) => Ok(Ok(CommandResponse::Lease { id: lease.id, ttl: lease.ttl })),
+        Outcome::Refusal(number) => {
+            let error = wire::Refusal::try_from(number).ok().and_then(command_error);
+            error.map(Err).ok_or_else(unknown)
+        }
+    }
+}
+
+fn refusal(error: CommandError) -> wire::Refusal {
+    match error {
+        CommandError::Compacted => wire::Refusal::Compacted,
+        CommandError::FutureRevision => wire::Refusal::FutureRevision,
+        CommandError::LeaseNotFound => wire::Refusal::LeaseNotFound,
+        CommandError::LeaseExists => wire::Refusal::LeaseExists,
+        CommandError::KeyNotFound => wire::Refusal::KeyNotFound,
+    }
+}
+
+fn command_error(refusal: wire::Refusal) -> Option<CommandError> {
+    match refusal {
+        wire::Refusal::Unspecified => None,
+        wire::Refusal::Compacted => Some(CommandError::Compacted),
+        wire::Refusal::FutureRevision => Some(CommandError::FutureRevision),
+        wire::Refusal::LeaseNotFound => Some(CommandError::LeaseNotFound),
+        wire::Refusal::LeaseExists => Some(CommandError::LeaseExists),
+        wire::Refusal::KeyNotFound => Some(CommandError::KeyNotFound),
+    }
 }

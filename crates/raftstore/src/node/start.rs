@@ -8,10 +8,10 @@ use super::join::MissingState;
 use super::leases::{LeaseExpiry, revoke_expired_leases};
 use super::local_data_dir::{DataDirError, LocalDataDir};
 use super::read::{LinearizableReads, confirm_reads};
-use super::telemetry::NodeCounters;
+use super::telemetry::{self, NodeCounters};
 use super::{
     Inner, Node, alarms, data_loss, disk_stall, integrity, join, maintenance, members, removed_member,
-    round_trips, versions,
+    versions,
 };
 use crate::compression::Compression;
 use crate::disk::Volume;
@@ -357,7 +357,7 @@ impl Node {
         node.run(removed_member::watch(Arc::clone(&inner)));
         node.run(alarms::monitor(Arc::clone(&inner)));
         node.run(versions::raise(Arc::clone(&inner)));
-        node.run(round_trips::measure_round_trips(Arc::clone(&inner)));
+        node.run(telemetry::measure_round_trips(Arc::clone(&inner)));
         node.run(integrity::compare_states(inner));
         Ok(node)
     }

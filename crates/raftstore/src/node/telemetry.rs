@@ -3,8 +3,13 @@
 
 use super::{Inner, Node};
 use crate::histograms::{GRPC_CALL, LOG_SYNC, ROUND_TRIP, STATE_WRITE};
-use metrics::{counter, describe_counter, describe_gauge, describe_histogram, gauge};
+use futures_util::future::join_all;
+use metrics::{Histogram, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram};
+use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// Name and sorted label names of each metric that has labels, for the reference.
 pub const METRIC_LABELS: &[(&str, &[&str])] = &[
@@ -200,5 +205,32 @@ impl Inner {
             }
             quota => quota,
         }
+    }
+}
+
+/// Interval between measurements.
+const INTERVAL: Duration = Duration::from_secs(5);
+
+/// Measures the round-trip time to each other member until this one stops, as etcd does with its prober. Other requests
+/// are not suitable: their responses wait for disks and quorums.
+pub(super) async fn measure_round_trips(inner: Arc<Inner>) {
+    let mut histograms: HashMap<u64, Histogram> = HashMap::new();
+    while inner.consensus.wait_for_other_members().await.is_ok() {
+        tokio::time::sleep(INTERVAL).await;
+
+        let others = inner.consensus.members().into_iter().filter(|other| other.id != inner.identity.member);
+        let probes = others.map(|other| {
+            let register = || histogram!(ROUND_TRIP, "To" => format!("{:x}", other.id));
+            let histogram = histograms.entry(other.id).or_insert_with(register).clone();
+            let peer = inner.peers.peer(other.id, &other.member);
+            async move {
+                let started = Instant::now();
+                if peer.introduce().await.is_ok() {
+                    histogram.record(started.elapsed().as_secs_f64());
+                }
+            }
+        });
+        let probes: Vec<_> = probes.collect();
+        join_all(probes).await;
     }
 }

@@ -1,9 +1,8 @@
 //! gRPC client for other members.
 
-use super::connection::PeerConnection;
+use super::connection::{PeerConnection, TlsAdvice};
 use super::credentials::Credentials;
 use super::reachability::{Contact, Reachability};
-use super::tls_advice::TlsAdvice;
 use super::traffic::{CountedTransport, PeerTraffic};
 use super::{
     ConfigError, HASH_TIMEOUT, INTRODUCE_TIMEOUT, MESSAGE_MAX, PeerTls, REQUEST_TIMEOUT, RESPONSE_MAX,

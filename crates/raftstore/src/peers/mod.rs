@@ -6,7 +6,7 @@
 //! credentials    identifies and checks sender and recipient
 //! status         errors as gRPC status
 //! reachability   logs members that become unreachable
-//! tls_advice     adds the responsible flags to TLS errors
+//! connection     connects to one member, and adds the responsible flags to TLS errors
 //! traffic        counts the bytes sent and received
 //! in_process     direct calls between members in one process
 //! ```
@@ -21,7 +21,6 @@ mod in_process;
 mod reachability;
 mod server;
 mod status;
-mod tls_advice;
 mod traffic;
 
 pub use client::GrpcTransport;

@@ -1,19 +1,15 @@
 //! Consensus as the other modules use it: proposals, reads, membership changes and requests of peers.
 
-mod append_window;
 mod elections;
 mod error;
 mod heartbeats;
-mod held_responses;
-mod leader_change;
 mod membership;
-mod participation;
 mod peer_requests;
 mod proposals;
 mod status;
 
+pub use elections::DiskStall;
 pub use error::ConsensusError;
-pub use participation::DiskStall;
 pub use status::{Leadership, MemberStatus, Progress};
 
 use super::confirmations::{Confirmations, is_quorum};
@@ -30,6 +26,7 @@ use super::state_machine::{Applier, entry_id};
 use super::types::{Config, Member};
 use crate::log::{EntryId, Log};
 use crate::store::Store;
+use elections::Participation;
 use error::{ended, stopped};
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{LinearizableReadError, RaftError};
@@ -37,7 +34,6 @@ use openraft::metrics::RaftMetrics;
 use openraft::type_config::alias::WatchReceiverOf;
 use openraft::{LinearizerOption, Raft, RaftState, SnapshotPolicy};
 use parking_lot::Mutex;
-use participation::Participation;
 use pintle_storage::Batcher;
 use proposals::PendingProposal;
 use std::collections::BTreeMap;

@@ -2,11 +2,9 @@
 //! last.
 
 use super::block::{META_KEY, UNFINISHED_KEY};
-use super::block_index::BlockIndex;
-use super::block_packer::BlockPacker;
+use super::block_index::{BlockIndex, BlockPacker};
 use super::lease_set::LeaseChecksums;
-use super::metadata::{DiskMetadata, StateMetadata};
-use super::set_checksum::SetChecksum;
+use super::metadata::{DiskMetadata, SetChecksum, StateMetadata};
 use super::{RecordLimits, Records};
 use crate::compression::Compression;
 use crate::counters::Counters;

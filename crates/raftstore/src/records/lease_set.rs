@@ -8,7 +8,7 @@
 //! Checkpoints have keys of their own, which releases without checkpoints ignore: these then see the newer cluster
 //! version and do not start, instead of taking the database for a damaged one.
 
-use super::set_checksum::{SetChecksum, mix};
+use super::metadata::{SetChecksum, mix};
 use crate::disk::Batch;
 use crate::key_index::{Checkpoint, LeaseRecord};
 use bytes::{Buf, BufMut};

@@ -13,7 +13,6 @@
 
 mod block;
 mod block_index;
-mod block_packer;
 mod cache;
 mod disk_builder;
 mod driver;
@@ -23,19 +22,14 @@ mod load;
 mod metadata;
 mod queue;
 mod read;
-mod read_ahead;
-mod read_blocks;
-mod recent;
-mod set_checksum;
 mod writer;
 
 pub(crate) use disk_builder::DiskBuilder;
 pub(crate) use history::Revision;
 pub(crate) use load::{LoadError, VisitRecord};
-pub(crate) use metadata::StateMetadata;
+pub(crate) use metadata::{SetChecksum, StateMetadata, mix, record_hash};
 pub(crate) use queue::LeaseChange;
 pub(crate) use read::missing_record;
-pub(crate) use set_checksum::{SetChecksum, mix, record_hash};
 
 use crate::compression::Compression;
 use crate::counters::Counters;
@@ -46,10 +40,10 @@ use crate::key_index::{Change, LeaseRecord, SizedChange};
 use block_index::BlockIndex;
 use cache::Cache;
 use driver::Driver;
+use history::RecentRevisions;
 use metadata::DiskMetadata;
 use parking_lot::{Mutex, RwLock};
 use queue::{Item, Queue, QueueBounds};
-use recent::RecentRevisions;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;

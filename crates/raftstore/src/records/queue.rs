@@ -1,7 +1,7 @@
 //! Queue of changes between apply and the writer of the state database.
 
+use super::history;
 use super::metadata::StateMetadata;
-use super::recent;
 use crate::disk::DiskError;
 use crate::key_index::{Change, LeaseRecord, SizedChange};
 use parking_lot::{Condvar, Mutex};
@@ -268,7 +268,7 @@ fn size(item: &Item) -> usize {
     let content = match item {
         Item::Applied { changes, leases, .. } => {
             let leases = leases.len() * size_of::<LeaseChange>();
-            changes.as_ref().map_or(0, |changes| recent::revision_size(changes)) + leases
+            changes.as_ref().map_or(0, |changes| history::revision_size(changes)) + leases
         }
         Item::Cleared(records) => records.len() * CLEARED,
     };

@@ -2,12 +2,10 @@
 
 use super::Shared;
 use super::block::{self, Block, META_KEY};
-use super::block_index::BlockEntry;
-use super::block_packer::BlockPacker;
+use super::block_index::{BlockEntry, BlockPacker};
 use super::lease_set::LeaseChecksums;
-use super::metadata::{DiskMetadata, StateMetadata};
+use super::metadata::{self, DiskMetadata, SetChecksum, StateMetadata};
 use super::queue::{Item, LeaseChange, QueuedWork};
-use super::set_checksum::{self, SetChecksum};
 use crate::compression::Compression;
 use crate::disk::DiskError;
 use crate::histograms::timed;
@@ -153,7 +151,7 @@ impl Writer {
         for (first, (mut entry, records)) in self.by_block(cleared)? {
             let was_marked = !entry.dead.is_empty();
             for SizedChange { at, bytes } in records {
-                self.records.remove(set_checksum::record_hash(at));
+                self.records.remove(metadata::record_hash(at));
                 entry.live_bytes = entry.live_bytes.saturating_sub(block::frame_len(bytes));
                 entry.dead.push(at);
             }

@@ -1,7 +1,6 @@
 //! Files of the snapshot directory: names, creation, retention.
 
-use super::format::SnapshotHeader;
-use super::write::SnapshotWriter;
+use super::format::{SnapshotHeader, SnapshotWriter};
 use super::{OlderSnapshot, SnapshotError, SnapshotFile, read};
 use crate::crash_point::CrashPoint;
 use crate::files::{File, Files};

@@ -1,4 +1,4 @@
-//! Format of a snapshot file. All numbers are little-endian.
+//! Format of a snapshot file, and its writer. All numbers are little-endian.
 //!
 //! ```text
 //! "PNTLSNAP" | format u32 | chunk (metadata, leases) | chunks (records).. | chunk (trailer)
@@ -12,9 +12,10 @@
 //!
 //! A chunk's checksum covers its offset, so a missing, duplicated or moved chunk is detected.
 
-use crate::compression;
-use crate::key_index::{Checkpoint, LeaseRecord};
-use crate::records::{SetChecksum, StateMetadata};
+use super::SnapshotError;
+use crate::compression::{self, Compressor};
+use crate::key_index::{Checkpoint, LeaseRecord, Record};
+use crate::records::{SetChecksum, StateMetadata, record_hash};
 use bytes::{Buf, BufMut, Bytes, TryGetError};
 
 /// First bytes of a snapshot file.
@@ -28,9 +29,9 @@ pub(super) const PREAMBLE: usize = 12;
 /// Length of a chunk's header in bytes.
 pub(super) const CHUNK_HEAD: usize = 9;
 /// A chunk of records is complete when it has this many bytes.
-pub(super) const CHUNK_BYTES: usize = 1 << 20;
+const CHUNK_BYTES: usize = 1 << 20;
 /// Maximum length of a chunk's body. A larger length means damage.
-pub(super) const BODY_MAX: usize = 1 << 30;
+const BODY_MAX: usize = 1 << 30;
 
 /// Content of a chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,7 +92,7 @@ impl SnapshotHeader {
         }
     }
 
-    pub(super) fn encode(&self) -> Vec<u8> {
+    fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         self.metadata.encode(&mut bytes);
 
@@ -143,9 +144,9 @@ pub(super) struct Trailer {
 
 impl Trailer {
     /// Length of its body in bytes.
-    pub(super) const LENGTH: usize = 8 + 16 + 8;
+    const LENGTH: usize = 8 + 16 + 8;
 
-    pub(super) fn encode(&self) -> Vec<u8> {
+    fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(Trailer::LENGTH);
         bytes.put_u64_le(self.records.count);
         bytes.put_u128_le(self.records.sum);
@@ -156,6 +157,92 @@ impl Trailer {
     pub(super) fn decode(mut body: Bytes) -> Result<Trailer, TryGetError> {
         let records = SetChecksum { count: body.try_get_u64_le()?, sum: body.try_get_u128_le()? };
         Ok(Trailer { records, length: body.try_get_u64_le()? })
+    }
+}
+
+/// Receives the next bytes of a snapshot and their offset.
+pub(crate) type Sink<'a> = &'a mut dyn FnMut(&[u8], u64) -> Result<(), SnapshotError>;
+
+/// Writes one snapshot in chunks, to a file or to a client.
+pub(crate) struct SnapshotWriter<'a> {
+    sink: Sink<'a>,
+    offset: u64,
+    records: SetChecksum,
+    chunk: Vec<u8>,
+    compressor: Option<Compressor>,
+}
+
+impl<'a> SnapshotWriter<'a> {
+    /// Writes the header.
+    pub(crate) fn begin(
+        sink: Sink<'a>,
+        header: &SnapshotHeader,
+    ) -> Result<SnapshotWriter<'a>, SnapshotError> {
+        let compressor =
+            if header.format() == FORMAT_COMPRESSED { Some(Compressor::default()) } else { None };
+        let mut writer = SnapshotWriter {
+            sink,
+            offset: 0,
+            records: SetChecksum::default(),
+            chunk: Vec::new(),
+            compressor,
+        };
+
+        let mut preamble = Vec::with_capacity(PREAMBLE);
+        preamble.put_slice(MAGIC);
+        preamble.put_u32_le(header.format());
+        writer.append(&preamble)?;
+        writer.chunk(Kind::StateMetadata, &header.encode())?;
+        Ok(writer)
+    }
+
+    /// Adds a record. Records must be added in order.
+    pub(crate) fn add(&mut self, record: &Record) -> Result<(), SnapshotError> {
+        let at = record.version.at;
+        self.records.add(record_hash(at));
+
+        self.chunk.put_u64_le(at.revision);
+        self.chunk.put_u32_le(at.sub);
+        let length = u32::try_from(record.encoded_len())
+            .expect("the size of a record is limited by the size of a request");
+        self.chunk.put_u32_le(length);
+        record.encode_into(&mut self.chunk);
+
+        if self.chunk.len() >= CHUNK_BYTES { self.write_records() } else { Ok(()) }
+    }
+
+    /// Writes the last chunk.
+    pub(crate) fn finish(mut self) -> Result<(), SnapshotError> {
+        if !self.chunk.is_empty() {
+            self.write_records()?;
+        }
+
+        let length = self.offset + (CHUNK_HEAD + Trailer::LENGTH) as u64;
+        let trailer = Trailer { records: self.records, length };
+        self.chunk(Kind::Trailer, &trailer.encode())
+    }
+
+    fn write_records(&mut self) -> Result<(), SnapshotError> {
+        let mut chunk = std::mem::take(&mut self.chunk);
+        match self.compressor.as_mut().and_then(|compressor| compressor.compress(&chunk)) {
+            Some(compressed) => self.chunk(Kind::CompressedRecords, &compressed)?,
+            None => self.chunk(Kind::Records, &chunk)?,
+        }
+
+        chunk.clear();
+        self.chunk = chunk;
+        Ok(())
+    }
+
+    fn chunk(&mut self, kind: Kind, body: &[u8]) -> Result<(), SnapshotError> {
+        self.append(&chunk_head(self.offset, kind, body))?;
+        self.append(body)
+    }
+
+    fn append(&mut self, bytes: &[u8]) -> Result<(), SnapshotError> {
+        (self.sink)(bytes, self.offset)?;
+        self.offset += bytes.len() as u64;
+        Ok(())
     }
 }
 

@@ -12,15 +12,13 @@ mod directory;
 mod format;
 mod read;
 mod receive;
-mod write;
 
 pub(crate) use directory::{
     names, older, read_header, remove_damaged, set_aside, sync_and_prune, verify, write,
 };
-pub(crate) use format::{MAGIC, SnapshotHeader};
+pub(crate) use format::{MAGIC, Sink, SnapshotHeader, SnapshotWriter};
 pub(crate) use read::{length, read};
 pub use receive::IncomingSnapshot;
-pub(crate) use write::{Sink, SnapshotWriter};
 
 use crate::disk::DiskError;
 use crate::files::File;

@@ -126,7 +126,7 @@ impl Drop for TemporaryFile {
 #[cfg(test)]
 mod tests {
     use super::super::SnapshotHeader;
-    use super::super::write::SnapshotWriter;
+    use super::super::format::SnapshotWriter;
     use super::*;
     use crate::files::MemoryFiles;
     use crate::key_index::LeaseRecord;

@@ -10,7 +10,6 @@
 //! before a command is proposed. An unknown command stops the member.
 
 mod command;
-mod compare;
 mod leases;
 mod range;
 mod txn;

@@ -2,9 +2,9 @@
 //! or as a task in a simulation, and visits a few keys at a time. If only a small part of a large database is still
 //! visible, it is defragmented instead. Between compactions, the thread releases the values that no reader shares.
 
+use super::Store;
 use super::defragment::{self, DefragmentError};
 use super::shared::Shared;
-use super::shared_values::{RELEASE_INTERVAL, release_values};
 use crate::crash_point::CrashPoint;
 use crate::executor::{self, Device};
 use crate::key_index::SizedChange;
@@ -365,5 +365,26 @@ impl Drop for CompactionGc {
                 "removal of compacted revisions panicked; disk space is not freed until the next start"
             );
         }
+    }
+}
+
+/// Interval between two releases. After a start, it is the time that a watch cache has to take the values.
+const RELEASE_INTERVAL: Duration = Duration::from_secs(60);
+/// Keys visited per step, while the state is locked.
+const RELEASE_STEP: usize = 256;
+
+impl Store {
+    /// Frees the values in memory that no reader shares, as the store does by itself once a minute. Blocks.
+    pub fn release_values(&self) {
+        release_values(&self.shared);
+    }
+}
+
+/// Frees the values in the index that no reader shares: those that the watch cache does not keep, or keeps in
+/// another form, such as encrypted Secrets. From then on they are read from the state database.
+fn release_values(shared: &Shared) {
+    let mut from = Some(Bytes::new());
+    while let Some(key) = from {
+        from = shared.state.write().state.index.release_values(&key, RELEASE_STEP);
     }
 }

@@ -10,25 +10,22 @@
 //!
 //! Invariants: after a start, the state is that of one applied log entry, and the log continues from it. All data on
 //! disk was verified. After an entry could not be applied, all requests fail.
+//!
+//! Leases are part of the state, but their deadlines are known only to the leader.
 
 mod apply;
-mod batch;
 mod compaction_gc;
 mod compression_gain;
 mod defragment;
 mod disk_space;
-mod leases;
 mod open;
 mod pacer;
-mod pins;
 mod read;
 mod scan;
 mod shared;
-mod shared_values;
 mod snapshot;
-mod state_builder;
 
-pub use batch::{CommittedEntry, EntryBatch};
+pub use apply::{CommittedEntry, EntryBatch};
 pub use defragment::DefragmentError;
 pub(crate) use disk_space::exhausted_below;
 pub use scan::Scan;
@@ -41,7 +38,7 @@ use crate::key_index::{Damaged, LeaseRecord};
 use crate::log::EntryId;
 use crate::records::{RecordLimits, Records};
 use crate::snapshots::{SnapshotError, SnapshotFile};
-use crate::state_machine::{CommandError, CommandResponse, Lease};
+use crate::state_machine::{CommandError, CommandResponse, GrantedLease, Lease};
 use crate::watch::{WatchOptions, Watcher};
 use bytes::Bytes;
 use compaction_gc::CompactionGc;
@@ -344,5 +341,22 @@ impl Default for MemoryLimits {
             write_bytes: 2 << 20,
             shares_values: false,
         }
+    }
+}
+
+impl Store {
+    /// Returns a lease without its keys.
+    pub fn granted(&self, id: i64) -> Option<GrantedLease> {
+        self.shared.state.read().state.leases.granted(id)
+    }
+
+    /// Number of leases.
+    pub fn lease_count(&self) -> usize {
+        self.shared.state.read().state.leases.count()
+    }
+
+    /// Returns all leases without their keys, ordered by ID.
+    pub fn all_granted(&self) -> Vec<GrantedLease> {
+        self.shared.state.read().state.leases.all_granted().collect()
     }
 }

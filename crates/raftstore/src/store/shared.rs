@@ -2,7 +2,6 @@
 
 use super::Options;
 use super::compression_gain::CompressionGain;
-use super::pins::Pins;
 use crate::counters::Counters;
 use crate::disk::DiskError;
 use crate::key_index::{ChangeId, LeaseRecord};
@@ -11,7 +10,7 @@ use crate::records::{Records, StateMetadata};
 use crate::state_machine::State;
 use crate::watch::{WatchSource, WatcherGroups};
 use bytes::Bytes;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
@@ -23,7 +22,7 @@ pub(super) struct Shared {
     pub(super) pins: Pins,
     pub(super) counters: Arc<Counters>,
     /// Set when an entry could not be applied: the state may be inconsistent and must not be read.
-    pub(super) stopped: AtomicBool,
+    stopped: AtomicBool,
     pub(super) options: Options,
     /// Locked while a batch is applied or a snapshot is installed.
     pub(super) applying: Mutex<()>,
@@ -137,5 +136,45 @@ impl WatchSource for Shared {
 
     fn counters(&self) -> &Counters {
         &self.counters
+    }
+}
+
+/// Counts the readers that need compacted revisions. A pin delays the removal of compacted revisions while they are
+/// being read.
+#[derive(Debug, Default)]
+pub(super) struct Pins {
+    count: AtomicU64,
+    /// Locked while revisions are removed and while a pin is created, so that no removal is running when a pin exists.
+    removing: Mutex<()>,
+}
+
+/// No compacted revision is removed while this exists.
+#[derive(Debug)]
+pub(super) struct Pin<'a>(&'a Pins);
+
+impl Pins {
+    /// Delays the removal of compacted revisions.
+    pub(super) fn pin(&self) -> Pin<'_> {
+        let _no_removal_runs = self.removing.lock();
+        self.count.fetch_add(1, Ordering::Relaxed);
+        Pin(self)
+    }
+
+    /// Permission to remove revisions, while the guard is held. `None` if there are pins.
+    pub(super) fn try_remove(&self) -> Option<MutexGuard<'_, ()>> {
+        let guard = self.removing.lock();
+        if self.count.load(Ordering::Relaxed) == 0 { Some(guard) } else { None }
+    }
+
+    /// Permission to remove revisions for the owner of a pin. `None` if there are other pins.
+    pub(super) fn try_remove_as_owner(&self, _own: &Pin<'_>) -> Option<MutexGuard<'_, ()>> {
+        let guard = self.removing.lock();
+        if self.count.load(Ordering::Relaxed) == 1 { Some(guard) } else { None }
+    }
+}
+
+impl Drop for Pin<'_> {
+    fn drop(&mut self) {
+        self.0.count.fetch_sub(1, Ordering::Relaxed);
     }
 }

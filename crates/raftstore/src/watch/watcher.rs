@@ -1,8 +1,7 @@
 //! A single watch.
 
-use super::cursor::{Cursor, ReadFrom, ReadOutcome, WatchSource};
-use super::event::{EventBatch, WatchError, WatchOptions};
-use super::progress::{SentRevision, Subscription};
+use super::cursor::{Cursor, ReadFrom, ReadOutcome, SentRevision, Subscription, WatchSource};
+use super::{EventBatch, WatchError, WatchOptions};
 use crate::executor::blocking;
 use std::sync::Arc;
 use tokio::sync::watch;

@@ -1,11 +1,9 @@
 //! A watch stream: merges the client's requests and the results of its watches into one sequence of responses.
 
-use super::progress::{Decision, ProgressRequest};
-use super::response::{event_responses, signed};
-use super::task::{ProgressNotify, WatchOutcome, WatchTask};
+use super::{event_responses, signed};
 use crate::etcd_api::{OVERHEAD, Service};
 use crate::key_index::Span;
-use crate::watch::{EventBatch, SentRevision, WatchError, WatchOptions};
+use crate::watch::{Coverage, EventBatch, SentRevision, WatchError, WatchOptions, Watcher};
 use futures_util::future::BoxFuture;
 use futures_util::stream::{self, BoxStream, FuturesUnordered};
 use futures_util::{FutureExt, StreamExt};
@@ -14,6 +12,8 @@ use pintle_wire::etcdserverpb::watch_request::RequestUnion;
 use pintle_wire::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
@@ -37,9 +37,9 @@ pub(super) struct ServerWatchStream {
 }
 
 /// A watch as its stream knows it.
-pub(super) struct OpenWatch {
+struct OpenWatch {
     cancel: CancellationToken,
-    pub(super) sent: SentRevision,
+    sent: SentRevision,
 }
 
 impl ServerWatchStream {
@@ -274,5 +274,119 @@ fn watch_options(request: &WatchCreateRequest) -> WatchOptions {
         puts: !has_filter(FilterType::Noput),
         deletions: !has_filter(FilterType::Nodelete),
         prev: request.prev_kv,
+    }
+}
+
+/// Maximum size of the events in one batch in bytes. A single larger revision is sent whole.
+const BATCH_BYTES: usize = 1 << 20;
+
+/// A watch of a stream. It waits for the events of that watch.
+struct WatchTask {
+    id: i64,
+    watcher: Watcher,
+    /// Whether large responses may be split into fragments.
+    fragment: bool,
+    notify: Option<ProgressNotify>,
+    cancel: CancellationToken,
+}
+
+/// Periodic progress notifications of one watch, if the client requested them (`progress_notify`).
+struct ProgressNotify {
+    interval: Duration,
+    next: Instant,
+}
+
+/// Result of waiting for a watch.
+enum WatchOutcome {
+    /// Events, or an empty batch when the watch has caught up.
+    Batch(EventBatch),
+    /// There was no event during a whole interval of progress notifications.
+    Idle,
+    /// The watch has ended with an error.
+    Ended(WatchError),
+    /// The client has cancelled the watch.
+    Cancelled,
+}
+
+impl ProgressNotify {
+    fn every(interval: Duration) -> ProgressNotify {
+        ProgressNotify { interval, next: Instant::now() + interval }
+    }
+}
+
+impl WatchTask {
+    /// Waits for the next result.
+    async fn next(mut self) -> (WatchTask, WatchOutcome) {
+        let outcome = tokio::select! {
+            biased;
+            () = self.cancel.cancelled() => WatchOutcome::Cancelled,
+            batch = self.watcher.next(BATCH_BYTES) => batch.map_or_else(WatchOutcome::Ended, WatchOutcome::Batch),
+            () = idle(self.notify.as_ref()) => WatchOutcome::Idle,
+        };
+
+        // Only a watch that has sent no event for a whole interval gets a notification.
+        let has_events = matches!(&outcome, WatchOutcome::Batch(batch) if !batch.events.is_empty());
+        if let Some(notify) = &mut self.notify
+            && (has_events || matches!(outcome, WatchOutcome::Idle))
+        {
+            notify.next = Instant::now() + notify.interval;
+        }
+        (self, outcome)
+    }
+}
+
+async fn idle(notify: Option<&ProgressNotify>) {
+    match notify {
+        Some(notify) => tokio::time::sleep_until(notify.next).await,
+        None => std::future::pending().await,
+    }
+}
+
+/// A pending progress request. It gets one response for all watches of a stream, like etcd's RequestProgressAll.
+struct ProgressRequest {
+    /// Published revision when the request arrived.
+    revision: u64,
+    /// A watch that was behind. While it is, the others need no check.
+    waits_for: Option<i64>,
+}
+
+/// What to do with a request now.
+#[derive(Debug, PartialEq, Eq)]
+enum Decision {
+    /// Respond with this revision: every watch has received all events up to it.
+    Respond(u64),
+    /// Wait: a watch is behind.
+    Wait,
+    /// Never respond, as in etcd: there are no watches, or one starts in the future, and its client would resume it too
+    /// early.
+    Drop,
+}
+
+impl ProgressRequest {
+    fn new(published: u64) -> ProgressRequest {
+        ProgressRequest { revision: published, waits_for: None }
+    }
+
+    /// Decides from the watches of the stream. `last_event` is the highest revision of an event sent on it. The client
+    /// resumes all its watches after the revision in the response, and must not get that event again.
+    fn decide(&mut self, last_event: u64, watches: &HashMap<i64, OpenWatch>) -> Decision {
+        let revision = self.revision.max(last_event);
+        let waits_for = self.waits_for.and_then(|id| watches.get(&id));
+        if waits_for.is_some_and(|watch| watch.sent.coverage(revision) == Coverage::Behind) {
+            return Decision::Wait;
+        }
+
+        for (id, watch) in watches {
+            match watch.sent.coverage(revision) {
+                Coverage::Complete => {}
+                Coverage::Future => return Decision::Drop,
+                Coverage::Behind => {
+                    self.waits_for = Some(*id);
+                    return Decision::Wait;
+                }
+            }
+        }
+
+        if watches.is_empty() { Decision::Drop } else { Decision::Respond(revision) }
     }
 }

@@ -5,8 +5,8 @@
 
 use super::error::{ended, stopped};
 use super::{Consensus, ConsensusError};
-use crate::raft::runtime::{Instant, Runtime};
-use crate::raft::types::{Config, Vote};
+use crate::raft::types::{Config, Instant, Runtime, Vote};
+use crate::raft::{PeerError, Rejection};
 use openraft::async_runtime::WatchReceiver;
 use openraft::{AsyncRuntime, Instant as _, RaftState, ServerState};
 use rand_of_openraft::RngExt;
@@ -128,4 +128,73 @@ impl Consensus {
 
 fn one_to_two_times(time: Duration) -> Duration {
     Runtime::thread_rng().random_range(time..=2 * time)
+}
+
+/// The part of a member's data that its disk has stopped writing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum DiskStall {
+    /// The log: the member can neither vote nor acknowledge entries.
+    #[error("the disk is stalled: a write to the Raft log does not complete")]
+    Log,
+    /// The state database, with so much unwritten data that no more entries are applied.
+    #[error("the disk is stalled: a write to the state database does not complete")]
+    State,
+}
+
+/// Limits on what a member does in its cluster. It stays out of elections if it may have lost data, or if its disk
+/// hangs.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Participation {
+    elections_disabled: bool,
+    disk_stall: Option<DiskStall>,
+}
+
+impl Participation {
+    /// Rejects entries while they would only pile up in memory.
+    pub(super) fn check_log_writable(self) -> Result<(), PeerError> {
+        match self.disk_stall {
+            Some(stall @ DiskStall::Log) => Err(unavailable(stall.to_string())),
+            Some(DiskStall::State) | None => Ok(()),
+        }
+    }
+
+    pub(super) fn check_may_vote(self) -> Result<(), PeerError> {
+        if self.elections_disabled {
+            return Err(unavailable("it may have lost its data, and does not vote".to_owned()));
+        }
+        self.check_log_writable()
+    }
+
+    pub(super) fn check_may_lead(self) -> Result<(), PeerError> {
+        match self.disk_stall {
+            Some(stall) => Err(unavailable(stall.to_string())),
+            None => self.check_may_vote(),
+        }
+    }
+}
+
+impl Consensus {
+    /// Makes this member neither vote nor start elections. It still follows a leader.
+    pub fn disable_elections(&self) {
+        self.participation.lock().elections_disabled = true;
+    }
+
+    /// Makes this member vote and start elections again.
+    pub fn enable_elections(&self) {
+        self.participation.lock().elections_disabled = false;
+    }
+
+    /// Sets whether the disk is stalled. Meanwhile this member does not become the leader.
+    pub fn set_disk_stall(&self, stall: Option<DiskStall>) {
+        self.participation.lock().disk_stall = stall;
+    }
+
+    /// What the disk has stopped writing, if anything.
+    pub fn disk_stall(&self) -> Option<DiskStall> {
+        self.participation.lock().disk_stall
+    }
+}
+
+fn unavailable(why: String) -> PeerError {
+    PeerError::Rejected(Rejection::Unavailable(why))
 }

@@ -6,8 +6,7 @@
 use super::error::stopped;
 use super::status::has_other_members;
 use super::{Consensus, ConsensusError};
-use crate::raft::runtime::Instant;
-use crate::raft::types::{Config, LogId, Vote};
+use crate::raft::types::{Config, Instant, LogId, Vote};
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;

@@ -7,18 +7,21 @@ use super::super::peers::{PeerError, Rejection};
 use super::super::snapshot_receiver::Received;
 use super::super::state_machine::snapshot;
 use super::super::types::Config;
-use super::append_window::append_window;
 use super::error::stopped;
-use super::held_responses::hold_repeated;
 use super::{Consensus, ConsensusError};
+use crate::raft::types::LogId;
+use bytes::Bytes;
 use futures_util::StreamExt;
-use futures_util::stream::{self, BoxStream};
+use futures_util::stream::{self, BoxStream, Fuse};
 use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
-use pintle_wire::pintle::peer as wire;
+use parking_lot::Mutex;
+use pintle_wire::pintle::peer::{self as wire, AppendRequest};
+use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use tokio::sync::oneshot;
+use std::time::Duration;
+use tokio::sync::{Semaphore, oneshot};
 use tokio::time::timeout;
 
 impl Consensus {
@@ -227,4 +230,169 @@ fn invalid_message(error: io::Error) -> PeerError {
 
 fn unavailable(error: &dyn std::error::Error) -> PeerError {
     PeerError::Rejected(Rejection::Unavailable(error.to_string()))
+}
+
+/// Maximum size of the entries of requests in flight, in bytes. A single request may be larger.
+const BYTES_MAX: u32 = 32 << 20;
+
+/// Limits the entries that a follower has received and not yet written. openraft reads 64 requests ahead, which can be
+/// 512 MiB. If the disk is slow, the leader has to wait, so that the memory of the follower does not grow.
+///
+/// Limits the requests of one append stream. Used by the task that reads requests.
+#[derive(Clone, Debug)]
+struct AppendWindow(Arc<InFlight>);
+
+/// Frees space in the window. Used by the task that sends responses. After it is dropped, there is no limit.
+#[derive(Debug)]
+struct ResponseCounter(Arc<InFlight>);
+
+#[derive(Debug)]
+struct InFlight {
+    free_bytes: Semaphore,
+    /// Size of each request in bytes, in order of arrival.
+    requests: Mutex<VecDeque<u32>>,
+}
+
+/// Creates the window of a new append stream.
+fn append_window() -> (AppendWindow, ResponseCounter) {
+    let in_flight =
+        Arc::new(InFlight { free_bytes: Semaphore::new(BYTES_MAX as usize), requests: Mutex::default() });
+    (AppendWindow(Arc::clone(&in_flight)), ResponseCounter(in_flight))
+}
+
+impl AppendWindow {
+    /// Waits until there is space for a request.
+    async fn enter(&self, request: &AppendRequest) {
+        let bytes: usize = request.entries.iter().map(Bytes::len).sum();
+        let bytes = u32::try_from(bytes).unwrap_or(BYTES_MAX).min(BYTES_MAX);
+
+        // Closed: nobody reads the responses any more, and openraft ends the stream when it notices.
+        let Ok(permits) = self.0.free_bytes.acquire_many(bytes).await else { return };
+        permits.forget();
+        self.0.requests.lock().push_back(bytes);
+    }
+}
+
+impl ResponseCounter {
+    /// Counts the response to the oldest request.
+    fn count(&self) {
+        if let Some(bytes) = self.0.requests.lock().pop_front() {
+            self.0.free_bytes.add_permits(bytes as usize);
+        }
+    }
+}
+
+impl Drop for ResponseCounter {
+    fn drop(&mut self) {
+        self.0.free_bytes.close();
+    }
+}
+
+type Response = Result<StreamAppendResult<Config>, ConsensusError>;
+
+struct HeldResponses {
+    responses: Fuse<BoxStream<'static, Response>>,
+    hold_max: Duration,
+    /// The last entry that a response has acknowledged.
+    acknowledged: Option<LogId>,
+}
+
+/// Holds back the responses to requests that only carry the commit index. They acknowledge no new entry, and each would
+/// cost the follower a message and the leader a wake-up. They share the message of the next response instead.
+///
+/// Delays each response that acknowledges nothing new until the next one is ready, for at most `hold_max`. Not for
+/// heartbeats, whose responses confirm reads.
+fn hold_repeated(
+    responses: BoxStream<'static, Response>,
+    hold_max: Duration,
+) -> BoxStream<'static, Response> {
+    let held = HeldResponses { responses: responses.fuse(), hold_max, acknowledged: None };
+    stream::unfold(held, HeldResponses::next_batch).flat_map(stream::iter).boxed()
+}
+
+impl HeldResponses {
+    async fn next_batch(mut self) -> Option<(Vec<Response>, HeldResponses)> {
+        let first = self.responses.next().await?;
+        let is_repeated = self.note(&first);
+        let mut batch = vec![first];
+
+        if is_repeated {
+            let next = timeout(self.hold_max, self.responses.next()).await;
+            if let Ok(Some(next)) = next {
+                self.note(&next);
+                batch.push(next);
+            }
+        }
+        Some((batch, self))
+    }
+
+    /// Returns whether the response acknowledges the same entry as the previous one.
+    fn note(&mut self, response: &Response) -> bool {
+        let Ok(Ok(Some(through))) = response else { return false };
+        self.acknowledged.replace(*through) == Some(*through)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::log::EntryId;
+    use crate::raft::state_machine::log_id;
+    use futures_util::FutureExt;
+    use tokio::time::Instant;
+
+    fn entries(bytes: usize) -> AppendRequest {
+        AppendRequest { entries: vec![vec![0; bytes].into()], ..AppendRequest::default() }
+    }
+
+    #[test]
+    fn delays_requests_until_earlier_ones_have_responses() {
+        let (window, responses) = append_window();
+        let enter = |request: &AppendRequest| window.enter(request).now_or_never().is_some();
+
+        assert!(enter(&entries(2 * BYTES_MAX as usize)), "a single request may have any size");
+        assert!(enter(&AppendRequest::default()), "a heartbeat has no entries");
+        assert!(!enter(&entries(1)));
+
+        responses.count();
+        assert!(enter(&entries(1)));
+    }
+
+    #[test]
+    fn delays_nothing_after_the_responses_are_dropped() {
+        let (window, responses) = append_window();
+        assert!(window.enter(&entries(BYTES_MAX as usize)).now_or_never().is_some());
+
+        let request = entries(1);
+        let mut waiting = Box::pin(window.enter(&request));
+        assert!((&mut waiting).now_or_never().is_none());
+
+        drop(responses);
+        assert!(waiting.now_or_never().is_some());
+    }
+
+    const HOLD_MAX: Duration = Duration::from_secs(1);
+
+    /// Indexes of the responses, each with the seconds after which it is passed on.
+    async fn passed_on(indexes: &[u64], rest: BoxStream<'static, Response>) -> Vec<(u64, u64)> {
+        let response = |index: &u64| -> Response { Ok(Ok(Some(log_id(EntryId { term: 1, index: *index })))) };
+        let responses: Vec<Response> = indexes.iter().map(response).collect();
+        let held = hold_repeated(stream::iter(responses).chain(rest).boxed(), HOLD_MAX);
+
+        let begun = Instant::now();
+        let timed =
+            |response: Response| (response.unwrap().unwrap().unwrap().index, begun.elapsed().as_secs());
+        held.take(indexes.len()).map(timed).collect().await
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_repeated_response_waits_for_the_next_one() {
+        let passed = passed_on(&[1, 1, 2, 3, 3], stream::pending().boxed()).await;
+        assert_eq!(passed, [(1, 0), (1, 0), (2, 0), (3, 0), (3, 1)]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_end_of_the_stream_releases_a_response() {
+        assert_eq!(passed_on(&[1, 1], stream::empty().boxed()).await, [(1, 0), (1, 0)]);
+    }
 }

@@ -1,25 +1,24 @@
 //! A member used as [`Storage`] in the same process, for `pintle dev` and `pintle apiserver --embedded-storage`. It
 //! behaves like a member behind etcd's API, without the network.
 
-mod watch;
-
-use crate::key_index::Span;
+use crate::key_index::{Record, Span};
 use crate::node::{ETCD_VERSION, Node, NodeError};
-use crate::watch::WatchOptions;
-use futures_util::StreamExt;
+use crate::watch::{Event as StoreEvent, EventBatch, WatchError, WatchOptions, Watcher};
+use futures_util::{StreamExt, stream};
 use pintle_storage::etcd::messages::{
     MalformedResponse, header_revision, range_request, range_response, scan_request, scan_response,
     txn_request, txn_response,
 };
 use pintle_storage::{
-    Error, KeyRange, Lease, LeaseId, LeaseTimeToLive, RangeRequest, RangeResponse, Reason, Result, Revision,
-    ScanStream, Status, Storage, StorageFuture, Txn, TxnResponse, WatchRequest, WatchStream,
+    Error, Event, KeyRange, KeyValue, Lease, LeaseId, LeaseTimeToLive, Payload, RangeRequest, RangeResponse,
+    Reason, Result, Revision, ScanStream, Status, Storage, StorageFuture, Txn, TxnResponse, WatchRequest,
+    WatchStream, WatchUpdate,
 };
 use pintle_wire::etcdserverpb::CompactionRequest;
 use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
-use watch::ProgressRequests;
+use tokio::sync::watch;
 
 /// A member that implements [`Storage`].
 #[derive(Clone, Debug)]
@@ -133,7 +132,7 @@ impl Storage for Embedded {
                 deletions: true,
                 prev: request.prev,
             });
-            Ok(watch::watch_stream(self.node.clone(), watcher, self.progress.subscribe()))
+            Ok(watch_stream(self.node.clone(), watcher, self.progress.subscribe()))
         })
     }
 
@@ -208,4 +207,115 @@ fn malformed(error: MalformedResponse) -> Error {
 
 fn seconds(ttl: i64) -> Duration {
     Duration::from_secs(u64::try_from(ttl).unwrap_or_default())
+}
+
+/// Maximum size of the events in one update in bytes. A single larger revision is sent whole.
+const UPDATE_BYTES: usize = 1 << 20;
+
+/// Number of progress requests. Every watch opened before a request responds to the latest one.
+#[derive(Debug)]
+struct ProgressRequests(watch::Sender<u64>);
+
+impl Default for ProgressRequests {
+    fn default() -> ProgressRequests {
+        ProgressRequests(watch::Sender::new(0))
+    }
+}
+
+impl ProgressRequests {
+    /// Requests progress from all open watches: each responds when it has delivered all revisions published until now.
+    fn send(&self) {
+        self.0.send_modify(|requests| *requests += 1);
+    }
+
+    fn subscribe(&self) -> watch::Receiver<u64> {
+        self.0.subscribe()
+    }
+}
+
+/// An open watch.
+struct Watching {
+    node: Node,
+    watcher: Watcher,
+    requests: watch::Receiver<u64>,
+    /// Whether it still has to respond to a progress request.
+    owes_progress: bool,
+}
+
+fn watch_stream(node: Node, watcher: Watcher, requests: watch::Receiver<u64>) -> WatchStream {
+    let watching = Watching { node, watcher, requests, owes_progress: false };
+    Box::pin(stream::unfold(Some(watching), |watching| async move {
+        let mut watching = watching?;
+        match watching.next().await {
+            Ok(update) => Some((Ok(update), Some(watching))),
+            Err(error) => Some((Err(error), None)),
+        }
+    }))
+}
+
+impl Watching {
+    async fn next(&mut self) -> Result<WatchUpdate> {
+        loop {
+            if self.owes_progress
+                && let Some(revision) = self.watcher.progress()
+            {
+                self.owes_progress = false;
+                return Ok(WatchUpdate::Progress(Revision::new(revision)));
+            }
+
+            tokio::select! {
+                biased;
+                batch = self.watcher.next(UPDATE_BYTES) => {
+                    let batch = batch.map_err(watch_error)?;
+                    // An empty batch only means that the watch has caught up, so it may have to report progress.
+                    if !batch.events.is_empty() {
+                        return Ok(update(batch));
+                    }
+                }
+                changed = self.requests.changed() => {
+                    changed.map_err(|_| Error::LeaderLost)?;
+                    self.owes_progress = true;
+                }
+                () = self.node.leaderless() => return Err(Error::LeaderLost),
+            }
+        }
+    }
+}
+
+fn update(batch: EventBatch) -> WatchUpdate {
+    WatchUpdate::Events(batch.events.iter().map(event).collect())
+}
+
+fn event(event: &StoreEvent) -> Event {
+    let record = event.record();
+    let prev = event.prev.as_ref().map(key_value);
+
+    if record.version.is_deletion() {
+        return Event::Delete {
+            key: record.key.clone(),
+            revision: Revision::new(record.version.at.revision),
+            prev,
+        };
+    }
+    Event::Put { kv: key_value(record), prev }
+}
+
+fn key_value(record: &Record) -> KeyValue {
+    KeyValue {
+        key: record.key.clone(),
+        payload: Payload::Bytes(record.value.clone()),
+        stale: false,
+        create_revision: Revision::new(record.version.created),
+        mod_revision: Revision::new(record.version.at.revision),
+        version: record.version.version,
+        lease: LeaseId::new(record.version.lease),
+    }
+}
+
+fn watch_error(error: WatchError) -> Error {
+    match error {
+        WatchError::Compacted { revision } => Error::Compacted { revision: Revision::new(revision) },
+        WatchError::Damaged(damaged) => Error::NotApplied(Reason::Unavailable(damaged.to_string().into())),
+        WatchError::Stopped => Error::LeaderLost,
+    }
 }
