@@ -17,28 +17,26 @@ mod clusters;
 mod error;
 mod lease;
 mod limits;
-mod pages;
 mod range;
 mod revision;
 mod status;
 mod storage;
-mod switchable;
 mod txn;
 mod value;
 mod watch;
 
 pub use batcher::{ActiveWriter, Batcher, with_urgency};
-pub use clusters::{ClusterIndex, ClusterRevision, StorageClusters, is_custom_prefix, override_covers};
+pub use clusters::{
+    ClusterIndex, ClusterRevision, StorageClusters, Switchable, is_custom_prefix, override_covers,
+};
 pub use error::{Error, Reason, Result};
 pub use key::KeyRange;
 pub use lease::{Lease, LeaseId, LeaseTimeToLive};
 pub use limits::Limits;
-pub use pages::read_pages;
-pub use range::{Consistency, RangeRequest, RangeResponse, Select};
+pub use range::{Consistency, RangeRequest, RangeResponse, Select, read_pages};
 pub use revision::Revision;
 pub use status::{MemberStatus, Status};
 pub use storage::{ScanStream, Storage, StorageFuture, WatchStream};
-pub use switchable::Switchable;
 pub use txn::{Compare, Op, OpResponse, Relation, Target, Txn, TxnResponse};
 pub use value::{KeyValue, Payload};
 pub use watch::{Event, WatchRequest, WatchUpdate};

@@ -1,7 +1,9 @@
-//! Range requests: read keys now or at a past revision, in key order.
+//! Range requests: read keys now or at a past revision, in key order. A large range can be read in pages, so that no
+//! response has to hold all of it.
 
 use crate::key::successor;
-use crate::{KeyRange, KeyValue, Revision};
+use crate::{KeyRange, KeyValue, Result, Revision, Storage};
+use futures_util::stream::{self, BoxStream};
 
 /// Request to read a range of keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -116,4 +118,25 @@ impl RangeResponse {
             KeyRange::From(_) => Some(KeyRange::starting_at(start)),
         }
     }
+}
+
+/// Reads all keys of `request` in order, in pages of at most its limit. A page is requested only when it is polled, and
+/// the stream ends after the first error.
+///
+/// Without a revision in `request`, each page is read at the current one: the pages are no snapshot, but no compaction
+/// can end them.
+pub fn read_pages(storage: &dyn Storage, request: RangeRequest) -> BoxStream<'_, Result<Vec<KeyValue>>> {
+    Box::pin(stream::try_unfold(Some(request), move |request| read_page(storage, request)))
+}
+
+/// Returns a page, and the request for the next one.
+async fn read_page(
+    storage: &dyn Storage,
+    request: Option<RangeRequest>,
+) -> Result<Option<(Vec<KeyValue>, Option<RangeRequest>)>> {
+    let Some(request) = request else { return Ok(None) };
+    let page = storage.range(request.clone()).await?;
+
+    let next = page.rest_of(&request.range).map(|range| RangeRequest { range, ..request });
+    Ok(Some((page.kvs, next)))
 }

@@ -1,18 +1,19 @@
-//! Connects to a member: socket, TLS and HTTP/2.
+//! Connects to a member: socket, TLS and HTTP/2. A simulated network connects without sockets, through a [`Connector`].
 
+use super::endpoint::{Endpoint, EndpointTarget};
+use super::error::{ConfigError, DialError};
+use super::transport::Transport;
+use futures_util::future::BoxFuture;
+use hyper::client::conn::http2::Builder;
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use pintle_tls::{ClientFiles, ClientTls, Stream};
+use std::fmt::Debug;
+use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
-
-use hyper::client::conn::http2::Builder;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, UnixStream};
-
-use super::endpoint::{Endpoint, EndpointTarget};
-use super::error::DialError;
-use super::tls::MemberTls;
-use super::transport::Transport;
 
 /// HTTP/2 receive windows. They are large, so that a long list needs few round trips. Everything that arrives is read
 /// at once, so they do not limit memory.
@@ -69,4 +70,37 @@ pub(crate) async fn http2_handshake(
         .handshake(TokioIo::new(socket))
         .await?;
     Ok((Transport::new(requests), Box::pin(connection)))
+}
+
+/// TLS configuration for connections to members. Changed files apply to new connections.
+#[derive(Debug)]
+pub struct MemberTls(ClientTls);
+
+impl MemberTls {
+    /// Loads the files, which must be valid. Without a CA bundle it trusts the operating system's.
+    ///
+    /// # Errors
+    /// [`ConfigError::Tls`].
+    pub fn load(files: ClientFiles) -> Result<MemberTls, ConfigError> {
+        Ok(MemberTls(ClientTls::load_for_storage(files)?))
+    }
+
+    pub(super) async fn connect<S: AsyncRead + AsyncWrite + Unpin>(
+        &self,
+        host: &str,
+        socket: S,
+    ) -> io::Result<Stream<S>> {
+        self.0.connect(host, socket).await
+    }
+}
+
+/// Byte stream to a member.
+pub trait Socket: AsyncRead + AsyncWrite + Unpin + Send {}
+
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> Socket for T {}
+
+/// Opens connections in place of the operating system. They carry HTTP/2 without TLS.
+pub trait Connector: Debug + Send + Sync {
+    /// Connects to a member.
+    fn connect<'a>(&'a self, endpoint: &'a Endpoint) -> BoxFuture<'a, io::Result<Box<dyn Socket>>>;
 }

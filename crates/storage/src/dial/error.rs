@@ -1,8 +1,8 @@
-//! Configuration and connection errors.
-
-use std::io;
+//! Configuration and connection errors, and their text in logs.
 
 use pintle_tls::TlsError;
+use std::error::Error;
+use std::io;
 
 /// Invalid configuration. Retrying does not help.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -35,4 +35,22 @@ pub enum DialError {
     /// HTTP/2 handshake failed.
     #[error("{0}")]
     Http(#[from] hyper::Error),
+}
+
+/// Formats an error and all its sources in one line.
+pub fn error_chain(error: &dyn Error) -> String {
+    let mut message = error.to_string();
+
+    let mut cause = error.source();
+    while let Some(error) = cause {
+        let cause_message = error.to_string();
+        // Many errors already print their source.
+        if !message.ends_with(&cause_message) {
+            message.push_str(": ");
+            message.push_str(&cause_message);
+        }
+        cause = error.source();
+    }
+
+    message
 }

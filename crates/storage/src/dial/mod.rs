@@ -2,19 +2,15 @@
 //! For each failed request they report whether the other side may have seen it.
 
 mod connect;
-mod connector;
 mod endpoint;
 mod error;
-mod error_chain;
-mod tls;
 mod transport;
 
 pub(crate) use self::connect::http2_handshake;
 pub use self::connect::{Driver, dial};
-pub use self::connector::{Connector, Socket};
 pub use self::endpoint::{Endpoint, EndpointTarget};
 pub use self::error::{ConfigError, DialError};
-pub use self::error_chain::error_chain;
-pub use self::tls::MemberTls;
 pub use self::transport::{Transport, TransportError};
+pub use connect::{Connector, MemberTls, Socket};
+pub use error::error_chain;
 pub use pintle_tls::ClientFiles as TlsFiles;

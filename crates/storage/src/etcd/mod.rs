@@ -24,26 +24,19 @@
 //!
 //! **Progress notifications** are not requested from versions with [unreliable ones](progress_is_trusted).
 
-mod attempts;
 mod call;
 mod call_error;
 mod client;
 mod connection;
 mod features;
-mod keep_alive;
-mod kine;
 mod kv;
 mod leases;
 mod maintenance;
 pub mod messages;
-mod options;
-mod range;
 mod request_queue;
-mod scan;
-mod tasks;
 mod watch;
 
 pub use self::client::Etcd;
 pub use self::features::{Features, progress_is_trusted};
-pub use self::options::Options;
 pub use crate::dial::{ConfigError, TlsFiles};
+pub use client::Options;

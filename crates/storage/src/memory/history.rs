@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::version::Version;
+use super::index::Version;
 use crate::Revision;
 
 #[derive(Debug, Default)]

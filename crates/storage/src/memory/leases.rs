@@ -1,12 +1,15 @@
 //! Lease table: deadlines and attached keys. `write` deletes the keys of removed leases.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
-
-use bytes::Bytes;
-use tokio::time::Instant;
-
+use super::state::Shared;
 use crate::{Error, Lease, LeaseId, LeaseTimeToLive, Result};
+use bytes::Bytes;
+use parking_lot::Mutex;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Notify;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until};
 
 /// Shortest TTL, so that no lease expires at once.
 const MIN_TTL: Duration = Duration::from_secs(1);
@@ -81,7 +84,7 @@ impl Leases {
     }
 
     /// Time at which the next lease expires.
-    pub(super) fn next_deadline(&self) -> Option<Instant> {
+    fn next_deadline(&self) -> Option<Instant> {
         self.deadlines.first().map(|(deadline, _)| *deadline)
     }
 
@@ -106,6 +109,42 @@ impl Leases {
                 Some(id) if !self.exists(id) => return id,
                 _ => {}
             }
+        }
+    }
+}
+
+/// Background task that revokes expired leases. Writes revoke them too; the task is needed when there are none.
+#[derive(Debug, Default)]
+pub(super) struct LeaseExpiry {
+    /// At most one task, aborted when it is dropped.
+    task: Mutex<JoinSet<()>>,
+    granted: Arc<Notify>,
+}
+
+impl LeaseExpiry {
+    /// Wakes or starts the task, because the new lease may be the next to expire.
+    pub(super) fn lease_granted(&self, shared: &Arc<Shared>) {
+        self.granted.notify_one();
+
+        let mut task = self.task.lock();
+        // A task ends with its runtime.
+        while task.try_join_next().is_some() {}
+        if task.is_empty() {
+            task.spawn(revoke_when_due(Arc::clone(shared), Arc::clone(&self.granted)));
+        }
+    }
+}
+
+async fn revoke_when_due(shared: Arc<Shared>, granted: Arc<Notify>) {
+    loop {
+        let next = shared.state.read().leases.next_deadline();
+        match next {
+            None => granted.notified().await,
+            Some(deadline) => tokio::select! {
+                // Each write revokes the expired leases first, so an empty one suffices.
+                () = sleep_until(deadline) => shared.write(|_, _| ()),
+                () = granted.notified() => {}
+            },
         }
     }
 }

@@ -12,13 +12,9 @@
 mod compaction;
 mod history;
 mod index;
-mod lease_expiry;
 mod leases;
-mod read;
-mod shared;
 mod state;
 mod txn_hook;
-mod version;
 mod watcher;
 mod write;
 
@@ -36,9 +32,8 @@ use crate::{
     KeyRange, Lease, LeaseId, LeaseTimeToLive, Limits, RangeRequest, RangeResponse, Revision, ScanStream,
     Status, Storage, StorageFuture, Txn, TxnResponse, WatchRequest, WatchStream,
 };
-use lease_expiry::LeaseExpiry;
-use shared::Shared;
-use state::State;
+use leases::LeaseExpiry;
+use state::{Shared, State};
 use watcher::Watcher;
 
 /// Version of the etcd API.

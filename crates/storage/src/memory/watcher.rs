@@ -9,7 +9,7 @@ use tokio::task::coop::consume_budget;
 use tokio::task::yield_now;
 
 use super::history::Change;
-use super::shared::{Shared, Signal};
+use super::state::{Shared, Signal};
 use crate::{Error, Event, KeyRange, Result, Revision, Select, WatchRequest, WatchUpdate};
 
 /// Number of events after which a batch ends with the current revision...

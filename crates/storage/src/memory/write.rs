@@ -8,8 +8,8 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use super::history::Change;
+use super::index::{LiveValue, Version};
 use super::state::State;
-use super::version::{LiveValue, Version};
 use crate::{Compare, Error, KeyRange, LeaseId, Op, OpResponse, Result, Revision, Target, Txn, TxnResponse};
 
 impl State {

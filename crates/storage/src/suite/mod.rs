@@ -7,14 +7,15 @@
 mod cases;
 mod ports;
 mod steps;
-mod subject;
 mod test_watch;
 
 pub use cases::{CASES, Case};
 pub use ports::free_ports;
-pub use subject::{Running, Subject};
 
+use crate::Storage;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// Runs the case `name` (`group::case`) on a new store.
 ///
@@ -28,4 +29,22 @@ where
     let case = case.unwrap_or_else(|| panic!("no storage case is called {name}"));
     let subject = new_store().await;
     (case.run)(&*subject).await;
+}
+
+/// A future of a test.
+pub type Running<'a> = Pin<Box<dyn Future<Output = ()> + Send + 'a>>;
+
+/// A store under test, and its clock.
+pub trait Subject: Send + Sync {
+    /// The store, which is the same on each call.
+    fn storage(&self) -> Arc<dyn Storage>;
+
+    /// Lets `time` pass for the store, either by waiting or by advancing its clock. What the store does at that time
+    /// may happen only after this returns.
+    fn advance(&self, time: Duration) -> Running<'_>;
+
+    /// Whether cases with many writes run fewer rounds, because a write to this store is expensive.
+    fn uses_short_form(&self) -> bool {
+        false
+    }
 }

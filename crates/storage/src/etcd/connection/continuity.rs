@@ -24,8 +24,8 @@ use super::session::Session;
 use crate::dial::Endpoint;
 use crate::etcd::call::new_request;
 use crate::etcd::call_error::Effect;
+use crate::etcd::client::Options;
 use crate::etcd::messages::{header_revision, range_request, range_response};
-use crate::etcd::options::Options;
 use crate::{Error, Event, KeyRange, RangeRequest, Reason, Result, Revision};
 
 /// Interval at which members are read until a history is chosen.

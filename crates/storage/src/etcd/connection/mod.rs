@@ -5,7 +5,7 @@
 //!     |        |      '- CallStream   small calls on one gRPC stream, if the member offers it
 //!     |        '- connector     background task that connects and reconnects
 //!     |               '- lag    compares the member's revision with that of the cluster
-//!     |- leader                 ends the wait for a leader that was replaced
+//!     |- LeaderChecks           end the wait for a leader that was replaced
 //!     |- continuity             rejects members with another history
 //!     |    '- first_history     which history a new client starts with
 //!     '- changed                wakes calls that wait for a connection
@@ -16,18 +16,17 @@ mod connector;
 mod continuity;
 mod first_history;
 mod lag;
-mod leader;
 mod member;
 mod pool;
 mod session;
 
 use std::sync::Arc;
 
-use super::tasks::Tasks;
+use super::client::Tasks;
 
-pub(super) use self::leader::leader_replaced;
 pub(super) use self::pool::{Pool, Purpose, TriedMembers};
 pub(super) use self::session::Session;
+pub(super) use session::leader_replaced;
 
 /// Starts to connect to all endpoints.
 pub(super) fn start(pool: Pool, tasks: &Tasks) -> Arc<Pool> {

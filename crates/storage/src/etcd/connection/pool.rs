@@ -12,8 +12,8 @@ use super::session::{Session, SessionOptions};
 use crate::dial::{
     ConfigError, Connector, DialError, Driver, Endpoint, MemberTls, Transport, dial, http2_handshake,
 };
+use crate::etcd::client::Options;
 use crate::etcd::features::Features;
-use crate::etcd::options::Options;
 use crate::{Error, Reason, Result};
 
 /// Number of concurrent calls on a member before the next one is used. Up to it they share a connection, because calls

@@ -10,8 +10,7 @@ use pintle_wire::etcdserverpb::watch_request::RequestUnion;
 use tokio::sync::Notify;
 
 use super::event_queue::EventQueue;
-use super::fragments::Fragments;
-use super::state::{ProtocolError, State, Watch, WatchKey, WatchPhase};
+use super::state::{Fragments, ProtocolError, State, Watch, WatchKey, WatchPhase};
 use crate::etcd::call_error::CallError;
 use crate::etcd::messages::{events, watch_create};
 use crate::etcd::request_queue::RequestQueue;

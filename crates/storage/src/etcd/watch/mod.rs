@@ -15,9 +15,7 @@
 //! 0.5 s without.
 
 mod event_queue;
-mod fragments;
 mod grpc_stream;
-mod progress_requests;
 mod state;
 
 use std::future::poll_fn;
@@ -33,13 +31,11 @@ use tokio::time::timeout_at;
 use self::event_queue::{EventQueue, QueueItem};
 use self::grpc_stream::{GrpcStream, Limits};
 use self::state::WatchKey;
-use super::attempts::Attempts;
-use super::call::{closed, stream_request};
+use super::call::{Attempts, closed, stream_request};
 use super::call_error::{CallError, Effect};
+use super::client::{Options, Tasks};
 use super::connection::{Pool, Purpose, Session};
-use super::options::Options;
 use super::request_queue::RequestStream;
-use super::tasks::Tasks;
 use crate::{Error, Reason, Result, WatchRequest, WatchStream, WatchUpdate};
 
 /// Open gRPC streams of a client.

@@ -1,15 +1,11 @@
 //! Watches of a gRPC stream, and how responses change them.
 
+use super::event_queue::{EventQueue, event_bytes};
+use crate::etcd::messages::header_revision;
+use crate::{Error, Event, KeyRange, Reason, Revision};
+use pintle_wire::etcdserverpb as wire;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
-
-use pintle_wire::etcdserverpb as wire;
-
-use super::event_queue::EventQueue;
-use super::fragments::Fragments;
-use super::progress_requests::{ProgressFilter, ProgressRequests};
-use crate::etcd::messages::header_revision;
-use crate::{Error, KeyRange, Reason, Revision};
 
 /// Watches of a gRPC stream.
 #[derive(Debug, Default)]
@@ -162,5 +158,167 @@ impl Watch {
         {
             self.queue.progress(revision);
         }
+    }
+}
+
+/// Joins fragmented watch responses. A revision is passed on when it is complete, without waiting for the last
+/// fragment.
+///
+/// Events of a revision that may continue in the next fragment.
+#[derive(Debug, Default)]
+pub(super) struct Fragments {
+    incomplete: Vec<Event>,
+    bytes: usize,
+}
+
+impl Fragments {
+    /// Adds events; `more` means that another fragment follows. Returns the events of complete revisions.
+    pub(super) fn join(&mut self, received: Vec<Event>, more: bool) -> Vec<Event> {
+        let mut events = std::mem::take(&mut self.incomplete);
+        if events.is_empty() {
+            events = received;
+        } else {
+            events.extend(received);
+        }
+
+        if more {
+            let last_revision = events.last().map_or(Revision::ZERO, Event::revision);
+            let complete_count = events.partition_point(|event| event.revision() < last_revision);
+            self.incomplete = events.split_off(complete_count);
+        }
+
+        self.bytes = self.incomplete.iter().map(event_bytes).sum();
+        events
+    }
+
+    /// Whether a fragment is missing. Progress notifications are ignored until it arrives.
+    fn is_incomplete(&self) -> bool {
+        !self.incomplete.is_empty()
+    }
+
+    /// Size of the incomplete revision in bytes.
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+}
+
+/// Maximum number of pending requests on a stream. etcd drops further ones.
+const MAX_OUTSTANDING: u64 = 128;
+
+/// Matches progress notifications to watches. A member responds to a progress request once for all watches of the gRPC
+/// stream, when they are synced. That response may arrive before the confirmation of a new watch, which has then not
+/// received its past events.
+///
+/// So a watch that starts in the past ignores notifications that may belong to requests sent before it.
+///
+/// Progress requests on a stream without a response. A member responds to each at most once, in order.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct ProgressRequests {
+    outstanding: u64,
+}
+
+impl ProgressRequests {
+    pub(super) fn sent(&mut self) {
+        self.outstanding = (self.outstanding + 1).min(MAX_OUTSTANDING);
+    }
+
+    fn response_received(&mut self) {
+        self.outstanding = self.outstanding.saturating_sub(1);
+    }
+
+    /// Number of responses that may still arrive.
+    pub(super) fn outstanding(self) -> u64 {
+        self.outstanding
+    }
+}
+
+/// Selects the progress notifications that are valid for a watch.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ProgressFilter {
+    /// A revision at or after the creation of the watch.
+    created: Revision,
+    /// Number of responses that may belong to earlier requests.
+    stale: u64,
+}
+
+impl ProgressFilter {
+    /// Creates the filter of a watch that starts at `from`. It was created at `created` or before, after `outstanding`
+    /// pending requests.
+    pub(super) fn new(from: Option<Revision>, created: Revision, outstanding: u64) -> ProgressFilter {
+        let replays_past_events = from.is_some_and(|from| from <= created);
+        let stale = if replays_past_events { outstanding } else { 0 };
+        ProgressFilter { created, stale }
+    }
+
+    /// Whether a notification with this revision is valid.
+    fn accepts(&mut self, revision: Revision) -> bool {
+        if revision > self.created {
+            self.stale = 0;
+        }
+
+        if self.stale > 0 {
+            self.stale -= 1;
+            return false;
+        }
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn events(revisions: &[u64]) -> Vec<Event> {
+        let delete = |revision: &u64| Event::Delete {
+            key: "/a".into(),
+            revision: Revision::new(*revision),
+            prev: None,
+        };
+        revisions.iter().map(delete).collect()
+    }
+
+    #[test]
+    fn complete_revisions_are_passed_on() {
+        let mut fragments = Fragments::default();
+        assert_eq!(fragments.join(events(&[1, 2, 2]), true), events(&[1]));
+        assert!(fragments.is_incomplete() && fragments.bytes() > 0);
+        assert_eq!(fragments.join(events(&[2]), true), events(&[]));
+        assert_eq!(fragments.join(events(&[2, 3, 4]), true), events(&[2, 2, 2, 2, 3]));
+        assert_eq!(fragments.join(events(&[4, 5]), false), events(&[4, 4, 5]));
+        assert!(!fragments.is_incomplete());
+        assert_eq!((fragments.bytes(), fragments.join(events(&[6]), false)), (0, events(&[6])));
+    }
+
+    const AT: Revision = Revision::new(7);
+
+    #[test]
+    fn watch_from_the_past_ignores_responses_to_earlier_requests() {
+        let mut filter = ProgressFilter::new(Some(Revision::new(3)), AT, 2);
+        assert_eq!([AT, AT, AT].map(|revision| filter.accepts(revision)), [false, false, true]);
+    }
+
+    #[test]
+    fn notification_after_the_creation_is_valid() {
+        let mut filter = ProgressFilter::new(Some(Revision::new(3)), AT, 100);
+        assert!(filter.accepts(AT.next()));
+        assert!(filter.accepts(AT.next()));
+    }
+
+    #[test]
+    fn watch_without_past_events_accepts_all_notifications() {
+        assert!(ProgressFilter::new(None, AT, 2).accepts(AT));
+        assert!(ProgressFilter::new(Some(AT.next()), AT, 2).accepts(AT));
+    }
+
+    #[test]
+    fn number_of_pending_requests_is_limited() {
+        let mut requests = ProgressRequests::default();
+        for _ in 0..1000 {
+            requests.sent();
+        }
+        assert_eq!(requests.outstanding(), MAX_OUTSTANDING);
+
+        requests.response_received();
+        assert_eq!(requests.outstanding(), MAX_OUTSTANDING - 1);
     }
 }
