@@ -2,7 +2,6 @@
 //!
 //! This crate knows nothing of HTTP, objects or storage.
 
-mod current;
 mod flow;
 mod usage;
 
@@ -12,6 +11,5 @@ pub mod memory;
 pub mod priority;
 pub mod slowest_webhook;
 
-pub use current::{WebhookWait, wait_for_client, wait_for_webhook};
 pub use flow::Flow;
-pub use usage::{Rejection, RequestUsage, Wait, Waiting};
+pub use usage::{Rejection, RequestUsage, Wait, Waiting, WebhookWait, wait_for_client, wait_for_webhook};

@@ -6,29 +6,26 @@
 //! A request only locks the shard of its thread. Every table keeps its heaviest rows and sums up the others,
 //! so memory is bounded, and totals are exact.
 
-mod counts;
-mod history;
-mod key;
 mod meter;
-mod shard;
 mod table;
 
-pub use counts::{Counts, Sent};
-pub use history::WINDOW_MAX;
-pub use key::Key;
+#[cfg(test)]
+mod tests;
+
 pub use meter::Meter;
+pub use table::{Counts, Key, Sent};
 
 use crate::RequestUsage;
-use history::{History, INTERVAL};
+use meter::Shard;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use shard::Shard;
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use table::Table;
 use tokio::task::yield_now;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 /// Number of shards. More threads than this share them.
 const SHARDS: usize = 32;
@@ -132,5 +129,54 @@ fn thread_number() -> usize {
     NUMBER.with(|number| *number)
 }
 
-#[cfg(test)]
-mod tests;
+/// Length of an interval.
+const INTERVAL: Duration = Duration::from_secs(10);
+
+/// Time for which accounts are kept.
+pub const WINDOW_MAX: Duration = Duration::from_secs(300);
+
+/// The accounts of the last minutes, in intervals.
+#[derive(Debug)]
+struct History {
+    /// The interval that has not ended.
+    current: Table,
+    current_start: Instant,
+    /// Newest first.
+    past: VecDeque<Interval>,
+}
+
+#[derive(Debug)]
+struct Interval {
+    start: Instant,
+    end: Instant,
+    table: Arc<Table>,
+}
+
+impl History {
+    fn new() -> History {
+        History { current: Table::default(), current_start: Instant::now(), past: VecDeque::new() }
+    }
+
+    fn end_interval(&mut self) {
+        let mut table = std::mem::take(&mut self.current);
+        table.trim();
+
+        let now = Instant::now();
+        self.past.push_front(Interval { start: self.current_start, end: now, table: Arc::new(table) });
+        self.past.retain(|interval| now - interval.end < WINDOW_MAX);
+        self.current_start = now;
+    }
+
+    /// The tables of the intervals that reach into the last `window`, and the time since the first began.
+    fn within(&self, window: Duration) -> (Vec<Arc<Table>>, Duration) {
+        let now = Instant::now();
+        let mut tables = vec![Arc::new(self.current.clone())];
+        let mut start = self.current_start;
+
+        for interval in self.past.iter().take_while(|interval| now - interval.end < window) {
+            tables.push(Arc::clone(&interval.table));
+            start = interval.start;
+        }
+        (tables, now - start)
+    }
+}

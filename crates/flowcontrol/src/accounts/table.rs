@@ -1,8 +1,11 @@
 //! Counts by key, in bounded memory. Light rows are added to rows that have `(other)` in some fields, so
 //! nothing is lost from a sum. Each user has a limited number of rows, and can't push out those of the others.
 
-use super::{Account, Counts, Key};
+use super::Account;
+use crate::RequestUsage;
 use foldhash::{HashMap, HashMapExt};
+use serde::{Deserialize, Serialize};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 /// Field of a row that is the sum of several.
 const OTHER: &str = "(other)";
@@ -194,6 +197,176 @@ fn heaviest_first(groups: &[Group<'_>], total: Counts) -> Vec<usize> {
     positions
 }
 
+/// Maximum lengths of the fields, in bytes.
+const USER_MAX: usize = 256;
+const AGENT_MAX: usize = 160;
+const VERB_MAX: usize = 16;
+const RESOURCE_MAX: usize = 128;
+
+/// Enough for the keys of usual clients, which then need one allocation.
+const USUAL_LENGTH: usize = 256;
+
+/// User of a request whose authentication has failed or not ended.
+const UNAUTHENTICATED: &str = "(unauthenticated)";
+
+/// The name of an account: user, user agent, verb and resource, in one string. Clients choose most of it, so each field
+/// is cut to a maximum length.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Key {
+    /// The user comes last, because it is known last.
+    text: String,
+    verb_start: usize,
+    resource_start: usize,
+    user_start: usize,
+}
+
+impl Key {
+    /// Key of a request that is not authenticated yet. The parts of `agent` and `resource` are joined.
+    pub fn new(agent: &[&str], verb: &str, resource: &[&str]) -> Key {
+        let mut text = String::with_capacity(USUAL_LENGTH);
+        let verb_start = append(&mut text, agent, AGENT_MAX);
+        let resource_start = append(&mut text, &[verb], VERB_MAX);
+        let user_start = append(&mut text, resource, RESOURCE_MAX);
+        text.push_str(UNAUTHENTICATED);
+
+        Key { text, verb_start, resource_start, user_start }
+    }
+
+    fn of_fields([user, agent, verb, resource]: [&str; 4]) -> Key {
+        let mut key = Key::new(&[agent], verb, &[resource]);
+        key.set_user(user);
+        key
+    }
+
+    pub(super) fn set_user(&mut self, user: &str) {
+        self.text.truncate(self.user_start);
+        append(&mut self.text, &[user], USER_MAX);
+    }
+
+    /// Frees the spare capacity, for a key that is kept for long.
+    pub(super) fn shrink(&mut self) {
+        self.text.shrink_to_fit();
+    }
+
+    /// User, user agent, verb and resource.
+    fn fields(&self) -> [&str; 4] {
+        [&self.text[self.user_start..], &self.text[..self.verb_start], self.verb(), self.resource()]
+    }
+
+    pub(super) fn verb(&self) -> &str {
+        &self.text[self.verb_start..self.resource_start]
+    }
+
+    fn resource(&self) -> &str {
+        &self.text[self.resource_start..self.user_start]
+    }
+}
+
+/// Appends at most `max` bytes of the parts, and returns the new length.
+fn append(text: &mut String, parts: &[&str], max: usize) -> usize {
+    let end = text.len() + max;
+    for part in parts {
+        text.push_str(&part[..part.floor_char_boundary(end - text.len())]);
+    }
+    text.len()
+}
+
+/// The numbers of an account: the cost of some requests.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Counts {
+    /// CPU time.
+    pub cpu_nanoseconds: u64,
+    /// Requests.
+    pub requests: u64,
+    /// Bytes of response bodies.
+    pub bytes: u64,
+    /// Watch events.
+    pub events: u64,
+    /// Watches that are open now.
+    pub watches: u64,
+    /// Requests that flow control rejected.
+    pub rejected: u64,
+    /// Requests that got 401 or 403.
+    pub denied: u64,
+}
+
+impl Counts {
+    /// What one request has cost so far.
+    pub(super) fn of(usage: &RequestUsage) -> Counts {
+        Counts {
+            cpu_nanoseconds: u64::try_from(usage.cpu_time().as_nanos()).unwrap_or(u64::MAX),
+            requests: 1,
+            bytes: usage.sent.bytes.load(Ordering::Relaxed),
+            events: usage.sent.events.load(Ordering::Relaxed),
+            watches: 0,
+            rejected: u64::from(usage.rejection.get().is_some()),
+            denied: u64::from(usage.sent.is_denial.load(Ordering::Relaxed)),
+        }
+    }
+
+    pub(super) fn add(&mut self, more: Counts) {
+        *self = self.combine(more, u64::saturating_add);
+    }
+
+    pub(super) fn since(self, earlier: Counts) -> Counts {
+        self.combine(earlier, u64::saturating_sub)
+    }
+
+    /// The largest share of `total` that any of the numbers has. So whoever leads in one of them is heavy.
+    fn weight(self, total: Counts) -> f64 {
+        let pairs = self.numbers().into_iter().zip(total.numbers());
+        pairs.map(|(number, sum)| number as f64 / sum.max(1) as f64).fold(0.0, f64::max)
+    }
+
+    fn numbers(self) -> [u64; 7] {
+        let Counts { cpu_nanoseconds, requests, bytes, events, watches, rejected, denied } = self;
+        [cpu_nanoseconds, requests, bytes, events, watches, rejected, denied]
+    }
+
+    fn combine(self, other: Counts, operation: impl Fn(u64, u64) -> u64) -> Counts {
+        Counts {
+            cpu_nanoseconds: operation(self.cpu_nanoseconds, other.cpu_nanoseconds),
+            requests: operation(self.requests, other.requests),
+            bytes: operation(self.bytes, other.bytes),
+            events: operation(self.events, other.events),
+            watches: operation(self.watches, other.watches),
+            rejected: operation(self.rejected, other.rejected),
+            denied: operation(self.denied, other.denied),
+        }
+    }
+}
+
+/// What the response of one request has sent so far.
+#[derive(Debug, Default)]
+pub struct Sent {
+    bytes: AtomicU64,
+    events: AtomicU64,
+    is_denial: AtomicBool,
+}
+
+impl Sent {
+    /// Bytes of the body.
+    pub fn bytes(&self) -> u64 {
+        self.bytes.load(Ordering::Relaxed)
+    }
+
+    /// Counts a part of the body.
+    pub fn add_bytes(&self, bytes: usize) {
+        self.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    /// Counts a watch event, without its bytes.
+    pub fn add_event(&self) {
+        self.events.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Marks the response as 401 or 403.
+    pub fn mark_denial(&self) {
+        self.is_denial.store(true, Ordering::Relaxed);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -264,5 +437,22 @@ mod tests {
         assert_eq!(row(&table, ["unlucky", "operator", "get", "pods"]), rejected);
         assert!(table.rows.len() <= 251);
         assert_eq!(total_requests(&table), 17_500);
+    }
+
+    #[test]
+    fn parts_are_joined_and_the_user_comes_later() {
+        let mut key = Key::new(&["kubectl", "/v1"], "get", &["pods", "/", "log"]);
+        assert_eq!(key.fields(), ["(unauthenticated)", "kubectl/v1", "get", "pods/log"]);
+
+        key.set_user("alice");
+        assert_eq!(key.fields(), ["alice", "kubectl/v1", "get", "pods/log"]);
+    }
+
+    #[test]
+    fn long_fields_are_cut_between_characters() {
+        let long = "€".repeat(1000);
+        let key = Key::of_fields([&long, &long, &long, &long]);
+
+        assert_eq!(key.fields().map(str::len), [255, 159, 15, 126]);
     }
 }

@@ -1,8 +1,8 @@
 //! Produces response bodies in turns.
 
 use super::queue::Lane;
+use super::request::{Payer, Turns};
 use super::scheduler::CpuScheduler;
-use super::turn::{Payer, Turns};
 use super::{SLICE, slice};
 use crate::{Flow, RequestUsage};
 use std::sync::Arc;

@@ -23,22 +23,17 @@
 
 mod account;
 mod body;
-mod cohort;
-mod load;
 mod queue;
 mod request;
 mod scheduler;
 mod slice;
-mod stopwatch;
 #[cfg(test)]
 mod tests;
-mod turn;
 
 pub use account::CpuAccount;
 pub use body::BodyCpu;
-pub use cohort::yield_to_cohort;
 pub use request::RequestCpu;
-pub use scheduler::CpuScheduler;
+pub use scheduler::{CpuScheduler, yield_to_cohort};
 pub use slice::{
     are_long_polls_expected, check_slice, count_sent, expect_long_polls, spawn_blocking, yield_while_busy,
 };

@@ -3,17 +3,21 @@
 //! tokio runs its tasks in order, and looks at sockets and timers only when it has none left, or after 61. So
 //! waiting work must stay out of its queues: a dispatcher wakes one batch each time that its thread has
 //! nothing else to do. Connections, storage, the watch cache and light flows go before it.
+//!
+//! A cohort is a group of short requests of one flow that get their turns together. Each spreads its slice over several
+//! polls, so that all run the same stage in a row. docs/decisions/cohorts.md has the reason.
 
 use super::account::CpuAccount;
-use super::load::Load;
 use super::queue::{Batch, FairQueue, PoolThreads};
-use super::{SLICE, cohort, nanos};
+use super::{SLICE, nanos, slice};
 use parking_lot::Mutex;
 use std::array;
+use std::cell::Cell;
+use std::future::poll_fn;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicI64, AtomicU64};
-use std::task::Waker;
+use std::task::{Poll, Waker};
 use std::thread::available_parallelism;
 use std::time::Duration;
 use tokio::runtime::{Handle, RuntimeFlavor};
@@ -200,7 +204,7 @@ impl CpuScheduler {
             yield_now().await;
 
             // The next stage of a cohort takes the place of a batch.
-            let has_unfinished_cohort = cohort::begin_cohort_round();
+            let has_unfinished_cohort = begin_cohort_round();
             if has_unfinished_cohort {
                 continue;
             }
@@ -228,5 +232,117 @@ impl CpuScheduler {
             }
             self.add_dispatcher();
         }
+    }
+}
+
+thread_local! {
+    /// When a dispatcher last ran on this thread. tokio has polled the sockets just before.
+    static ROUND_BEGAN: Cell<Option<Instant>> = const { Cell::new(None) };
+    /// Whether a request has left its next stage for the next round.
+    static IS_UNFINISHED: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Call this between two stages of a request. If it has a cohort, the others run the first stage before it begins
+/// the second. Otherwise this returns at once.
+pub async fn yield_to_cohort() {
+    let has_cohort = slice::end_stage();
+    if !has_cohort {
+        return;
+    }
+
+    let round_has_time = ROUND_BEGAN.get().is_some_and(|began| began.elapsed() < SLICE);
+    if round_has_time {
+        yield_to_ready_tasks().await;
+    } else {
+        // Requests of other flows may wait in sockets.
+        IS_UNFINISHED.set(true);
+        yield_now().await;
+    }
+}
+
+/// Begins a round of a dispatcher. Returns whether a cohort of the last one goes on in it.
+fn begin_cohort_round() -> bool {
+    ROUND_BEGAN.set(Some(Instant::now()));
+    IS_UNFINISHED.take()
+}
+
+/// Unlike [`yield_now`], this does not make tokio poll the sockets.
+async fn yield_to_ready_tasks() {
+    let mut has_yielded = false;
+    poll_fn(|context| {
+        if has_yielded {
+            return Poll::Ready(());
+        }
+
+        has_yielded = true;
+        context.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
+}
+
+/// The load is high if polls take more than this fraction (1/n) of the time of all threads. Each also causes
+/// work in connections and storage, which is not measured.
+const HIGH_FRACTION: u64 = 4;
+/// Level of the bucket from which the load is high.
+const BURST: Duration = Duration::from_millis(1);
+/// Highest level of the bucket: the load stays high for about this long after the last work.
+const LEVEL_MAX: Duration = Duration::from_millis(10);
+
+/// Whether requests keep the threads busy: a leaky bucket in one atomic. Times are nanoseconds since the start.
+#[derive(Debug)]
+struct Load {
+    threads: u64,
+    /// Time at which the bucket is empty.
+    empty_at: AtomicU64,
+}
+
+impl Load {
+    fn new(threads: usize) -> Load {
+        Load { threads: threads as u64, empty_at: AtomicU64::new(0) }
+    }
+
+    /// Adds work that ends `now`.
+    fn add(&self, cost: Duration, now: u64) {
+        let cost = nanos(cost).min(now);
+        let added = cost.saturating_mul(HIGH_FRACTION) / self.threads;
+
+        // An empty bucket saves no credit: it begins to fill when the work began.
+        let fill = |empty_at: u64| (empty_at.max(now - cost) + added).min(now + nanos(LEVEL_MAX));
+        self.empty_at.update(Relaxed, Relaxed, fill);
+    }
+
+    fn is_high(&self, now: u64) -> bool {
+        self.empty_at.load(Relaxed) > now + nanos(BURST)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Whether the load gets high if each millisecond has polls of this many microseconds.
+    fn gets_high(threads: usize, micros: u64) -> bool {
+        let load = Load::new(threads);
+        (1..1000).map(|millis| millis * 1_000_000).any(|now| {
+            load.add(Duration::from_micros(micros), now);
+            load.is_high(now)
+        })
+    }
+
+    #[test]
+    fn load_is_high_above_a_quarter_of_all_threads() {
+        assert!(!gets_high(2, 490));
+        assert!(gets_high(2, 510));
+        assert!(!gets_high(8, 1000));
+    }
+
+    #[test]
+    fn load_is_low_soon_after_the_last_work() {
+        let load = Load::new(2);
+        let now = nanos(Duration::from_secs(100));
+        load.add(Duration::from_secs(60), now);
+        assert!(load.is_high(now));
+        assert!(!load.is_high(now + nanos(LEVEL_MAX)));
     }
 }

@@ -1,6 +1,6 @@
 //! The scheduler on a runtime. With the paused clock nothing takes time, so tests make the charges.
 
-use super::stopwatch::thread_cpu_time;
+use super::slice::thread_cpu_time;
 use super::*;
 use crate::{Flow, RequestUsage, Wait};
 use parking_lot::Mutex;

@@ -1,8 +1,8 @@
 //! The memory budget of requests and connections. docs/operations/flow-control.md describes the behaviour.
 //!
 //! ```text
-//! system > monitor --sets its size--> budget <-- charge <-- connection <-- request
-//!             '--> reclaim: closes connections
+//! system > monitor --sets its size--> budget <-- Charge <-- connection <-- request
+//!             '--> closes connections
 //! ```
 //! Charges are estimates. The monitor corrects the size of the budget by what the process really uses.
 //!
@@ -17,10 +17,8 @@
 //! - The process uses more than seven eighths of the limit: all that left 64 KiB unread for a second.
 
 mod budget;
-mod charge;
 mod connection;
 mod monitor;
-mod reclaim;
 mod request;
 mod system;
 #[cfg(test)]

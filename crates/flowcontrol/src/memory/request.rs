@@ -1,7 +1,6 @@
 //! Memory of one request, from its headers until the last byte of its response has left the process.
 
-use super::budget::{LIGHT_SHARE, NoMemory, OtherCharges};
-use super::charge::{Charge, replace};
+use super::budget::{Charge, LIGHT_SHARE, NoMemory, OtherCharges, replace};
 use super::connection::ConnectionMemory;
 use crate::{Flow, Rejection, RequestUsage};
 use bytes::Bytes;

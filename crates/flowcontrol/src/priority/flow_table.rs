@@ -1,9 +1,10 @@
 //! One [`Flow`] for each FlowSchema and distinguisher that is in use, or was used lately.
 
-use super::shards::Shards;
 use crate::Flow;
 use foldhash::HashMap;
+use foldhash::fast::FixedState;
 use parking_lot::Mutex;
+use std::hash::BuildHasher;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -99,9 +100,30 @@ impl Shard {
     }
 }
 
+const SHARDS: usize = 16;
+
+/// Several values of one type, of which a name chooses one, so that different clients take different locks.
+#[derive(Debug, Default)]
+pub(super) struct Shards<T>(Box<[Padded<T>; SHARDS]>);
+
+/// A cache line of its own.
+#[derive(Debug, Default)]
+#[repr(align(64))]
+struct Padded<T>(T);
+
+impl<T> Shards<T> {
+    /// The shard of a name. It is the same in each run, which simulations need.
+    pub(super) fn of(&self, name: &str) -> &T {
+        &self.0[FixedState::default().hash_one(name) as usize % SHARDS].0
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &T> {
+        self.0.iter().map(|padded| &padded.0)
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use super::super::shards::SHARDS;
     use super::*;
 
     fn key(distinguisher: &str) -> FlowKey<'_> {

@@ -1,7 +1,7 @@
 //! API Priority and Fairness: which FlowSchema a request matches, and when it gets a seat of its level.
 //!
 //! ```text
-//! classify (matching, flow_table) > permit > seats -+-> one of the level's own seats
+//! classify (matching, flow_table) > permit > Seats -+-> one of the level's own seats
 //!                                                   +-> dispatcher > a borrowed seat | queue_set | rejection
 //! ```
 
@@ -11,10 +11,7 @@ mod level;
 mod matching;
 mod permit;
 mod queue_set;
-mod retry_after;
 mod schema;
-mod seats;
-mod shards;
 mod snapshot;
 mod specs;
 #[cfg(test)]
@@ -31,14 +28,12 @@ pub use ticket::Details;
 pub(crate) use ticket::{SeatAccount, Ticket};
 
 use crate::RequestUsage;
-use flow_table::{FlowKey, FlowTable};
+use flow_table::{FlowKey, FlowTable, Shards};
 use parking_lot::{Mutex, RwLock};
 use permit::Need;
-use seats::Seats;
-use shards::Shards;
 use std::sync::atomic::AtomicU32;
 use std::sync::{Arc, OnceLock};
-use ticket::State;
+use ticket::{Seats, State};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 

@@ -1,7 +1,6 @@
 //! Admission of a classified request: it gets its permit at once, after a wait in a queue, or not at all.
 
-use super::seats::Waiter;
-use super::ticket::{State, Ticket};
+use super::ticket::{State, Ticket, Waiter};
 use crate::{Flow, Rejection, RequestUsage, Wait};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU32;

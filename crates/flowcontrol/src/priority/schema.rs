@@ -1,7 +1,7 @@
 //! A FlowSchema in use: its level, and the metrics of its requests.
 
 use super::level::Level;
-use super::seats::Seats;
+use super::ticket::Seats;
 use super::{Distinguisher, LevelSpec, Request, SchemaSpec};
 use crate::Rejection;
 use metrics::{Counter, Gauge, Histogram, Label, counter, gauge, histogram};
