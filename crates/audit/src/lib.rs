@@ -9,20 +9,15 @@
 
 mod backend;
 mod event;
-mod levels;
 mod policy;
 mod record;
 mod recorded_body;
-mod request;
-mod response_object;
-mod source_ips;
 #[cfg(test)]
 mod tests;
 
 pub use backend::{BackendError, LogFileError, NotStored};
 pub use policy::PolicyError;
-pub use record::AuditRecord;
-pub use request::AuditedRequest;
+pub use record::{AuditRecord, AuditedRequest};
 
 use backend::Backends;
 use pintle_config::{AuditConfig, EgressSelector};
@@ -113,7 +108,7 @@ impl Audit {
     ) -> Option<Box<AuditRecord>> {
         let auditor = self.0.as_ref()?;
         let detail = auditor.policy.evaluate(user, request.info);
-        levels::count_level(detail.as_ref().map_or(Level::None, |detail| detail.level));
+        record::count_level(detail.as_ref().map_or(Level::None, |detail| detail.level));
 
         let Some(detail) = detail else {
             request.annotations.disable();

@@ -9,16 +9,19 @@
 use super::backend::{Backends, NotStored, Receipts, Reservation};
 use super::event::{self, CommonFields, ObjectReference, RecordedResponse};
 use super::policy::{AuditDetail, Level, Stage};
-use super::recorded_body::RecordedBody;
-use super::request::AuditedRequest;
-use super::response_object::{Encoding, is_whole};
+use super::recorded_body::{Encoding, RecordedBody, is_whole};
 use bytes::Bytes;
-use pintle_context::{AuditAnnotations, AuditContext};
+use http::HeaderMap;
+use metrics::{Counter, counter};
+use pintle_context::{AuditAnnotations, AuditContext, Received, RequestInfo};
 use pintle_identity::User;
 use pintle_meta::{KubernetesVersion, Reason, Status};
 use pintle_sources::Sources;
 use pintle_transport::{Body, Response, UpgradedConnection};
-use std::sync::Arc;
+use std::borrow::Cow;
+use std::net::IpAddr;
+use std::sync::{Arc, LazyLock};
+use std::time::Duration;
 use tokio::time::Instant;
 
 /// Beginning of a Status.
@@ -237,4 +240,53 @@ impl Drop for AuditRecord {
         // Nobody can wait for the backends here.
         drop(self.store(&stages));
     }
+}
+
+/// Request of a client, or of a built-in controller: what its events say about the request itself.
+#[derive(Debug)]
+pub struct AuditedRequest<'a> {
+    /// Value of the response header `Audit-Id`.
+    pub audit_id: &'a str,
+    /// Path and query.
+    pub target: Cow<'a, str>,
+    /// Verb, resource and name.
+    pub info: &'a RequestInfo,
+    /// Headers, for the user agent and the addresses of proxies.
+    pub headers: &'a HeaderMap,
+    /// Address that it came from.
+    pub peer: IpAddr,
+    /// When it arrived: wall clock time since the Unix epoch.
+    pub arrived: Duration,
+    /// End of all its waits for backends.
+    pub deadline: Option<Instant>,
+    /// Shared with the stages of the request, which add to them.
+    pub annotations: &'a Arc<AuditAnnotations>,
+}
+
+impl<'a> From<&'a Received> for AuditedRequest<'a> {
+    fn from(request: &'a Received) -> AuditedRequest<'a> {
+        AuditedRequest {
+            audit_id: &request.audit_id,
+            target: request.target(),
+            info: &request.info,
+            headers: &request.head.headers,
+            peer: request.client.address.ip(),
+            arrived: request.arrived,
+            deadline: request.deadline,
+            annotations: &request.annotations,
+        }
+    }
+}
+
+/// In the order of [`Level`].
+static TOTALS: LazyLock<[Counter; 4]> = LazyLock::new(|| {
+    let names = ["None", "Metadata", "Request", "RequestResponse"];
+    names.map(|level| counter!("apiserver_audit_level_total", "level" => level))
+});
+
+/// Counts a request whose events have this level.
+///
+/// Upstream: audit.ObservePolicyLevel
+pub(super) fn count_level(level: Level) {
+    TOTALS[level as usize].increment(1);
 }

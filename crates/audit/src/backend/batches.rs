@@ -3,14 +3,15 @@
 use super::log_file::LogFile;
 use super::lost_events::LostEvents;
 use super::queue::{Batch, Queue};
-use super::throttle::Throttle;
 use super::webhook::Webhook;
 use bytes::Bytes;
+use pintle_config::AuditThrottle;
 use pintle_transport::WebhookError;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::{JoinError, JoinSet, spawn_blocking};
+use tokio::time::{Instant, sleep};
 
 /// Maximum number of batches that are sent to a webhook at the same time.
 const CONCURRENT_BATCHES_MAX: usize = 4;
@@ -100,5 +101,60 @@ async fn store(target: Target, batch: Batch, lost: Arc<LostEvents>) {
     match target.write(batch.events()).await {
         Ok(()) => batch.stored(),
         Err(error) => lost.add(batch.len(), &error.to_string()),
+    }
+}
+
+/// Token bucket that limits the rate of batches.
+///
+/// Upstream: flowcontrol.NewTokenBucketRateLimiter
+#[derive(Debug)]
+pub(super) struct Throttle {
+    limit: AuditThrottle,
+    tokens: f64,
+    counted: Instant,
+}
+
+impl Throttle {
+    pub(super) fn new(limit: AuditThrottle) -> Throttle {
+        Throttle { limit, tokens: f64::from(limit.burst), counted: Instant::now() }
+    }
+
+    /// Waits until the next batch may be sent.
+    pub(super) async fn wait(&mut self) {
+        self.refill();
+        if self.tokens < 1.0 {
+            sleep(Duration::from_secs_f64((1.0 - self.tokens) / self.limit.qps)).await;
+            self.refill();
+        }
+
+        self.tokens = (self.tokens - 1.0).max(0.0);
+    }
+
+    fn refill(&mut self) {
+        let now = Instant::now();
+        let added = now.duration_since(self.counted).as_secs_f64() * self.limit.qps;
+        self.tokens = (self.tokens + added).min(f64::from(self.limit.burst));
+        self.counted = now;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn rate_is_limited_after_a_burst() {
+        let mut throttle = Throttle::new(AuditThrottle { qps: 10.0, burst: 3 });
+        let begun = Instant::now();
+
+        for _ in 0..3 {
+            throttle.wait().await;
+        }
+        assert_eq!(begun.elapsed(), Duration::ZERO);
+
+        for _ in 0..10 {
+            throttle.wait().await;
+        }
+        assert!((950..1050).contains(&begun.elapsed().as_millis()), "{:?}", begun.elapsed());
     }
 }

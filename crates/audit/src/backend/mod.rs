@@ -13,8 +13,6 @@ mod log_file;
 mod lost_events;
 mod queue;
 mod receipt;
-mod throttle;
-mod truncate;
 mod webhook;
 
 pub use log_file::LogFileError;
@@ -22,13 +20,15 @@ pub use receipt::NotStored;
 pub(super) use receipt::Receipts;
 
 use super::AuditCounts;
-use batches::{BatchLimits, Batches, Target};
+use crate::recorded_body::TRUNCATED;
+use batches::{BatchLimits, Batches, Target, Throttle};
 use bytes::Bytes;
 use log_file::LogFile;
 use lost_events::LostEvents;
 use pintle_config::{
     AuditConfig, AuditDelivery, AuditLogConfig, AuditMode, AuditWebhookConfig, EgressSelector,
 };
+use pintle_meta::value::{parse, to_json};
 use pintle_sources::Sources;
 use pintle_transport::KubeconfigError;
 use queue::{Queue, Room};
@@ -36,7 +36,6 @@ use receipt::Receipt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use throttle::Throttle;
 use tokio::time::{Instant, timeout};
 use tokio_util::task::TaskTracker;
 use webhook::Webhook;
@@ -279,7 +278,7 @@ impl Backend {
         }
 
         let truncate = |event: &Bytes| {
-            if event.len() <= limit { Some(event.clone()) } else { truncate::without_objects(event, limit) }
+            if event.len() <= limit { Some(event.clone()) } else { without_objects(event, limit) }
         };
         let truncated: Vec<Bytes> = events.iter().filter_map(truncate).collect();
         let receipt = self.store_as_they_are(&truncated, room);
@@ -311,13 +310,31 @@ impl Backend {
             return event.clone();
         }
 
-        truncate::without_objects(event, usize::MAX).unwrap_or_else(|| event.clone())
+        without_objects(event, usize::MAX).unwrap_or_else(|| event.clone())
     }
 
     fn lose(&self, events: usize, reason: &str) -> Receipt<'_> {
         self.lost.add(events, reason);
         if self.mode == AuditMode::BlockingStrict { Receipt::Lost } else { Receipt::Done }
     }
+}
+
+/// The event without its objects, with an annotation that says so; `None` if it is still larger than `limit` bytes.
+///
+/// Upstream: k8s.io/apiserver/plugin/pkg/audit/truncate
+///
+/// Upstream: truncate.truncate
+fn without_objects(event: &[u8], limit: usize) -> Option<Bytes> {
+    let mut event = parse(event).ok()?;
+    let map = event.as_map_mut()?;
+    map.remove_all(["requestObject", "responseObject"]);
+
+    *event.entry_at(&["annotations", TRUNCATED])? = "true".into();
+    event.entry_at(&["annotations"])?.as_map_mut()?.sort();
+
+    let mut json = to_json(&event);
+    json.push(b'\n');
+    if json.len() <= limit { Some(json.into()) } else { None }
 }
 
 #[cfg(test)]
@@ -368,5 +385,17 @@ mod tests {
         let truncated = concat!(r#"{"auditID":"a","annotations":{"audit.k8s.io/truncated":"true"}}"#, "\n");
         assert_eq!(batch.events()[..2], [large.clone(), large]);
         assert_eq!(batch.events()[2..], [truncated; 3]);
+    }
+
+    #[test]
+    fn large_event_keeps_its_metadata() {
+        let event = br#"{"kind":"Event","verb":"get","requestObject":{"a":1},"responseObject":{},"annotations":{"b":"2"}}"#;
+        let small = without_objects(event, 200).unwrap();
+        let expected = "{\"kind\":\"Event\",\"verb\":\"get\",\"annotations\":{\"audit.k8s.io/truncated\":\"true\",\"b\":\"2\"}}\n";
+        assert_eq!(small, expected);
+        assert_eq!(without_objects(event, expected.len() - 1), None);
+
+        let bare = without_objects(br#"{"kind":"Event"}"#, 200).unwrap();
+        assert_eq!(bare, "{\"kind\":\"Event\",\"annotations\":{\"audit.k8s.io/truncated\":\"true\"}}\n");
     }
 }

@@ -1,7 +1,6 @@
 //! Reads an audit policy file.
 
-use super::rule::{GroupResources, Rule};
-use super::{AuditDetail, Level, Policy, Stage, Stages, schema, validation};
+use super::{AuditDetail, GroupResources, Level, Policy, Rule, Stage, Stages, schema, validation};
 use pintle_config::check_single_document;
 use pintle_meta::field::aggregate;
 use pintle_meta::{FieldError, Str, Value};
