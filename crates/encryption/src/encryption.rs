@@ -2,11 +2,9 @@
 
 use crate::configuration::{ConfigError, ConfigFile};
 use crate::error::DecryptError;
-use crate::keyring::Keyring;
+use crate::keyring::{BUILT_IN, Keyring, covers, parse};
 use crate::measure::sha256;
-use crate::plain_writes::PlainWrites;
-use crate::resources::{BUILT_IN, covers, parse};
-use crate::retries::Retries;
+use crate::reload::PlainWrites;
 use crate::storage::EncryptedStorage;
 use crate::transformer::Decrypted;
 use bytes::Bytes;
@@ -15,6 +13,7 @@ use pintle_config::{Config, EncryptionConfig};
 use pintle_meta::GroupResource;
 use pintle_storage::{ClusterIndex, Storage};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::Notify;
 
 /// Encryption at rest of one API server. Without a configuration file it encrypts nothing, but still names the
@@ -159,5 +158,42 @@ impl Encryption {
 impl std::fmt::Debug for Encryption {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Encryption").finish_non_exhaustive()
+    }
+}
+
+/// Tells the owner of decrypted values when those that failed are worth another attempt.
+#[derive(Default)]
+pub(crate) struct Retries {
+    requested: Notify,
+    /// How often a KMS plugin has become healthy again.
+    recoveries: AtomicU64,
+    /// `recoveries` at the beginning of the last attempt that has ended.
+    retried: AtomicU64,
+}
+
+impl Retries {
+    pub(crate) fn request(&self) {
+        self.requested.notify_one();
+    }
+
+    pub(crate) fn plugin_recovered(&self) {
+        self.recoveries.fetch_add(1, Ordering::SeqCst);
+        self.request();
+    }
+
+    pub(crate) async fn requested(&self) {
+        self.requested.notified().await;
+    }
+
+    pub(crate) async fn run<T>(&self, attempt: impl Future<Output = T>) -> T {
+        let recoveries = self.recoveries.load(Ordering::SeqCst);
+        let outcome = attempt.await;
+        self.retried.store(recoveries, Ordering::SeqCst);
+        outcome
+    }
+
+    /// Whether values may still be missing because of an outage that is over.
+    pub(crate) fn is_pending(&self) -> bool {
+        self.retried.load(Ordering::SeqCst) < self.recoveries.load(Ordering::SeqCst)
     }
 }

@@ -22,12 +22,8 @@ mod key_name;
 mod keyring;
 mod kms;
 mod measure;
-mod output;
-mod plain_writes;
 mod provider;
 mod reload;
-mod resources;
-mod retries;
 mod scan;
 mod storage;
 #[cfg(test)]

@@ -6,7 +6,6 @@ use crate::error::Cause;
 use crate::key_name::{ENCRYPTED, KeyName};
 use crate::kms::Kms;
 use crate::measure::{FROM_STORAGE, Transformation};
-use crate::output::Output;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -148,4 +147,19 @@ impl Provider {
 
 pub(crate) fn is_encrypted(stored: &[u8]) -> bool {
     stored.starts_with(ENCRYPTED.as_bytes())
+}
+
+/// What a provider has made of a value.
+pub(crate) struct Output {
+    pub(crate) bytes: Bytes,
+    /// Only KMS has keys beyond that of the provider.
+    pub(crate) key_id_hash: Option<Arc<str>>,
+    /// Whether the provider encrypts new values in another way.
+    pub(crate) stale: bool,
+}
+
+impl Output {
+    pub(crate) fn new(bytes: impl Into<Bytes>) -> Output {
+        Output { bytes: bytes.into(), key_id_hash: None, stale: false }
+    }
 }

@@ -5,8 +5,7 @@
 use crate::error::{Cause, DecryptError, EncryptError};
 use crate::key_name::KeyName;
 use crate::measure::{FROM_STORAGE, TO_STORAGE, Transformation};
-use crate::output::Output;
-use crate::provider::{Provider, is_encrypted};
+use crate::provider::{Output, Provider, is_encrypted};
 use bytes::Bytes;
 use pintle_meta::GroupResource;
 use std::sync::Arc;

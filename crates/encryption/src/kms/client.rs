@@ -1,17 +1,19 @@
 //! gRPC client of a KMS v2 plugin, on a Unix socket.
+//!
+//! It has the protobuf messages of the service `v2.KeyManagementService`, and the stored form of a value. Those with a
+//! seed have no `Debug` output. What a plugin returns and what is stored has limits (upstream:
+//! kmsv2.ValidateEncryptedObject).
 
 use super::KmsError;
-use super::messages::{
-    DecryptRequest, DecryptResponse, DekSource, EncryptRequest, EncryptResponse, StatusRequest,
-    StatusResponse,
-};
 use crate::configuration::KmsSettings;
 use crate::measure::KmsMetrics;
 use bytes::Bytes;
 use parking_lot::Mutex;
+use pintle_meta::names::fully_qualified_domain_name;
 use pintle_sources::Sources;
 use pintle_transport::GrpcClient;
 use prost::Message;
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::path::Path;
 use std::time::Duration;
@@ -121,5 +123,157 @@ impl Client {
         );
         responded
             .map_err(|status| KmsError::Call { code: status.code(), message: status.message().to_owned() })
+    }
+}
+
+#[derive(Clone, Message)]
+struct StatusRequest {}
+
+#[derive(Message)]
+pub(super) struct StatusResponse {
+    #[prost(string, tag = "1")]
+    pub(super) version: String,
+    #[prost(string, tag = "2")]
+    pub(super) healthz: String,
+    #[prost(string, tag = "3")]
+    pub(super) key_id: String,
+}
+
+#[derive(Clone, Message)]
+#[prost(skip_debug)]
+struct EncryptRequest {
+    #[prost(bytes = "bytes", tag = "1")]
+    plaintext: Bytes,
+    #[prost(string, tag = "2")]
+    uid: String,
+}
+
+#[derive(Message)]
+pub(super) struct EncryptResponse {
+    #[prost(bytes = "vec", tag = "1")]
+    pub(super) ciphertext: Vec<u8>,
+    #[prost(string, tag = "2")]
+    pub(super) key_id: String,
+    #[prost(btree_map = "string, bytes", tag = "3")]
+    pub(super) annotations: BTreeMap<String, Vec<u8>>,
+}
+
+#[derive(Clone, Message)]
+struct DecryptRequest {
+    #[prost(bytes = "vec", tag = "1")]
+    ciphertext: Vec<u8>,
+    #[prost(string, tag = "2")]
+    uid: String,
+    #[prost(string, tag = "3")]
+    key_id: String,
+    #[prost(btree_map = "string, bytes", tag = "4")]
+    annotations: BTreeMap<String, Vec<u8>>,
+}
+
+#[derive(Message)]
+#[prost(skip_debug)]
+struct DecryptResponse {
+    #[prost(bytes = "vec", tag = "1")]
+    plaintext: Vec<u8>,
+}
+
+/// First field of the stored message `EncryptedObject`. The others are those of [`DekSource`].
+#[derive(Message)]
+pub(super) struct EncryptedData {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub(super) data: Bytes,
+}
+
+/// A seed or data encryption key (DEK) as the plugin has encrypted it. Many values have the same.
+#[derive(Clone, PartialEq, Eq, Hash, Message)]
+pub(super) struct DekSource {
+    #[prost(string, tag = "2")]
+    pub(super) key_id: String,
+    #[prost(bytes = "vec", tag = "3")]
+    pub(super) ciphertext: Vec<u8>,
+    #[prost(btree_map = "string, bytes", tag = "4")]
+    pub(super) annotations: BTreeMap<String, Vec<u8>>,
+    /// [`AES_GCM_KEY`] or [`SEED`].
+    #[prost(int32, tag = "5")]
+    pub(super) source_type: i32,
+}
+
+/// The source is the key of AES-GCM. Kubernetes wrote these until 1.28.
+const AES_GCM_KEY: i32 = 0;
+/// The source is a seed, of which the key of each value is derived.
+pub(super) const SEED: i32 = 1;
+
+const KEY_ID_MAX: usize = 1024;
+const CIPHERTEXT_MAX: usize = 1024;
+/// Bytes of the names and values of all annotations.
+const ANNOTATIONS_MAX: usize = 32 * 1024;
+
+pub(super) fn check_key_id(key_id: &str) -> Result<(), KmsError> {
+    check_length("keyID", key_id.len(), KEY_ID_MAX)
+}
+
+pub(super) fn check_source(source: &DekSource) -> Result<(), KmsError> {
+    if ![AES_GCM_KEY, SEED].contains(&source.source_type) {
+        return Err(KmsError::Invalid(format!("unknown encryptedDEKSourceType: {}", source.source_type)));
+    }
+    check_length("encrypted DEK source", source.ciphertext.len(), CIPHERTEXT_MAX)?;
+    check_key_id(&source.key_id)?;
+
+    let size: usize = source.annotations.iter().map(|(name, value)| name.len() + value.len()).sum();
+    if size > ANNOTATIONS_MAX {
+        let text =
+            format!("total size of annotations is {size}, which exceeds the max size of {ANNOTATIONS_MAX}");
+        return Err(KmsError::Invalid(text));
+    }
+    let mut errors =
+        source.annotations.keys().flat_map(|name| fully_qualified_domain_name("annotations", name));
+    match errors.next() {
+        Some(error) => Err(KmsError::Invalid(error.to_string())),
+        None => Ok(()),
+    }
+}
+
+fn check_length(what: &str, length: usize, max: usize) -> Result<(), KmsError> {
+    if length == 0 {
+        return Err(KmsError::Invalid(format!("{what} is empty")));
+    }
+    if length > max {
+        return Err(KmsError::Invalid(format!(
+            "{what} is {length} bytes, which exceeds the max size of {max}"
+        )));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sources_beyond_the_limits_are_rejected() {
+        let valid = || DekSource {
+            key_id: "k".repeat(1024),
+            ciphertext: vec![1; 1024],
+            annotations: [("a.example.com".to_owned(), vec![0; 32 * 1024 - 13])].into(),
+            source_type: SEED,
+        };
+        let annotated = |name: &str, size| DekSource {
+            annotations: [(name.to_owned(), vec![0; size])].into(),
+            ..valid()
+        };
+        assert!(check_source(&valid()).is_ok());
+
+        for (source, part) in [
+            (DekSource { source_type: 2, ..valid() }, "unknown encryptedDEKSourceType: 2"),
+            (DekSource { key_id: String::new(), ..valid() }, "keyID is empty"),
+            (DekSource { key_id: "k".repeat(1025), ..valid() }, "keyID is 1025 bytes"),
+            (DekSource { ciphertext: Vec::new(), ..valid() }, "encrypted DEK source is empty"),
+            (DekSource { ciphertext: vec![1; 1025], ..valid() }, "encrypted DEK source is 1025 bytes"),
+            (annotated("a.example.com", 32 * 1024 - 12), "total size of annotations is 32769"),
+            (annotated("version", 1), r#"annotations: Invalid value: "version""#),
+        ] {
+            let error = check_source(&source).unwrap_err().to_string();
+            assert!(error.contains(part), "{error}");
+        }
     }
 }

@@ -1,12 +1,10 @@
 //! Cache of decrypted seeds, so that the plugin is called once for each, however many values and readers need it.
 
 use super::KmsError;
-use super::client::Client;
-use super::messages::{DekSource, SEED};
-use super::validation::check_source;
+use super::client::{Client, DekSource, SEED, check_source};
 use crate::cipher::Cipher;
 use crate::measure::{KmsMetrics, sha256};
-use crate::output::Output;
+use crate::provider::Output;
 use lru::LruCache;
 use metrics::counter;
 use parking_lot::Mutex;

@@ -5,18 +5,15 @@
 
 mod client;
 mod dek_cache;
-mod messages;
 mod probe;
-mod validation;
 
 use crate::configuration::KmsSettings;
+use crate::encryption::Retries;
 use crate::measure::KmsMetrics;
-use crate::output::Output;
-use crate::retries::Retries;
+use crate::provider::Output;
 use bytes::Bytes;
-use client::Client;
+use client::{Client, DekSource, EncryptedData, SEED};
 use dek_cache::{Dek, DekCache};
-use messages::{DekSource, EncryptedData, SEED};
 use parking_lot::RwLock;
 use pintle_transport::code_name;
 use probe::{Probe, WRITE_SEED_TTL};
@@ -143,7 +140,7 @@ impl Kms {
     /// Key ID of a stored value without its prefix; `None` if it is damaged.
     pub(crate) fn key_id(stored: Bytes) -> Option<String> {
         let source = DekSource::decode(stored).ok()?;
-        validation::check_source(&source).ok()?;
+        client::check_source(&source).ok()?;
         Some(source.key_id)
     }
 

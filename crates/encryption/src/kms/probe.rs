@@ -2,12 +2,11 @@
 //!
 //! Upstream: encryptionconfig.kmsv2PluginProbe
 
+use super::client::{DekSource, SEED, check_key_id, check_source};
 use super::dek_cache::Dek;
-use super::messages::{DekSource, SEED};
-use super::validation::{check_key_id, check_source};
 use super::{KmsError, Plugin, WriteSeed};
 use crate::cipher::SEED_LEN;
-use crate::retries::Retries;
+use crate::encryption::Retries;
 use metrics::{counter, histogram};
 use pintle_meta::field::aggregate;
 use pintle_retry::{Outage, OutageChange};
