@@ -1,12 +1,11 @@
 //! Certificates.
 
-use crate::algorithm::{Algorithm, Hash};
 use crate::asn1::AlgorithmIdentifier;
 use crate::der::{self, INTEGER, Reader, Rules, SEQUENCE, constructed, implicit};
 use crate::error::Error;
 use crate::extensions::Extensions;
 use crate::public_key::PublicKey;
-use crate::signature::SignatureError;
+use crate::signature::{Algorithm, Hash, SignatureError};
 use crate::subject::Subject;
 use crate::timestamp::{self, GENERALIZED_TIME, UTC_TIME};
 

@@ -1,12 +1,11 @@
 //! Certificate requests (PKCS #10).
 
-use crate::algorithm::Algorithm;
 use crate::alt_names::{ALT_NAMES, AltNames};
 use crate::asn1::{self, Fields};
 use crate::der::{self, BOOLEAN, Element, OCTET_STRING, Reader, Rules, SEQUENCE, SET};
 use crate::error::Error;
 use crate::public_key::PublicKey;
-use crate::signature::SignatureError;
+use crate::signature::{Algorithm, SignatureError};
 use crate::subject::Subject;
 use std::collections::HashSet;
 

@@ -1,8 +1,8 @@
 //! RSA keys of 1024 to 2047 bits. They are weak, but old clusters use them, and Kubernetes accepts them.
 
-use crate::algorithm::{Algorithm, Hash};
 use crate::private_key::{KeyEncoding, PrivateKey};
 use crate::public_key::{PublicKey, bit_length};
+use crate::signature::{Algorithm, Hash};
 use rsa::pkcs1::{DecodeRsaPrivateKey, DecodeRsaPublicKey};
 use rsa::sha2::{Sha256, Sha384, Sha512};
 use rsa::signature::{SignatureEncoding, Signer, Verifier};
