@@ -1,8 +1,8 @@
 //! Verification of client certificates by a server.
 
-use crate::AllowedClients;
 use crate::certificate::{Certificate, Purpose};
 use crate::handshake::{PeerRules, verify_signature};
+use crate::names;
 use crate::verify::CaBundle;
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::pki_types::{CertificateDer, UnixTime};
@@ -127,5 +127,31 @@ impl ClientCertVerifier for ClientVerifier {
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.schemes.clone()
+    }
+}
+
+/// Client certificates to accept, of those that the CA bundle verifies. They are restricted by name, like with etcd's
+/// `--peer-cert-allowed-cn` and `--*-cert-allowed-hostname`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum AllowedClients {
+    /// All certificates.
+    #[default]
+    Any,
+    /// Certificates with one of these common names.
+    CommonNames(Vec<String>),
+    /// Certificates that are valid for one of these host names or IP addresses.
+    Hosts(Vec<String>),
+}
+
+impl AllowedClients {
+    pub(crate) fn allows(&self, certificate: &Certificate) -> bool {
+        match self {
+            AllowedClients::Any => true,
+            AllowedClients::CommonNames(names) => names.contains(&certificate.subject().common_name),
+            AllowedClients::Hosts(hosts) => {
+                let names = certificate.parsed.extensions.names.as_ref();
+                hosts.iter().any(|host| names::verify_hostname(names, "", host).is_ok())
+            }
+        }
     }
 }
