@@ -2,21 +2,19 @@
 //! client, for the filter of `:authority` in a storage member.
 //!
 //! ```text
-//! server (streams, flow control, requests) -+-> head (frame headers)
-//! frames (finds header blocks) -------------+-> hpack (fields) > huffman
+//! server (streams, flow control, requests) --> frames (frame headers; finds header blocks)
+//!                                            '-> hpack (fields) > huffman
 //! ```
 //! The crate knows no tasks, clocks or sockets.
 
 mod frames;
-mod head;
 mod hpack;
 mod huffman;
 mod server;
 
-pub use frames::{Block, Frames};
-pub use head::{
-    ACK, CONTINUATION, DATA, END_HEADERS, END_STREAM, FRAMES_MAX, GOAWAY, HEADERS, PAYLOAD_MAX, PING,
-    PREFACE, RST_STREAM, SETTINGS, WINDOW_UPDATE, frame,
+pub use frames::{
+    ACK, Block, CONTINUATION, DATA, END_HEADERS, END_STREAM, FRAMES_MAX, Frames, GOAWAY, HEADERS,
+    PAYLOAD_MAX, PING, PREFACE, RST_STREAM, SETTINGS, WINDOW_UPDATE, frame,
 };
 pub use hpack::{Field, Indexing, Name, Text};
 pub use server::{

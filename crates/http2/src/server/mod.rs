@@ -11,29 +11,24 @@
 mod control;
 mod decoder;
 mod encoder;
-mod error;
-mod floods;
 mod forbidden_header;
 mod headers;
 mod output;
 mod receive;
-mod request;
 mod sender;
 #[cfg(test)]
 mod tests;
 mod window;
 
 pub use encoder::ResponseHead;
-pub use error::ConnectionError;
 pub use forbidden_header::ForbiddenHeader;
-pub use request::{HeadTooLarge, RequestHead};
+pub use headers::{HeadTooLarge, RequestHead};
 pub use sender::Sender;
 
-use crate::head::{PING, PREFACE};
+use crate::frames::{PING, PREFACE};
+use control::Floods;
 use decoder::Decoder;
 use encoder::Encoder;
-use error::ErrorCode;
-use floods::Floods;
 use headers::PartialBlock;
 use http::HeaderMap;
 use output::Output;
@@ -288,5 +283,34 @@ impl Shared {
         if let Some(increment) = self.receive_window.release(length) {
             self.output.window_update(0, increment);
         }
+    }
+}
+
+/// Code in RST_STREAM and GOAWAY, for errors of streams and connections (RFC 9113, sections 5.4 and 7).
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum ErrorCode {
+    NoError = 0x0,
+    Protocol = 0x1,
+    Internal = 0x2,
+    FlowControl = 0x3,
+    StreamClosed = 0x5,
+    FrameSize = 0x6,
+    RefusedStream = 0x7,
+    Compression = 0x9,
+    EnhanceYourCalm = 0xb,
+}
+
+/// Error of a client that ends its connection.
+#[derive(Clone, Copy, Debug, PartialEq, thiserror::Error)]
+#[error("HTTP/2 error {code:?}: {reason}")]
+pub struct ConnectionError {
+    code: ErrorCode,
+    /// The client gets it in GOAWAY.
+    reason: &'static str,
+}
+
+impl ErrorCode {
+    fn because(self, reason: &'static str) -> ConnectionError {
+        ConnectionError { code: self, reason }
     }
 }

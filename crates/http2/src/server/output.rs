@@ -1,7 +1,7 @@
 //! Frames for the client, in one buffer.
 
-use super::error::ErrorCode;
-use crate::head::{
+use super::ErrorCode;
+use crate::frames::{
     CONTINUATION, DATA, END_HEADERS, END_STREAM, GOAWAY, HEAD, HEADERS, Head, PAYLOAD_MAX, RST_STREAM,
     WINDOW_UPDATE, take,
 };

@@ -1,9 +1,11 @@
 //! Splits the bytes of the client into frames, and receives DATA.
 
-use super::error::{ConnectionError, ErrorCode};
-use super::{HeadTooLarge, RequestHead, STREAM_ID_MAX, Sender, ServerConnection, Stream, StreamHandler};
+use super::{
+    ConnectionError, ErrorCode, HeadTooLarge, RequestHead, STREAM_ID_MAX, Sender, ServerConnection, Stream,
+    StreamHandler,
+};
 use crate::Malformed;
-use crate::head::{
+use crate::frames::{
     ACK, CONTINUATION, DATA, END_STREAM, GOAWAY, HEAD, HEADERS, Head, PAYLOAD_MAX, PING, PRIORITY,
     PUSH_PROMISE, RST_STREAM, SETTINGS, WINDOW_UPDATE, take,
 };

@@ -1,7 +1,7 @@
 //! Limits of sizes and numbers, and floods.
 
 use super::*;
-use crate::server::floods::{OVERHEAD_FRAMES_MAX, STREAM_ERRORS_MAX};
+use crate::server::control::{OVERHEAD_FRAMES_MAX, STREAM_ERRORS_MAX};
 
 fn assert_flood(server: &mut Server, sent: &[u8]) {
     assert_eq!(server.receive(sent).unwrap_err().code, ErrorCode::EnhanceYourCalm);

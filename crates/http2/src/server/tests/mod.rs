@@ -5,9 +5,8 @@ mod flow;
 mod limits;
 mod random;
 
-use super::error::ErrorCode;
-use super::*;
-use crate::head::*;
+use super::{ErrorCode, *};
+use crate::frames::*;
 use crate::{Field, Malformed};
 use http::StatusCode;
 
