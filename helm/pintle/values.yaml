@@ -127,7 +127,8 @@ apiserver:
     # Mean CPU use of a server above which another one is added, in thousandths of a core. Request at least that much.
     targetMilliCPU: 1000
   # Whether loaded servers hand connections over to new ones (docs/operations/high-availability.md#balancing-connections).
-  # It has no effect while imageTag or imageDigest is set, because earlier releases lack the flag.
+  # Releases before 0.2.0 lack the flag. So it has no effect while imageDigest is set, or an imageTag that is not a
+  # version from 0.2.0 up to that of the chart.
   balanceConnections: true
   # Image of the API servers. With one of these, image.digest is not used.
   imageTag: ""

@@ -2,6 +2,7 @@
 
 use super::cli::{self, ALL_VALUES, find, template};
 use super::pods::{Pod, template_of};
+use crate::releases::fixture;
 use pintle_meta::{Object, Value};
 
 const APISERVER: (&str, &str) = ("Deployment", "pintle-apiserver");
@@ -92,6 +93,9 @@ async fn earlier_release_gets_no_flag_to_balance_connections() {
     for (values, expected) in [
         ("--set=image.tag=0.2.0", true),
         ("--set=image.tag=0.1.0", false),
+        ("--set=apiserver.imageTag=0.2.0", true),
+        ("--set=apiserver.imageTag=0.1.0", false),
+        ("--set=apiserver.imageTag=999.0.0", false),
         ("--set=apiserver.imageTag=old", false),
         ("--set=apiserver.balanceConnections=false", false),
     ] {
@@ -101,6 +105,25 @@ async fn earlier_release_gets_no_flag_to_balance_connections() {
             expected,
             "{values}"
         );
+    }
+}
+
+/// During an upgrade, the new chart runs the API servers of the earlier release.
+#[tokio::test]
+async fn earlier_release_has_all_flags_that_it_gets() {
+    if !cli::is_installed().await {
+        return;
+    }
+
+    for (commit, version) in [("f0955a3", "0.1.0"), ("77a1644", "0.2.0")] {
+        let commands = std::fs::read_to_string(fixture(commit, "commands.txt")).unwrap();
+        let objects = template(&[&format!("--set=apiserver.imageTag={version}")]).await;
+
+        let arguments = container(&objects, APISERVER).texts_at(&["args"]);
+        for argument in arguments.filter(|argument| argument.starts_with("--")) {
+            let flag = argument.split('=').next().unwrap();
+            assert!(commands.contains(&format!("pintle apiserver {flag}\n")), "{version} lacks {flag}");
+        }
     }
 }
 
