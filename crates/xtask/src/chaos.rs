@@ -14,9 +14,8 @@ use std::process::Command;
 const SHORT_MODES: [&[&str]; 4] =
     [&["--apiservers=2"], &["--apiservers=2"], &["--apiservers=2", "--encryption"], &["--embedded"]];
 
-/// The last release, by its commit, and its cluster version.
-const EARLIER_RELEASE: &str = "f0955a3";
-const EARLIER_CLUSTER_VERSION: &str = "2";
+/// The last releases by their commits, each with its cluster version. Only an upgrade from the first raises the version.
+const EARLIER_RELEASES: [(&str, &str); 2] = [("f0955a3", "2"), ("77a1644", "3")];
 
 /// Runs the programs that are built, for a few faults.
 pub(crate) fn run_briefly() -> Outcome {
@@ -46,12 +45,14 @@ pub(crate) fn run_with_small_disks(server: &Path, minutes: &str) -> Outcome {
     program::run(control_plane(server, minutes).args(["--small-disks", "--embedded"]))
 }
 
-/// The same for an upgrade from the last release, and the way back.
+/// The same for an upgrade from each of the last releases, and the way back.
 pub(crate) fn run_with_upgrade(server: &Path, minutes: &str) -> Outcome {
-    let mut command = control_plane(server, minutes);
-    command.args(["--max-cluster-version", EARLIER_CLUSTER_VERSION]);
-
-    program::run(command.arg("--upgrade-from").arg(earlier_program()?))
+    for (release, cluster_version) in EARLIER_RELEASES {
+        let mut command = control_plane(server, minutes);
+        command.args(["--max-cluster-version", cluster_version]);
+        program::run(command.arg("--upgrade-from").arg(earlier_program(release)?))?;
+    }
+    Ok(())
 }
 
 fn control_plane(server: &Path, minutes: &str) -> Command {
@@ -60,8 +61,8 @@ fn control_plane(server: &Path, minutes: &str) -> Command {
     command
 }
 
-/// The program of the last release, from where the tests take it.
-fn earlier_program() -> Result<PathBuf, Failure> {
+/// The program of a release, from where the tests take it.
+fn earlier_program(release: &str) -> Result<PathBuf, Failure> {
     let provided = path_in_variable(RELEASES);
     let is_provided = provided.is_some();
     let releases = match provided {
@@ -69,17 +70,17 @@ fn earlier_program() -> Result<PathBuf, Failure> {
         None => program::built("../releases")?,
     };
 
-    if !is_provided && find(&releases, EARLIER_RELEASE).is_none() {
-        // In a long run, this test builds the program.
+    if !is_provided && find(&releases, release).is_none() {
+        // In a long run, these tests build the programs.
         let mut test = cargo(&["tests", "--test", "operations", "storage::upgrade"]);
         program::run(test.env("PINTLE_LONG_TESTS", "1"))?;
     }
-    let Some(found) = find(&releases, EARLIER_RELEASE) else {
-        let missing = releases.join(EARLIER_RELEASE).join("pintle");
+    let Some(found) = find(&releases, release) else {
+        let missing = releases.join(release).join("pintle");
         return Err(Failure::Missing(format!("{}; set {RELEASES}, or fetch its commit", missing.display())));
     };
 
-    let unpacked = program::built(&format!("pintle-{EARLIER_RELEASE}"))?;
+    let unpacked = program::built(&format!("pintle-{release}"))?;
     unpack(&found, &unpacked).map_err(|error| Failure::file(&found, error))?;
     Ok(unpacked)
 }

@@ -7,16 +7,24 @@ use crate::files;
 use crate::progress::step;
 use pintle_tests::{Directory, manual};
 
-const EARLIER_COMMIT: &str = "f0955a3";
-const EARLIER_VERSION: &str = "0.1.0";
+/// The release from which the chart is upgraded.
+#[derive(Clone, Copy)]
+pub(super) struct Earlier {
+    commit: &'static str,
+    version: &'static str,
+}
+
+pub(super) const LAST_RELEASE: Earlier = Earlier { commit: "77a1644", version: "0.2.0" };
+/// Its upgrade also raises the cluster version.
+pub(super) const FIRST_VERSION: Earlier = Earlier { commit: "f0955a3", version: "0.1.0" };
 
 /// The default numbers of replicas.
 const MEMBERS: usize = 3;
 const APISERVERS: usize = 2;
 
-pub(super) async fn run(cluster: &Cluster) {
+pub(super) async fn run(cluster: &Cluster, earlier: Earlier) {
     let gateway = &cluster.gateway;
-    import_earlier_release(cluster).await;
+    import_earlier_release(cluster, earlier).await;
     let old = gateway.run("/shared/earlier/pintle version").await;
     let new = gateway.run("/opt/pintle/pintle version").await;
     assert_ne!(old, new, "--binary is the earlier release");
@@ -29,7 +37,7 @@ pub(super) async fn run(cluster: &Cluster) {
     step("Upgrading the storage");
     let commands = manual::commands(PAGE, "Upgrade");
     let (upgrade_apiservers, upgrade_storage) = commands.split_last().unwrap();
-    release.run(&manual::replace(&upgrade_storage.join("\n"), "OLD", EARLIER_VERSION)).await;
+    release.run(&manual::replace(&upgrade_storage.join("\n"), "OLD", earlier.version)).await;
     assert_eq!(versions(&release, "storage", MEMBERS).await, [new.as_str(); MEMBERS]);
     assert_eq!(versions(&release, "apiserver", APISERVERS).await, [old.as_str(); APISERVERS]);
     assert_eq!(release.read().await, "before");
@@ -47,22 +55,23 @@ pub(super) async fn run(cluster: &Cluster) {
 }
 
 /// Puts its program and chart into `/shared/earlier`, and its image on all nodes.
-async fn import_earlier_release(cluster: &Cluster) {
-    step(&format!("Importing the release {EARLIER_COMMIT}"));
+async fn import_earlier_release(cluster: &Cluster, earlier: Earlier) {
+    let Earlier { commit, version } = earlier;
+    step(&format!("Importing the release {commit}"));
     let directory = Directory::on_disk();
-    let binary = pintle_tests::released(EARLIER_COMMIT, &directory)
-        .unwrap_or_else(|| panic!("set PINTLE_RELEASES, or PINTLE_LONG_TESTS=1 to build {EARLIER_COMMIT}"));
+    let binary = pintle_tests::released(commit, &directory)
+        .unwrap_or_else(|| panic!("set PINTLE_RELEASES, or PINTLE_LONG_TESTS=1 to build {commit}"));
 
     let output = files::shared().join("earlier");
     files::build_image(&binary, "earlier", &output).await.unwrap_or_else(|error| panic!("{error}"));
-    files::export_chart(EARLIER_COMMIT, &output).await.unwrap_or_else(|error| panic!("{error}"));
+    files::export_chart(commit, &output).await.unwrap_or_else(|error| panic!("{error}"));
 
     // Whatever its program, an image gets the tag of this work tree.
     let built = concat!("docker.io/library/earlier:", env!("CARGO_PKG_VERSION"));
     let images = "ctr --namespace k8s.io images";
     for node in &cluster.nodes {
         node.run(&format!("tar --create --directory /shared/earlier/image . | {images} import -")).await;
-        node.run(&format!("{images} tag {built} docker.io/library/pintle:{EARLIER_VERSION}")).await;
+        node.run(&format!("{images} tag {built} docker.io/library/pintle:{version}")).await;
     }
 }
 

@@ -31,8 +31,10 @@ pub(crate) enum Scenario {
     Undelete,
     /// The Helm chart: installation, restarts, backup and restore
     Chart,
-    /// The upgrade of the Helm chart from an earlier release
+    /// The upgrade of the Helm chart from the last release
     ChartUpgrade,
+    /// The same from 0.1.0, which raises the cluster version
+    ChartUpgradeFromFirst,
     /// From empty hosts to a cluster, with Pintle under systemd
     Systemd,
 }
@@ -49,7 +51,7 @@ impl Scenario {
             Scenario::Migration | Scenario::Versions => {
                 Topology { control_planes: 3, workers: 0, implementation: Stock }
             }
-            Scenario::Chart | Scenario::ChartUpgrade => {
+            Scenario::Chart | Scenario::ChartUpgrade | Scenario::ChartUpgradeFromFirst => {
                 Topology { control_planes: 1, workers: 2, implementation: Pintle }
             }
             Scenario::Systemd => Topology { control_planes: 1, workers: 1, implementation: Pintle },
@@ -71,7 +73,10 @@ impl Scenario {
             Scenario::Restore => restore::run(cluster).await,
             Scenario::Undelete => undelete::run(cluster).await,
             Scenario::Chart => chart::run(cluster).await,
-            Scenario::ChartUpgrade => chart_upgrade::run(cluster).await,
+            Scenario::ChartUpgrade => chart_upgrade::run(cluster, chart_upgrade::LAST_RELEASE).await,
+            Scenario::ChartUpgradeFromFirst => {
+                chart_upgrade::run(cluster, chart_upgrade::FIRST_VERSION).await
+            }
             Scenario::Systemd => systemd::run(cluster).await,
         }
     }

@@ -14,8 +14,14 @@ const TEST_KEY: &str = "test-key";
 
 // The plugin has to respond while this thread waits for the server to listen.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn values_that_f0955a3_encrypted_are_read() {
-    let entries = parse(&std::fs::read(fixture("f0955a3", "encrypted.json")).unwrap()).unwrap();
+async fn values_that_releases_encrypted_are_read() {
+    for release in ["f0955a3", "77a1644"] {
+        assert_values_are_read(release).await;
+    }
+}
+
+async fn assert_values_are_read(release: &str) {
+    let entries = parse(&std::fs::read(fixture(release, "encrypted.json")).unwrap()).unwrap();
     let entries = entries.as_list().unwrap();
     let names: Vec<&str> = entries.iter().map(|entry| entry["object"].name()).collect();
     assert_eq!(names, ["aescbc", "aesgcm", "secretbox", "kms"]);
@@ -41,6 +47,6 @@ async fn values_that_f0955a3_encrypted_are_read() {
         let written = &entry["object"];
         let mut read = api.ok("GET", &format!("{SECRETS}/{}", written.name()), "").await;
         read.remove_meta("resourceVersion");
-        assert_eq!(read, *written);
+        assert_eq!(read, *written, "{release}");
     }
 }

@@ -1,6 +1,6 @@
 //! The data directory that a killed `pintle dev` of an earlier release has left still opens, with all its objects.
 
-use super::{fixture, releases};
+use super::{extract, fixture, releases};
 use flate2::read::GzDecoder;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut, Value};
@@ -60,8 +60,7 @@ async fn all_objects_read_back_unchanged() {
 
 fn unpack(release: &str) -> Directory {
     let directory = Directory::new();
-    let archive = File::open(fixture(release, "directory.tar.gz")).unwrap();
-    tar::Archive::new(GzDecoder::new(archive)).unpack(directory.path()).unwrap();
+    extract(&fixture(release, "directory.tar.gz"), &directory);
     directory
 }
 

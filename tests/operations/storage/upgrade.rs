@@ -1,4 +1,4 @@
-//! Upgrade of a storage cluster from the first release: leases, and the cluster version. `tests/api/watches`
+//! Upgrade of a storage cluster from earlier releases: leases, and the cluster version. `tests/api/watches`
 //! has the upgrade of a whole cluster under load.
 
 use crate::support::{all_keys, json_output};
@@ -12,7 +12,11 @@ use std::process::Command;
 use std::time::Duration;
 
 async fn put(plan: &Plan, key: String) {
-    let txn = Txn::new().then(Op::put(key, vec![7_u8; 1000]));
+    put_value(plan, key, &[7; 1000]).await;
+}
+
+async fn put_value(plan: &Plan, key: String, value: &[u8]) {
+    let txn = Txn::new().then(Op::put(key, value.to_vec()));
     // While a member restarts, its clients use another one; a new leader may have to be elected.
     while let Err(error) = plan.storage().txn(txn.clone()).await {
         assert!(matches!(error, Error::NotApplied(_) | Error::Unknown(_)), "{error}");
@@ -95,7 +99,7 @@ async fn a_limit_of_the_cluster_version_permits_a_downgrade() {
     assert_eq!(all_keys(&plan.storage()).await.len(), 3);
 }
 
-/// Log, snapshots and state database stay readable for the last release until the cluster version rises.
+/// Log, snapshots and state database stay readable for release 0.1.0 until the cluster version rises.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn data_is_compressed_only_when_the_way_back_is_given_up() {
     let directory = Directory::new();
@@ -136,7 +140,38 @@ async fn data_is_compressed_only_when_the_way_back_is_given_up() {
     assert!(!member.log().contains("set aside"), "{}", member.log());
 }
 
-/// Waits until the only member reports this cluster version, and this limit.
+/// Release 0.2.0 has cluster version 3. Each of the two programs reads the compressed files and log entries of the other.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn members_of_version_3_are_upgraded_and_downgraded() {
+    let directory = Directory::new();
+    let Some(old) = released("77a1644", &directory) else { return };
+    let plan = Plan::new(3, "version-3");
+    let cluster = plan.initial_cluster();
+    let flags = ["--initial-cluster", &cluster, "--max-cluster-version=3"];
+    let data = |index: usize| directory.path().join(index.to_string());
+    let start = |program: &Path, index| plan.start_program(program, index, &data(index), &flags);
+
+    let mut members: Vec<Option<Process>> = (0..3).map(|index| Some(start(&old, index))).collect();
+    wait_for_versions(&plan, 3, 3).await;
+
+    let steps = [(0, pintle()), (1, pintle()), (2, pintle()), (0, old.as_path())];
+    for (step, (index, program)) in steps.into_iter().enumerate() {
+        members[index].take().unwrap().stop().await;
+        // Only long log entries are compressed.
+        put_value(&plan, format!("without-{step}"), &vec![7; 64 << 10]).await;
+        members[index] = Some(start(program, index));
+        plan.healthy().await;
+
+        let log = members[index].as_ref().unwrap().log();
+        assert!(!log.contains("set aside"), "{log}");
+    }
+
+    assert_eq!(all_keys(&plan.storage()).await.len(), steps.len());
+    // It fails if the members have different hashes.
+    plan.ctl("endpoint hashkv").await.assert_success();
+}
+
+/// Waits until the first member reports this cluster version, and this limit.
 async fn wait_for_versions(plan: &Plan, in_use: u32, max: u32) {
     plan.healthy().await;
     eventually!({
