@@ -89,4 +89,4 @@ jobs:
       # The runner's own pages have 4 KiB.
       - name: Check that jemalloc is built for pages of 64 KiB
         run: |
-          _RJEM_MALLOC_CONF=stats_print:true target/release/pintle version 2>&1 | grep -x 'Page size: 65536'
+          _RJEM_MALLOC_CONF=stats_print:true target/dist/pintle version 2>&1 | grep -x 'Page size: 65536'

@@ -1,4 +1,4 @@
-//! Release builds of the packaged programs. Each function returns the path of what it has built.
+//! Builds of the packaged programs, with the cargo profile `dist`. Each function returns the path of what it has built.
 
 use crate::Outcome;
 use crate::failure::Failure;
@@ -7,16 +7,19 @@ use crate::program::{self, cargo};
 use std::path::{Path, PathBuf, absolute};
 use std::process::Command;
 
-/// Directory of the builds for and with a profile. Elsewhere they would replace the plain build.
+/// Cargo profile of packages, and the name of its directory in `target`. It takes much longer to build than `release`.
+const CARGO_PROFILE: &str = "dist";
+
+/// Directory of the builds for and with a recorded profile. Elsewhere they would replace the plain build.
 const BUILD_DIRECTORY: &str = "target/profile-guided";
 
-/// Builds the server as `cargo build --release` does.
+/// Builds the server without a recorded profile.
 ///
 /// # Errors
 /// If the build fails.
 pub(super) fn server() -> Result<PathBuf, Failure> {
-    program::run(&mut cargo(&["build", "--release", "--locked", "--package", "pintle"]))?;
-    Ok(release_directory()?.join("pintle"))
+    program::run(&mut cargo_build(&["pintle"]))?;
+    Ok(output_directory()?.join("pintle"))
 }
 
 /// Builds tools without the server, so that they add no features to its dependencies. Returns their directory.
@@ -24,16 +27,21 @@ pub(super) fn server() -> Result<PathBuf, Failure> {
 /// # Errors
 /// If the build fails.
 pub(super) fn tools(names: &[&str]) -> Result<PathBuf, Failure> {
-    let mut build = cargo(&["build", "--release", "--locked"]);
-    build.args(["--package", "pintle-chaos", "--package", "pintle-benches"]);
+    let mut build = cargo_build(&["pintle-chaos", "pintle-benches"]);
     program::run(build.args(names.iter().flat_map(|name| ["--bin", name])))?;
 
-    release_directory()
+    output_directory()
 }
 
-fn release_directory() -> Result<PathBuf, Failure> {
+fn cargo_build(packages: &[&str]) -> Command {
+    let mut build = cargo(&["build", "--profile", CARGO_PROFILE, "--locked"]);
+    build.args(packages.iter().flat_map(|name| ["--package", name]));
+    build
+}
+
+fn output_directory() -> Result<PathBuf, Failure> {
     // This program is in `target/debug`, or in the directory of another profile.
-    program::built("../release")
+    program::built(&format!("../{CARGO_PROFILE}"))
 }
 
 /// Builds a server that counts its branches, and writes the counts when it exits.
@@ -64,13 +72,13 @@ fn server_with_flag(rustc_flag: &str) -> Result<PathBuf, Failure> {
     let host = rustc_print("host-tuple")?;
     check_environment(&host)?;
 
-    let mut build = cargo(&["build", "--release", "--locked", "--package", "pintle"]);
+    let mut build = cargo_build(&["pintle"]);
     // With an explicit target, build scripts and macros don't get the flag.
     build.args(["--target", &host, "--target-dir", BUILD_DIRECTORY]);
     build.args(["--config", &format!("build.rustflags=[{rustc_flag:?}]")]);
     program::run(&mut build)?;
 
-    let server = Path::new(BUILD_DIRECTORY).join(host).join("release/pintle");
+    let server = Path::new(BUILD_DIRECTORY).join(host).join(CARGO_PROFILE).join("pintle");
     absolute(&server).map_err(|error| Failure::file(&server, error))
 }
 

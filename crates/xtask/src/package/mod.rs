@@ -32,7 +32,7 @@ use std::path::{Path, PathBuf};
 /// Flags of `cargo xtask image`, `package` and `release`.
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// Server program to package; a release build of this work tree if not set
+    /// Server program to package; a build of this work tree with the cargo profile `dist` if not set
     #[arg(long, value_name = "FILE")]
     binary: Option<PathBuf>,
     /// Optimize the server for this profile of `cargo xtask profile`

@@ -28,7 +28,7 @@ pub(crate) struct Args {
     /// LLVM's tool for profiles, in the version that `rustc -vV` names; by default rustup's
     #[arg(long, value_name = "FILE")]
     llvm_profdata: Option<PathBuf>,
-    /// Load generator; a release build of this work tree if not set
+    /// Load generator; a build of this work tree with the cargo profile `dist` if not set
     #[arg(long, value_name = "FILE")]
     pintle_load: Option<PathBuf>,
 }
