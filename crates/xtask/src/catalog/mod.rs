@@ -5,14 +5,13 @@
 //! api/discovery, pkg/registry > resources/ --> data/resources.facts
 //! api/openapi-spec -----------> openapi.rs --> data/openapi.facts
 //! pkg/features ---------------> gates.rs ----> data/gates.facts
-//! vendor/.../gnostic-models --> gnostic.rs --> data/gnostic.facts of the crate schema
+//! vendor/.../gnostic-models --> proto.rs ----> data/gnostic.facts of the crate schema
 //! kube-apiserver -------------> server/ -----> data/bootstrap.facts, data/flags.facts of the crate pintle
 //! ```
 //! What can't be derived is in `data/input/`. Input that the generator does not understand is an error.
 
 mod checksums;
 mod gates;
-mod gnostic;
 mod input;
 mod merged;
 mod openapi;
@@ -110,7 +109,7 @@ fn from_source(checkouts: &[Checkout], repository: &Path) -> Result<Files, Failu
     files.insert(data.join("resources.facts"), resources::make(&releases, repository)?);
     files.insert(data.join("openapi.facts"), openapi::make(&releases));
     files.insert(data.join(gates::FILE), gates::make(newest)?);
-    files.insert(PathBuf::from(GNOSTIC), gnostic::make(newest)?);
+    files.insert(PathBuf::from(GNOSTIC), proto::gnostic_table(newest)?);
 
     let versions: Vec<String> = releases.iter().map(|release| release.version.to_string()).collect();
     let versions = versions.join(" and ");

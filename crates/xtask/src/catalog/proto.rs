@@ -1,17 +1,19 @@
-//! Messages of a `.proto` file as generators print it: one statement per line, and no nested messages.
+//! Messages of a `.proto` file as generators print it: one statement per line, and no nested messages. The table of the
+//! protobuf messages of OpenAPI documents is made of them.
 
 use super::input;
 use crate::failure::Failure;
-use std::collections::BTreeMap;
+use crate::go::Checkout;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// Field of a message.
 pub(super) struct Field {
-    pub(super) name: String,
-    pub(super) number: u32,
-    pub(super) ty: String,
-    pub(super) is_repeated: bool,
-    pub(super) is_in_oneof: bool,
+    name: String,
+    number: u32,
+    ty: String,
+    is_repeated: bool,
+    is_in_oneof: bool,
 }
 
 /// Fields by the name of their message.
@@ -49,4 +51,42 @@ pub(super) fn messages(path: &Path) -> Result<BTreeMap<String, Vec<Field>>, Fail
         }
     }
     Ok(messages.into_iter().collect())
+}
+
+/// Module with the `.proto` files of OpenAPI documents, in the checkout.
+const GNOSTIC_MODULE: &str = "vendor/github.com/google/gnostic-models";
+
+/// Generates the table of the messages that an OpenAPI document can contain, with one line for each:
+/// `VERSION MESSAGE FIELD=NUMBER:TYPE...`; `*TYPE` is repeated, `|FIELD` is part of a oneof.
+pub(super) fn gnostic_table(checkout: &Checkout) -> Result<String, Failure> {
+    let mut text = String::new();
+    for version in ["v2", "v3"] {
+        let path = checkout.root().join(format!("{GNOSTIC_MODULE}/openapi{version}/OpenAPI{version}.proto"));
+        let messages = messages(&path)?;
+        if !messages.contains_key("Document") {
+            return Err(Failure::file(&path, "has no message Document"));
+        }
+
+        let mut wanted = BTreeSet::new();
+        let mut pending = vec!["Document"];
+        while let Some(name) = pending.pop() {
+            if let Some(fields) = messages.get(name)
+                && wanted.insert(name)
+            {
+                pending.extend(fields.iter().map(|field| field.ty.as_str()));
+            }
+        }
+
+        for name in wanted {
+            let fields: String = messages[name].iter().map(field_word).collect();
+            text.push_str(&format!("{version} {name}{fields}\n"));
+        }
+    }
+    Ok(text)
+}
+
+fn field_word(field: &Field) -> String {
+    let choice = if field.is_in_oneof { "|" } else { "" };
+    let repeated = if field.is_repeated { "*" } else { "" };
+    format!(" {choice}{}={}:{repeated}{}", field.name, field.number, field.ty)
 }

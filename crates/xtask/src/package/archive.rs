@@ -1,7 +1,6 @@
 //! Release archive for systems without a package: programs, deployment files, the Helm chart and documentation.
 
-use super::compress::gzip;
-use super::file_tree::FileTree;
+use super::file_tree::{FileTree, gzip};
 use super::image::ALIASES;
 use super::release::Release;
 use crate::failure::Failure;

@@ -1,7 +1,6 @@
 //! Debian package: an `ar` archive with the control files and the files to install.
 
-use super::compress::gzip;
-use super::file_tree::FileTree;
+use super::file_tree::{FileTree, gzip};
 use super::release::{Program, Release};
 use crate::failure::Failure;
 use crate::file::read;

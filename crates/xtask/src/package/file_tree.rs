@@ -1,8 +1,10 @@
-//! Files of a package in memory: sorted, with fixed times and owners.
+//! Files of a package in memory: sorted, with fixed times and owners. They are packed with tar and gzip.
 
 use crate::Outcome;
 use crate::file::write;
+use flate2::{Compression, GzBuilder};
 use std::collections::BTreeMap;
+use std::io::Write;
 use std::path::Path;
 use tar::{Builder, EntryType, Header};
 
@@ -108,6 +110,17 @@ impl FileTree {
 fn copy(path: &str, field: &mut [u8; 100]) {
     assert!(path.len() <= field.len(), "{path} is too long for a package");
     field[..path.len()].copy_from_slice(path.as_bytes());
+}
+
+/// Size in bytes above which the best compression takes too long: for the program it saves 1 %.
+const LARGE: usize = 1 << 20;
+
+/// Compresses with gzip. The result contains neither a time nor a file name.
+pub(super) fn gzip(content: &[u8]) -> Vec<u8> {
+    let level = if content.len() > LARGE { Compression::default() } else { Compression::best() };
+    let mut encoder = GzBuilder::new().write(Vec::new(), level);
+    let written = encoder.write_all(content).and_then(|()| encoder.finish());
+    written.expect("writing to memory does not fail")
 }
 
 #[cfg(test)]

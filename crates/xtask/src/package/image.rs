@@ -1,12 +1,10 @@
 //! Container image without a base image: the programs, their libraries, and the files that they need from a system.
 
-use super::certificates::{self, Authorities};
-use super::compress::gzip;
-use super::contents::system;
-use super::file_tree::FileTree;
+use super::file_tree::{FileTree, gzip};
 use super::release::Release;
+use super::system;
 use crate::failure::Failure;
-use crate::file::{read, sha256};
+use crate::file::{entries, read, sha256};
 use pintle_meta::value::to_json;
 use pintle_meta::{KubernetesVersion, Value};
 use std::path::Path;
@@ -118,7 +116,7 @@ fn root(release: &Release, authorities: Authorities) -> Result<FileTree, Failure
     for alias in ALIASES {
         root.link(&format!("usr/bin/{alias}"), "pintle");
     }
-    root.file(certificates::BUNDLE.trim_start_matches('/'), 0o644, authorities.bundle()?);
+    root.file(BUNDLE.trim_start_matches('/'), 0o644, authorities.bundle()?);
 
     release.add_licenses(&mut root, "usr/share/doc/pintle/");
     system::add_licenses(&mut root, &release.system_packages)?;
@@ -190,6 +188,42 @@ fn qualified(tag: &str) -> String {
         Some((host, _)) if host.contains(['.', ':']) || host == "localhost" => tag.to_owned(),
         Some(_) => format!("docker.io/{tag}"),
     }
+}
+
+/// Path of the CA bundle on this machine, and in the image.
+const BUNDLE: &str = "/etc/ssl/certs/ca-certificates.crt";
+/// Certificates of the package ca-certificates.
+const MOZILLA: &str = "/usr/share/ca-certificates/mozilla";
+
+/// Whom the image trusts when it verifies public servers, such as OpenID Connect issuers.
+#[derive(Clone, Copy)]
+pub(super) enum Authorities {
+    /// Those that this machine trusts, including private ones.
+    OfMachine,
+    /// Only Mozilla's list, for an image that others run.
+    Public,
+}
+
+impl Authorities {
+    /// The certificates, in PEM.
+    ///
+    /// # Errors
+    /// If they can't be read.
+    fn bundle(self) -> Result<Vec<u8>, Failure> {
+        match self {
+            Authorities::OfMachine => read(Path::new(BUNDLE)),
+            Authorities::Public => public_bundle(),
+        }
+    }
+}
+
+fn public_bundle() -> Result<Vec<u8>, Failure> {
+    let mut bundle = Vec::new();
+    for file in entries(Path::new(MOZILLA))? {
+        bundle.extend(read(&file)?.trim_ascii_end());
+        bundle.push(b'\n');
+    }
+    Ok(bundle)
 }
 
 #[cfg(test)]

@@ -1,30 +1,29 @@
 //! `cargo xtask package`, `release` and `image`: what users install.
 //!
 //! ```text
-//! programs, deploy/, docs/, helm/ -> FileTree --> archive    pintle-VERSION-linux-amd64.tar.gz
-//! contents: their licences ---------/ |       |-> debian     pintle_VERSION_amd64.deb
-//! libraries, certificates ------------/       '-> image      OCI image layout, as a directory or as a .tar
+//! programs, deploy/, docs/, helm/ ---> FileTree --> archive    pintle-VERSION-linux-amd64.tar.gz
+//! crates, Rust -> licenses ------------/ |      |-> debian     pintle_VERSION_amd64.deb
+//! system: libraries, certificates -------/      '-> image      OCI image layout, as a directory or as a .tar
+//! crates, Rust, system ---------------------------> bill       bill of materials in CycloneDX
 //! ```
 //! The same programs, sources, toolchain, system packages, time and maintainer give the same bytes.
 
 mod archive;
+mod bill;
 mod build;
-mod certificates;
-mod checks;
-mod compress;
-mod contents;
+mod crates;
 mod debian;
 mod file_tree;
 mod image;
-mod libraries;
-mod maintainer;
+mod licenses;
 pub(crate) mod profile;
 mod release;
+mod system;
 
 use crate::Outcome;
 use crate::failure::Failure;
 use crate::file::{read, sha256, write};
-use certificates::Authorities;
+use image::Authorities;
 use release::Release;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -77,16 +76,16 @@ pub(crate) fn all(args: &Args) -> Outcome {
 /// Like [`all`], for packages that will be published.
 ///
 /// # Errors
-/// Also if one of the [`checks`] fails.
+/// Also if the packages would not come from one commit, or would not tell which.
 pub(crate) fn release(args: &Args) -> Outcome {
     // First, so that a mistake is reported before the long build.
-    let commit = checks::sources()?;
+    let commit = release::check_sources()?;
 
     let release = Release::load(args)?;
-    checks::programs(&release, &commit)?;
+    release::check_programs(&release, &commit)?;
     write_packages(&release, args, Authorities::Public)?;
 
-    println!("next: git tag --annotate {} {commit}", checks::tag());
+    println!("next: git tag --annotate {} {commit}", release::tag());
     Ok(())
 }
 
@@ -97,7 +96,7 @@ fn write_packages(release: &Release, args: &Args, authorities: Authorities) -> O
         (format!("pintle-{version}-linux-{architecture}.tar.gz"), archive::archive(release)?),
         (format!("pintle_{version}_{architecture}.deb"), debian::package(release)?),
         (format!("pintle-{version}-image-{architecture}.tar"), image),
-        (format!("pintle-{version}-linux-{architecture}.cdx.json"), contents::bill::bill(release)),
+        (format!("pintle-{version}-linux-{architecture}.cdx.json"), bill::bill(release)),
     ];
 
     let mut checksums = String::new();

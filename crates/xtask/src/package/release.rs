@@ -1,26 +1,25 @@
-//! The packaged programs, and facts that all packages contain.
+//! The packaged programs, facts that all packages contain, and what `cargo xtask release` checks of them.
 
-use super::contents::crates::{self, Crates};
-use super::contents::licenses;
-use super::contents::system::{self, SystemPackage};
-use super::contents::toolchain::Toolchain;
+use super::crates::{self, Crates};
 use super::file_tree::FileTree;
-use super::libraries::libraries;
-use super::{Args, build, maintainer};
+use super::licenses::{self, Toolchain};
+use super::system::{self, SystemPackage};
+use super::{Args, build};
 use crate::failure::Failure;
 use crate::file::read;
-use crate::{program, version};
+use crate::program::{self, printed};
+use crate::{Outcome, version};
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::env::{self, VarError};
+use std::path::{Path, PathBuf, absolute};
 use std::process::Command;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 /// Programs besides the server, and the packages of the workspace that have them.
-pub(super) const TOOLS: [(&str, &str); 2] =
-    [("pintle-chaos", "pintle-chaos"), ("pintle-load", "pintle-benches")];
+const TOOLS: [(&str, &str); 2] = [("pintle-chaos", "pintle-chaos"), ("pintle-load", "pintle-benches")];
 
-pub(super) const LICENSES_HELP: &str = "help: build them on Debian or Ubuntu, with Rust from rustup";
+const LICENSES_HELP: &str = "help: build them on Debian or Ubuntu, with Rust from rustup";
 
 /// One of the packaged programs.
 pub(super) struct Program {
@@ -52,7 +51,7 @@ pub(super) struct Release {
     /// Where the libraries and the certificates of the image come from.
     pub(super) system_packages: Vec<SystemPackage>,
     /// False if this machine can't provide some. A private cluster can do without them; a release can't.
-    pub(super) has_all_licenses: bool,
+    has_all_licenses: bool,
     /// Licence files by name.
     licenses: Vec<(&'static str, Vec<u8>)>,
 }
@@ -64,7 +63,7 @@ impl Release {
     /// If the build fails, a file can't be read, the time is invalid, or a licence is unknown.
     pub(super) fn load(args: &Args) -> Result<Release, Failure> {
         // First, so that a mistake is reported before the long build.
-        let maintainer = maintainer::from_environment()?;
+        let maintainer = maintainer_from_environment()?;
         let time = time()?;
         let toolchain = Toolchain::find()?;
         let has_all_licenses = toolchain.has_licenses() && system::has_dpkg();
@@ -80,14 +79,14 @@ impl Release {
 
         let mut shared = BTreeSet::new();
         for program in &programs {
-            shared.extend(libraries(&program.path)?);
+            shared.extend(system::libraries(&program.path)?);
         }
         let system_packages = system::packages(&shared)?;
 
         Ok(Release {
             programs,
             version: version::CURRENT,
-            architecture: match std::env::consts::ARCH {
+            architecture: match env::consts::ARCH {
                 "x86_64" => "amd64",
                 "aarch64" => "arm64",
                 other => other,
@@ -162,7 +161,7 @@ impl Program {
 
 /// `SOURCE_DATE_EPOCH` (reproducible-builds.org), or the time of the last commit.
 fn time() -> Result<u64, Failure> {
-    let text = match std::env::var("SOURCE_DATE_EPOCH") {
+    let text = match env::var("SOURCE_DATE_EPOCH") {
         Ok(text) => text,
         Err(_) => {
             let commit = program::output(Command::new("git").args(["log", "-1", "--format=%ct"]))?;
@@ -172,4 +171,126 @@ fn time() -> Result<u64, Failure> {
 
     let help = "set SOURCE_DATE_EPOCH to the time of the release in seconds since 1970";
     text.parse().map_err(|_| Failure::Found(format!("this is no git repository: {help}")))
+}
+
+const UNKNOWN_NAME: &str = "Unknown packager";
+/// Debian requires an address. Nobody can have one in `.invalid` (RFC 2606).
+const UNKNOWN_ADDRESS: &str = "unknown@packager.invalid";
+
+/// `NAME <ADDRESS>`, from `DEBFULLNAME` and `DEBEMAIL`, which Debian's own tools read too.
+///
+/// # Errors
+/// If a value does not fit into that form.
+fn maintainer_from_environment() -> Result<String, Failure> {
+    maintainer(&variable("DEBFULLNAME")?, &variable("DEBEMAIL")?)
+}
+
+/// Empty if it is not set.
+fn variable(name: &str) -> Result<String, Failure> {
+    match env::var(name) {
+        Ok(value) => Ok(value),
+        Err(VarError::NotPresent) => Ok(String::new()),
+        Err(VarError::NotUnicode(_)) => Err(Failure::Found(format!("{name} is not UTF-8"))),
+    }
+}
+
+/// As for dch(1), `email` may be `NAME <ADDRESS>`, and `full_name` replaces that name.
+fn maintainer(full_name: &str, email: &str) -> Result<String, Failure> {
+    let bracketed = email.strip_suffix('>').and_then(|rest| rest.split_once('<'));
+    let (name_in_email, address) = bracketed.unwrap_or(("", email));
+
+    let names = [full_name.trim(), name_in_email.trim()];
+    let name = names.into_iter().find(|name| !name.is_empty()).unwrap_or(UNKNOWN_NAME);
+    let address = if address.is_empty() { UNKNOWN_ADDRESS } else { address };
+
+    let is_reserved = |character: char| character.is_control() || matches!(character, '<' | '>');
+    if name.contains(is_reserved) || address.contains(is_reserved) || !address.contains('@') {
+        return Err(Failure::Found(format!(
+            "{name:?} with the address {address:?} is no valid maintainer: check DEBFULLNAME and DEBEMAIL"
+        )));
+    }
+    Ok(format!("{name} <{address}>"))
+}
+
+/// Checks the work tree, and returns its commit.
+///
+/// # Errors
+/// If versions differ, the changelog or a commit is missing, or the version was released from another commit.
+pub(super) fn check_sources() -> Result<String, Failure> {
+    let commit = git(&["rev-parse", "HEAD"])?;
+    version::check(Path::new(""))?;
+    version::check_changelog()?;
+
+    // The archive would also contain untracked files.
+    let changes = git(&["status", "--porcelain", "--untracked-files=normal"])?;
+    if !changes.is_empty() {
+        let reason = format!("the work tree has changes:\n{changes}\nhelp: commit or remove them");
+        return Err(Failure::Found(reason));
+    }
+
+    let tag = tag();
+    if git(&["tag", "--list", &tag])? != git(&["tag", "--list", &tag, "--points-at", "HEAD"])? {
+        return Err(Failure::Found(format!(
+            "{tag} is the tag of another commit\nhelp: set a new version with `cargo xtask version VERSION`"
+        )));
+    }
+    Ok(commit)
+}
+
+/// Checks that no program and no licence is missing, and that the server was built from this commit without changes.
+///
+/// # Errors
+/// If not.
+pub(super) fn check_programs(release: &Release, commit: &str) -> Outcome {
+    if release.programs.len() <= TOOLS.len() {
+        return Err(Failure::Found("a release needs all programs\nhelp: set --tools".to_owned()));
+    }
+
+    if !release.has_all_licenses {
+        return Err(Failure::Found(format!("a release needs all licences\n{LICENSES_HELP}")));
+    }
+
+    let server = &release.server().path;
+    let server = absolute(server).map_err(|error| Failure::file(server, error))?;
+    let version = printed(Command::new(&server).arg("version"))?;
+    if !version.ends_with(&format!(" commit {commit}")) {
+        let reason = format!("is {version:?}, not a build of the commit {commit}\nhelp: build it again");
+        return Err(Failure::file(&server, reason));
+    }
+    Ok(())
+}
+
+/// Git tag of this version.
+pub(super) fn tag() -> String {
+    format!("v{}", version::CURRENT)
+}
+
+fn git(words: &[&str]) -> Result<String, Failure> {
+    printed(Command::new("git").args(words))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn variables_are_read_as_by_dch() {
+        for (full_name, email, expected) in [
+            ("", "", "Unknown packager <unknown@packager.invalid>"),
+            ("Team", "team@example.com", "Team <team@example.com>"),
+            ("", "Team <team@example.com>", "Team <team@example.com>"),
+            ("Other", "Team <team@example.com>", "Other <team@example.com>"),
+        ] {
+            assert_eq!(maintainer(full_name, email).unwrap(), expected);
+        }
+    }
+
+    #[test]
+    fn values_that_would_damage_the_control_file_are_rejected() {
+        for (full_name, email) in [("Team\nEssential: yes", ""), ("Team", "team"), ("", "<team@example.com")]
+        {
+            let error = maintainer(full_name, email).unwrap_err().to_string();
+            assert!(error.ends_with("check DEBFULLNAME and DEBEMAIL"), "{error}");
+        }
+    }
 }

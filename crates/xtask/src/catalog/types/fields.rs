@@ -1,8 +1,7 @@
 //! Lines of one struct, from the tags and markers of its fields. `load/types.rs` of the crate catalog has the grammar.
 
-use super::enums::Enums;
 use super::names::{derived_go_type, go_type, reference, special_word};
-use super::packages::ApiPackage;
+use super::packages::{ApiPackage, Enums};
 use crate::Outcome;
 use crate::catalog::input::Line;
 use crate::catalog::{capitalized, proto};

@@ -1,7 +1,6 @@
 //! Struct types: one file for each Go package, one for the removed versions of stored kinds, and the list of kinds
 //! that are only decoded.
 
-mod enums;
 mod fields;
 mod names;
 mod packages;

@@ -1,9 +1,9 @@
 //! Software bill of materials, in the JSON form of CycloneDX 1.6.
 
 use super::crates::Crate;
+use super::licenses::{RUST_LICENSE, Toolchain};
+use super::release::Release;
 use super::system::SystemPackage;
-use super::toolchain::{self, Toolchain};
-use crate::package::release::Release;
 use pintle_meta::Value;
 use pintle_meta::value::to_pretty_json;
 
@@ -12,7 +12,7 @@ const RELEASE: &str = "release";
 const STANDARD_LIBRARY: &str = "rust-std";
 
 /// One bill for all packages of the release.
-pub(in crate::package) fn bill(release: &Release) -> Vec<u8> {
+pub(super) fn bill(release: &Release) -> Vec<u8> {
     let subject = Value::from([
         ("bom-ref", Value::from(RELEASE)),
         ("type", "application".into()),
@@ -69,7 +69,7 @@ fn of_toolchain(toolchain: &Toolchain) -> Value {
         ("type", "library".into()),
         ("name", STANDARD_LIBRARY.into()),
         ("version", toolchain.version.as_str().into()),
-        ("licenses", licenses(toolchain::LICENSE)),
+        ("licenses", licenses(RUST_LICENSE)),
     ])
 }
 

@@ -12,13 +12,13 @@ use std::path::{Path, PathBuf};
 const FEATURES: &str = "--features=jemalloc";
 
 /// Crates by `NAME@VERSION`.
-pub(in crate::package) type Crates = BTreeMap<String, Crate>;
+pub(super) type Crates = BTreeMap<String, Crate>;
 
 /// Direct dependencies of each crate. All are named `NAME@VERSION`.
 type Graph = BTreeMap<String, BTreeSet<String>>;
 
 /// A package of this workspace, or of the registry.
-pub(in crate::package) struct Crate {
+pub(super) struct Crate {
     pub(super) name: String,
     pub(super) version: String,
     /// SPDX expression.
@@ -38,7 +38,7 @@ pub(in crate::package) struct Crate {
 ///
 /// # Errors
 /// If cargo fails, or a crate declares no licence.
-pub(in crate::package) fn of(packages: &[&str], host: &str) -> Result<Crates, Failure> {
+pub(super) fn of(packages: &[&str], host: &str) -> Result<Crates, Failure> {
     // `cargo metadata` would add the features and dependencies of the tests.
     let graph = tree(packages, "normal,build")?;
     let linked = tree(packages, "normal,no-proc-macro")?;

@@ -1,10 +1,10 @@
 //! Packages of this machine, from which the image takes shared libraries and certificates.
 
+use super::file_tree::FileTree;
+use super::read_lossy;
 use crate::Outcome;
 use crate::failure::Failure;
 use crate::file::read;
-use crate::package::file_tree::FileTree;
-use crate::package::read_lossy;
 use crate::program::{self, printed};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -20,7 +20,7 @@ in /usr/share/doc/PACKAGE/copyright. Its distribution publishes the source code.
 ";
 
 /// An installed package of Debian, or of a distribution that is based on it.
-pub(in crate::package) struct SystemPackage {
+pub(super) struct SystemPackage {
     /// `ID` in os-release(5).
     pub(super) distribution: String,
     pub(super) name: String,
@@ -31,7 +31,7 @@ pub(in crate::package) struct SystemPackage {
     pub(super) source_version: String,
 }
 
-pub(in crate::package) fn has_dpkg() -> bool {
+pub(super) fn has_dpkg() -> bool {
     program::exists("dpkg-query", "--version")
 }
 
@@ -39,7 +39,7 @@ pub(in crate::package) fn has_dpkg() -> bool {
 ///
 /// # Errors
 /// If a library belongs to no package, so that its licence is unknown.
-pub(in crate::package) fn packages(libraries: &BTreeSet<PathBuf>) -> Result<Vec<SystemPackage>, Failure> {
+pub(super) fn packages(libraries: &BTreeSet<PathBuf>) -> Result<Vec<SystemPackage>, Failure> {
     if !has_dpkg() {
         return Ok(Vec::new());
     }
@@ -57,7 +57,7 @@ pub(in crate::package) fn packages(libraries: &BTreeSet<PathBuf>) -> Result<Vec<
 ///
 /// # Errors
 /// If a file can't be read.
-pub(in crate::package) fn add_licenses(root: &mut FileTree, packages: &[SystemPackage]) -> Outcome {
+pub(super) fn add_licenses(root: &mut FileTree, packages: &[SystemPackage]) -> Outcome {
     // An empty list would claim that the image has no such files.
     if packages.is_empty() {
         return Ok(());
@@ -136,6 +136,30 @@ fn common_licenses(text: &str) -> BTreeSet<&str> {
     words.filter(|word| Path::new(word).parent() == Some(Path::new(COMMON_LICENSES))).collect()
 }
 
+/// Paths of the libraries and of the dynamic linker, as `ldd` prints them; none if the program is static.
+///
+/// # Errors
+/// If `ldd` can't be started, or a library is missing.
+pub(super) fn libraries(program: &Path) -> Result<Vec<PathBuf>, Failure> {
+    let printed = program::output(Command::new("ldd").arg(program))?;
+    parse_ldd(&String::from_utf8_lossy(&printed.stdout))
+}
+
+/// Parses lines such as `libc.so.6 => /lib/x86_64-linux-gnu/libc.so.6 (0x00007f00)`.
+fn parse_ldd(printed: &str) -> Result<Vec<PathBuf>, Failure> {
+    let mut paths = Vec::new();
+    for line in printed.lines() {
+        if line.contains("not found") {
+            let reason = format!("the program needs a library that is missing: {}", line.trim());
+            return Err(Failure::Found(reason));
+        }
+        if let Some(path) = line.split_whitespace().find(|word| word.starts_with('/')) {
+            paths.push(PathBuf::from(path));
+        }
+    }
+    Ok(paths)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -146,5 +170,17 @@ mod tests {
                     Others are in /usr/share/common-licenses/.";
         let expected = ["/usr/share/common-licenses/GPL", "/usr/share/common-licenses/LGPL-2.1"];
         assert_eq!(common_licenses(text), BTreeSet::from(expected));
+    }
+
+    #[test]
+    fn output_of_ldd_is_parsed() {
+        let printed = "\tlinux-vdso.so.1 (0x00007ffe)\n\tlibc.so.6 => /lib/x86_64-linux-gnu/libc.so.6 (0x00007f00)\n\
+                       \t/lib64/ld-linux-x86-64.so.2 (0x00007f01)\n";
+        let expected = ["/lib/x86_64-linux-gnu/libc.so.6", "/lib64/ld-linux-x86-64.so.2"].map(PathBuf::from);
+        assert_eq!(parse_ldd(printed).unwrap(), expected);
+
+        assert!(parse_ldd("\tstatically linked\n").unwrap().is_empty());
+        let missing = parse_ldd("\tlibz.so.1 => not found\n").unwrap_err().to_string();
+        assert!(missing.ends_with("libz.so.1 => not found"), "{missing}");
     }
 }

@@ -1,14 +1,16 @@
-//! The licence files that each package has.
+//! The licence files that each package has: those of the crates, and those of Rust's standard library.
 
+use super::build::rustc_print;
 use super::crates::{Crate, Crates};
+use super::read_lossy;
 use super::system::COMMON_LICENSES;
-use super::toolchain::Toolchain;
 use crate::failure::Failure;
 use crate::file::read;
-use crate::package::read_lossy;
+use crate::program::printed;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 /// How the names of licence files and of their directories start, in upper case.
 const NAMES: [&str; 6] = ["COPYING", "COPYRIGHT", "LICENCE", "LICENSE", "NOTICE", "UNLICENSE"];
@@ -26,10 +28,7 @@ After the list come the licence files of the crates, and of the C code and the d
 ///
 /// # Errors
 /// If a file can't be read, or no text is found for the licence of a crate.
-pub(in crate::package) fn files(
-    crates: &Crates,
-    toolchain: &Toolchain,
-) -> Result<Vec<(&'static str, Vec<u8>)>, Failure> {
+pub(super) fn files(crates: &Crates, toolchain: &Toolchain) -> Result<Vec<(&'static str, Vec<u8>)>, Failure> {
     let mut files = vec![("LICENSE", read(Path::new("LICENSE"))?), ("NOTICE", read(Path::new("NOTICE"))?)];
 
     if toolchain.has_licenses() {
@@ -126,4 +125,34 @@ fn standard_texts(published: &Crate, toolchain: &Toolchain) -> Result<Vec<(Strin
         texts.push((format!("standard text of {id}; authors: {authors}"), path));
     }
     Ok(texts)
+}
+
+/// SPDX expression of the standard library's own files. Its notices also cover the crates that it contains.
+pub(super) const RUST_LICENSE: &str = "(Apache-2.0 OR MIT) AND Unicode-3.0";
+
+/// The toolchain that builds the programs.
+pub(super) struct Toolchain {
+    pub(super) version: String,
+    /// Copyright notices of the standard library, in HTML.
+    notices: PathBuf,
+    /// Directory with the standard texts of licences, as `SPDX_ID.txt`.
+    licenses: PathBuf,
+}
+
+impl Toolchain {
+    /// # Errors
+    /// If rustc fails.
+    pub(super) fn find() -> Result<Toolchain, Failure> {
+        let documents = Path::new(&rustc_print("sysroot")?).join("share/doc/rust");
+        let notices = documents.join("COPYRIGHT-library.html");
+
+        let version = printed(Command::new("rustc").arg("--version"))?;
+        let version = version.split(' ').nth(1).unwrap_or(&version).to_owned();
+        Ok(Toolchain { version, notices, licenses: documents.join("licenses") })
+    }
+
+    /// Whether it has its notices and the standard texts. Some distributions install Rust without them.
+    pub(super) fn has_licenses(&self) -> bool {
+        self.notices.exists()
+    }
 }
