@@ -1,11 +1,12 @@
 //! Software bill of materials, in the JSON form of CycloneDX 1.6.
+#![allow(clippy::disallowed_methods, reason = "`json!` calls `serde_json::to_value`")]
+#![allow(clippy::disallowed_types, reason = "these documents are not on the serving path")]
 
 use super::crates::Crate;
-use super::licenses::{RUST_LICENSE, Toolchain};
+use super::licenses::RUST_LICENSE;
 use super::release::Release;
 use super::system::SystemPackage;
-use pintle_meta::Value;
-use pintle_meta::value::to_pretty_json;
+use serde_json::{Value, json};
 
 /// References of the release itself, and of the standard library. Crates have `NAME@VERSION`.
 const RELEASE: &str = "release";
@@ -13,99 +14,80 @@ const STANDARD_LIBRARY: &str = "rust-std";
 
 /// One bill for all packages of the release.
 pub(super) fn bill(release: &Release) -> Vec<u8> {
-    let subject = Value::from([
-        ("bom-ref", Value::from(RELEASE)),
-        ("type", "application".into()),
-        ("name", "pintle".into()),
-        ("version", release.version.into()),
-        ("description", format!("Packages of Pintle for linux/{}", release.architecture).into()),
-        ("licenses", licenses(env!("CARGO_PKG_LICENSE"))),
-    ]);
+    let subject = json!({
+        "bom-ref": RELEASE,
+        "type": "application",
+        "name": "pintle",
+        "version": release.version,
+        "description": format!("Packages of Pintle for linux/{}", release.architecture),
+        "licenses": [{"expression": env!("CARGO_PKG_LICENSE")}],
+    });
 
-    let crates = release.crates.iter().map(|(id, found)| of_crate(id, found));
-    let system = release.system_packages.iter().map(of_system_package);
-    let components = crates.chain([of_toolchain(&release.toolchain)]).chain(system);
+    let mut components: Vec<_> =
+        release.crates.iter().map(|(id, found)| crate_component(id, found)).collect();
+    components.push(json!({
+        "bom-ref": STANDARD_LIBRARY,
+        "type": "library",
+        "name": STANDARD_LIBRARY,
+        "version": release.toolchain.version,
+        "licenses": [{"expression": RUST_LICENSE}],
+    }));
+    components.extend(release.system_packages.iter().map(system_component));
 
     // Never `complete`: `--binary` may have been built from other crates.
     let aggregate = if release.system_packages.is_empty() { "incomplete" } else { "unknown" };
-    let composition = Value::from([
-        ("aggregate", Value::from(aggregate)),
-        ("dependencies", Value::from_iter([Value::from(RELEASE)])),
-    ]);
 
-    to_pretty_json(&Value::from([
-        ("bomFormat", Value::from("CycloneDX")),
-        ("specVersion", "1.6".into()),
-        ("version", Value::Int(1)),
-        ("metadata", Value::from([("timestamp", Value::from(release.date())), ("component", subject)])),
-        ("components", components.collect()),
-        ("dependencies", dependencies(release)),
-        ("compositions", Value::from_iter([composition])),
-    ]))
+    let bill = json!({
+        "bomFormat": "CycloneDX",
+        "specVersion": "1.6",
+        "version": 1,
+        "metadata": {"timestamp": release.date(), "component": subject},
+        "components": components,
+        "dependencies": dependencies(release),
+        "compositions": [{"aggregate": aggregate, "dependencies": [RELEASE]}],
+    });
+    format!("{bill:#}\n").into_bytes()
 }
 
-fn of_crate(id: &str, found: &Crate) -> Value {
-    let mut fields = vec![
-        ("bom-ref", Value::from(id)),
-        ("type", "library".into()),
-        ("name", found.name.as_str().into()),
-        ("version", found.version.as_str().into()),
-        ("scope", if found.is_linked { "required" } else { "excluded" }.into()),
-        ("licenses", licenses(&found.license)),
-    ];
+fn crate_component(id: &str, found: &Crate) -> Value {
+    let mut component = json!({
+        "bom-ref": id,
+        "type": "library",
+        "name": found.name,
+        "version": found.version,
+        "scope": if found.is_linked { "required" } else { "excluded" },
+        "licenses": [{"expression": found.license}],
+    });
 
     // A crate of this workspace must not be taken for a published one with the same name.
     if let Some(checksum) = &found.checksum {
-        let hash = Value::from([("alg", Value::from("SHA-256")), ("content", checksum.as_str().into())]);
-        fields.push(("hashes", Value::from_iter([hash])));
-        fields.push(("purl", format!("pkg:cargo/{}@{}", found.name, escape(&found.version)).into()));
+        component["hashes"] = json!([{"alg": "SHA-256", "content": checksum}]);
+        component["purl"] = json!(format!("pkg:cargo/{}@{}", found.name, escape(&found.version)));
     }
-    Value::Map(fields.into_iter().map(|(name, value)| (name.into(), value)).collect())
+    component
 }
 
-fn of_toolchain(toolchain: &Toolchain) -> Value {
-    Value::from([
-        ("bom-ref", Value::from(STANDARD_LIBRARY)),
-        ("type", "library".into()),
-        ("name", STANDARD_LIBRARY.into()),
-        ("version", toolchain.version.as_str().into()),
-        ("licenses", licenses(RUST_LICENSE)),
-    ])
-}
-
-fn of_system_package(package: &SystemPackage) -> Value {
+fn system_component(package: &SystemPackage) -> Value {
     let SystemPackage { distribution, name, version, architecture, source, source_version } = package;
-    let url = format!("pkg:deb/{distribution}/{}@{}?arch={architecture}", escape(name), escape(version));
-    let description = format!("Only in the image. Source package: {source} {source_version}");
-    let license = Value::from([("name", Value::from(format!("See /usr/share/doc/{name}/copyright")))]);
-
-    Value::from([
-        ("bom-ref", Value::from(name.as_str())),
-        ("type", "library".into()),
-        ("name", name.as_str().into()),
-        ("version", version.as_str().into()),
-        ("description", description.into()),
-        ("licenses", Value::from_iter([Value::from([("license", license)])])),
-        ("purl", url.into()),
-    ])
+    json!({
+        "bom-ref": name,
+        "type": "library",
+        "name": name,
+        "version": version,
+        "description": format!("Only in the image. Source package: {source} {source_version}"),
+        "licenses": [{"license": {"name": format!("See /usr/share/doc/{name}/copyright")}}],
+        "purl": format!("pkg:deb/{distribution}/{}@{}?arch={architecture}", escape(name), escape(version)),
+    })
 }
 
-fn dependencies(release: &Release) -> Value {
+fn dependencies(release: &Release) -> Vec<Value> {
     let programs = release.programs.iter().map(|program| format!("{}@{}", program.package, release.version));
     let system = release.system_packages.iter().map(|package| package.name.clone());
-    let of_release = dependency(RELEASE, programs.chain([STANDARD_LIBRARY.to_owned()]).chain(system));
+    let direct: Vec<_> = programs.chain([STANDARD_LIBRARY.to_owned()]).chain(system).collect();
 
-    let of_crates =
-        release.crates.iter().map(|(id, found)| dependency(id, found.dependencies.iter().cloned()));
-    std::iter::once(of_release).chain(of_crates).collect()
-}
-
-fn dependency(reference: &str, on: impl Iterator<Item = String>) -> Value {
-    Value::from([("ref", Value::from(reference)), ("dependsOn", on.map(Value::from).collect())])
-}
-
-fn licenses(expression: &str) -> Value {
-    Value::from_iter([Value::from([("expression", Value::from(expression))])])
+    let mut all = vec![json!({"ref": RELEASE, "dependsOn": direct})];
+    all.extend(release.crates.iter().map(|(id, found)| json!({"ref": id, "dependsOn": found.dependencies})));
+    all
 }
 
 /// Of the characters in names and versions, a package URL only reserves this one.

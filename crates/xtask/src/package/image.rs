@@ -1,12 +1,14 @@
 //! Container image without a base image: the programs, their libraries, and the files that they need from a system.
+#![allow(clippy::disallowed_methods, reason = "`json!` calls `serde_json::to_value`")]
+#![allow(clippy::disallowed_types, reason = "these documents are not on the serving path")]
 
 use super::file_tree::{FileTree, gzip};
 use super::release::Release;
 use super::system;
 use crate::failure::Failure;
-use crate::file::{entries, read, sha256};
-use pintle_meta::value::to_json;
-use pintle_meta::{KubernetesVersion, Value};
+use crate::file::{entries, read, read_text, sha256};
+use pintle_meta::KubernetesVersion;
+use serde_json::{Value, json};
 use std::path::Path;
 
 /// User and group of the servers: the number that other minimal images use for `nonroot`.
@@ -14,6 +16,7 @@ const USER: u64 = 65532;
 /// Names under which the program behaves like kube-apiserver, etcd and etcdctl.
 pub(super) const ALIASES: [&str; 3] = ["kube-apiserver", "etcd", "etcdctl"];
 
+const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
 const CONFIG: &str = "application/vnd.oci.image.config.v1+json";
 const LAYER: &str = "application/vnd.oci.image.layer.v1.tar+gzip";
@@ -33,41 +36,35 @@ pub(super) fn layout(release: &Release, name: &str, authorities: Authorities) ->
     let layer = root(release, authorities)?.tar("", release.time);
     let packed = gzip(&layer);
     let layer_checksum = sha256(&layer);
-    let layer_descriptor = Value::from(descriptor(LAYER, &packed));
+    let layer_descriptor = descriptor(LAYER, &packed);
     let layer_path = path(&packed);
 
     let mut layout = FileTree::default();
     let mut index_entries = Vec::new();
     let mut docker_entries = Vec::new();
     for Tags { names: tags, selects } in tags(release)? {
-        let config = to_json(&config(release, &layer_checksum, selects));
-        let manifest = to_json(&Value::from([
-            ("schemaVersion", Value::Int(2)),
-            ("mediaType", MANIFEST.into()),
-            ("config", Value::from(descriptor(CONFIG, &config))),
-            ("layers", Value::from_iter([layer_descriptor.clone()])),
-        ]));
+        let config = config(release, &layer_checksum, selects).to_string().into_bytes();
+        let manifest = json!({
+            "schemaVersion": 2,
+            "mediaType": MANIFEST,
+            "config": descriptor(CONFIG, &config),
+            "layers": [layer_descriptor],
+        });
+        let manifest = manifest.to_string().into_bytes();
 
         index_entries.extend(tags.iter().map(|tag| index_entry(release, &manifest, name, tag)));
-        docker_entries.push(Value::from([
-            ("Config", path(&config).into()),
-            ("RepoTags", tags.iter().map(|tag| Value::from(format!("{name}:{tag}"))).collect()),
-            ("Layers", Value::from_iter([Value::from(layer_path.as_str())])),
-        ]));
+        let names: Vec<_> = tags.iter().map(|tag| format!("{name}:{tag}")).collect();
+        docker_entries.push(json!({"Config": path(&config), "RepoTags": names, "Layers": [layer_path]}));
         for blob in [config, manifest] {
             layout.file(&path(&blob), 0o644, blob);
         }
     }
 
-    let index = Value::from([
-        ("schemaVersion", Value::Int(2)),
-        ("mediaType", "application/vnd.oci.image.index.v1+json".into()),
-        ("manifests", Value::from_iter(index_entries)),
-    ]);
+    let index = json!({"schemaVersion": 2, "mediaType": INDEX, "manifests": index_entries});
     layout.file("oci-layout", 0o644, r#"{"imageLayoutVersion":"1.0.0"}"#);
-    layout.file("index.json", 0o644, to_json(&index));
+    layout.file("index.json", 0o644, index.to_string());
     // Not part of the image layout: `docker load` needs it unless Docker uses containerd's image store.
-    layout.file("manifest.json", 0o644, to_json(&Value::from_iter(docker_entries)));
+    layout.file("manifest.json", 0o644, json!(docker_entries).to_string());
     layout.file(&layer_path, 0o644, packed);
     Ok(layout)
 }
@@ -76,8 +73,7 @@ pub(super) fn layout(release: &Release, name: &str, authorities: Authorities) ->
 /// kube-apiserver. So each Kubernetes version has a tag that selects it.
 fn tags(release: &Release) -> Result<Vec<Tags>, Failure> {
     const ETCD_PATCH: &str = "deploy/kubeadm/patches/etcd0+strategic.yaml";
-    let patch = read(Path::new(ETCD_PATCH))?;
-    let patch = String::from_utf8_lossy(&patch);
+    let patch = read_text(Path::new(ETCD_PATCH))?;
 
     let image = patch.lines().find_map(|line| line.trim().strip_prefix("image: "));
     let Some((_, etcd_tag)) = image.and_then(|image| image.rsplit_once(':')) else {
@@ -94,14 +90,14 @@ fn tags(release: &Release) -> Result<Vec<Tags>, Failure> {
 
 /// Entry of `index.json`, which has one for each tag.
 fn index_entry(release: &Release, manifest: &[u8], name: &str, tag: &str) -> Value {
-    let [kind, digest, size] = descriptor(MANIFEST, manifest);
-    let platform = Value::from([("architecture", release.architecture.into()), ("os", "linux".into())]);
+    let mut entry = descriptor(MANIFEST, manifest);
+    entry["platform"] = json!({"architecture": release.architecture, "os": "linux"});
     // containerd reads the whole name, other tools only the tag.
-    let annotations = [
-        ("io.containerd.image.name", qualified(&format!("{name}:{tag}")).into()),
-        ("org.opencontainers.image.ref.name", tag.into()),
-    ];
-    Value::from([kind, digest, size, ("platform", platform), ("annotations", Value::from(annotations))])
+    entry["annotations"] = json!({
+        "io.containerd.image.name": qualified(&format!("{name}:{tag}")),
+        "org.opencontainers.image.ref.name": tag,
+    });
+    entry
 }
 
 /// Root file system.
@@ -136,44 +132,32 @@ fn root(release: &Release, authorities: Authorities) -> Result<FileTree, Failure
 
 fn config(release: &Release, layer: &str, selects: Option<KubernetesVersion>) -> Value {
     // kubeadm replaces the command of the image, but keeps its variables.
-    let mut variables = vec![Value::from("PATH=/usr/bin")];
+    let mut variables = vec!["PATH=/usr/bin".to_owned()];
     if let Some(version) = selects {
-        variables.push(format!("{}={version}", KubernetesVersion::VARIABLE).into());
+        variables.push(format!("{}={version}", KubernetesVersion::VARIABLE));
     }
 
-    let list = |words: &[&str]| words.iter().map(|word| Value::from(*word)).collect::<Value>();
-    let labels = [
-        ("org.opencontainers.image.title", "pintle".into()),
-        ("org.opencontainers.image.version", release.version.into()),
-        ("org.opencontainers.image.licenses", "Apache-2.0".into()),
-    ];
-    let settings = [
-        ("User", format!("{USER}:{USER}").into()),
-        ("Env", Value::from_iter(variables)),
-        ("Entrypoint", list(&["/usr/bin/pintle"])),
-        ("WorkingDir", "/var/lib/pintle".into()),
-        ("Labels", Value::from(labels)),
-    ];
-    let files = [
-        ("type", Value::from("layers")),
-        ("diff_ids", Value::from_iter([Value::from(format!("sha256:{layer}"))])),
-    ];
-    Value::from([
-        ("created", release.date().into()),
-        ("architecture", release.architecture.into()),
-        ("os", "linux".into()),
-        ("config", Value::from(settings)),
-        ("rootfs", Value::from(files)),
-    ])
+    json!({
+        "created": release.date(),
+        "architecture": release.architecture,
+        "os": "linux",
+        "config": {
+            "User": format!("{USER}:{USER}"),
+            "Env": variables,
+            "Entrypoint": ["/usr/bin/pintle"],
+            "WorkingDir": "/var/lib/pintle",
+            "Labels": {
+                "org.opencontainers.image.title": "pintle",
+                "org.opencontainers.image.version": release.version,
+                "org.opencontainers.image.licenses": "Apache-2.0",
+            },
+        },
+        "rootfs": {"type": "layers", "diff_ids": [format!("sha256:{layer}")]},
+    })
 }
 
-fn descriptor(kind: &str, blob: &[u8]) -> [(&'static str, Value); 3] {
-    let size = i64::try_from(blob.len()).unwrap_or(i64::MAX);
-    [
-        ("mediaType", kind.into()),
-        ("digest", format!("sha256:{}", sha256(blob)).into()),
-        ("size", Value::Int(size)),
-    ]
+fn descriptor(media_type: &str, blob: &[u8]) -> Value {
+    json!({"mediaType": media_type, "digest": format!("sha256:{}", sha256(blob)), "size": blob.len()})
 }
 
 /// Path of a blob in the layout.
