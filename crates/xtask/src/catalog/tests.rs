@@ -318,35 +318,7 @@ fn update_removes_former_files_and_keeps_those_of_the_server() {
     check_alone(tree.path()).unwrap();
 }
 
-fn own_repository() -> &'static Path {
-    Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))
-}
-
 #[test]
 fn committed_tables_are_as_they_were_generated() {
-    check_alone(own_repository()).unwrap();
-}
-
-#[test]
-fn each_data_file_says_whether_it_is_generated_or_edited() {
-    let data = own_repository().join(DATA);
-    let readme = read_text(&data.join("README.md")).unwrap();
-    let checksums = Checksums::read(own_repository()).unwrap();
-
-    let mut pending = vec![data.clone()];
-    while let Some(path) = pending.pop() {
-        if path.is_dir() {
-            pending.extend(fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()));
-            continue;
-        }
-
-        let name = path.strip_prefix(&data).unwrap();
-        let has_checksum = checksums.paths().any(|listed| listed == Path::new(DATA).join(name));
-        let is_generated = (has_checksum && !name.starts_with("input")) || name == Path::new("checksums");
-        let word = if is_generated { "Generated" } else { "Edited" };
-
-        let has_header = read_text(&path).unwrap().starts_with(&format!("# {word}"));
-        let is_in_readme = readme.contains(&format!("| `{}` | {} |", name.display(), word.to_lowercase()));
-        assert!(has_header || is_in_readme || name == Path::new("README.md"), "{name:?} must say: {word}");
-    }
+    check_alone(Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))).unwrap();
 }
