@@ -21,7 +21,7 @@ async fn package(directory: &Directory) -> Option<PathBuf> {
 }
 
 #[tokio::test]
-async fn package_has_no_lint() {
+async fn package_has_all_files_and_no_lint() {
     let directory = Directory::new();
     let Some(package) = package(&directory).await else { return };
 
@@ -44,6 +44,8 @@ async fn package_has_no_lint() {
         assert!(line.contains("root/root") || line.contains("0/0"), "{line}");
     }
 
+    assert_has_the_completions_that_its_server_prints(&package, &directory).await;
+
     if !exists("lintian") {
         pintle_tests::skip("install lintian");
         return;
@@ -54,10 +56,7 @@ async fn package_has_no_lint() {
     assert_eq!((ended.code, ended.stdout.as_str()), (Some(0), ""), "{ended:#?}");
 }
 
-#[tokio::test]
-async fn package_has_the_completions_that_its_server_prints() {
-    let directory = Directory::new();
-    let Some(package) = package(&directory).await else { return };
+async fn assert_has_the_completions_that_its_server_prints(package: &Path, directory: &Directory) {
     let root = directory.path().join("root");
     run("dpkg-deb", &["--extract", package.to_str().unwrap(), root.to_str().unwrap()]).await.assert_success();
 
