@@ -1,4 +1,5 @@
-//! The record of all requests, responses and watch events. The checks see nothing else.
+//! The record of all requests, responses and watch events. The checks see nothing else, unless the caller
+//! can read the history of storage.
 
 use crate::scenarios::Scenario;
 use crate::workload::Options;
@@ -198,6 +199,30 @@ impl Recording {
 
         watches.filter(move |(call, _)| call.scenario == scenario)
     }
+}
+
+/// What storage has held during a workload, read without an API server.
+#[derive(Clone, Debug, Default)]
+pub struct StorageHistory {
+    /// All changes since the start of the workload, in the order of their revisions.
+    pub changes: Vec<StoredChange>,
+    /// Revision of storage after the end of the workload.
+    pub revision: u64,
+    /// Highest revision for which a compaction was requested; 0 without one.
+    pub compacted: u64,
+}
+
+/// One write to an object in storage.
+#[derive(Clone, Debug)]
+pub struct StoredChange {
+    /// Revision of the write, which is the resourceVersion of the object.
+    pub revision: u64,
+    /// Plural name of the resource, such as `pods`.
+    pub resource: String,
+    /// Name of the object.
+    pub name: String,
+    /// The object as JSON, without a resourceVersion; `None` for a deletion.
+    pub object: Option<Value>,
 }
 
 /// The record of a running workload.

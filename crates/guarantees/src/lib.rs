@@ -20,9 +20,11 @@ mod violation;
 mod workload;
 
 pub use connection::{Body, Connection, SendError};
-pub use history::{Call, CallId, Event, History, Moment, Outcome, Recording, Watch, WatchEnd};
+pub use history::{
+    Call, CallId, Event, History, Moment, Outcome, Recording, StorageHistory, StoredChange, Watch, WatchEnd,
+};
 pub use metadata::{name_of, version_of};
 pub use report::{Outage, Outcomes, Second, Summary};
 pub use scenarios::{Scenario, is_resting};
 pub use violation::{Evidence, Guarantee, Violation};
-pub use workload::{Error, Options, Workload, check};
+pub use workload::{Error, Options, Workload, check, check_against_storage};

@@ -2,7 +2,7 @@
 
 use crate::client::{Client, Shared};
 use crate::connection::Connection;
-use crate::history::{Call, History, Recording};
+use crate::history::{Call, History, Recording, StorageHistory};
 use crate::scenarios::{Kind, Scenario};
 use crate::violation::Violation;
 use rand::rngs::StdRng;
@@ -46,6 +46,10 @@ pub struct Options {
     pub watch_history: Option<Duration>,
     /// Whether objects may be stored again without a change, as during the rotation of an encryption key.
     pub has_rewrites: bool,
+    /// Whether the scenarios of objects use a second namespace, and keep a watch open for each way in which Pintle
+    /// looks up or filters objects. Some watches cover all namespaces, so the cluster must not have the objects of
+    /// another workload. Only [`check_against_storage`] checks the clients that ask for nothing but metadata.
+    pub has_all_selectors: bool,
     /// Time that [`Workload::finish`] and [`Workload::clean_up`] each wait for the cluster.
     pub settle_timeout: Duration,
 }
@@ -72,6 +76,7 @@ impl Options {
             max_object_bytes: 0,
             watch_history: None,
             has_rewrites: false,
+            has_all_selectors: false,
             settle_timeout: Duration::from_secs(120),
         }
     }
@@ -228,8 +233,21 @@ impl Workload {
 /// Compares a recording with the guarantees. One fault can cause many violations, so it returns at most 100
 /// of each.
 pub fn check(recording: &Recording) -> Vec<Violation> {
-    let mut violations: Vec<Violation> =
-        recording.options.selected().flat_map(|scenario| scenario.check(recording)).collect();
+    first_violations(recording.options.selected().flat_map(|scenario| scenario.check(recording)).collect())
+}
+
+/// Compares the lists, watches and objects in a recording with what storage has held. Unlike [`check`], it knows
+/// the outcome of every write, and so the one correct response to each list and watch. It returns at most 100
+/// violations of each guarantee.
+pub fn check_against_storage(recording: &Recording, storage: &StorageHistory) -> Vec<Violation> {
+    let scenarios = recording.options.selected();
+
+    first_violations(
+        scenarios.flat_map(|scenario| scenario.check_against_storage(recording, storage)).collect(),
+    )
+}
+
+fn first_violations(mut violations: Vec<Violation>) -> Vec<Violation> {
     violations.sort_by_key(|violation| (violation.guarantee, violation.calls.iter().max().copied()));
 
     let by_guarantee = violations.chunk_by(|earlier, later| earlier.guarantee == later.guarantee);

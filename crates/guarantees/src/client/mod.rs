@@ -12,7 +12,7 @@ mod tests;
 pub(crate) use crds::CRDS;
 pub(crate) use namespaces::DOMAIN;
 pub(crate) use padding::padding;
-pub(crate) use request::Request;
+pub(crate) use request::{ONLY_METADATA, Request};
 pub(crate) use response::Events;
 
 use crate::connection::{Body, Connection, SendError};

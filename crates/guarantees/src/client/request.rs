@@ -8,6 +8,10 @@ use serde_json::Value;
 
 const JSON: &str = "application/json";
 
+/// Query parameter of a list or watch that asks for nothing but metadata. Servers ignore it and read the `Accept`
+/// header, but the history has no headers.
+pub(crate) const ONLY_METADATA: &str = "onlyMetadata";
+
 /// A request to record.
 #[derive(Clone, Debug)]
 pub(crate) struct Request {
@@ -97,11 +101,8 @@ impl Request {
     }
 
     pub(super) fn to_http(&self) -> Result<http::Request<Bytes>, Box<dyn std::error::Error>> {
-        // As in client-go, a server or proxy without protobuf may respond with JSON.
-        let accept =
-            if self.uses_protobuf { format!("{}, {JSON}", protobuf::MEDIA_TYPE) } else { JSON.to_owned() };
         let mut builder = http::Request::builder().method(&self.method).uri(&self.target);
-        builder = builder.header(ACCEPT, accept).header(USER_AGENT, "pintle-chaos");
+        builder = builder.header(ACCEPT, self.accept()).header(USER_AGENT, "pintle-chaos");
 
         if let Some(user) = &self.user {
             builder = builder.header("impersonate-user", user);
@@ -114,6 +115,18 @@ impl Request {
             (self.content_type, body.to_string().into_bytes())
         };
         Ok(builder.header(CONTENT_TYPE, content_type).body(body.into())?)
+    }
+
+    fn accept(&self) -> String {
+        if self.target.contains(ONLY_METADATA) {
+            let suffix = if self.target.contains("watch=true") { "" } else { "List" };
+            format!("{JSON};as=PartialObjectMetadata{suffix};g=meta.k8s.io;v=v1")
+        } else if self.uses_protobuf {
+            // As in client-go, a server or proxy without protobuf may respond with JSON.
+            format!("{}, {JSON}", protobuf::MEDIA_TYPE)
+        } else {
+            JSON.to_owned()
+        }
     }
 
     fn body(&self) -> Option<&Value> {

@@ -18,7 +18,7 @@ mod support;
 pub use objects::is_resting;
 
 use crate::client::Client;
-use crate::history::Recording;
+use crate::history::{Recording, StorageHistory};
 use crate::violation::{Evidence, Guarantee, Violation};
 use crate::workload::Error;
 
@@ -133,6 +133,17 @@ impl Scenario {
             Scenario::Namespaces => namespaces::check(recording),
             Scenario::Access => access::check(recording),
         }
+    }
+
+    /// Compares the calls and watches of this scenario with storage. Only the scenarios of objects have such checks.
+    pub(crate) fn check_against_storage(
+        self,
+        recording: &Recording,
+        storage: &StorageHistory,
+    ) -> Vec<Violation> {
+        let kind = Kind::ALL.into_iter().find(|kind| kind.scenario() == self);
+
+        kind.map_or_else(Vec::new, |kind| objects::check_against_storage(recording, storage, kind))
     }
 
     /// How often the recording has put each guarantee of this scenario to the test.

@@ -1,6 +1,6 @@
 //! The requests that write an object.
 
-use super::kind::{Endpoint, Kind};
+use super::kind::{Endpoint, Kind, Scope};
 use super::object::{Object, round_of};
 use crate::client::Request;
 use serde_json::{Value, json};
@@ -17,7 +17,11 @@ pub(super) struct Draft {
 
 impl Draft {
     pub(super) fn path(&self) -> String {
-        format!("{}/{}", self.endpoint.collection(), self.name)
+        format!("{}/{}", self.collection(), self.name)
+    }
+
+    fn collection(&self) -> String {
+        self.endpoint.collection_in(Scope::containing(&self.name))
     }
 
     /// Adds the label and the content to an object or a merge patch.
@@ -52,7 +56,7 @@ impl Draft {
 
     /// A Pod is bound to the node from its start, unless that is empty.
     pub(super) fn create_on(&self, node: &str) -> Request {
-        Request::create(self.endpoint.collection(), self.object(node))
+        Request::create(self.collection(), self.object(node))
     }
 
     /// Applied twice, it makes two objects. Their names start with the one of the draft.
@@ -61,7 +65,7 @@ impl Draft {
         object["metadata"]["name"] = Value::Null;
         object["metadata"]["generateName"] = format!("{}-", self.name).into();
 
-        Request::create(self.endpoint.collection(), object)
+        Request::create(self.collection(), object)
     }
 
     pub(super) fn update(&self, current: &Object) -> Request {
@@ -78,6 +82,21 @@ impl Draft {
             patch["metadata"]["resourceVersion"] = version.to_string().into();
         }
         Request::merge_patch(self.path(), patch)
+    }
+
+    /// Afterwards only a selector with `!=` matches the color of the object.
+    pub(super) fn remove_color(&self) -> Request {
+        let mut patch = self.fill(json!({}));
+        patch["metadata"]["labels"]["color"] = Value::Null;
+
+        Request::merge_patch(self.path(), patch)
+    }
+
+    /// Sets the phase of a Pod, as a kubelet does. A write to the status also stores the annotation with the token.
+    pub(super) fn set_phase(&self, phase: &str) -> Request {
+        let patch = json!({"metadata": {"annotations": {"write": self.token}}, "status": {"phase": phase}});
+
+        Request::merge_patch(format!("{}/status", self.path()), patch)
     }
 
     /// A server that finds nothing to store must still not respond from an outdated cache.

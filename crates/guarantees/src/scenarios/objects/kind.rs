@@ -21,11 +21,34 @@ pub(super) struct Endpoint {
     pub(super) namespace: String,
 }
 
+/// The namespaces that a request covers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Scope {
+    #[default]
+    First,
+    /// It exists only with `Options::has_all_selectors`.
+    Second,
+    All,
+}
+
+/// End of the name of the second namespace, of which the name of the first is thus a prefix. The names of its
+/// objects contain it too, so that a name alone identifies an object.
+pub(super) const SECOND_SUFFIX: &str = "-too";
+
 /// ServiceAccount of the Pods. Only a controller would create `default`.
 pub(super) const SERVICE_ACCOUNT: &str = "none";
 
+impl Scope {
+    /// The namespace of the object with this name.
+    pub(super) fn containing(name: &str) -> Scope {
+        if name.contains(SECOND_SUFFIX) { Scope::Second } else { Scope::First }
+    }
+}
+
 impl Kind {
-    pub(super) fn scenario(self) -> Scenario {
+    pub(crate) const ALL: [Kind; 3] = [Kind::ConfigMap, Kind::Pod, Kind::Custom];
+
+    pub(crate) fn scenario(self) -> Scenario {
         match self {
             Kind::ConfigMap => Scenario::Objects,
             Kind::Pod => Scenario::Pods,
@@ -89,20 +112,20 @@ impl Kind {
 }
 
 impl Endpoint {
-    /// Path of the objects in the namespace.
+    /// Path of the objects in the first namespace.
     pub(super) fn collection(&self) -> String {
-        format!("{}/namespaces/{}/{}", self.root(), self.namespace, self.kind.plural())
+        self.collection_in(Scope::First)
     }
 
-    /// Path of the objects in all namespaces.
-    pub(super) fn all_namespaces(&self) -> String {
-        format!("{}/{}", self.root(), self.kind.plural())
-    }
-
-    fn root(&self) -> String {
+    pub(super) fn collection_in(&self, scope: Scope) -> String {
         let root = if self.kind == Kind::Custom { "apis" } else { "api" };
+        let namespace = match scope {
+            Scope::First => format!("/namespaces/{}", self.namespace),
+            Scope::Second => format!("/namespaces/{}{SECOND_SUFFIX}", self.namespace),
+            Scope::All => String::new(),
+        };
 
-        format!("/{root}/{}", self.api_version)
+        format!("/{root}/{}{namespace}/{}", self.api_version, self.kind.plural())
     }
 
     /// An object without name and content. An empty `node` leaves a Pod unbound.

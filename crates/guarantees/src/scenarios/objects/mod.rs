@@ -6,7 +6,7 @@
 //!
 //! Each write stores a token of its own, so each version of an object names the request that made it.
 //! resourceVersions give the order, so no check searches for one. No single watch is trusted, and the
-//! timeline may have gaps.
+//! timeline may have gaps. A caller who can read storage closes them with `checks/storage.rs`.
 //!
 //! Limits:
 //! - resourceVersions are compared as numbers, so a restore of the storage is reported as lost writes.
@@ -31,7 +31,7 @@ mod timeline;
 
 pub use object::is_resting;
 
-use crate::history::Recording;
+use crate::history::{Recording, StorageHistory};
 use crate::violation::{Evidence, Violation};
 use operations::Operations;
 use timeline::Timeline;
@@ -43,6 +43,16 @@ pub(super) fn check(recording: &Recording, kind: Kind) -> Vec<Violation> {
     let operations = Operations::of(recording, kind);
 
     checks::all(&Timeline::of(&operations), &recording.options)
+}
+
+pub(super) fn check_against_storage(
+    recording: &Recording,
+    storage: &StorageHistory,
+    kind: Kind,
+) -> Vec<Violation> {
+    let operations = Operations::of(recording, kind);
+
+    checks::storage::check(&Timeline::of(&operations), recording, storage)
 }
 
 pub(super) fn evidence(recording: &Recording, kind: Kind) -> Vec<Evidence> {

@@ -10,6 +10,9 @@ pub(super) const COLORS: [&str; 2] = ["red", "blue"];
 /// Value of that label for the objects that seldom change.
 pub(super) const RESTING_COLOR: &str = "gray";
 
+/// Phases that the clients give to Pods. A new Pod has the first.
+pub(super) const PHASES: [&str; 2] = ["Pending", "Running"];
+
 const RESTING_PREFIX: &str = "resting-";
 
 /// One version of an object.
@@ -28,6 +31,8 @@ pub(crate) struct Object {
     pub(super) padding: String,
     /// Empty unless it is a bound Pod.
     pub(super) node: String,
+    /// Empty unless it is a Pod.
+    pub(super) phase: String,
     /// Whether it is a Pod that is terminating, or that kube-controller-manager has marked as failed because its
     /// node does not exist. Such a version may have the token of the one before it.
     pub(super) is_ending: bool,
@@ -54,8 +59,18 @@ impl Object {
             before: text(&content["before"]),
             padding: text(&content["padding"]),
             node: text(&object["spec"]["nodeName"]),
+            phase: text(&object["status"]["phase"]),
             is_ending: kind == Kind::Pod && (is_terminating(object) || has_failed),
         })
+    }
+
+    /// What a client gets of it that asks for nothing but metadata.
+    pub(super) fn only_metadata(self, kind: Kind) -> Object {
+        if kind == Kind::Pod {
+            Object { node: String::new(), phase: String::new(), ..self }
+        } else {
+            Object { write: String::new(), before: String::new(), padding: String::new(), ..self }
+        }
     }
 }
 

@@ -1,19 +1,25 @@
 //! The selectors of lists and watches.
 
+use super::kind::{SECOND_SUFFIX, Scope};
 use super::object::Object;
-use crate::client::Request;
+use crate::client::{ONLY_METADATA, Request};
 use crate::history::Call;
 
 const COLOR: &str = "color";
 const NAME: &str = "metadata.name";
 const NODE: &str = "spec.nodeName";
+const PHASE: &str = "status.phase";
 
-/// A label selector on `color`, and a field selector on `metadata.name` and `spec.nodeName`.
+/// What a list or watch asks for: namespaces, a label selector on `color`, and a field selector on
+/// `metadata.name`, `spec.nodeName` and `status.phase`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Selector {
+    pub(super) scope: Scope,
     pub(super) color: Option<Requirement>,
     pub(super) name: Option<Requirement>,
     pub(super) node: Option<Requirement>,
+    pub(super) phase: Option<Requirement>,
+    pub(super) is_only_metadata: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,10 +35,23 @@ impl Selector {
         let labels = call.parameter("labelSelector").unwrap_or_default();
         let fields = call.parameter("fieldSelector").unwrap_or_default();
         let field = |key| fields.split(',').find_map(|term| Requirement::parse(key, term));
+        let scope = match call.path().split('/').skip_while(|segment| *segment != "namespaces").nth(1) {
+            Some(namespace) if namespace.ends_with(SECOND_SUFFIX) => Scope::Second,
+            Some(_) => Scope::First,
+            None => Scope::All,
+        };
 
-        Selector { color: Requirement::parse(COLOR, &labels), name: field(NAME), node: field(NODE) }
+        Selector {
+            scope,
+            color: Requirement::parse(COLOR, &labels),
+            name: field(NAME),
+            node: field(NODE),
+            phase: field(PHASE),
+            is_only_metadata: call.parameter(ONLY_METADATA).is_some(),
+        }
     }
 
+    /// Adds the parameters. The path of the request must already have the scope.
     pub(super) fn add_to(&self, mut request: Request) -> Request {
         if let Some(color) = &self.color {
             request = request.with_parameter("labelSelector", &color.format(COLOR));
@@ -41,8 +60,13 @@ impl Selector {
         let mut fields = Vec::new();
         fields.extend(self.name.as_ref().map(|name| name.format(NAME)));
         fields.extend(self.node.as_ref().map(|node| node.format(NODE)));
+        fields.extend(self.phase.as_ref().map(|phase| phase.format(PHASE)));
         if !fields.is_empty() {
             request = request.with_parameter("fieldSelector", &fields.join(","));
+        }
+
+        if self.is_only_metadata {
+            request = request.with_parameter(ONLY_METADATA, "true");
         }
         request
     }
@@ -51,10 +75,13 @@ impl Selector {
         self.matches_name(&object.name)
             && self.matches_color(&object.color)
             && self.node.as_ref().is_none_or(|requirement| requirement.matches(&object.node))
+            && self.phase.as_ref().is_none_or(|requirement| requirement.matches(&object.phase))
     }
 
     pub(super) fn matches_name(&self, name: &str) -> bool {
-        self.name.as_ref().is_none_or(|requirement| requirement.matches(name))
+        let is_in_scope = self.scope == Scope::All || self.scope == Scope::containing(name);
+
+        is_in_scope && self.name.as_ref().is_none_or(|requirement| requirement.matches(name))
     }
 
     pub(super) fn matches_color(&self, color: &str) -> bool {
@@ -63,7 +90,7 @@ impl Selector {
 
     /// Whether a write can move an object into the selection or out of it.
     pub(super) fn depends_on_content(&self) -> bool {
-        self.color.is_some() || self.node.is_some()
+        self.color.is_some() || self.node.is_some() || self.phase.is_some()
     }
 
     /// The node, if it selects the Pods of one, as a kubelet does.

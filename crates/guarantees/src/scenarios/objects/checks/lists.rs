@@ -37,14 +37,14 @@ pub(super) fn check<'a>(timeline: &Timeline<'a>, ends: &mut Ends<'a>) -> Vec<Vio
     violations
 }
 
-fn report(list: &List<'_>, fault: &str, others: &[CallId]) -> Violation {
+pub(super) fn report(list: &List<'_>, fault: &str, others: &[CallId]) -> Violation {
     let message = format!("A list at resourceVersion {} {fault}.", list.version);
     let pages = list.pages.iter().map(|page| page.id);
 
     violation(Guarantee::ConsistentLists, message, pages.chain(others.iter().copied()))
 }
 
-fn check_version(timeline: &Timeline<'_>, list: &List<'_>) -> Result<(), Violation> {
+pub(super) fn check_version(timeline: &Timeline<'_>, list: &List<'_>) -> Result<(), Violation> {
     if let Some(other) = list.other_version {
         return Err(report(list, &format!("has a page at {other}"), &[]));
     }

@@ -8,6 +8,7 @@ mod ends;
 mod expiry;
 mod lists;
 mod reads;
+pub(super) mod storage;
 mod watches;
 mod writes;
 

@@ -37,7 +37,7 @@ pub(super) fn check(timeline: &Timeline<'_>, ends: &Ends<'_>) -> Vec<Violation> 
         .collect()
 }
 
-fn report(watch: &Watch<'_>, fault: &str, others: &[CallId]) -> Violation {
+pub(super) fn report(watch: &Watch<'_>, fault: &str, others: &[CallId]) -> Violation {
     let message = format!("A watch from resourceVersion {} {fault}.", watch.start);
 
     violation(Guarantee::CompleteWatches, message, others.iter().copied().chain([watch.call.id]))
@@ -51,11 +51,7 @@ fn check_watch(
     let mut position = watch.start;
 
     for event in &watch.events {
-        let is_repeated = event.version == position && event.change.is_some();
-        if event.version < position || is_repeated {
-            return Err(report(watch, &format!("was at {position}, and then sent {}", describe(event)), &[]));
-        }
-
+        check_order(watch, position, event)?;
         check_skipped(timeline, watch, position, event)?;
         if let Some((event_type, object)) = &event.change {
             check_event(timeline, watch, *event_type, object)?;
@@ -64,6 +60,15 @@ fn check_watch(
     }
 
     check_unseen_deletions(unseen, watch, position)
+}
+
+/// `position` is the resourceVersion that the watch had reached before the event.
+pub(super) fn check_order(watch: &Watch<'_>, position: u64, event: &Event) -> Result<(), Violation> {
+    let is_repeated = event.version == position && event.change.is_some();
+    if event.version < position || is_repeated {
+        return Err(report(watch, &format!("was at {position}, and then sent {}", describe(event)), &[]));
+    }
+    Ok(())
 }
 
 fn describe(event: &Event) -> String {

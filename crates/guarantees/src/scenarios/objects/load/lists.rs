@@ -6,6 +6,7 @@ use crate::metadata::version_of;
 use crate::scenarios::objects::selector::Selector;
 use crate::workload::Error;
 use rand::Rng;
+use rand::seq::IndexedRandom;
 
 /// Number of pauses between two lists. Lists are the largest part of a history.
 const PAUSES: usize = 4;
@@ -23,8 +24,13 @@ pub(super) async fn list_at_random(mut client: Client, pool: &Pool) {
         }
         let newest = pool.newest_version();
 
-        let selector =
-            if client.random.random() { pool.random_selector(&mut client) } else { Selector::default() };
+        let selector = if client.options().has_all_selectors && client.random.random() {
+            pool.all_selectors().choose(&mut client.random).cloned().unwrap_or_default()
+        } else if client.random.random() {
+            pool.random_selector(&mut client)
+        } else {
+            Selector::default()
+        };
         let selector = pool.affordable(&mut client, &selector);
 
         let first = Request::get(pool.path_for(&mut client, &selector));

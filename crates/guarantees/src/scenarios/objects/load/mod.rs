@@ -11,7 +11,7 @@ mod watchers;
 mod writes;
 
 use super::draft::Draft;
-use super::kind::{Endpoint, Kind, SERVICE_ACCOUNT};
+use super::kind::{Endpoint, Kind, SECOND_SUFFIX, SERVICE_ACCOUNT};
 use super::object::COLORS;
 use super::selector::Selector;
 use crate::client::Client;
@@ -46,10 +46,17 @@ pub(in crate::scenarios) async fn run(mut client: Client, kind: Kind) -> Result<
         }
     };
 
-    let everything: Choice = |_, _| Selector::default();
-    let last: Choice = if kind == Kind::Pod { Pool::kubelet_selector } else { Pool::random_selector };
-    let mut watchers = [everything, everything, Pool::random_selector, last]
-        .map(|choose| Watcher::new(client.fork(), pool, choose));
+    let mut choices = vec![
+        Choice::Fixed(Selector::default()),
+        Choice::Fixed(Selector::default()),
+        Choice::Random(Pool::random_selector),
+        Choice::Random(if kind == Kind::Pod { Pool::kubelet_selector } else { Pool::random_selector }),
+    ];
+    if client.options().has_all_selectors {
+        choices.extend(pool.all_selectors().into_iter().map(Choice::Fixed));
+    }
+    let mut watchers: Vec<Watcher<'_>> =
+        choices.into_iter().map(|choice| Watcher::new(client.fork(), pool, choice)).collect();
 
     let watching = join_all(watchers.iter_mut().map(Watcher::watch));
     tokio::join!(writers, racers, sweeper, lister, resting, crd, watching);
@@ -58,22 +65,18 @@ pub(in crate::scenarios) async fn run(mut client: Client, kind: Kind) -> Result<
     lists::list_final_state(&mut client, pool).await
 }
 
-/// Creates the namespace, and what the objects need.
+/// Creates the namespaces, and what the objects need.
 async fn prepare(client: &mut Client, kind: Kind) -> Result<Pool, Error> {
-    let namespace = client.create_namespace(kind.scenario().name()).await?;
-    let mut api_versions = vec!["v1".to_owned()];
+    let namespace = prepare_namespace(client, kind, "").await?;
+    if client.options().has_all_selectors {
+        prepare_namespace(client, kind, SECOND_SUFFIX).await?;
+    }
 
-    match kind {
-        Kind::ConfigMap => {}
-        Kind::Pod => {
-            let accounts = format!("/api/v1/namespaces/{namespace}/serviceaccounts");
-            client.create(&accounts, json!({"metadata": {"name": SERVICE_ACCOUNT}})).await?;
-        }
-        Kind::Custom => {
-            crd::create(client).await?;
-            let group = client.options().crd_group();
-            api_versions = crd::VERSIONS.map(|version| format!("{group}/{version}")).into();
-        }
+    let mut api_versions = vec!["v1".to_owned()];
+    if kind == Kind::Custom {
+        crd::create(client).await?;
+        let group = client.options().crd_group();
+        api_versions = crd::VERSIONS.map(|version| format!("{group}/{version}")).into();
     }
 
     let endpoint = |api_version| Endpoint { kind, api_version, namespace: namespace.clone() };
@@ -84,4 +87,15 @@ async fn prepare(client: &mut Client, kind: Kind) -> Result<Pool, Error> {
     let draft = Draft { endpoint: pool.served_endpoint().clone(), ..pool.draft(client, name, COLORS[0]) };
     client.require(draft.create().with_parameter("dryRun", "All"), &[]).await?;
     Ok(pool)
+}
+
+/// Returns the name of the new namespace.
+async fn prepare_namespace(client: &mut Client, kind: Kind, suffix: &str) -> Result<String, Error> {
+    let namespace = client.create_namespace(&format!("{}{suffix}", kind.scenario().name())).await?;
+
+    if kind == Kind::Pod {
+        let accounts = format!("/api/v1/namespaces/{namespace}/serviceaccounts");
+        client.create(&accounts, json!({"metadata": {"name": SERVICE_ACCOUNT}})).await?;
+    }
+    Ok(namespace)
 }

@@ -3,8 +3,8 @@
 use crate::client::{Client, Request, padding};
 use crate::history::Call;
 use crate::scenarios::objects::draft::Draft;
-use crate::scenarios::objects::kind::{Endpoint, Kind};
-use crate::scenarios::objects::object::{COLORS, Object, RESTING_COLOR, round_of};
+use crate::scenarios::objects::kind::{Endpoint, Kind, SECOND_SUFFIX, Scope};
+use crate::scenarios::objects::object::{COLORS, Object, PHASES, RESTING_COLOR, round_of};
 use crate::scenarios::objects::selector::{Requirement, Selector};
 use parking_lot::Mutex;
 use rand::Rng;
@@ -64,11 +64,9 @@ impl Pool {
         &self.endpoints[client.random.random_range(0..self.endpoints.len())]
     }
 
-    /// Where to list or watch. A kubelet does so in all namespaces.
+    /// Where to list or watch.
     pub(super) fn path_for(&self, client: &mut Client, selector: &Selector) -> String {
-        let endpoint = self.random_endpoint(client);
-
-        if selector.only_node().is_some() { endpoint.all_namespaces() } else { endpoint.collection() }
+        self.random_endpoint(client).collection_in(selector.scope)
     }
 
     /// The request in a random encoding.
@@ -92,7 +90,10 @@ impl Pool {
     }
 
     pub(super) fn random_name(&self, client: &mut Client) -> String {
-        format!("round{}-{}", self.round(), client.random.random_range(0..NAMES))
+        let is_in_second_namespace = client.options().has_all_selectors && client.random.random();
+        let suffix = if is_in_second_namespace { SECOND_SUFFIX } else { "" };
+
+        format!("round{}-{}{suffix}", self.round(), client.random.random_range(0..NAMES))
     }
 
     /// A node that no cluster has, and no other workload uses.
@@ -104,9 +105,40 @@ impl Pool {
         self.node(client.random.random_range(0..BUSY_NODES))
     }
 
-    /// The Pods of one node.
+    /// The Pods of one node, in all namespaces.
     pub(super) fn kubelet_selector(&self, client: &mut Client) -> Selector {
-        Selector { node: Some(Requirement::Is(self.random_node(client))), ..Selector::default() }
+        let node = Some(Requirement::Is(self.random_node(client)));
+
+        Selector { scope: Scope::All, node, ..Selector::default() }
+    }
+
+    /// One selector for each way in which Pintle looks up or filters objects, apart from the Pods of one node and
+    /// all objects of the first namespace, which every workload watches.
+    pub(super) fn all_selectors(&self) -> Vec<Selector> {
+        let is = |value: &str| Some(Requirement::Is(value.to_owned()));
+        let is_not = |value: &str| Some(Requirement::IsNot(value.to_owned()));
+        let within = |scope| Selector { scope, ..Selector::default() };
+
+        let mut selectors = vec![
+            within(Scope::All),
+            within(Scope::Second),
+            Selector { is_only_metadata: true, ..within(Scope::All) },
+            Selector { name: is("round0-0"), ..within(Scope::First) },
+            Selector { name: is(&format!("round0-1{SECOND_SUFFIX}")), ..within(Scope::All) },
+            Selector { color: is(COLORS[0]), ..within(Scope::All) },
+            Selector { color: is_not(COLORS[0]), ..within(Scope::Second) },
+            Selector { color: Some(Requirement::In(COLORS.map(str::to_owned).into())), ..within(Scope::All) },
+        ];
+        if self.kind == Kind::Pod {
+            let pending = Selector { phase: is(PHASES[0]), ..within(Scope::All) };
+            selectors.extend([
+                Selector { node: is(&self.node(0)), ..within(Scope::First) },
+                Selector { node: is(&self.node(1)), color: is(COLORS[1]), ..within(Scope::All) },
+                Selector { color: is_not(COLORS[1]), is_only_metadata: true, ..pending.clone() },
+                pending,
+            ]);
+        }
+        selectors
     }
 
     /// A selector with at least one requirement.
@@ -128,10 +160,7 @@ impl Pool {
             }
             // A scheduler's view, which a Pod leaves when it is bound.
             7 | 8 => selector.node = Some(Requirement::Is(String::new())),
-            9 => {
-                selector.color = Some(Requirement::Is(color));
-                selector.node = Some(Requirement::Is(self.random_node(client)));
-            }
+            9 => selector = Selector { color: Some(Requirement::Is(color)), ..self.kubelet_selector(client) },
             _ => selector = self.kubelet_selector(client),
         }
         selector

@@ -5,6 +5,7 @@ use super::pool::Pool;
 use crate::client::{Client, Events, Request};
 use crate::metadata::version_of;
 use crate::scenarios::objects::draft::Draft;
+use crate::scenarios::objects::kind::{SECOND_SUFFIX, Scope};
 use crate::scenarios::objects::object::{COLORS, Object, ends_initial_events};
 use crate::scenarios::objects::selector::{Requirement, Selector};
 use crate::workload::Error;
@@ -20,13 +21,16 @@ const TIMEOUT_SECONDS: Range<u64> = 4..12;
 /// Longest wait for an event before the watcher looks whether it has something else to do.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Chooses the selector of a watcher each time that it lists.
-pub(super) type Choice = fn(&Pool, &mut Client) -> Selector;
+/// The selector that a watcher takes each time that it lists.
+pub(super) enum Choice {
+    Fixed(Selector),
+    Random(fn(&Pool, &mut Client) -> Selector),
+}
 
 pub(super) struct Watcher<'a> {
     client: Client,
     pool: &'a Pool,
-    choose: Choice,
+    choice: Choice,
     selector: Selector,
     /// resourceVersion up to which it has the state; `None` if it has to list.
     position: Option<u64>,
@@ -46,10 +50,10 @@ struct Stream {
 }
 
 impl<'a> Watcher<'a> {
-    pub(super) fn new(client: Client, pool: &'a Pool, choose: Choice) -> Watcher<'a> {
+    pub(super) fn new(client: Client, pool: &'a Pool, choice: Choice) -> Watcher<'a> {
         let selector = Selector::default();
 
-        Watcher { client, pool, choose, selector, position: None, stream: None, may_stream_lists: true }
+        Watcher { client, pool, choice, selector, position: None, stream: None, may_stream_lists: true }
     }
 
     /// Watches until the load is to stop. The watch stays open.
@@ -84,6 +88,7 @@ impl<'a> Watcher<'a> {
 
     async fn write_selected_object(&mut self) -> Option<u64> {
         let color = COLORS.into_iter().find(|color| self.selector.matches_color(color))?;
+        let suffix = if self.selector.scope == Scope::Second { SECOND_SUFFIX } else { "" };
         let mut draft = |name| Draft {
             endpoint: self.pool.served_endpoint().clone(),
             ..self.pool.draft(&mut self.client, name, color)
@@ -91,7 +96,7 @@ impl<'a> Watcher<'a> {
 
         let request = match &self.selector.name {
             Some(Requirement::Is(name)) => draft(name.clone()).apply(),
-            _ => draft(format!("round{}-last", self.pool.round()))
+            _ => draft(format!("round{}-last{suffix}", self.pool.round()))
                 .create_with_generated_name(self.selector.only_node().unwrap_or_default()),
         };
         let call = self.client.send(request).await;
@@ -149,7 +154,10 @@ impl<'a> Watcher<'a> {
 
     async fn connect(&mut self) {
         if self.position.is_none() {
-            self.selector = (self.choose)(self.pool, &mut self.client);
+            self.selector = match &self.choice {
+                Choice::Fixed(selector) => selector.clone(),
+                Choice::Random(choose) => choose(self.pool, &mut self.client),
+            };
         }
         let get = Request::get(self.pool.path_for(&mut self.client, &self.selector));
 

@@ -4,7 +4,7 @@ use super::pool::{Pool, random_color};
 use crate::client::{Client, Request};
 use crate::scenarios::objects::draft::Draft;
 use crate::scenarios::objects::kind::Kind;
-use crate::scenarios::objects::object::{Object, is_resting};
+use crate::scenarios::objects::object::{Object, PHASES, is_resting};
 use futures_util::future::join_all;
 use rand::Rng;
 use serde_json::{Value, json};
@@ -98,6 +98,15 @@ pub(super) fn random_request(
             _ => draft.delete(Value::Null),
         };
     };
+
+    if client.options().has_all_selectors && client.random.random_ratio(1, 4) {
+        return match roll {
+            0..70 if pool.kind == Kind::Pod => {
+                draft.set_phase(PHASES[usize::from(current.phase == PHASES[0])])
+            }
+            _ => draft.remove_color(),
+        };
+    }
 
     // The binding of a bound Pod must fail.
     let binds_one_in = if current.node.is_empty() { 4 } else { 40 };

@@ -30,6 +30,10 @@ pub(super) struct Operations<'a> {
     pub(super) not_found: Vec<&'a Call>,
     pub(super) lists: Vec<List<'a>>,
     pub(super) watches: Vec<Watch<'a>>,
+    /// Lists and watches of nothing but metadata. They are kept apart, because their objects lack the content that
+    /// the timeline compares.
+    pub(super) metadata_lists: Vec<List<'a>>,
+    pub(super) metadata_watches: Vec<Watch<'a>>,
     pub(super) past_reads: Vec<PastRead<'a>>,
     pub(super) received: Received<'a>,
     /// Number of acknowledged changes of the CRD.
@@ -93,7 +97,9 @@ pub(super) struct Get<'a> {
 
 /// The name of the object in the path, or the plural of a collection.
 pub(super) fn name_in(call: &Call) -> &str {
-    call.path().trim_end_matches("/binding").rsplit('/').next().unwrap_or_default()
+    let path = call.path().trim_end_matches("/binding").trim_end_matches("/status");
+
+    path.rsplit('/').next().unwrap_or_default()
 }
 
 /// Whether the outcome allows that the call has changed something.
@@ -135,6 +141,11 @@ impl<'a> Operations<'a> {
         for (call, watch) in recording.watches_of(kind.scenario()) {
             operations.add_watch(call, &watch.events);
         }
+
+        operations.metadata_lists =
+            operations.lists.extract_if(.., |list| list.selector.is_only_metadata).collect();
+        operations.metadata_watches =
+            operations.watches.extract_if(.., |watch| watch.selector.is_only_metadata).collect();
         operations
     }
 

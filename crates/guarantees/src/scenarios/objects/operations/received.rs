@@ -1,6 +1,6 @@
 //! The form in which objects have arrived: their encoding and their API version.
 
-use crate::client::protobuf;
+use crate::client::{ONLY_METADATA, protobuf};
 use crate::history::Call;
 use crate::metadata::name_of;
 use crate::scenarios::objects::object::is_own;
@@ -30,6 +30,11 @@ impl<'a> Received<'a> {
         self.objects += objects.len();
         if protobuf::is_marked(document) {
             self.protobuf_objects += objects.len();
+        }
+
+        // Metadata alone comes in the version `meta.k8s.io/v1`.
+        if call.parameter(ONLY_METADATA).is_some() {
+            return;
         }
 
         // The items of built-in kinds have no version of their own.

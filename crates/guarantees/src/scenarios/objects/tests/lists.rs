@@ -77,8 +77,7 @@ fn all_pages_are_at_one_version() {
 
 #[test]
 fn a_streaming_list_is_a_list_and_a_watch() {
-    let mut end = bookmark(4);
-    end["object"]["metadata"]["annotations"] = json!({"k8s.io/initial-events-end": "true"});
+    let end = initial_events_end(4);
     let first = event("ADDED", at(4).blue());
     let second = event("ADDED", at(2).other());
 

@@ -7,6 +7,7 @@ mod lists;
 mod model;
 mod pods;
 mod runs;
+mod storage;
 mod watches;
 mod writes;
 
@@ -35,6 +36,7 @@ fn at(version: u64) -> Object {
         before: String::new(),
         padding: String::new(),
         node: String::new(),
+        phase: String::new(),
         is_ending: false,
     }
 }
@@ -75,13 +77,14 @@ impl Object {
 
     /// It has the content where each kind has it.
     fn json(&self) -> Value {
-        let Object { version, name, uid, color, write, before, padding, node, is_ending } = self;
+        let Object { version, name, uid, color, write, before, padding, node, phase, is_ending } = self;
         let content = json!({"write": write, "before": before, "padding": padding});
         let metadata = json!({"name": name, "uid": uid, "resourceVersion": version.to_string(), "labels": {"color": color}});
 
         let mut object = json!({"metadata": metadata, "data": content, "spec": content});
         object["metadata"]["annotations"] = content;
         object["spec"]["nodeName"] = node.as_str().into();
+        object["status"]["phase"] = phase.as_str().into();
         if *is_ending {
             object["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z".into();
         }
@@ -130,6 +133,12 @@ fn event(event_type: &str, object: Object) -> Value {
 
 fn bookmark(version: u64) -> Value {
     json!({"type": "BOOKMARK", "object": {"metadata": {"resourceVersion": version.to_string()}}})
+}
+
+fn initial_events_end(version: u64) -> Value {
+    let mut end = bookmark(version);
+    end["object"]["metadata"]["annotations"] = json!({"k8s.io/initial-events-end": "true"});
+    end
 }
 
 /// Calls that follow each other, unless a test uses `begin` and `end`.

@@ -1,6 +1,6 @@
 //! The ConfigMaps of a correct API server, for the requests of the scenario only.
 
-use super::{bookmark, event, failure, page, response, stored};
+use super::{event, failure, initial_events_end, page, response, stored};
 use crate::history::{Call, Outcome};
 use crate::metadata::version_of;
 use crate::scenarios::objects::object::{Object, round_of, text};
@@ -70,8 +70,7 @@ impl Model {
 
     pub(super) fn initial_events(&self, selector: &Selector) -> Vec<Value> {
         let selected = self.objects.values().filter(|object| selector.matches(object));
-        let mut end = bookmark(self.version());
-        end["object"]["metadata"]["annotations"] = json!({"k8s.io/initial-events-end": "true"});
+        let end = initial_events_end(self.version());
 
         selected.map(|object| event("ADDED", object.clone())).chain([end]).collect()
     }

@@ -11,7 +11,7 @@ fn changes() -> Script {
     script
 }
 
-fn all_events() -> Vec<Value> {
+pub(super) fn all_events() -> Vec<Value> {
     vec![
         event("MODIFIED", at(2)),
         event("MODIFIED", at(3).blue()),
@@ -23,7 +23,7 @@ fn all_events() -> Vec<Value> {
     ]
 }
 
-fn red_events() -> Vec<Value> {
+pub(super) fn red_events() -> Vec<Value> {
     vec![
         event("MODIFIED", at(2)),
         event("DELETED", at(2).again_at(3)),
