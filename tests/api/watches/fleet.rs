@@ -1,22 +1,21 @@
 //! Storage members, several API servers with one certificate, and a load balancer for them.
 
-use super::client::World;
-use parking_lot::Mutex;
+use pintle_testkit::eventually;
 use pintle_testkit::pki::Subject;
 use pintle_testkit::process::Process;
 use pintle_tests::member::Plan;
-use pintle_tests::{Apiserver, Balancer, Directory, pintle, wait_for_turn};
-use std::net::SocketAddr;
+use pintle_tests::{
+    Apiserver, Balancer, Connection, Directory, Protocol, Reply, TOKEN, pintle, wait_for_turn,
+};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 /// Number of API servers at a time.
-const APISERVERS: usize = 3;
+pub(crate) const APISERVERS: usize = 3;
 
 #[derive(Debug)]
 pub(crate) struct Fleet {
     pub(crate) plan: Plan,
-    balancer: Balancer,
+    pub(crate) balancer: Balancer,
     apiservers: Vec<Option<Apiserver>>,
     directory: Directory,
     members: Vec<Option<Process>>,
@@ -61,35 +60,17 @@ impl Fleet {
         self.plan.start_program(&self.program, index, &directory, &["--initial-cluster", &cluster])
     }
 
-    /// Upgrades all storage members to the current program, one after the other. API servers that start later
-    /// run it too.
-    pub(crate) async fn upgrade_storage(&mut self) {
+    /// Restarts a storage member with the current program. API servers that start later run it too.
+    pub(crate) async fn upgrade_member(&mut self, index: usize) {
         self.program = pintle().to_owned();
-        for index in 0..self.members.len() {
-            self.members[index].take().unwrap().stop().await;
-            self.members[index] = Some(self.member(index));
-            self.plan.healthy().await;
-        }
+        self.members[index].take().unwrap().stop().await;
+        self.members[index] = Some(self.member(index));
+        self.plan.healthy().await;
     }
 
-    /// State for clients of the load balancer.
-    pub(crate) fn world(&self, orderly: bool) -> Arc<World> {
-        Arc::new(self.world_at(self.balancer.address(), orderly))
-    }
-
-    fn world_at(&self, address: SocketAddr, orderly: bool) -> World {
-        World {
-            address,
-            certificate: self.directory.path().join("server.crt"),
-            orderly,
-            storage_restarts: Default::default(),
-            acknowledged: Default::default(),
-            faults: Mutex::default(),
-        }
-    }
-
-    pub(crate) fn apiserver_count(&self) -> usize {
-        self.apiservers.len()
+    /// The certificate of all API servers.
+    pub(crate) fn certificate(&self) -> PathBuf {
+        self.directory.path().join("server.crt")
     }
 
     /// Stops one API server and starts a new one at its index. The load balancer removes the old one before
@@ -109,25 +90,29 @@ impl Fleet {
         self.apiservers[index] = Some(self.apiserver(ready).await);
     }
 
-    /// State for clients of this API server alone.
-    pub(crate) fn only(&self, index: usize) -> Arc<World> {
-        let apiserver = self.apiservers[index].as_ref().unwrap();
-        Arc::new(self.world_at(apiserver.address(), true))
+    /// Sends a GET to the API server at this index, past the load balancer.
+    pub(crate) async fn get(&self, index: usize, path: &str) -> Reply {
+        let mut connection = self.connect(self.apiservers[index].as_ref().unwrap()).await;
+        connection.get(path, &[("authorization", TOKEN)]).await
+    }
+
+    async fn connect(&self, apiserver: &Apiserver) -> Connection {
+        Connection::to(apiserver.address(), &self.certificate(), Protocol::H2).await.unwrap()
     }
 
     async fn apiserver(&self, ready: bool) -> Apiserver {
         let servers = self.plan.etcd_servers();
-        let certificate = format!("--tls-cert-file={}", self.directory.path().join("server.crt").display());
+        let certificate = format!("--tls-cert-file={}", self.certificate().display());
         let key = format!("--tls-private-key-file={}", self.directory.path().join("server.key").display());
-        // No controller creates service accounts for the pods.
-        let accounts = "--disable-admission-plugins=ServiceAccount";
+        // The checks must know of each compaction, however long the test takes.
+        let compaction = "--etcd-compaction-interval=0";
         let program = self.program.clone();
-        let start = move || Apiserver::start_program(&program, &[&servers, &certificate, &key, accounts]);
+        let start = move || Apiserver::start_program(&program, &[&servers, &certificate, &key, compaction]);
         let apiserver = tokio::task::spawn_blocking(start).await.unwrap();
 
         if ready {
-            let world = self.world_at(apiserver.address(), true);
-            super::client::Client::new(&Arc::new(world)).until_ready().await;
+            let mut connection = self.connect(&apiserver).await;
+            eventually!(connection.get("/readyz", &[("authorization", TOKEN)]).await.status == 200).await;
         }
         self.balancer.add(apiserver.address());
         apiserver

@@ -1,226 +1,196 @@
-//! One run: clients at work while API servers are replaced, then the checks.
+//! One run: the workload of `pintle-guarantees` while each API server is replaced, then its checks.
 
-use super::client::{Client, World};
-use super::fleet::{Fleet, Loss};
-use super::guarantees::{self, Bounds, Fault};
-use super::interest::{Interest, NAMESPACES};
-use super::record::{End, Frame, ListResult, Listed, Since, Written};
-use super::recorder::Recorder;
-use super::watcher::{self, Watched};
-use super::{lister, writer};
-use pintle_tests::pintle;
+use super::connection::BalancedConnection;
+use super::fleet::{APISERVERS, Fleet, Loss};
+use crate::fixtures::json_text;
+use futures_util::StreamExt;
+use pintle_catalog::catalog;
+use pintle_guarantees::{
+    Call, Moment, Options, Recording, Scenario, StorageHistory, StoredChange, Summary, Violation, WatchEnd,
+    Workload, check, check_against_storage,
+};
+use pintle_meta::GroupVersion;
+use pintle_schema::protobuf::Envelope;
+use pintle_storage::etcd::Etcd;
+use pintle_storage::{Event, KeyRange, Revision, Storage, WatchRequest, WatchUpdate};
+use pintle_tests::{is_long_run, pintle};
 use rand::rngs::StdRng;
-use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
-use serde_json::json;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use tokio::sync::watch;
-use tokio::task::JoinSet;
-use tokio::time::sleep;
-use tokio_util::sync::CancellationToken;
 
-const WRITERS: usize = 4;
-const LISTERS: usize = 2;
-/// Maximum number of faults to print; the first ones are the most useful.
-const FAULTS_PRINTED: usize = 10;
+/// Maximum number of violations to print; the first ones are the most useful.
+const VIOLATIONS_PRINTED: usize = 5;
 /// Number of revisions that compactions keep.
-const REVISIONS_KEPT: u64 = 100;
+const REVISIONS_KEPT: u64 = 10;
+/// Time limit for one request and for the end of the workload. Only a hang reaches it.
+const TIMEOUT: Duration = Duration::from_secs(900);
 
-/// Parameters of a run.
+/// What happens during a run.
 #[derive(Debug)]
-pub(crate) struct Scenario {
-    pub(crate) losses: &'static [Loss],
-    pub(crate) compacts: bool,
-    /// Minimum number of writes. Writers continue until each server was replaced once.
-    pub(crate) operations: usize,
-    /// Number of storage members.
-    pub(crate) members: usize,
-    /// Program of an earlier release, which all servers run at first.
-    pub(crate) upgrades_from: Option<PathBuf>,
+pub(super) struct Faults {
+    /// How each API server ends.
+    pub(super) losses: [Loss; APISERVERS],
+    pub(super) compacts: bool,
+    /// Program of an earlier release, which three storage members and all API servers run at first.
+    pub(super) upgrades_from: Option<PathBuf>,
 }
 
-/// Result of a run, with the servers that still run.
-#[derive(Debug)]
-pub(crate) struct Outcome {
-    pub(crate) fleet: Fleet,
-    pub(crate) summary: Summary,
-}
+/// Runs the workload and checks its recording. Returns the servers, which still run.
+pub(super) async fn run(faults: &Faults) -> Fleet {
+    let seed = variable("PINTLE_SEED").unwrap_or_else(rand::random);
+    println!("PINTLE_SEED={seed} {faults:?}");
+    let mut random = StdRng::seed_from_u64(seed);
 
-#[derive(Debug, Default)]
-#[allow(dead_code, reason = "printed")]
-pub(crate) struct Summary {
-    pub(crate) losses: usize,
-    pub(crate) changes: usize,
-    pub(crate) acknowledged: usize,
-    pub(crate) watches: usize,
-    pub(crate) resumed: usize,
-    pub(crate) events: usize,
-    pub(crate) bookmarks: usize,
-    pub(crate) cut: usize,
-    pub(crate) gone: usize,
-    pub(crate) lists: usize,
-    pub(crate) lists_gone: usize,
-}
+    // There is one batch of requests at the start, and one before and one after each replacement.
+    let requests = variable("PINTLE_WATCH_OPERATIONS").unwrap_or(if is_long_run() { 3_000 } else { 600 });
+    let batch = requests as usize / (1 + 2 * APISERVERS);
 
-/// Runs the clients, then checks their records.
-pub(crate) async fn run(scenario: &Scenario) -> Outcome {
-    let seed: u64 =
-        std::env::var("PINTLE_SEED").map_or_else(|_| rand::rng().random(), |text| text.parse().unwrap());
-    println!("PINTLE_SEED={seed} {scenario:?}");
-    let program = scenario.upgrades_from.as_deref().unwrap_or_else(|| pintle());
-    let mut fleet = Fleet::start(program, scenario.members).await;
-    let recorder = Recorder::start(fleet.plan.storage()).await;
-    let world = fleet.world(!scenario.losses.contains(&Loss::Killed));
-    create_namespaces(&world).await;
-
-    let (end, goal) = watch::channel(None);
-    let mut watchers = JoinSet::new();
-    for (index, interest) in Interest::all().into_iter().enumerate() {
-        let seed = seed.wrapping_add(100 + index as u64);
-        watchers.spawn(watcher::watch(Arc::clone(&world), interest, seed, goal.clone()));
-    }
-
-    let all_replaced = CancellationToken::new();
+    let mut fleet = match &faults.upgrades_from {
+        Some(program) => Fleet::start(program, 3).await,
+        None => Fleet::start(pintle(), 1).await,
+    };
+    let connection = Arc::new(BalancedConnection::new(fleet.balancer.address(), fleet.certificate()));
     // While their cache lags behind storage, API servers of the first release return the first page as the
     // whole list.
-    let pages = if scenario.upgrades_from.is_some() { all_replaced.clone() } else { cancelled() };
-    let mut listers = JoinSet::new();
-    for index in 0..LISTERS {
-        let seed = seed.wrapping_add(200 + index as u64);
-        listers.spawn(lister::list(Arc::clone(&world), seed, goal.clone(), pages.clone()));
+    connection.has_pages.store(faults.upgrades_from.is_none(), Ordering::SeqCst);
+    let mut workload = Workload::start(vec![connection.clone()], options(seed));
+    connection.allow(batch).await;
+
+    let mut storage_restarts = None;
+    if faults.upgrades_from.is_some() {
+        let begun = workload.history().now();
+        for index in 0..3 {
+            connection.allow(batch).await;
+            fleet.upgrade_member(index).await;
+        }
+        storage_restarts = Some(begun..workload.history().now());
     }
 
-    let mut writers = JoinSet::new();
-    for index in 0..WRITERS {
-        let least = scenario.operations / WRITERS;
-        writers.spawn(writer::write(Arc::clone(&world), index, seed, least, all_replaced.clone()));
-    }
-
-    if scenario.upgrades_from.is_some() {
-        world.storage_restarts.store(true, Ordering::SeqCst);
-        fleet.upgrade_storage().await;
-        world.storage_restarts.store(false, Ordering::SeqCst);
-    }
-    let disruption = replace_servers(scenario, &mut fleet, &recorder, seed, writers, &all_replaced).await;
-    end.send(Some(recorder.catch_up().await)).unwrap();
-    let watched = watchers.join_all().await;
-    let lists = listers.join_all().await;
-
-    let bounds = Bounds { newest: recorder.catch_up().await, compacted: disruption.compacted };
-    let lists = lists.into_iter().flatten().collect();
-    let summary = check(&world, &recorder, bounds, &disruption, &watched, lists);
-    Outcome { fleet, summary }
-}
-
-fn cancelled() -> CancellationToken {
-    let token = CancellationToken::new();
-    token.cancel();
-    token
-}
-
-#[derive(Debug, Default)]
-struct Disruption {
-    written: Vec<Written>,
-    losses: usize,
-    compacted: u64,
-}
-
-/// Replaces API servers one after the other until all writers are done and each server was replaced.
-async fn replace_servers(
-    scenario: &Scenario,
-    fleet: &mut Fleet,
-    recorder: &Recorder,
-    seed: u64,
-    mut writers: JoinSet<Vec<Written>>,
-    all_replaced: &CancellationToken,
-) -> Disruption {
-    let mut rng = StdRng::seed_from_u64(seed);
-    let mut disruption = Disruption::default();
-    while !writers.is_empty() || disruption.losses < fleet.apiserver_count() {
-        sleep(Duration::from_millis(rng.random_range(0..500))).await;
-        let index = disruption.losses % fleet.apiserver_count();
-        let loss = *scenario.losses.choose(&mut rng).unwrap();
-        fleet.replace(index, loss, rng.random(), rng.random()).await;
-        disruption.losses += 1;
-        if disruption.losses == fleet.apiserver_count() {
-            all_replaced.cancel();
+    let storage = fleet.plan.storage();
+    let mut stored = StorageHistory { revision: Revision::FIRST.get(), ..StorageHistory::default() };
+    for (index, loss) in faults.losses.into_iter().enumerate() {
+        connection.allow(batch).await;
+        fleet.replace(index, loss, random.random(), random.random()).await;
+        if index + 1 == APISERVERS {
+            connection.has_pages.store(true, Ordering::SeqCst);
         }
 
-        let until = recorder.reached().saturating_sub(REVISIONS_KEPT);
-        if scenario.compacts && until > disruption.compacted {
-            disruption.compacted = until;
-            recorder.compact(until).await;
-        }
-        while let Some(written) = writers.try_join_next() {
-            disruption.written.extend(written.unwrap());
+        connection.allow(batch).await;
+        if faults.compacts {
+            read_changes(&storage, &mut stored).await;
+            stored.compacted = stored.revision - REVISIONS_KEPT;
+            storage.compact(Revision::new(stored.compacted)).await.unwrap();
         }
     }
-    disruption
+
+    connection.until_bookmark().await;
+    // `finish` first tells the clients to stop, so they send only their last requests.
+    let ((recording, errors), ()) = tokio::join!(biased; workload.finish(), async { connection.allow_all() });
+    read_changes(&storage, &mut stored).await;
+
+    let mut violations = check_against_storage(&recording, &stored);
+    // API servers of the first release repeat a delete whose outcome is unknown, and then don't find the object.
+    if faults.upgrades_from.is_none() {
+        violations.extend(check(&recording));
+    }
+    assert_no_violations(&recording, &violations);
+    assert!(errors.is_empty(), "{errors:?}");
+    assert_served(&recording, faults, storage_restarts);
+    fleet
 }
 
-fn check(
-    world: &World,
-    recorder: &Recorder,
-    bounds: Bounds,
-    disruption: &Disruption,
-    watched: &[Watched],
-    mut lists: Vec<Listed>,
-) -> Summary {
-    lists.extend(watched.iter().flat_map(|watched| watched.lists.clone()));
-    let mut faults: Vec<Fault> = std::mem::take(&mut *world.faults.lock());
-    let mut summary =
-        Summary { losses: disruption.losses, acknowledged: disruption.written.len(), ..Summary::default() };
+fn variable(name: &str) -> Option<u64> {
+    std::env::var(name).ok().map(|text| text.parse().unwrap())
+}
 
-    for resource in super::interest::Resource::ALL {
-        let history = recorder.history(resource);
-        summary.changes += history.len();
-        for sessions in watched.iter().map(|watched| &watched.sessions) {
-            faults.extend(guarantees::resumed(sessions).err());
-            for session in sessions.iter().filter(|session| session.interest.resource == resource) {
-                if let Err(fault) = guarantees::session(&history, session, bounds) {
-                    faults.push(format!("{:?} {:?}: {fault}", session.interest, session.since));
-                }
-            }
+fn options(seed: u64) -> Options {
+    Options {
+        scenarios: vec![Scenario::Objects, Scenario::Pods],
+        has_all_selectors: true,
+        pause: Duration::from_millis(20),
+        request_timeout: TIMEOUT,
+        settle_timeout: TIMEOUT,
+        ..Options::new(seed, "watched".to_owned())
+    }
+}
+
+/// Adds the changes up to the current revision, from a watch on storage that bypasses the API servers.
+async fn read_changes(storage: &Etcd, stored: &mut StorageHistory) {
+    let newest = storage.revision().await.unwrap().get();
+    let request = WatchRequest::new(KeyRange::all()).from(Revision::new(stored.revision + 1));
+    let mut updates = storage.watch(request).await.unwrap();
+
+    while stored.revision < newest {
+        let update = updates.next().await.unwrap().unwrap();
+        stored.revision = stored.revision.max(update.revision().get());
+        if let WatchUpdate::Events(events) = update {
+            stored.changes.extend(events.iter().filter_map(stored_change));
         }
-        for list in lists.iter().filter(|list| list.interest.resource == resource) {
-            if let Err(fault) = guarantees::list(&history, list, bounds) {
-                faults.push(format!("{:?} {:?}: {fault}", list.interest, list.requested));
-            }
-        }
-        let written = disruption.written.iter().filter(|written| written.resource == resource);
-        faults.extend(written.filter_map(|written| guarantees::written(&history, written).err()));
+    }
+}
+
+/// `None` unless the event is of a ConfigMap or a Pod.
+fn stored_change(event: &Event) -> Option<StoredChange> {
+    let segments: Vec<&str> = str::from_utf8(event.key()).unwrap().split('/').collect();
+    let ["", "registry", resource @ ("configmaps" | "pods"), _namespace, name] = segments[..] else {
+        return None;
+    };
+
+    let object = match event {
+        Event::Put { kv, .. } => Some(decode(kv.bytes().unwrap())),
+        Event::Delete { .. } => None,
+    };
+    let revision = event.revision().get();
+    Some(StoredChange { revision, resource: resource.to_owned(), name: name.to_owned(), object })
+}
+
+fn decode(bytes: &[u8]) -> serde_json::Value {
+    let envelope = Envelope::read(bytes).unwrap();
+    let kind = GroupVersion::parse(&envelope.api_version).unwrap().with_kind(&envelope.kind);
+    let document = envelope.document(catalog().kind(&kind).unwrap()).unwrap();
+
+    serde_json::from_str(&json_text(&document)).unwrap()
+}
+
+fn assert_no_violations(recording: &Recording, violations: &[Violation]) {
+    let first: Vec<String> =
+        violations.iter().take(VIOLATIONS_PRINTED).map(|violation| violation.render(recording)).collect();
+    assert!(violations.is_empty(), "{} violations:\n{}", violations.len(), first.join("\n"));
+
+    let summary = Summary::of(recording);
+    println!("{summary}");
+    assert_eq!(summary.unchecked(), []);
+    assert!(recording.watches.iter().any(|watch| watch.end != WatchEnd::Closed), "no watch was interrupted");
+}
+
+/// The guarantees allow any request to fail. Here only a kill may break a connection, and only the restart of a
+/// storage member may cause a 5xx: API servers of the first release don't wait for the election of a new leader.
+fn assert_served(recording: &Recording, faults: &Faults, storage_restarts: Option<Range<Moment>>) {
+    let has_kills = faults.losses.contains(&Loss::Killed);
+    let overlaps_restarts = |call: &Call| {
+        storage_restarts.as_ref().is_some_and(|span| call.begun < span.end && span.start < call.ended)
+    };
+
+    for call in &recording.calls {
+        let is_list_or_watch = call.parameter("limit").is_some() || call.parameter("watch").is_some();
+        let is_expected = match call.code() {
+            None => has_kills,
+            Some(200 | 201) => true,
+            // The workload provokes these with its requests for single objects.
+            Some(404 | 409 | 422) => !is_list_or_watch,
+            Some(410) => faults.compacts,
+            Some(500..) => overlaps_restarts(call),
+            Some(_) => false,
+        };
+        assert!(is_expected, "{call}: {}", call.response());
     }
 
-    let sessions = || watched.iter().flat_map(|watched| &watched.sessions);
-    let frames = || sessions().flat_map(|session| &session.frames);
-    let ended = |end| sessions().filter(|session| session.end == end).count();
-    summary.watches = sessions().count();
-    summary.resumed = sessions().filter(|session| session.since != Since::Initial).count();
-    summary.events = frames().filter(|frame| matches!(frame, Frame::Event(_))).count();
-    summary.bookmarks = frames().count() - summary.events;
-    summary.cut = ended(End::Cut);
-    summary.gone = ended(End::Gone);
-    summary.lists = lists.len();
-    summary.lists_gone = lists.iter().filter(|list| matches!(list.response, ListResult::Gone(_))).count();
-    println!("{summary:#?}");
-
-    let count = faults.len();
-    let first = faults.iter().take(FAULTS_PRINTED).map(String::as_str).collect::<Vec<_>>();
-    assert!(faults.is_empty(), "{count} faults:\n{}", first.join("\n"));
-    // Watches were interrupted, and there were events for them.
-    assert!(summary.resumed > watched.len() && summary.events > summary.changes, "{summary:?}");
-    assert!(summary.lists > 0 && summary.acknowledged > 0 && summary.bookmarks > 0, "{summary:?}");
-    summary
-}
-
-async fn create_namespaces(world: &Arc<World>) {
-    let mut client = Client::new(world);
-    for name in NAMESPACES {
-        let body = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
-        let (status, _) = client.send("POST", "/api/v1/namespaces", &body.to_string()).await.unwrap();
-        assert_eq!(status, 201);
+    for watch in &recording.watches {
+        let is_broken = matches!(watch.end, WatchEnd::Failed(_));
+        assert!(has_kills || !is_broken, "{}: {:?}", recording.calls[watch.call.0], watch.end);
     }
 }

@@ -24,8 +24,8 @@ async fn open(server: &Server, path: &str, headers: &[(&str, &str)]) -> Result<(
     Ok((socket, chosen.map(|chosen| chosen.to_str().unwrap().to_owned()).unwrap_or_default()))
 }
 
-async fn create(server: &Server, name: &str) {
-    server.connect(Identity::Admin, Protocol::H2).await.create(CONFIG_MAPS, &named(name)).await;
+async fn create(server: &Server, collection: &str) {
+    server.connect(Identity::Admin, Protocol::H2).await.create(collection, &named("w")).await;
 }
 
 /// Reads the next message, which must be text.
@@ -46,9 +46,12 @@ async fn watch_over_websocket_sends_one_message_per_event() {
     let (mut binaries, chosen) = open(&server, &watch, &[("accept", PROTOBUF)]).await.unwrap();
     assert_eq!(chosen, "");
 
-    create(&server, "w").await;
+    // The watches must skip the object with the same name in another namespace.
+    create(&server, "/api/v1/namespaces/kube-public/configmaps").await;
+    create(&server, CONFIG_MAPS).await;
     let added = event(&mut texts).await;
     assert_eq!((added.text_at(&["type"]), added.text_at(&["object", "metadata", "name"])), ("ADDED", "w"));
+    assert_eq!(added.text_at(&["object", "metadata", "namespace"]), "default");
     let Some(Ok(Message::Binary(bytes))) = binaries.next().await else { panic!("a binary message") };
     // Field 1 of a WatchEvent is its type. No length precedes the message, unlike in an HTTP stream.
     assert_eq!(&bytes[..7], b"\x0a\x05ADDED");
