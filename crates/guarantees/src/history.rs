@@ -1,8 +1,7 @@
 //! The record of all requests, responses and watch events. The checks see nothing else, unless the caller
 //! can read the history of storage.
 
-use crate::scenarios::Scenario;
-use crate::workload::Options;
+use crate::options::{Options, Scenario};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use serde_json::Value;

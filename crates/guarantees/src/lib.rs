@@ -12,19 +12,23 @@
 
 mod client;
 mod connection;
+mod error;
 mod history;
 mod metadata;
+mod options;
 mod report;
 mod scenarios;
 mod violation;
 mod workload;
 
 pub use connection::{Body, Connection, SendError};
+pub use error::Error;
 pub use history::{
     Call, CallId, Event, History, Moment, Outcome, Recording, StorageHistory, StoredChange, Watch, WatchEnd,
 };
 pub use metadata::{name_of, version_of};
+pub use options::{Options, Scenario};
 pub use report::{Outage, Outcomes, Second, Summary};
-pub use scenarios::{Scenario, is_resting};
+pub use scenarios::is_resting;
 pub use violation::{Evidence, Guarantee, Violation};
-pub use workload::{Error, Options, Workload, check, check_against_storage};
+pub use workload::{Workload, check, check_against_storage};

@@ -2,133 +2,18 @@
 
 use crate::client::{Client, Shared};
 use crate::connection::Connection;
-use crate::history::{Call, History, Recording, StorageHistory};
-use crate::scenarios::{Kind, Scenario};
+use crate::error::Error;
+use crate::history::{History, Recording, StorageHistory};
+use crate::options::{Options, Scenario};
 use crate::violation::Violation;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 /// Number of violations of one guarantee that [`check`] returns.
 const MAX_VIOLATIONS: usize = 100;
-
-/// Settings of a workload.
-#[derive(Clone, Debug)]
-pub struct Options {
-    /// Seed of all random choices.
-    pub seed: u64,
-    /// Start of the name of each namespace that the workload creates, and of the group of its CRD. It writes
-    /// nothing else.
-    pub prefix: String,
-    /// The scenarios to run.
-    pub scenarios: Vec<Scenario>,
-    /// Mean pause of each client between two requests.
-    pub pause: Duration,
-    /// Time after which a client gives up a request.
-    pub request_timeout: Duration,
-    /// Time within which a deleted RoleBinding must stop granting on a server that is ready. The default is
-    /// Pintle's bound.
-    pub revocation_bound: Duration,
-    /// Whether Leases are in another storage cluster than quotas. A server then enforces a new quota on them
-    /// only when its watch cache has it.
-    pub has_separate_leases: bool,
-    /// Number of ConfigMaps, of Pods and of custom resources that seldom change, beside the few busy ones. Pintle
-    /// indexes labels only in ranges of more than 128 objects.
-    pub resting_objects: usize,
-    /// Size of the largest of these objects, in bytes. With 0, all are small.
-    pub max_object_bytes: usize,
-    /// Time for which neither a compaction nor the limit of a watch cache drops a change. A 410 within it is a
-    /// violation. Set it only if each connection leads to one server, and to less than the minute after which
-    /// Pintle gives up a stalled storage watch.
-    pub watch_history: Option<Duration>,
-    /// Whether objects may be stored again without a change, as during the rotation of an encryption key.
-    pub has_rewrites: bool,
-    /// Whether the scenarios of objects use a second namespace, and keep a watch open for each way in which Pintle
-    /// looks up or filters objects. Some watches cover all namespaces, so the cluster must not have the objects of
-    /// another workload. Only [`check_against_storage`] checks the clients that ask for nothing but metadata.
-    pub has_all_selectors: bool,
-    /// Time that [`Workload::finish`] and [`Workload::clean_up`] each wait for the cluster.
-    pub settle_timeout: Duration,
-}
-
-impl Options {
-    /// A [`max_object_bytes`](Options::max_object_bytes) with which objects take each of Pintle's paths for large
-    /// values.
-    pub const LARGE_OBJECT_BYTES: usize = 320 << 10;
-
-    /// A [`watch_history`](Options::watch_history) that servers with default flags keep, if this is their only load.
-    pub const WATCH_HISTORY: Duration = Duration::from_secs(20);
-
-    /// Default settings, with all scenarios.
-    pub fn new(seed: u64, prefix: String) -> Options {
-        Options {
-            seed,
-            prefix,
-            scenarios: Scenario::ALL.to_vec(),
-            pause: Duration::from_millis(100),
-            request_timeout: Duration::from_secs(5),
-            revocation_bound: Duration::from_secs(20),
-            has_separate_leases: false,
-            resting_objects: 0,
-            max_object_bytes: 0,
-            watch_history: None,
-            has_rewrites: false,
-            has_all_selectors: false,
-            settle_timeout: Duration::from_secs(120),
-        }
-    }
-
-    /// Name of the CRD of [`Scenario::CustomResources`].
-    pub fn crd_name(&self) -> String {
-        format!("{}.{}", Kind::Custom.plural(), self.crd_group())
-    }
-
-    pub(crate) fn crd_group(&self) -> String {
-        format!("{}.chaos.pintle.dev", self.prefix)
-    }
-
-    /// The scenarios to run, each once.
-    pub(crate) fn selected(&self) -> impl Iterator<Item = Scenario> {
-        Scenario::ALL.into_iter().filter(|scenario| self.scenarios.contains(scenario))
-    }
-}
-
-/// Reason why a workload could not do its work. It says nothing about the guarantees.
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    /// The server rejected a request that the workload needs.
-    #[error("{request} was rejected with status {code}: {message}")]
-    Rejected {
-        /// Method and target.
-        request: String,
-        /// HTTP status code.
-        code: u16,
-        /// Message of the server.
-        message: String,
-    },
-    /// The cluster did not respond or settle in time.
-    #[error("timed out waiting for {0}")]
-    Timeout(String),
-    /// The cluster lacks something that a scenario needs.
-    #[error("{0}")]
-    Unsupported(String),
-}
-
-impl Error {
-    /// The error for a response that the workload can't go on with.
-    pub(crate) fn rejected(call: &Call) -> Error {
-        let message = match call.response()["message"].as_str() {
-            Some(message) => message.to_owned(),
-            None => String::from_utf8_lossy(call.response_bytes()).chars().take(200).collect(),
-        };
-        let request = format!("{} {}", call.method, call.target);
-
-        Error::Rejected { request, code: call.code().unwrap_or_default(), message }
-    }
-}
 
 /// Running clients. Dropping it stops them.
 #[derive(Debug)]

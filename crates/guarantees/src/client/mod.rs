@@ -1,7 +1,6 @@
 //! The client of a scenario: it sends requests, and records each with its outcome.
 
-mod crds;
-mod namespaces;
+mod cleanup;
 mod padding;
 pub(crate) mod protobuf;
 mod request;
@@ -9,18 +8,17 @@ mod response;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use crds::CRDS;
-pub(crate) use namespaces::DOMAIN;
+pub(crate) use cleanup::{CRDS, DOMAIN};
 pub(crate) use padding::padding;
 pub(crate) use request::{ONLY_METADATA, Request};
 pub(crate) use response::Events;
 
 use crate::connection::{Body, Connection, SendError};
+use crate::error::Error;
 use crate::history::{Call, CallId, History, Outcome};
-use crate::scenarios::Scenario;
-use crate::workload::{Error, Options};
+use crate::options::{Options, Scenario};
 use bytes::Bytes;
-use namespaces::Created;
+use cleanup::Created;
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};

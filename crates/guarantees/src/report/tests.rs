@@ -2,8 +2,7 @@
 
 use super::*;
 use crate::history::{CallId, Event, Moment, WatchEnd};
-use crate::scenarios::Scenario;
-use crate::workload::Options;
+use crate::options::{Options, Scenario};
 use bytes::Bytes;
 use std::ops::Range;
 

@@ -1,81 +1,33 @@
 //! Each scenario has clients that provoke the violation of some guarantees, and the checks of what they have
 //! recorded.
 //!
-//! A scenario is a directory with `run`, `check` and `evidence`. It takes time only from tokio and randomness
+//! A scenario is a module with `run`, `check` and `evidence`. It takes time only from tokio and randomness
 //! only from its `Client`, so that a simulation can replay it. A check reports only what no choice of the
 //! unknown outcomes can explain. Give each check a recording in which it must fire, and one of a correct
 //! cluster in which it must not.
 
 mod access;
+mod collection;
 mod finalizers;
 mod namespaces;
 mod objects;
 mod owners;
 mod quotas;
+#[cfg(test)]
+mod recorder;
+mod rounds;
 mod services;
-mod support;
 
 pub use objects::is_resting;
 
 use crate::client::Client;
+use crate::error::Error;
 use crate::history::{Recording, StorageHistory};
+use crate::options::Scenario;
 use crate::violation::{Evidence, Guarantee, Violation};
-use crate::workload::Error;
-
-pub(crate) use objects::Kind;
-
-/// A part of the workload.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Scenario {
-    /// Writes, reads, lists and watches of ConfigMaps.
-    Objects,
-    /// Creates and deletes at the limit of a quota.
-    Quotas,
-    /// Services that compete for cluster IPs and node ports.
-    Services,
-    /// Deletes of objects with finalizers.
-    Finalizers,
-    /// Owners and dependents. It needs a garbage collector.
-    Owners,
-    /// Deletes of namespaces with content. It needs a namespace controller.
-    Namespaces,
-    /// RoleBindings that come and go. It needs RBAC.
-    Access,
-    /// Like `Objects`, with Pods that get bound to nodes which don't exist.
-    Pods,
-    /// Like `Objects`, with custom resources whose CRD changes.
-    CustomResources,
-}
+use objects::Kind;
 
 impl Scenario {
-    /// All scenarios.
-    pub const ALL: [Scenario; 9] = [
-        Scenario::Objects,
-        Scenario::Quotas,
-        Scenario::Services,
-        Scenario::Finalizers,
-        Scenario::Owners,
-        Scenario::Namespaces,
-        Scenario::Access,
-        Scenario::Pods,
-        Scenario::CustomResources,
-    ];
-
-    /// Its name in flags and reports.
-    pub fn name(self) -> &'static str {
-        match self {
-            Scenario::Objects => "objects",
-            Scenario::Quotas => "quotas",
-            Scenario::Services => "services",
-            Scenario::Finalizers => "finalizers",
-            Scenario::Owners => "owners",
-            Scenario::Namespaces => "namespaces",
-            Scenario::Access => "access",
-            Scenario::Pods => "pods",
-            Scenario::CustomResources => "custom-resources",
-        }
-    }
-
     /// The guarantees that it checks.
     pub fn guarantees(self) -> &'static [Guarantee] {
         match self {
@@ -98,11 +50,6 @@ impl Scenario {
             Scenario::Namespaces => &[Guarantee::EmptyNamespaces],
             Scenario::Access => &[Guarantee::Revocation],
         }
-    }
-
-    /// Whether the cleanup has to look for finalizers on its objects.
-    pub(crate) fn may_add_finalizers(self) -> bool {
-        !matches!(self, Scenario::Objects | Scenario::Pods | Scenario::CustomResources)
     }
 
     /// Creates what the scenario needs, sends requests until the load is to stop, and reads the final state.

@@ -4,13 +4,10 @@
 //! only the fields in `messages`, and skips all others.
 
 mod messages;
-#[cfg(test)]
-mod tests;
-mod wire;
 
+use super::*;
 use messages::{Field, TYPE_META, Type};
 use serde_json::{Value, json};
-use wire::{Wire, bytes_of};
 
 pub(crate) const MEDIA_TYPE: &str = "application/vnd.kubernetes.protobuf";
 
@@ -19,6 +16,12 @@ const MAGIC: &[u8] = b"k8s\0";
 
 /// Member that marks a recorded document as converted from protobuf.
 const MARK: &str = "encodedAs";
+
+// The wire types of protobuf. A message is a sequence of numbered fields, whose exact types only the reader knows.
+const VARINT: u64 = 0;
+const FIXED_64: u64 = 1;
+const DELIMITED: u64 = 2;
+const FIXED_32: u64 = 5;
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Error {
@@ -128,7 +131,7 @@ fn decode_message(fields: &[Field], bytes: &[u8]) -> Result<Value, Error> {
         }
     }
 
-    for (number, value) in wire::fields(bytes)? {
+    for (number, value) in read_fields(bytes)? {
         if let Some((_, name, field_type)) = fields.iter().find(|(known, ..)| *known == number) {
             decode_field(*field_type, value, &mut message[name])?;
         }
@@ -163,4 +166,137 @@ fn decode_field(field_type: Type, value: Wire<'_>, slot: &mut Value) -> Result<(
 
 fn text(bytes: &[u8]) -> Result<&str, Error> {
     str::from_utf8(bytes).map_err(|_| Error::Malformed)
+}
+
+/// The value of one field.
+#[derive(Clone, Copy, Debug)]
+enum Wire<'a> {
+    Number(u64),
+    Bytes(&'a [u8]),
+}
+
+impl Wire<'_> {
+    /// Appends the field with this number.
+    fn write(self, number: u64, out: &mut Vec<u8>) {
+        match self {
+            Wire::Number(value) => {
+                write_varint(number << 3 | VARINT, out);
+                write_varint(value, out);
+            }
+            Wire::Bytes(bytes) => {
+                write_varint(number << 3 | DELIMITED, out);
+                write_varint(bytes.len() as u64, out);
+                out.extend_from_slice(bytes);
+            }
+        }
+    }
+}
+
+/// The fields of a message, with their numbers.
+fn read_fields(mut message: &[u8]) -> Result<Vec<(u64, Wire<'_>)>, Error> {
+    let mut fields = Vec::new();
+
+    while !message.is_empty() {
+        let key = read_varint(&mut message)?;
+        let value = match key & 7 {
+            VARINT => Wire::Number(read_varint(&mut message)?),
+            FIXED_64 => Wire::Bytes(take(&mut message, 8)?),
+            FIXED_32 => Wire::Bytes(take(&mut message, 4)?),
+            DELIMITED => {
+                let length = read_varint(&mut message)?;
+                Wire::Bytes(take(&mut message, length)?)
+            }
+            _ => return Err(Error::Malformed),
+        };
+        fields.push((key >> 3, value));
+    }
+    Ok(fields)
+}
+
+/// The bytes of the field with this number; none if it is missing.
+fn bytes_of(message: &[u8], number: u64) -> Result<&[u8], Error> {
+    match read_fields(message)?.into_iter().rfind(|(found, _)| *found == number) {
+        Some((_, Wire::Bytes(bytes))) => Ok(bytes),
+        Some((_, Wire::Number(_))) => Err(Error::Malformed),
+        None => Ok(&[]),
+    }
+}
+
+fn take<'a>(input: &mut &'a [u8], length: u64) -> Result<&'a [u8], Error> {
+    let length = usize::try_from(length).map_err(|_| Error::Malformed)?;
+
+    input.split_off(..length).ok_or(Error::Malformed)
+}
+
+fn read_varint(input: &mut &[u8]) -> Result<u64, Error> {
+    let mut value = 0;
+
+    for shift in (0..u64::BITS).step_by(7) {
+        let byte = take(input, 1)?[0];
+        value |= u64::from(byte & 0x7f) << shift;
+        if byte < 0x80 {
+            return Ok(value);
+        }
+    }
+    Err(Error::Malformed)
+}
+
+fn write_varint(mut value: u64, out: &mut Vec<u8>) {
+    while value >= 0x80 {
+        out.push(value as u8 | 0x80);
+        value >>= 7;
+    }
+    out.push(value as u8);
+}
+
+#[cfg(test)]
+mod tests {
+    //! The codec against bytes that are written out, because a round trip would hide a wrong number.
+
+    const CONFIG_MAP: &[u8] =
+        b"k8s\0\x0a\x0f\x0a\x02v1\x12\x09ConfigMap\x12\x0d\x12\x06\x0a\x01k\x12\x01v\x0a\x03\x0a\x01a";
+
+    fn config_map() -> Value {
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "data": {"k": "v"}, "metadata": {"name": "a"}})
+    }
+
+    #[test]
+    fn an_object_is_encoded_and_decoded() {
+        assert_eq!(encode(&config_map()).unwrap(), CONFIG_MAP);
+
+        let mut expected = config_map();
+        mark(&mut expected);
+        assert_eq!(decode(CONFIG_MAP).unwrap(), expected);
+    }
+
+    #[test]
+    fn an_empty_list_has_items_and_no_empty_strings() {
+        // With `selfLink`, which is unknown here, and an empty `continue`.
+        let list =
+        b"k8s\0\x0a\x0d\x0a\x02v1\x12\x07PodList\x12\x09\x0a\x07\x0a\x00\x12\x017\x1a\x00\x1a\x00\x22\x00";
+        let list = decode(list).unwrap();
+
+        assert_eq!(list["metadata"], json!({"resourceVersion": "7"}));
+        assert_eq!(list["items"], json!([]));
+    }
+
+    #[test]
+    fn an_error_event_has_its_code() {
+        let event = b"\x0a\x05ERROR\x12\x19\x0a\x17k8s\0\x0a\x0c\x0a\x02v1\x12\x06Status\x12\x03\x30\x9a\x03";
+        let event = decode_event(event).unwrap();
+
+        assert_eq!(event["type"], "ERROR");
+        assert_eq!(event["object"]["code"], 410);
+    }
+
+    #[test]
+    fn what_does_not_fit_is_an_error() {
+        assert_eq!(decode(&CONFIG_MAP[..CONFIG_MAP.len() - 1]), Err(Error::Malformed));
+        assert_eq!(decode(&CONFIG_MAP[1..]), Err(Error::Malformed));
+        assert_eq!(decode(b"k8s\0\x0a\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"), Err(Error::Malformed));
+
+        let mut object = config_map();
+        object["immutable"] = true.into();
+        assert_eq!(encode(&object), Err(Error::UnknownField("immutable".to_owned())));
+    }
 }

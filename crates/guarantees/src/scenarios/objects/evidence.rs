@@ -6,11 +6,11 @@ use super::object::is_resting;
 use super::operations::{List, Verb, Watch};
 use super::selector::Requirement;
 use super::timeline::Timeline;
+use crate::options::Options;
 use crate::violation::Guarantee::{
     CompleteWatches, ConsistentLists, IntactObjects, LinearizableWrites, NoNeedlessExpiry, WritesApplyOnce,
 };
 use crate::violation::{Evidence, Guarantee};
-use crate::workload::Options;
 
 /// Number of objects above which Pintle serves a label selector from an index.
 const MANY: usize = 128;

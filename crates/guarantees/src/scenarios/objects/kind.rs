@@ -1,6 +1,6 @@
 //! What differs between the kinds of objects. The clients and the checks are the same for all.
 
-use crate::scenarios::Scenario;
+use crate::options::{CUSTOM_PLURAL, Scenario};
 use serde_json::{Value, json};
 
 /// The kind of the objects of a scenario.
@@ -68,7 +68,7 @@ impl Kind {
         match self {
             Kind::ConfigMap => "configmaps",
             Kind::Pod => "pods",
-            Kind::Custom => "widgets",
+            Kind::Custom => CUSTOM_PLURAL,
         }
     }
 

@@ -1,11 +1,11 @@
 //! No list may have two Services with one address or port, and no kind of trial may leak time after time.
 
-use super::trials::{LEAKS_IN_A_ROW, PROBE, is_already_allocated};
+use super::{LEAKS_IN_A_ROW, PROBE, is_already_allocated};
 use crate::history::{Call, Recording};
 use crate::metadata::name_of;
-use crate::scenarios::Scenario;
-use crate::scenarios::support::{Findings, listed, target_name};
-use crate::violation::Guarantee;
+use crate::options::Scenario;
+use crate::scenarios::collection::{listed, target_name};
+use crate::violation::{Findings, Guarantee};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -145,7 +145,8 @@ impl<'a> Leaks<'a> {
 mod tests {
     use super::*;
     use crate::history::CallId;
-    use crate::scenarios::support::{Collection, Recorder};
+    use crate::scenarios::collection::Collection;
+    use crate::scenarios::recorder::Recorder;
     use serde_json::json;
 
     fn services() -> Collection {

@@ -1,11 +1,10 @@
 //! A deleted object stays deleted, and each object that is gone was deleted by a request of its own.
 
-use super::ends::Ends;
 use super::violation;
 use crate::history::{Call, CallId};
 use crate::scenarios::objects::object::round_of;
 use crate::scenarios::objects::operations::{CollectionDelete, Delete, may_be_applied, name_in};
-use crate::scenarios::objects::timeline::{Life, Timeline, Witness};
+use crate::scenarios::objects::timeline::{Ends, Life, Timeline, Witness};
 use crate::violation::Guarantee::{ConsistentLists, LinearizableWrites, WritesApplyOnce};
 use crate::violation::Violation;
 use std::collections::{BTreeMap, BTreeSet};

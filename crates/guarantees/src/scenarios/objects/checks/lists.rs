@@ -1,11 +1,10 @@
 //! A list is the state at its resourceVersion, and as new as it was asked to be.
 
-use super::ends::Ends;
 use super::violation;
 use crate::history::CallId;
 use crate::scenarios::objects::object::Object;
 use crate::scenarios::objects::operations::{Freshness, List};
-use crate::scenarios::objects::timeline::{Change, Timeline, Witness};
+use crate::scenarios::objects::timeline::{Change, Ends, Timeline, Witness};
 use crate::violation::{Guarantee, Violation};
 use std::collections::{BTreeMap, BTreeSet};
 

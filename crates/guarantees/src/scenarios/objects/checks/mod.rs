@@ -4,7 +4,6 @@
 mod bindings;
 mod contents;
 mod deletes;
-mod ends;
 mod expiry;
 mod lists;
 mod reads;
@@ -12,11 +11,10 @@ pub(super) mod storage;
 mod watches;
 mod writes;
 
-use super::timeline::Timeline;
+use super::timeline::{Ends, Timeline};
 use crate::history::CallId;
+use crate::options::Options;
 use crate::violation::{Guarantee, Violation};
-use crate::workload::Options;
-use ends::Ends;
 
 pub(super) use expiry::recent_reads;
 

@@ -1,10 +1,9 @@
 //! A get, a 404 and a 409 tell the truth about some moment of their call.
 
-use super::ends::Ends;
 use super::violation;
 use crate::history::Call;
 use crate::scenarios::objects::operations::{Get, Verb, Write, may_be_applied, name_in};
-use crate::scenarios::objects::timeline::{Timeline, Witness};
+use crate::scenarios::objects::timeline::{Ends, Timeline, Witness};
 use crate::violation::Guarantee::LinearizableWrites;
 use crate::violation::Violation;
 use std::collections::BTreeMap;

@@ -3,13 +3,12 @@
 //! Each watch is checked alone, from its resourceVersion to its last event or bookmark. The client resumes
 //! from there, so a list and the watches after it rebuild the state if each of them is right.
 
-use super::ends::Ends;
 use super::violation;
 use crate::history::CallId;
 use crate::scenarios::objects::object::Object;
 use crate::scenarios::objects::operations::{Event, EventType, Verb, Watch};
 use crate::scenarios::objects::selector::Selector;
-use crate::scenarios::objects::timeline::{Change, Life, Timeline, VersionWitness};
+use crate::scenarios::objects::timeline::{Change, Ends, Life, Timeline, VersionWitness};
 use crate::violation::{Guarantee, Violation};
 use std::ops::Bound::{Excluded, Included};
 

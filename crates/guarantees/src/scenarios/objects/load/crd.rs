@@ -3,8 +3,8 @@
 //! No change touches the fields that the checks read. `v1` is always served; requests to `v2` may get a 404.
 
 use crate::client::{CRDS, Client, Request};
+use crate::error::Error;
 use crate::scenarios::objects::kind::Kind;
-use crate::workload::Error;
 use rand::Rng;
 use serde_json::{Value, json};
 

@@ -2,9 +2,9 @@
 
 use super::pool::{Pool, selects_many};
 use crate::client::{Client, Request};
+use crate::error::Error;
 use crate::metadata::version_of;
 use crate::scenarios::objects::selector::Selector;
-use crate::workload::Error;
 use rand::Rng;
 use rand::seq::IndexedRandom;
 

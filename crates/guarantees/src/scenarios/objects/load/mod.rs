@@ -6,7 +6,6 @@
 mod crd;
 mod lists;
 mod pool;
-mod resting;
 mod watchers;
 mod writes;
 
@@ -15,7 +14,7 @@ use super::kind::{Endpoint, Kind, SECOND_SUFFIX, SERVICE_ACCOUNT};
 use super::object::COLORS;
 use super::selector::Selector;
 use crate::client::Client;
-use crate::workload::Error;
+use crate::error::Error;
 use futures_util::future::{join_all, try_join_all};
 use pool::Pool;
 use serde_json::json;
@@ -38,7 +37,7 @@ pub(in crate::scenarios) async fn run(mut client: Client, kind: Kind) -> Result<
     let racers = writes::race((0..RACERS).map(|_| client.fork()).collect(), pool);
     let sweeper = writes::sweep(client.fork(), pool);
     let lister = lists::list_at_random(client.fork(), pool);
-    let resting = resting::run(client.fork(), pool);
+    let resting = writes::write_resting(client.fork(), pool);
     let crd_client = client.fork();
     let crd = async {
         if kind == Kind::Custom {

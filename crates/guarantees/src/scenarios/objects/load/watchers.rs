@@ -3,12 +3,12 @@
 use super::lists;
 use super::pool::Pool;
 use crate::client::{Client, Events, Request};
+use crate::error::Error;
 use crate::metadata::version_of;
 use crate::scenarios::objects::draft::Draft;
 use crate::scenarios::objects::kind::{SECOND_SUFFIX, Scope};
 use crate::scenarios::objects::object::{COLORS, Object, ends_initial_events};
 use crate::scenarios::objects::selector::{Requirement, Selector};
-use crate::workload::Error;
 use rand::Rng;
 use serde_json::Value;
 use std::ops::Range;

@@ -4,10 +4,16 @@ use super::pool::{Pool, random_color};
 use crate::client::{Client, Request};
 use crate::scenarios::objects::draft::Draft;
 use crate::scenarios::objects::kind::Kind;
-use crate::scenarios::objects::object::{Object, PHASES, is_resting};
+use crate::scenarios::objects::object::{Object, PHASES, RESTING_COLOR, is_resting, resting_name};
 use futures_util::future::join_all;
 use rand::Rng;
 use serde_json::{Value, json};
+
+/// Number of creates of resting objects between two pauses.
+const CREATORS: usize = 8;
+
+/// Number of nodes over which the resting Pods are spread.
+const NODES: usize = 100;
 
 /// Sends requests to one server.
 pub(super) async fn write(mut client: Client, pool: &Pool, server: usize) {
@@ -79,12 +85,7 @@ async fn send_random_request(client: &mut Client, pool: &Pool, name: String, ser
 }
 
 /// `current` is the object as it was last seen.
-pub(super) fn random_request(
-    client: &mut Client,
-    pool: &Pool,
-    draft: Draft,
-    current: Option<Object>,
-) -> Request {
+fn random_request(client: &mut Client, pool: &Pool, draft: Draft, current: Option<Object>) -> Request {
     let roll = client.random.random_range(0..100);
     let node = pool.random_node(client);
 
@@ -132,4 +133,52 @@ pub(super) fn random_request(
         96..98 => draft.json_patch().with_parameter("dryRun", "All"),
         _ => Draft { color: "not a label value", ..draft }.json_patch(),
     }
+}
+
+/// Creates the many objects which seldom change, and then changes one at a time. They have a color of their own, so
+/// that most selectors find a few objects among them.
+pub(super) async fn write_resting(mut client: Client, pool: &Pool) {
+    let count = client.options().resting_objects;
+    if count == 0 {
+        return;
+    }
+
+    let mut missing: Vec<usize> = (0..count).collect();
+    while !missing.is_empty() && client.pause().await {
+        let batch = missing.split_off(missing.len().saturating_sub(CREATORS));
+        let failed =
+            join_all(batch.into_iter().map(|index| create_resting(client.fork(), pool, index))).await;
+        missing.extend(failed.into_iter().flatten());
+    }
+
+    while client.pause().await {
+        let name = resting_name(client.random.random_range(0..count));
+        change_resting(&mut client, pool, name).await;
+    }
+}
+
+/// Returns the index if the object may still be missing.
+async fn create_resting(mut client: Client, pool: &Pool, index: usize) -> Option<usize> {
+    let draft = pool.draft(&mut client, resting_name(index), RESTING_COLOR);
+    let call = pool.send(&mut client, draft.create_on(&pool.node(index % NODES))).await;
+
+    if call.is_acknowledged() || call.code() == Some(409) {
+        return None;
+    }
+    client.back_off().await;
+    Some(index)
+}
+
+/// Treats the object like a busy one, and lets it rest again.
+async fn change_resting(client: &mut Client, pool: &Pool, name: String) {
+    let color = random_color(client);
+    let draft = pool.draft(client, name.clone(), color);
+    let found = pool.send(client, Request::get(draft.path())).await;
+
+    let request = random_request(client, pool, draft, Object::parse(pool.kind, &found.response()));
+    pool.send(client, request).await;
+    client.pause().await;
+
+    let draft = pool.draft(client, name, RESTING_COLOR);
+    pool.send(client, draft.apply()).await;
 }

@@ -1,17 +1,15 @@
 //! The calls of the scenario, parsed. It judges nothing.
 
 mod reads;
-mod received;
 
 pub(super) use reads::{Event, EventType, Freshness, List, PastRead, Watch};
 
 use super::kind::Kind;
-use super::object::{Object, is_terminating, text};
-use crate::client::CRDS;
+use super::object::{Object, is_own, is_terminating, text};
+use crate::client::{CRDS, ONLY_METADATA, protobuf};
 use crate::history::{Call, Recording};
-use crate::metadata::version_of;
+use crate::metadata::{name_of, version_of};
 use http::Method;
-use received::Received;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -257,4 +255,43 @@ fn selected_rounds(call: &Call) -> Option<Range<u64>> {
     let (round, _) = selector.strip_prefix("round=")?.split_once(',')?;
     let round: u64 = round.parse().ok()?;
     Some(round..round + 1)
+}
+
+/// The form in which successful responses and events have delivered objects: their encoding and their API version.
+#[derive(Debug, Default)]
+pub(super) struct Received<'a> {
+    /// Number of objects of the scenario, with repetitions.
+    pub(super) objects: usize,
+    pub(super) protobuf_objects: usize,
+    /// Calls with a response or an event that could not be decoded.
+    pub(super) undecodable: Vec<&'a Call>,
+    /// Calls that got an object in another API version than that of their path, with that version.
+    pub(super) other_versions: Vec<(&'a Call, String)>,
+}
+
+impl<'a> Received<'a> {
+    /// Adds a response, or the object of an event. It is `Null` if it could not be decoded.
+    fn add(&mut self, call: &'a Call, document: &Value) {
+        if document.is_null() {
+            self.undecodable.push(call);
+        }
+
+        let items = document["items"].as_array().map_or(std::slice::from_ref(document), Vec::as_slice);
+        let objects: Vec<&Value> = items.iter().filter(|item| is_own(name_of(item))).collect();
+        self.objects += objects.len();
+        if protobuf::is_marked(document) {
+            self.protobuf_objects += objects.len();
+        }
+
+        // Metadata alone comes in the version `meta.k8s.io/v1`.
+        if call.parameter(ONLY_METADATA).is_some() {
+            return;
+        }
+
+        // The items of built-in kinds have no version of their own.
+        let mut versions = objects.iter().filter_map(|object| object["apiVersion"].as_str());
+        if let Some(other) = versions.find(|version| !call.path().contains(&format!("/{version}/"))) {
+            self.other_versions.push((call, other.to_owned()));
+        }
+    }
 }

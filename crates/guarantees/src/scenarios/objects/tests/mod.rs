@@ -17,9 +17,8 @@ use super::object::Object;
 use super::selector::{Requirement, Selector};
 use crate::client::Request;
 use crate::history::{CallId, History, Outcome, Recording};
-use crate::scenarios::Scenario;
+use crate::options::{Options, Scenario};
 use crate::violation::{Guarantee, Violation};
-use crate::workload::Options;
 use serde_json::{Value, json};
 use std::time::Duration;
 

@@ -1,9 +1,8 @@
-//! Creates the namespaces of a workload, and deletes them. It never writes to a namespace that existed
-//! before.
+//! Creates the namespaces and CRDs of a workload, and deletes them. It never writes to one that existed before.
 
-use super::{Client, Request};
+use super::{Client, RETRY_PAUSE, Request};
+use crate::error::Error;
 use crate::metadata::name_of;
-use crate::workload::Error;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,13 +13,14 @@ pub(crate) const DOMAIN: &str = "chaos.pintle.dev/";
 const SEED_LABEL: &str = "chaos.pintle.dev/seed";
 
 const NAMESPACES: &str = "/api/v1/namespaces";
+pub(crate) const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
 /// What the workload has tried to create.
 #[derive(Debug, Default)]
 pub(super) struct Created {
     /// Each with the collections in which objects may have finalizers of the workload.
     namespaces: BTreeMap<String, BTreeSet<String>>,
-    pub(super) crds: BTreeSet<String>,
+    crds: BTreeSet<String>,
 }
 
 impl Created {
@@ -55,7 +55,7 @@ impl Client {
 
     /// Fails if the object exists. The label alone would not tell a create with a lost response from an earlier
     /// run with the same seed.
-    pub(super) async fn require_unused(&mut self, collection: &str, name: &str) -> Result<(), Error> {
+    async fn require_unused(&mut self, collection: &str, name: &str) -> Result<(), Error> {
         let get = Request::get(format!("{collection}/{name}"));
 
         if self.require(get, &[404]).await?.is_acknowledged() {
@@ -65,7 +65,7 @@ impl Client {
     }
 
     /// Creates an object outside of all namespaces, with the label of the seed.
-    pub(super) async fn create_labeled(&mut self, collection: &str, mut object: Value) -> Result<(), Error> {
+    async fn create_labeled(&mut self, collection: &str, mut object: Value) -> Result<(), Error> {
         let name = name_of(&object).to_owned();
         let seed = self.options().seed.to_string();
         object["metadata"]["labels"][SEED_LABEL] = seed.as_str().into();
@@ -82,7 +82,7 @@ impl Client {
     }
 
     /// The objects with the label of the seed. Some may be of another run.
-    pub(super) async fn list_labeled(&mut self, collection: &str) -> Result<Vec<Value>, Error> {
+    async fn list_labeled(&mut self, collection: &str) -> Result<Vec<Value>, Error> {
         let selector = format!("{SEED_LABEL}={}", self.options().seed);
         let list =
             self.require(Request::get(collection).with_parameter("labelSelector", &selector), &[]).await?;
@@ -114,7 +114,7 @@ impl Client {
             }
             result?;
 
-            tokio::time::sleep(5 * super::RETRY_PAUSE).await;
+            tokio::time::sleep(5 * RETRY_PAUSE).await;
         }
     }
 
@@ -161,6 +161,40 @@ impl Client {
         self.require(Request::merge_patch(format!("{collection}/{}", name_of(object)), patch), &[404, 409])
             .await?;
         Ok(())
+    }
+
+    /// Creates a CRD through all faults, and registers it for `clean_up`.
+    pub(crate) async fn create_crd(&mut self, crd: Value) -> Result<(), Error> {
+        let name = name_of(&crd).to_owned();
+
+        self.require_unused(CRDS, &name).await?;
+        self.shared.created.lock().crds.insert(name);
+        self.create_labeled(CRDS, crd).await
+    }
+
+    /// Deletes the CRDs of the workload, and waits until they are gone.
+    pub(crate) async fn delete_crds(&mut self) -> Result<(), Error> {
+        let created = self.shared.created.lock().crds.clone();
+        if created.is_empty() {
+            return Ok(());
+        }
+
+        loop {
+            let mut remaining = self.list_labeled(CRDS).await?;
+            remaining.retain(|crd| created.contains(name_of(crd)));
+            let Some(crd) = remaining.first() else { return Ok(()) };
+            let name = name_of(crd);
+
+            if crd["metadata"]["deletionTimestamp"].is_null() {
+                let options = json!({"preconditions": {"uid": crd["metadata"]["uid"]}});
+                self.require(Request::delete(format!("{CRDS}/{name}"), options), &[404, 409]).await?;
+            }
+
+            if self.is_out_of_time() {
+                return Err(Error::Timeout(format!("the removal of the CRD {name}")));
+            }
+            tokio::time::sleep(RETRY_PAUSE).await;
+        }
     }
 }
 

@@ -1,8 +1,13 @@
 //! The pace of a scenario: rounds, races within them, and waits for controllers.
+//!
+//! Each scenario of an invariant repeats a round of a few racing requests, and deletes its objects again.
+//!
+//! Each round has new names and sends each create once. So a write with an unknown outcome that lands late
+//! can't undo a delete, nor change an object of another round.
 
 use crate::client::{Client, Request};
+use crate::error::Error;
 use crate::history::Call;
-use crate::workload::Error;
 use futures_util::future::join_all;
 use rand::Rng;
 use rand::seq::SliceRandom;

@@ -1,10 +1,10 @@
 //! Requests for the objects of one resource in one namespace, and the fields of their metadata.
 
-use super::race;
+use super::rounds::race;
 use crate::client::{Client, DOMAIN, Request};
+use crate::error::Error;
 use crate::history::Call;
 use crate::metadata::name_of;
-use crate::workload::Error;
 use serde_json::{Value, json};
 
 /// Label of each object, with its name as the value. Controllers put objects of their own into every

@@ -2,9 +2,8 @@
 
 use crate::client::Request;
 use crate::history::{Call, CallId, Moment, Outcome, Recording};
-use crate::scenarios::Scenario;
+use crate::options::{Options, Scenario};
 use crate::violation::Guarantee;
-use crate::workload::Options;
 use serde_json::{Value, json};
 use std::time::Duration;
 
