@@ -1,14 +1,13 @@
 //! Simulated clients: each sends one request after the other to random members, and records the outcome.
 
-mod probe;
-
 use crate::host::MEMBERS;
 use crate::network::{Address, CLIENTS, Network, RequestOptions};
 use crate::observations::{Keys, Leased, Read, Version, Written};
 use crate::random::Random;
-use crate::simulation::HOSTS;
+use crate::simulation::{HOSTS, SECOND};
 use bytes::Bytes;
-use futures_util::FutureExt;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 use parking_lot::Mutex;
 use pintle_chaos::history::{CallOutcome, History, KeyRequest};
 use pintle_chaos::keys::{PREFIX, name, value_of, write_txn};
@@ -24,6 +23,7 @@ use pintle_wire::etcdserverpb::{PutRequest, RequestOp, TxnRequest};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
+use tokio::time::interval;
 
 /// Number of keys that are written individually.
 const KEYS: u64 = 6;
@@ -33,6 +33,9 @@ const TOGETHER: &str = "/together/";
 pub(crate) const LEASED: &str = "/leased/";
 /// Timeout of client requests.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(9);
+const PROBE_KEY: &str = "/probe";
+/// Time without an acknowledged write after which all members are probed, and interval of probes.
+const PROBED_EVERY: u64 = SECOND / 2;
 
 /// Observations of all clients.
 #[derive(Debug, Default)]
@@ -377,5 +380,31 @@ impl Client {
 
     fn value(&self) -> u64 {
         self.records.values.fetch_add(1, Ordering::Relaxed) + 1
+    }
+}
+
+impl Client {
+    /// Sends a write to every member while there is no progress, without waiting for earlier ones. The other clients
+    /// can't show whether the cluster makes progress: all of them may be waiting for a member that does not respond.
+    pub(crate) async fn probe(self) {
+        let mut ticks = interval(Duration::from_micros(PROBED_EVERY));
+        let mut probes = FuturesUnordered::new();
+        while !self.records.is_stopped.load(Ordering::Relaxed) {
+            tokio::select! {
+                biased;
+                Some(()) = probes.next() => continue,
+                _ = ticks.tick() => {}
+            }
+
+            if self.records.last_write.load(Ordering::Relaxed) + PROBED_EVERY < self.net.now() {
+                let hosts = (0..HOSTS).filter(|host| self.net.up(*host).is_some());
+                probes.extend(hosts.map(|host| self.probe_node(host)));
+            }
+        }
+    }
+
+    async fn probe_node(&self, host: Address) {
+        // `txn_on` records the outcome.
+        let _ = self.txn_on(host, Txn::new().then(Op::put(PROBE_KEY, "probe"))).await;
     }
 }

@@ -1,7 +1,6 @@
 //! Simulated operator: grows a cluster, replaces members that have lost data, and changes members at random.
 
-mod random_changes;
-
+use crate::host::MEMBERS;
 use crate::network::{Address, CLIENTS, Network, RequestOptions, url};
 use crate::random::Random;
 use crate::simulation::{HOSTS, SECOND};
@@ -18,6 +17,10 @@ use tokio::time::sleep;
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Interval between attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+/// Number of addresses without a machine: if all of them became voters, the others would lose their quorum.
+const TYPOS: usize = 3;
+/// Number of attempts to promote a learner.
+const PROMOTIONS_MAX: u32 = 20;
 
 /// Change of a machine.
 #[derive(Clone, Debug)]
@@ -179,4 +182,57 @@ impl Operator {
 /// Machine of a member; `None` if its address is wrong.
 fn machine(member: &MemberStatus) -> Option<Address> {
     (0..HOSTS).find(|address| member.member.peer_urls == [url(*address)])
+}
+
+impl Operator {
+    /// Membership changes that no fault has made necessary. The operator gives up if the cluster rejects one.
+    async fn change_at_random(&mut self) {
+        let members = self.members().await;
+        let voters = members.iter().filter(|member| !member.is_learner).count();
+        let spare = (0..HOSTS).find(|address| members.iter().all(|member| machine(member) != Some(*address)));
+
+        if self.random.one_in(8) {
+            self.mistype(&members).await;
+        } else if let Some(spare) = spare
+            && (voters <= MEMBERS || self.random.one_in(2))
+        {
+            self.grow(spare).await;
+        } else if voters > MEMBERS
+            && let Some(member) = self.random.pick(&members)
+        {
+            self.remove(member).await;
+        }
+    }
+
+    /// Adds a member, mostly as a learner, and mostly promotes that.
+    async fn grow(&mut self, spare: Address) {
+        let is_learner = !self.random.one_in(4);
+        let Some(MemberStatus { id, .. }) = self.add(spare, is_learner).await else { return };
+        if self.random.one_in(4) {
+            return;
+        }
+
+        for _ in 0..PROMOTIONS_MAX {
+            tokio::time::sleep(RETRY_INTERVAL).await;
+            let promoted = self.call(move |node| async move { node.promote_member(id).await }).await;
+            if matches!(promoted, Some(Ok(()) | Err(NodeError::MemberNotLearner | NodeError::MemberNotFound)))
+            {
+                return;
+            }
+        }
+    }
+
+    /// Adds voters with unreachable addresses, as many as the cluster accepts, or removes them again. The
+    /// cluster must keep its quorum.
+    async fn mistype(&mut self, members: &[MemberStatus]) {
+        for address in HOSTS..HOSTS + TYPOS {
+            let urls = vec![url(address)];
+            if let Some(known) = members.iter().find(|member| member.member.peer_urls == urls) {
+                self.remove(known).await;
+                continue;
+            }
+            let outcome = self.call(move |node| async move { node.add_member(urls, false).await }).await;
+            self.net.note(format_args!("the operator adds the unreachable {address}: {outcome:x?}"));
+        }
+    }
 }

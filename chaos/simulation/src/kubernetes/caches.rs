@@ -2,20 +2,17 @@
 //! check that, because it does not see storage.
 
 use super::control_plane::ControlPlane;
+use super::probes::{Versions, listed_versions};
 use super::settings::STORAGE_PREFIX;
 use crate::simulation::SECOND;
 use http::Method;
 use pintle_wire::etcdserverpb::RangeRequest;
 use serde_json::Value;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Time after the last fault within which a cache must equal storage. It covers the time after which a cache
 /// opens a stalled watch again.
 const AGREE_WITHIN: u64 = 40 * SECOND;
-
-/// The resourceVersion of each object, by `namespace/name` or by `name`.
-pub(super) type Versions = BTreeMap<String, String>;
 
 /// A resource that the workload writes.
 #[derive(Clone, Copy, Debug)]
@@ -33,15 +30,6 @@ const RESOURCES: [Resource; 5] = [
     Resource { path: "/api/v1/services", key: "services/specs" },
     Resource { path: "/apis/rbac.authorization.k8s.io/v1/rolebindings", key: "rolebindings" },
 ];
-
-pub(super) fn listed_versions(list: &Value) -> Versions {
-    let version = |item: &Value| {
-        let text = |field: &str| item["metadata"][field].as_str().unwrap_or_default();
-        let name = format!("{}/{}", text("namespace"), text("name"));
-        (name.trim_start_matches('/').to_owned(), text("resourceVersion").to_owned())
-    };
-    list["items"].as_array().into_iter().flatten().map(version).collect()
-}
 
 impl ControlPlane {
     pub(super) fn check_caches(&mut self) {

@@ -6,8 +6,7 @@ use super::faults::Faults;
 use super::machine::switch_to_storage;
 use super::members::{MemberConnector, MemberNames, NODES};
 use super::probes::Probes;
-use super::process::ApiSeed;
-use super::settings::{self, CERTIFICATE_FILE};
+use super::settings::{self, ApiSeed, CERTIFICATE_FILE};
 use super::valve::Valve;
 use super::webhook;
 use crate::host::{Flags, set_time};
@@ -17,9 +16,8 @@ use crate::simulation::{SECOND, Simulation};
 use futures_util::FutureExt;
 use pintle_chaos::bounds::Bound;
 use pintle_raftstore::node::Node;
-use std::fs;
-use std::io;
 use std::path::Path;
+use std::{fs, io};
 
 /// Time within which an undisturbed API server must acknowledge a write while storage has a healthy majority.
 const WRITE_WITHIN: u64 = Bound::FAILOVER.tight.as_secs() * SECOND;

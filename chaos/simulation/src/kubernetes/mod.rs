@@ -34,5 +34,6 @@ mod soak;
 mod valve;
 mod webhook;
 
-pub use process::{ApiSeed, is_api_repeatable, run_in_this_process, simulate_api};
+pub use process::{is_api_repeatable, run_in_this_process, simulate_api};
+pub use settings::ApiSeed;
 pub use soak::{Soak, SoakOutcome, soak};

@@ -1,13 +1,13 @@
 //! One client for each API server that creates ConfigMaps, the markers, and never deletes one. They show that
 //! the server makes progress, and after a restore that it serves nothing of the lost history.
 
-use super::caches::{Versions, listed_versions};
 use super::clients::Clients;
 use super::connection::ServerConnection;
 use crate::network::Network;
 use http::Method;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -16,6 +16,9 @@ const COLLECTION: &str = "/api/v1/namespaces/default/configmaps";
 const LISTED: &str = "/api/v1/namespaces/default/configmaps?labelSelector=marker";
 /// Pause between two creates of a probe.
 const PAUSE: Duration = Duration::from_millis(700);
+
+/// The resourceVersion of each object, by `namespace/name` or by `name`.
+pub(super) type Versions = BTreeMap<String, String>;
 
 /// Handle to the probes. All times are those of the network.
 #[derive(Clone, Debug)]
@@ -127,4 +130,13 @@ impl Probes {
             }
         }
     }
+}
+
+pub(super) fn listed_versions(list: &Value) -> Versions {
+    let version = |item: &Value| {
+        let text = |field: &str| item["metadata"][field].as_str().unwrap_or_default();
+        let name = format!("{}/{}", text("namespace"), text("name"));
+        (name.trim_start_matches('/').to_owned(), text("resourceVersion").to_owned())
+    };
+    list["items"].as_array().into_iter().flatten().map(version).collect()
 }

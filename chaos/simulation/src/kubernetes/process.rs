@@ -3,12 +3,11 @@
 
 use super::machine::{LogPrefix, clocks};
 use super::run::run;
-use super::settings::write_files;
+use super::settings::{ApiSeed, write_files};
 use crate::host::is_repeatable;
 use crate::panics;
 use crate::random::Random;
 use crate::simulation::Outcome;
-use pintle_guarantees::Scenario;
 use pintle_raftstore::executor::{self, SimulationGuard};
 use serde::{Deserialize, Serialize};
 use std::fs;
@@ -21,28 +20,6 @@ use std::thread;
 const OUTCOME_FILE: &str = "outcome.json";
 /// All servers share one stack, and their futures are large without optimization.
 const STACK_BYTES: usize = 64 << 20;
-
-/// A seed of the simulation with API servers.
-#[derive(Clone, Copy, Debug)]
-pub struct ApiSeed {
-    /// The seed.
-    pub seed: u64,
-    /// Number of API servers.
-    pub api_servers: usize,
-    /// Duration of the faults, in simulated seconds.
-    pub fault_seconds: u64,
-    /// Whether to print all simulated events.
-    pub prints_trace: bool,
-    /// Whether to print the logs of servers and members.
-    pub prints_logs: bool,
-}
-
-impl ApiSeed {
-    /// One of its scenarios. They take turns, so that few seeds cover all guarantees.
-    pub fn scenario(&self) -> Scenario {
-        Scenario::ALL[(self.seed % Scenario::ALL.len() as u64) as usize]
-    }
-}
 
 #[derive(Deserialize, Serialize)]
 #[serde(remote = "Outcome")]

@@ -1,10 +1,11 @@
-//! Settings and files of the API servers.
+//! Settings of a seed, and settings and files of its API servers.
 
 use crate::random::Random;
 use pintle_config::{
     AdmissionConfig, AuthenticationConfig, AuthorizationConfig, AuthorizationMode, Cidr, Config, Connecting,
     Connections, ControllersConfig, Egress, EgressSelector, MembershipConfig, StoredAs, TlsFiles,
 };
+use pintle_guarantees::Scenario;
 use rcgen::{CertificateParams, KeyPair};
 use std::fs;
 use std::io;
@@ -21,6 +22,28 @@ const TOKEN_FILE: &str = "tokens.csv";
 
 /// Start of an Ed25519 key in PKCS #8. The 32 bytes of the key follow (RFC 8410).
 const ED25519_PREFIX: [u8; 16] = [0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 0x70, 4, 0x22, 4, 0x20];
+
+/// A seed of the simulation with API servers.
+#[derive(Clone, Copy, Debug)]
+pub struct ApiSeed {
+    /// The seed.
+    pub seed: u64,
+    /// Number of API servers.
+    pub api_servers: usize,
+    /// Duration of the faults, in simulated seconds.
+    pub fault_seconds: u64,
+    /// Whether to print all simulated events.
+    pub prints_trace: bool,
+    /// Whether to print the logs of servers and members.
+    pub prints_logs: bool,
+}
+
+impl ApiSeed {
+    /// One of its scenarios. They take turns, so that few seeds cover all guarantees.
+    pub fn scenario(&self) -> Scenario {
+        Scenario::ALL[(self.seed % Scenario::ALL.len() as u64) as usize]
+    }
+}
 
 /// Writes the files that a server reads. No connection uses the certificate, but a controller publishes it, so
 /// it must be the same in each run: Ed25519 signs without random numbers.

@@ -7,7 +7,6 @@
 //! The distances give the server time to apply a policy or to finish a deletion, so that a round seldom waits.
 
 mod api;
-mod deletion;
 mod generation;
 mod objects;
 mod paths;
@@ -17,11 +16,13 @@ pub use paths::ADMISSION_COLLECTIONS;
 
 use crate::media_type::{JSON_PATCH, MERGE_PATCH};
 use crate::{Call, Metrics};
-use api::Api;
+use api::{Api, Reply};
 use generation::Generation;
+use http::StatusCode;
 use objects::{NAME, Objects, run_selector, schema_patch, widget_patch};
+use paths::{CORE, CRDS, NAMESPACES, NODES, RBAC};
 use pintle_guarantees::Connection;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,6 +34,15 @@ const DELETED_AT: usize = 4;
 const GONE_AT: u64 = 12;
 /// Time in which a namespace controller deletes an empty namespace. That of Kubernetes first waits for 5 s.
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// What the workload creates in a namespace, apart from Pods and custom resources.
+const CONTENTS: [(&str, &str); 5] = [
+    (CORE, "configmaps"),
+    (CORE, "events"),
+    (CORE, "serviceaccounts"),
+    (RBAC, "rolebindings"),
+    (RBAC, "roles"),
+];
 
 /// Returns a new connection, which closes when it is dropped.
 pub type Connect = Box<dyn Fn() -> Arc<dyn Connection>>;
@@ -98,8 +108,8 @@ impl Workload {
         self.has_mutating_policies = policies.status.is_success();
         self.has_namespace_controller = self.probe_namespace_controller().await?;
 
-        self.api.must(&Call::create(paths::NAMESPACES, &self.base.global(json!({})))).await?;
-        self.api.must(&Call::create(paths::CRDS, &self.base.large_crd())).await?;
+        self.api.must(&Call::create(NAMESPACES, &self.base.global(json!({})))).await?;
+        self.api.must(&Call::create(CRDS, &self.base.large_crd())).await?;
         let widgets = self.base.path(&self.base.custom_api(), "widgets");
         self.api.eventually(&Call::create(widgets, &self.base.widget())).await.map(drop)
     }
@@ -164,8 +174,8 @@ impl Workload {
 
     async fn probe_namespace_controller(&self) -> Result<bool, Error> {
         let probe = Objects::new(&self.run, "probe");
-        self.api.must(&Call::create(paths::NAMESPACES, &probe.global(json!({})))).await?;
-        self.api.must(&Call::delete(format!("{}/{}", paths::NAMESPACES, probe.name))).await?;
+        self.api.must(&Call::create(NAMESPACES, &probe.global(json!({})))).await?;
+        self.api.must(&Call::delete(format!("{}/{}", NAMESPACES, probe.name))).await?;
 
         match timeout(CONTROLLER_TIMEOUT, self.wait_until_deleted(&probe.selector())).await {
             Ok(deleted) => deleted.map(|()| true),
@@ -174,11 +184,87 @@ impl Workload {
     }
 
     async fn change_crd(&self) -> Result<(), Error> {
-        let crd = format!("{}/{}", paths::CRDS, self.base.crd_name());
+        let crd = format!("{}/{}", CRDS, self.base.crd_name());
         self.api.must(&Call::patch(crd, JSON_PATCH, schema_patch(self.rounds).to_string())).await?;
 
         let widget = self.base.path(&self.base.custom_api(), &format!("widgets/{NAME}"));
         let patch = widget_patch(self.rounds).to_string();
         self.api.must(&Call::patch(widget, MERGE_PATCH, patch)).await.map(drop)
     }
+
+    /// Deletes what has the labels of a generation or of a run, and nothing else. Namespaces and CRDs may still
+    /// be terminating afterwards.
+    async fn delete(&self, selector: &str) -> Result<(), Error> {
+        for name in self.names(NAMESPACES, selector).await? {
+            self.delete_namespace(&name).await?;
+        }
+        for collection in ADMISSION_COLLECTIONS.into_iter().chain([NODES]) {
+            self.delete_collection(&format!("{collection}?{selector}")).await?;
+        }
+
+        // A delete of the collection skips their finalizer, and so leaves their custom resources in storage.
+        for name in self.names(CRDS, selector).await? {
+            self.api.eventually(&Call::delete(format!("{CRDS}/{name}"))).await?;
+        }
+        Ok(())
+    }
+
+    async fn wait_until_deleted(&self, selector: &str) -> Result<(), Error> {
+        for collection in [NAMESPACES, CRDS] {
+            let list = Call::get(format!("{collection}?{selector}"));
+            self.api.until(&list, |reply| reply.status.is_success() && items(reply).is_empty()).await?;
+        }
+        Ok(())
+    }
+
+    async fn names(&self, collection: &str, selector: &str) -> Result<Vec<String>, Error> {
+        let list = self.api.must(&Call::get(format!("{collection}?{selector}"))).await?;
+        let name = |item: &Value| Some(item["metadata"]["name"].as_str()?.to_owned());
+        Ok(items(&list).iter().filter_map(name).collect())
+    }
+
+    async fn delete_namespace(&self, name: &str) -> Result<(), Error> {
+        let path = format!("{NAMESPACES}/{name}");
+
+        // No kubelet will confirm that the Pods have stopped.
+        self.delete_collection(&format!("{path}/pods?gracePeriodSeconds=0")).await?;
+        self.api.eventually(&Call::delete(&path)).await?;
+        if self.has_namespace_controller {
+            return Ok(());
+        }
+
+        for (api, resource) in CONTENTS {
+            self.delete_collection(&format!("{api}/namespaces/{name}/{resource}")).await?;
+        }
+        self.finalize(&path).await
+    }
+
+    /// Removes the finalizer, as the namespace controller would.
+    async fn finalize(&self, path: &str) -> Result<(), Error> {
+        let current = self.api.send(&Call::get(path)).await?;
+        if current.status == StatusCode::NOT_FOUND {
+            return Ok(());
+        }
+
+        let mut metadata = current.json()["metadata"].clone();
+        if let Some(metadata) = metadata.as_object_mut() {
+            metadata.remove("resourceVersion");
+        }
+        let update = Call::update(format!("{path}/finalize"), &json!({"metadata": metadata, "spec": {}}));
+        let is_done = |reply: &Reply| reply.status.is_success() || reply.status == StatusCode::NOT_FOUND;
+        self.api.until(&update, is_done).await.map(drop)
+    }
+
+    /// A user who may not delete a collection has not filled it. That must not keep the others from being deleted.
+    async fn delete_collection(&self, path: &str) -> Result<(), Error> {
+        let call = Call::delete(path);
+        let is_done = |reply: &Reply| {
+            call.is_done(reply.status) || (self.is_ending && reply.status == StatusCode::FORBIDDEN)
+        };
+        self.api.until(&call, is_done).await.map(drop)
+    }
+}
+
+fn items(list: &Reply) -> Vec<Value> {
+    list.json()["items"].as_array().cloned().unwrap_or_default()
 }
