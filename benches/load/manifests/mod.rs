@@ -18,8 +18,8 @@ const NODE_IMAGES: usize = 20;
 /// 2026-01-01, in seconds since 1970.
 const EPOCH: i64 = 1_767_225_600;
 
-static POD: LazyLock<Value> = LazyLock::new(|| manifest(include_str!("pod.json")));
-static NODE: LazyLock<Value> = LazyLock::new(|| manifest(include_str!("node.json")));
+static POD: LazyLock<Value> = LazyLock::new(|| manifest(pintle_soak::manifests::POD));
+static NODE: LazyLock<Value> = LazyLock::new(|| manifest(pintle_soak::manifests::NODE));
 static EVENT: LazyLock<Value> = LazyLock::new(|| manifest(include_str!("event.json")));
 static WIDGET: LazyLock<Value> = LazyLock::new(|| manifest(include_str!("widget.json")));
 
@@ -111,7 +111,7 @@ pub(crate) fn renewed(mut lease: Value, second: usize) -> Value {
 
 /// A CRD with defaults and three validation rules.
 pub(crate) fn widget_crd() -> Value {
-    manifest(include_str!("widget-crd.json"))
+    manifest(pintle_soak::manifests::WIDGET_CRD)
 }
 
 pub(crate) fn widget(name: &str, replicas: usize) -> Value {

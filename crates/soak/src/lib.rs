@@ -11,6 +11,7 @@
 #![expect(clippy::disallowed_methods, reason = "`json!` calls `serde_json::to_value`")]
 
 mod call;
+pub mod manifests;
 pub mod media_type;
 mod metrics;
 mod quantity;

@@ -175,7 +175,7 @@ impl Workload {
     async fn probe_namespace_controller(&self) -> Result<bool, Error> {
         let probe = Objects::new(&self.run, "probe");
         self.api.must(&Call::create(NAMESPACES, &probe.global(json!({})))).await?;
-        self.api.must(&Call::delete(format!("{}/{}", NAMESPACES, probe.name))).await?;
+        self.api.must(&Call::delete(format!("{NAMESPACES}/{}", probe.name))).await?;
 
         match timeout(CONTROLLER_TIMEOUT, self.wait_until_deleted(&probe.selector())).await {
             Ok(deleted) => deleted.map(|()| true),
@@ -184,7 +184,7 @@ impl Workload {
     }
 
     async fn change_crd(&self) -> Result<(), Error> {
-        let crd = format!("{}/{}", CRDS, self.base.crd_name());
+        let crd = format!("{CRDS}/{}", self.base.crd_name());
         self.api.must(&Call::patch(crd, JSON_PATCH, schema_patch(self.rounds).to_string())).await?;
 
         let widget = self.base.path(&self.base.custom_api(), &format!("widgets/{NAME}"));

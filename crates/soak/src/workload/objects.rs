@@ -2,6 +2,7 @@
 //! policies match nothing else.
 
 use super::WebhookServer;
+use crate::manifests;
 use serde_json::{Map, Value, json};
 
 const RUN_LABEL: &str = "pintle-load/run";
@@ -63,14 +64,14 @@ impl Objects {
 
     /// A Node with a taint. It has no address, so that nothing tries to reach its kubelet.
     pub(super) fn node(&self) -> Value {
-        let mut node = manifest(include_str!("../../../load/manifests/node.json"));
+        let mut node = manifest(manifests::NODE);
         node["status"]["addresses"] = json!([]);
         self.global(node)
     }
 
     /// A Pod that is bound to the Node from the start.
     pub(super) fn pod(&self) -> Value {
-        let mut pod = manifest(include_str!("../../../load/manifests/pod.json"));
+        let mut pod = manifest(manifests::POD);
         pod["spec"]["nodeName"] = json!(self.name);
         pod["spec"]["serviceAccountName"] = json!(NAME);
         self.local(pod)
@@ -99,7 +100,7 @@ impl Objects {
 
     /// A CRD in a group of its own, with defaults and validation rules.
     pub(super) fn crd(&self) -> Value {
-        let mut crd = manifest(include_str!("../../../load/manifests/widget-crd.json"));
+        let mut crd = manifest(manifests::WIDGET_CRD);
         crd["spec"]["group"] = json!(self.group());
         self.named(&self.crd_name(), crd)
     }
