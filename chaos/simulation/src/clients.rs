@@ -33,6 +33,7 @@ const TOGETHER: &str = "/together/";
 pub(crate) const LEASED: &str = "/leased/";
 /// Timeout of client requests.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(9);
+/// Key that the probes of progress write.
 const PROBE_KEY: &str = "/probe";
 /// Time without an acknowledged write after which all members are probed, and interval of probes.
 const PROBED_EVERY: u64 = SECOND / 2;
@@ -381,9 +382,7 @@ impl Client {
     fn value(&self) -> u64 {
         self.records.values.fetch_add(1, Ordering::Relaxed) + 1
     }
-}
 
-impl Client {
     /// Sends a write to every member while there is no progress, without waiting for earlier ones. The other clients
     /// can't show whether the cluster makes progress: all of them may be waiting for a member that does not respond.
     pub(crate) async fn probe(self) {

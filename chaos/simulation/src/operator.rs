@@ -177,14 +177,7 @@ impl Operator {
             RequestOptions { from: CLIENTS, to, member: None, time: CHANGE_TIMEOUT, kind: "operate" };
         self.net.call(options, move |node| work(node).map(Ok).boxed()).await.ok()
     }
-}
 
-/// Machine of a member; `None` if its address is wrong.
-fn machine(member: &MemberStatus) -> Option<Address> {
-    (0..HOSTS).find(|address| member.member.peer_urls == [url(*address)])
-}
-
-impl Operator {
     /// Membership changes that no fault has made necessary. The operator gives up if the cluster rejects one.
     async fn change_at_random(&mut self) {
         let members = self.members().await;
@@ -235,4 +228,9 @@ impl Operator {
             self.net.note(format_args!("the operator adds the unreachable {address}: {outcome:x?}"));
         }
     }
+}
+
+/// Machine of a member; `None` if its address is wrong.
+fn machine(member: &MemberStatus) -> Option<Address> {
+    (0..HOSTS).find(|address| member.member.peer_urls == [url(*address)])
 }

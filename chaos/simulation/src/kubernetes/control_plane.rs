@@ -16,8 +16,9 @@ use crate::simulation::{SECOND, Simulation};
 use futures_util::FutureExt;
 use pintle_chaos::bounds::Bound;
 use pintle_raftstore::node::Node;
+use std::fs;
+use std::io;
 use std::path::Path;
-use std::{fs, io};
 
 /// Time within which an undisturbed API server must acknowledge a write while storage has a healthy majority.
 const WRITE_WITHIN: u64 = Bound::FAILOVER.tight.as_secs() * SECOND;

@@ -14,6 +14,18 @@ use pintle_wire::etcdserverpb::RangeRequest;
 use std::collections::BTreeMap;
 use tokio::sync::watch;
 
+/// Key of the Lease of the controllers, below the storage prefix.
+const CONTROLLERS_LEASE: &str = "leases/kube-system/pintle-controllers";
+/// Time for which their leader is away: longer than that Lease lasts.
+const LEADER_AWAY: u64 = 17 * SECOND;
+/// Duration of a long stall of the storage watches: the bound of revocations, and time for some rounds of
+/// requests, which are slow meanwhile.
+const LONG_STALL: u64 = 40 * SECOND;
+/// Longest usual duration of a fault.
+const DURATION_MAX: u64 = 4 * SECOND;
+/// What some restores add to the revision. After the others it goes back.
+const REVISION_BUMP: u64 = 1_000_000;
+
 /// Kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Fault {
@@ -160,23 +172,9 @@ impl ControlPlane {
             server.disturbed_until = server.disturbed_until.min(now);
         }
     }
-}
 
-/// Key of the Lease of the controllers, below the storage prefix.
-const CONTROLLERS_LEASE: &str = "leases/kube-system/pintle-controllers";
-/// Time for which their leader is away: longer than that Lease lasts.
-const LEADER_AWAY: u64 = 17 * SECOND;
-/// Duration of a long stall of the storage watches: the bound of revocations, and time for some rounds of
-/// requests, which are slow meanwhile.
-const LONG_STALL: u64 = 40 * SECOND;
-/// Longest usual duration of a fault.
-const DURATION_MAX: u64 = 4 * SECOND;
-/// What some restores add to the revision. After the others it goes back.
-const REVISION_BUMP: u64 = 1_000_000;
-
-impl ControlPlane {
     /// Injects a fault. Returns false if its victim does not run.
-    pub(in crate::kubernetes) fn inject(&mut self, fault: Fault) -> bool {
+    pub(super) fn inject(&mut self, fault: Fault) -> bool {
         let victim = if fault == Fault::LeaderAway || self.random.one_in(4) {
             self.controllers_leader()
         } else {
@@ -198,7 +196,7 @@ impl ControlPlane {
     }
 
     /// Carries out the fault that waits for a commit, if a member has applied one in this step.
-    pub(super) fn inject_at_commit(&mut self) {
+    fn inject_at_commit(&mut self) {
         let Some(waiting) = self.faults.at_commit else { return };
         let revision = self.newest_node().map_or(0, |node| node.revision());
         if revision <= waiting.revision {
@@ -307,7 +305,7 @@ impl ControlPlane {
         }
     }
 
-    pub(super) fn apply_later(&mut self, later: Later) {
+    fn apply_later(&mut self, later: Later) {
         match later {
             Later::Resume(valve) => valve.resume(),
             Later::ResetAndResume(valve) => {

@@ -1,7 +1,7 @@
 //! Decides from the injected faults whether Raft must make progress: a majority of the voters is healthy, and
 //! its members reach each other in both directions. Then it checks that the cluster does.
 
-use super::{HOSTS, PROGRESS_WITHIN, SECOND, Simulation};
+use super::{HOSTS, SECOND, Simulation};
 use crate::clients::Records;
 use crate::network::Address;
 use pintle_chaos::bounds::STORAGE_FAILOVER;
@@ -90,9 +90,7 @@ impl Simulation {
         let sets: Vec<BTreeSet<u64>> = nodes().flat_map(|node| node.voter_sets()).collect();
         !sets.is_empty() && sets.iter().all(|voters| 2 * voters.intersection(&ids).count() > voters.len())
     }
-}
 
-impl Simulation {
     /// Checks that the cluster makes progress while faults last, if it has a healthy majority.
     pub(super) fn check_progress(&mut self, records: &Records) {
         let now = self.net.now();
