@@ -117,6 +117,20 @@ pub struct Violation {
     pub calls: Vec<CallId>,
 }
 
+impl Violation {
+    pub(crate) fn new(
+        guarantee: Guarantee,
+        message: String,
+        calls: impl IntoIterator<Item = CallId>,
+    ) -> Violation {
+        let mut calls: Vec<CallId> = calls.into_iter().collect();
+        calls.sort();
+        calls.dedup();
+
+        Violation { guarantee, message, calls }
+    }
+}
+
 /// How often a recording has put a guarantee to the test. With a count of 0, the absence of violations means
 /// nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -150,10 +164,6 @@ impl Findings {
     }
 
     pub(crate) fn report(&mut self, guarantee: Guarantee, message: String, proof: &[&Call]) {
-        let mut calls: Vec<CallId> = proof.iter().map(|call| call.id).collect();
-        calls.sort();
-        calls.dedup();
-
-        self.violations.push(Violation { guarantee, message, calls });
+        self.violations.push(Violation::new(guarantee, message, proof.iter().map(|call| call.id)));
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{Client, RETRY_PAUSE, Request};
 use crate::error::Error;
-use crate::metadata::name_of;
+use crate::metadata::{finalizers_of, is_terminating, name_of};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -130,7 +130,7 @@ impl Client {
     async fn delete_namespace(&mut self, namespace: &Value) -> Result<(), Error> {
         let name = name_of(namespace);
 
-        if namespace["metadata"]["deletionTimestamp"].is_null() {
+        if !is_terminating(namespace) {
             let options = json!({"preconditions": {"uid": namespace["metadata"]["uid"]}});
             self.require(Request::delete(format!("{NAMESPACES}/{name}"), options), &[404, 409]).await?;
         }
@@ -150,8 +150,8 @@ impl Client {
 
     async fn remove_finalizers(&mut self, collection: &str, object: &Value) -> Result<(), Error> {
         let metadata = &object["metadata"];
-        let finalizers = metadata["finalizers"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        let (own, foreign): (Vec<&str>, Vec<&str>) = finalizers.partition(|name| name.starts_with(DOMAIN));
+        let (own, foreign): (Vec<&str>, Vec<&str>) =
+            finalizers_of(object).partition(|name| name.starts_with(DOMAIN));
         if own.is_empty() {
             return Ok(());
         }
@@ -185,7 +185,7 @@ impl Client {
             let Some(crd) = remaining.first() else { return Ok(()) };
             let name = name_of(crd);
 
-            if crd["metadata"]["deletionTimestamp"].is_null() {
+            if !is_terminating(crd) {
                 let options = json!({"preconditions": {"uid": crd["metadata"]["uid"]}});
                 self.require(Request::delete(format!("{CRDS}/{name}"), options), &[404, 409]).await?;
             }

@@ -7,7 +7,7 @@ use crate::client::{Client, Request};
 use crate::error::Error;
 use crate::history::{Call, Recording};
 use crate::options::Scenario;
-use crate::violation::{Evidence, Findings, Guarantee, Violation};
+use crate::violation::{Findings, Guarantee};
 use futures_util::future::join_all;
 use http::Method;
 use serde_json::{Value, json};
@@ -64,14 +64,6 @@ pub(super) async fn run(mut client: Client) -> Result<(), Error> {
         wait.next(&client).await?;
     }
     Ok(())
-}
-
-pub(super) fn check(recording: &Recording) -> Vec<Violation> {
-    examine(recording).violations
-}
-
-pub(super) fn evidence(recording: &Recording) -> Vec<Evidence> {
-    examine(recording).evidence
 }
 
 fn unsupported(reason: &str) -> Error {

@@ -1,10 +1,10 @@
-//! Requests for the objects of one resource in one namespace, and the fields of their metadata.
+//! Requests for the objects of one resource in one namespace.
 
 use super::rounds::race;
 use crate::client::{Client, DOMAIN, Request};
 use crate::error::Error;
 use crate::history::Call;
-use crate::metadata::name_of;
+use crate::metadata::{finalizers_of, is_terminating, name_of, uid_of};
 use serde_json::{Value, json};
 
 /// Label of each object, with its name as the value. Controllers put objects of their own into every
@@ -156,16 +156,4 @@ pub(crate) fn listed(call: &Call) -> Option<Vec<Value>> {
         Value::Array(items) => Some(items),
         _ => None,
     }
-}
-
-pub(crate) fn uid_of(object: &Value) -> &str {
-    object["metadata"]["uid"].as_str().unwrap_or_default()
-}
-
-pub(crate) fn finalizers_of(object: &Value) -> impl Iterator<Item = &str> {
-    object["metadata"]["finalizers"].as_array().into_iter().flatten().filter_map(Value::as_str)
-}
-
-pub(crate) fn is_terminating(object: &Value) -> bool {
-    object["metadata"]["deletionTimestamp"].is_string()
 }

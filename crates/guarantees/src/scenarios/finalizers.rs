@@ -1,13 +1,13 @@
 //! Deletes of ConfigMaps with finalizers, which race with writes that add and remove finalizers.
 
-use super::collection::{Collection, REMOVED_FINALIZERS, finalizers_of, is_terminating, target_name};
+use super::collection::{Collection, REMOVED_FINALIZERS, target_name};
 use super::rounds::{Rounds, race};
 use crate::client::{Client, DOMAIN, Request};
 use crate::error::Error;
 use crate::history::{Call, Recording};
-use crate::metadata::name_of;
+use crate::metadata::{finalizers_of, is_terminating, name_of};
 use crate::options::Scenario;
-use crate::violation::{Evidence, Findings, Guarantee, Violation};
+use crate::violation::{Findings, Guarantee};
 use http::Method;
 use rand::Rng;
 use serde_json::{Value, json};
@@ -34,14 +34,6 @@ pub(super) async fn run(mut client: Client) -> Result<(), Error> {
         config_maps.sweep(&mut client).await?;
     }
     Ok(())
-}
-
-pub(super) fn check(recording: &Recording) -> Vec<Violation> {
-    examine(recording).violations
-}
-
-pub(super) fn evidence(recording: &Recording) -> Vec<Evidence> {
-    examine(recording).evidence
 }
 
 async fn race_deletes(client: &mut Client, config_maps: &Collection, object: &Value) {

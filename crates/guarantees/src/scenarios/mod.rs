@@ -1,8 +1,8 @@
 //! Each scenario has clients that provoke the violation of some guarantees, and the checks of what they have
 //! recorded.
 //!
-//! A scenario is a module with `run`, `check` and `evidence`. It takes time only from tokio and randomness
-//! only from its `Client`, so that a simulation can replay it. A check reports only what no choice of the
+//! A scenario is a module with `run` for its clients and `examine` for its checks. It takes time only from tokio and
+//! randomness only from its `Client`, so that a simulation can replay it. A check reports only what no choice of the
 //! unknown outcomes can explain. Give each check a recording in which it must fire, and one of a correct
 //! cluster in which it must not.
 
@@ -73,12 +73,12 @@ impl Scenario {
             Scenario::Objects => objects::check(recording, Kind::ConfigMap),
             Scenario::Pods => objects::check(recording, Kind::Pod),
             Scenario::CustomResources => objects::check(recording, Kind::Custom),
-            Scenario::Quotas => quotas::check(recording),
-            Scenario::Services => services::check(recording),
-            Scenario::Finalizers => finalizers::check(recording),
-            Scenario::Owners => owners::check(recording),
-            Scenario::Namespaces => namespaces::check(recording),
-            Scenario::Access => access::check(recording),
+            Scenario::Quotas => quotas::examine(recording).violations,
+            Scenario::Services => services::checks::examine(recording).violations,
+            Scenario::Finalizers => finalizers::examine(recording).violations,
+            Scenario::Owners => owners::examine(recording).violations,
+            Scenario::Namespaces => namespaces::examine(recording).violations,
+            Scenario::Access => access::examine(recording).violations,
         }
     }
 
@@ -99,12 +99,12 @@ impl Scenario {
             Scenario::Objects => objects::evidence(recording, Kind::ConfigMap),
             Scenario::Pods => objects::evidence(recording, Kind::Pod),
             Scenario::CustomResources => objects::evidence(recording, Kind::Custom),
-            Scenario::Quotas => quotas::evidence(recording),
-            Scenario::Services => services::evidence(recording),
-            Scenario::Finalizers => finalizers::evidence(recording),
-            Scenario::Owners => owners::evidence(recording),
-            Scenario::Namespaces => namespaces::evidence(recording),
-            Scenario::Access => access::evidence(recording),
+            Scenario::Quotas => quotas::examine(recording).evidence,
+            Scenario::Services => services::checks::examine(recording).evidence,
+            Scenario::Finalizers => finalizers::examine(recording).evidence,
+            Scenario::Owners => owners::examine(recording).evidence,
+            Scenario::Namespaces => namespaces::examine(recording).evidence,
+            Scenario::Access => access::examine(recording).evidence,
         }
     }
 }

@@ -1,14 +1,14 @@
 //! Deletes of namespaces, which race with creates in them. In every second namespace a finalizer keeps an
 //! object for a while.
 
-use super::collection::{Collection, is_terminating, listed, uid_of};
+use super::collection::{Collection, listed};
 use super::rounds::{Rounds, Wait, race};
 use crate::client::{Client, DOMAIN, Request};
 use crate::error::Error;
 use crate::history::{Call, Recording};
-use crate::metadata::name_of;
+use crate::metadata::{is_terminating, name_of, uid_of};
 use crate::options::Scenario;
-use crate::violation::{Evidence, Findings, Guarantee, Violation};
+use crate::violation::{Findings, Guarantee};
 use futures_util::future::try_join;
 use http::Method;
 use serde_json::{Value, json};
@@ -37,14 +37,6 @@ pub(super) async fn run(mut client: Client) -> Result<(), Error> {
     let held = run_rounds(client, "held", Some(&finalizer));
 
     try_join(plain, held).await.map(drop)
-}
-
-pub(super) fn check(recording: &Recording) -> Vec<Violation> {
-    examine(recording).violations
-}
-
-pub(super) fn evidence(recording: &Recording) -> Vec<Evidence> {
-    examine(recording).evidence
 }
 
 async fn run_rounds(mut client: Client, kind: &str, finalizer: Option<&str>) -> Result<(), Error> {

@@ -6,14 +6,14 @@
 //! There is only one level of owners. A garbage collector that deletes without a resourceVersion loses the
 //! race with an adoption.
 
-use super::collection::{Collection, finalizers_of, listed, target_name, uid_of};
+use super::collection::{Collection, listed, target_name};
 use super::rounds::{Rounds, Wait, race};
 use crate::client::{Client, DOMAIN, Request};
 use crate::error::Error;
 use crate::history::{Call, Recording};
-use crate::metadata::name_of;
+use crate::metadata::{finalizers_of, name_of, uid_of};
 use crate::options::Scenario;
-use crate::violation::{Evidence, Findings, Guarantee, Violation};
+use crate::violation::{Findings, Guarantee};
 use http::Method;
 use rand::Rng;
 use serde_json::{Value, json};
@@ -46,14 +46,6 @@ pub(super) async fn run(mut client: Client) -> Result<(), Error> {
         owners.sweep(&mut client).await?;
     }
     Ok(())
-}
-
-pub(super) fn check(recording: &Recording) -> Vec<Violation> {
-    examine(recording).violations
-}
-
-pub(super) fn evidence(recording: &Recording) -> Vec<Evidence> {
-    examine(recording).evidence
 }
 
 impl Family<'_> {

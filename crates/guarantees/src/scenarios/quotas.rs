@@ -3,14 +3,14 @@
 //! One quota limits the number of Leases, and the storage that claims request. No volume can be bound to the
 //! claims.
 
-use super::collection::{Collection, is_terminating, listed, target_name};
+use super::collection::{Collection, listed, target_name};
 use super::rounds::{Rounds, Wait, race};
 use crate::client::{Client, Request};
 use crate::error::Error;
 use crate::history::{Call, Recording};
-use crate::metadata::name_of;
+use crate::metadata::{is_terminating, name_of};
 use crate::options::Scenario;
-use crate::violation::{Evidence, Findings, Guarantee, Violation};
+use crate::violation::{Findings, Guarantee};
 use rand::Rng;
 use rand::seq::IndexedRandom;
 use serde_json::{Value, json};
@@ -86,14 +86,6 @@ pub(super) async fn run(mut client: Client) -> Result<(), Error> {
         release(&mut client, &quotas, limit, &limit.collection(&namespace)).await?;
     }
     Ok(())
-}
-
-pub(super) fn check(recording: &Recording) -> Vec<Violation> {
-    examine(recording).violations
-}
-
-pub(super) fn evidence(recording: &Recording) -> Vec<Evidence> {
-    examine(recording).evidence
 }
 
 /// Creates the quota, and waits for its status. It limits nothing before that.

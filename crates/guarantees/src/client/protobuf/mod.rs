@@ -5,7 +5,6 @@
 
 mod messages;
 
-use super::*;
 use messages::{Field, TYPE_META, Type};
 use serde_json::{Value, json};
 
@@ -252,6 +251,8 @@ fn write_varint(mut value: u64, out: &mut Vec<u8>) {
 #[cfg(test)]
 mod tests {
     //! The codec against bytes that are written out, because a round trip would hide a wrong number.
+
+    use super::*;
 
     const CONFIG_MAP: &[u8] =
         b"k8s\0\x0a\x0f\x0a\x02v1\x12\x09ConfigMap\x12\x0d\x12\x06\x0a\x01k\x12\x01v\x0a\x03\x0a\x01a";

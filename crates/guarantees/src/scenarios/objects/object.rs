@@ -1,7 +1,7 @@
 //! The objects of the scenario, reduced to what the checks compare.
 
 use super::kind::Kind;
-use crate::metadata::version_of;
+use crate::metadata::{is_terminating, version_of};
 use serde_json::Value;
 
 /// Values of the label `color`, which every write sets.
@@ -77,10 +77,6 @@ impl Object {
 /// A string; empty if it is missing.
 pub(super) fn text(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_owned()
-}
-
-pub(super) fn is_terminating(object: &Value) -> bool {
-    !object["metadata"]["deletionTimestamp"].is_null()
 }
 
 /// Whether the object of a bookmark ends the initial events of a streaming list.

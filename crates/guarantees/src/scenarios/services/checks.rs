@@ -22,7 +22,7 @@ struct Leaks<'a> {
     reported: BTreeSet<String>,
 }
 
-pub(super) fn examine(recording: &Recording) -> Findings {
+pub(in crate::scenarios) fn examine(recording: &Recording) -> Findings {
     let mut findings = Findings::default()
         .counting(Guarantee::UniqueAllocations, "rejected rivals")
         .counting(Guarantee::AllocationsAfterFailures, "rejected rivals")

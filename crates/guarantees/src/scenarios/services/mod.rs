@@ -3,14 +3,13 @@
 //! Each begins with a Service, the holder, for which the server chooses the address and the port. No request
 //! asks for others, so none takes what another tenant has reserved. No Service selects a Pod.
 
-mod checks;
+pub(super) mod checks;
 
 use super::collection::Collection;
 use super::rounds::{Rounds, race};
 use crate::client::{Client, Request};
 use crate::error::Error;
-use crate::history::{Call, Recording};
-use crate::violation::{Evidence, Violation};
+use crate::history::Call;
 use rand::Rng;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -31,14 +30,6 @@ pub(super) async fn run(mut client: Client) -> Result<(), Error> {
         trials.run(&mut client, Release::ALL[round % Release::ALL.len()]).await?;
     }
     Ok(())
-}
-
-pub(super) fn check(recording: &Recording) -> Vec<Violation> {
-    checks::examine(recording).violations
-}
-
-pub(super) fn evidence(recording: &Recording) -> Vec<Evidence> {
-    checks::examine(recording).evidence
 }
 
 /// A Service, with the address and the port that the server has given it.

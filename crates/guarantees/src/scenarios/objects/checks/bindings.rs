@@ -2,7 +2,6 @@
 //!
 //! The response to a binding has no object, so the checks of other writes can't see that one was lost.
 
-use super::violation;
 use crate::scenarios::objects::object::{Object, text};
 use crate::scenarios::objects::operations::{Verb, Write};
 use crate::scenarios::objects::timeline::{Change, Timeline};
@@ -29,7 +28,7 @@ fn check_acknowledged(timeline: &Timeline<'_>) -> Vec<Violation> {
             && let Some(other) = bindings.insert(text(&write.call.request()["metadata"]["uid"]), write)
         {
             let message = format!("Two bindings of the same Pod {} were acknowledged.", write.name);
-            violations.push(violation(LinearizableWrites, message, [other.call.id, write.call.id]));
+            violations.push(Violation::new(LinearizableWrites, message, [other.call.id, write.call.id]));
         }
     }
 
@@ -41,7 +40,7 @@ fn check_acknowledged(timeline: &Timeline<'_>) -> Vec<Violation> {
 
         if binding.call.ended < call.begun && binding.node.as_ref() != Some(&pod.node) {
             let message = format!("{} had the node {:?} after its binding to another.", pod.name, pod.node);
-            violations.push(violation(LinearizableWrites, message, [binding.call.id, call.id]));
+            violations.push(Violation::new(LinearizableWrites, message, [binding.call.id, call.id]));
         }
     }
     violations
@@ -70,5 +69,5 @@ fn check_change(timeline: &Timeline<'_>, change: &Change<'_>) -> Option<Violatio
 
     let message =
         format!("{name} {fault} between resourceVersion {} and {version}.", previous.object.version);
-    Some(violation(LinearizableWrites, message, [previous.seen.call, write.call.id, change.seen.call]))
+    Some(Violation::new(LinearizableWrites, message, [previous.seen.call, write.call.id, change.seen.call]))
 }

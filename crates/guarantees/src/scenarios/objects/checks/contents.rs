@@ -1,6 +1,5 @@
 //! An object arrives whole, in each encoding, and in the API version that was asked for.
 
-use super::violation;
 use crate::scenarios::objects::object::Object;
 use crate::scenarios::objects::timeline::{Change, Timeline};
 use crate::violation::Guarantee::IntactObjects;
@@ -12,11 +11,11 @@ pub(super) fn check(timeline: &Timeline<'_>) -> Vec<Violation> {
 
     for call in &received.undecodable {
         let message = "A successful response or an event could not be decoded.".to_owned();
-        violations.push(violation(IntactObjects, message, [call.id]));
+        violations.push(Violation::new(IntactObjects, message, [call.id]));
     }
     for (call, version) in &received.other_versions {
         let message = format!("A request to {} got an object in the API version {version}.", call.path());
-        violations.push(violation(IntactObjects, message, [call.id]));
+        violations.push(Violation::new(IntactObjects, message, [call.id]));
     }
 
     let repeated = timeline.collisions.iter().map(|[_, second]| second);
@@ -33,5 +32,5 @@ fn check_padding(timeline: &Timeline<'_>, change: &Change<'_>) -> Option<Violati
     let message = format!(
         "{name} at resourceVersion {version} has the padding {padding:?}, but the write {token} had {written:?}."
     );
-    Some(violation(IntactObjects, message, [write.call.id, change.seen.call]))
+    Some(Violation::new(IntactObjects, message, [write.call.id, change.seen.call]))
 }

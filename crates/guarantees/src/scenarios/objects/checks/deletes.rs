@@ -1,6 +1,5 @@
 //! A deleted object stays deleted, and each object that is gone was deleted by a request of its own.
 
-use super::violation;
 use crate::history::{Call, CallId};
 use crate::scenarios::objects::object::round_of;
 use crate::scenarios::objects::operations::{CollectionDelete, Delete, may_be_applied, name_in};
@@ -55,7 +54,7 @@ pub(super) fn check(timeline: &Timeline<'_>, ends: &Ends<'_>) -> Vec<Violation> 
             let guarantee = if lists.contains(&later.call) { ConsistentLists } else { LinearizableWrites };
             let message =
                 format!("{name} with the UID {uid} was found by a request that began after it was gone.");
-            violations.push(violation(guarantee, message, [end.call, later.call]));
+            violations.push(Violation::new(guarantee, message, [end.call, later.call]));
         } else if is_atomic && !acknowledged.contains_key(uid) {
             names.entry(name).or_default().unexplained.push((life, *end));
         }
@@ -77,7 +76,7 @@ fn check_acknowledged(
 
     if let Some(earlier) = earlier {
         let message = format!("Two deletes of {name} with the UID {uid} were acknowledged.");
-        return Some(violation(LinearizableWrites, message, [earlier, delete.call.id]));
+        return Some(Violation::new(LinearizableWrites, message, [earlier, delete.call.id]));
     }
 
     let life = timeline.lives.get(uid)?;
@@ -85,7 +84,7 @@ fn check_acknowledged(
         return None;
     }
     let message = format!("A delete of {name} with the UID {uid} ignored its precondition.");
-    Some(violation(LinearizableWrites, message, [life.last.seen.call, delete.call.id]))
+    Some(Violation::new(LinearizableWrites, message, [life.last.seen.call, delete.call.id]))
 }
 
 fn meets_preconditions(timeline: &Timeline<'_>, delete: &Delete<'_>, life: &Life<'_>) -> bool {
@@ -160,7 +159,7 @@ impl Name<'_> {
         let message = format!("{} with the UID {} is gone{when}, {cause}.", object.name, object.uid);
         let last_found = life.exists_after.unwrap_or(life.seen);
 
-        violation(guarantee, message, suspects.into_iter().chain([last_found.call, end.call]))
+        Violation::new(guarantee, message, suspects.into_iter().chain([last_found.call, end.call]))
     }
 }
 

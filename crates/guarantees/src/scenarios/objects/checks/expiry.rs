@@ -5,7 +5,6 @@
 //! enough for a list, which storage can serve. For a watch, the same server must have delivered that change, on
 //! a stream that was still open at the 410: so the server was not far behind, and has not restarted.
 
-use super::violation;
 use crate::history::{CallId, Moment};
 use crate::scenarios::objects::kind::Kind;
 use crate::scenarios::objects::object::Object;
@@ -26,7 +25,7 @@ pub(super) fn check(timeline: &Timeline<'_>, history: Duration) -> Vec<Violation
                 "A list at resourceVersion {} got a 410, although that was less than {history:?} old.",
                 read.version
             );
-            violations.push(violation(NoNeedlessExpiry, message, [proof, read.call.id]));
+            violations.push(Violation::new(NoNeedlessExpiry, message, [proof, read.call.id]));
         }
     }
 
@@ -37,7 +36,7 @@ pub(super) fn check(timeline: &Timeline<'_>, history: Duration) -> Vec<Violation
                  server had not restarted.",
                 watch.position()
             );
-            violations.push(violation(NoNeedlessExpiry, message, [proof, watch.call.id]));
+            violations.push(Violation::new(NoNeedlessExpiry, message, [proof, watch.call.id]));
         }
     }
     violations

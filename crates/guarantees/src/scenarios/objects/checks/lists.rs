@@ -1,6 +1,5 @@
 //! A list is the state at its resourceVersion, and as new as it was asked to be.
 
-use super::violation;
 use crate::history::CallId;
 use crate::scenarios::objects::object::Object;
 use crate::scenarios::objects::operations::{Freshness, List};
@@ -40,7 +39,7 @@ pub(super) fn report(list: &List<'_>, fault: &str, others: &[CallId]) -> Violati
     let message = format!("A list at resourceVersion {} {fault}.", list.version);
     let pages = list.pages.iter().map(|page| page.id);
 
-    violation(Guarantee::ConsistentLists, message, pages.chain(others.iter().copied()))
+    Violation::new(Guarantee::ConsistentLists, message, pages.chain(others.iter().copied()))
 }
 
 pub(super) fn check_version(timeline: &Timeline<'_>, list: &List<'_>) -> Result<(), Violation> {

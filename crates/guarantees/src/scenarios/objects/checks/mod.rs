@@ -12,9 +12,8 @@ mod watches;
 mod writes;
 
 use super::timeline::{Ends, Timeline};
-use crate::history::CallId;
 use crate::options::Options;
-use crate::violation::{Guarantee, Violation};
+use crate::violation::Violation;
 
 pub(super) use expiry::recent_reads;
 
@@ -35,12 +34,4 @@ pub(super) fn all(timeline: &Timeline<'_>, options: &Options) -> Vec<Violation> 
         violations.extend(expiry::check(timeline, history));
     }
     violations
-}
-
-fn violation(guarantee: Guarantee, message: String, calls: impl IntoIterator<Item = CallId>) -> Violation {
-    let mut calls: Vec<CallId> = calls.into_iter().collect();
-    calls.sort();
-    calls.dedup();
-
-    Violation { guarantee, message, calls }
 }

@@ -1,6 +1,5 @@
 //! A get, a 404 and a 409 tell the truth about some moment of their call.
 
-use super::violation;
 use crate::history::Call;
 use crate::scenarios::objects::operations::{Get, Verb, Write, may_be_applied, name_in};
 use crate::scenarios::objects::timeline::{Ends, Timeline, Witness};
@@ -26,7 +25,7 @@ fn check_get(timeline: &Timeline<'_>, get: &Get<'_>) -> Option<Violation> {
         "A read of {} returned resourceVersion {}, although its change at {} had been seen before.",
         get.object.name, get.object.version, newer.object.version
     );
-    Some(violation(LinearizableWrites, message, [newer.seen.call, get.call.id]))
+    Some(Violation::new(LinearizableWrites, message, [newer.seen.call, get.call.id]))
 }
 
 /// An object that was seen before a 404 must not be found after it. If it never is, the 404 shows its end.
@@ -41,7 +40,7 @@ fn check_not_found<'a>(timeline: &Timeline<'a>, ends: &mut Ends<'a>, call: &Call
     };
     let message =
         format!("{name} was not found, although it existed with the UID {uid} before and after the request.");
-    Some(violation(LinearizableWrites, message, [latest.seen.call, call.id, later.call]))
+    Some(Violation::new(LinearizableWrites, message, [latest.seen.call, call.id, later.call]))
 }
 
 /// A version that has caused a conflict is not current later.
@@ -73,7 +72,7 @@ fn check_conflicts(timeline: &Timeline<'_>) -> Vec<Violation> {
             "A write to {name} got a conflict, although its resourceVersion {version} was still current afterwards."
         );
 
-        Some(violation(LinearizableWrites, message, [call.id, later.call]))
+        Some(Violation::new(LinearizableWrites, message, [call.id, later.call]))
     };
     conflicts.into_iter().filter_map(check).collect()
 }
@@ -110,7 +109,7 @@ fn check_already_exists(timeline: &Timeline<'_>, ends: &Ends<'_>) -> Vec<Violati
             create.name
         );
         let calls = last_end.map(|end| end.call).into_iter().chain([create.call.id]);
-        Some(violation(LinearizableWrites, message, calls))
+        Some(Violation::new(LinearizableWrites, message, calls))
     };
     rejected.into_iter().filter_map(check).collect()
 }

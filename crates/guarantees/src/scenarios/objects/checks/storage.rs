@@ -4,7 +4,7 @@
 //! each list and watch has one correct content. These checks are also stricter than kube-apiserver in two ways: every
 //! list is sorted by key, and only a compaction is a reason for a 410.
 
-use super::{lists, violation, watches};
+use super::{lists, watches};
 use crate::history::{self, Call, Recording, StorageHistory};
 use crate::scenarios::objects::kind::{Kind, Scope};
 use crate::scenarios::objects::object::{Object, ends_initial_events, is_own};
@@ -31,7 +31,7 @@ pub(in crate::scenarios::objects) fn check(
     for change in timeline.changes.values().chain(collisions) {
         if !change.is_deletion && !stored.has(change.object, &Selector::default()) {
             let message = format!("A client got {:?}, which was never stored.", change.object);
-            violations.push(violation(LinearizableWrites, message, [change.seen.call]));
+            violations.push(Violation::new(LinearizableWrites, message, [change.seen.call]));
         }
     }
 
@@ -47,7 +47,7 @@ pub(in crate::scenarios::objects) fn check(
     }
     for (call, watch) in recording.watches_of(operations.kind.scenario()) {
         if let Err(fault) = stored.check_stream(call, watch) {
-            violations.push(violation(CompleteWatches, format!("A watch {fault}."), [call.id]));
+            violations.push(Violation::new(CompleteWatches, format!("A watch {fault}."), [call.id]));
         }
     }
     violations
@@ -180,7 +180,7 @@ impl Stored {
             "A request got a 410 for resourceVersion {version}, but only revisions before {} are compacted.",
             self.compacted
         );
-        Err(violation(NoNeedlessExpiry, message, [call.id]))
+        Err(Violation::new(NoNeedlessExpiry, message, [call.id]))
     }
 
     /// Checks what a parsed watch no longer shows: its error, and each of its initial events, even if the stream

@@ -3,7 +3,6 @@
 //! Each watch is checked alone, from its resourceVersion to its last event or bookmark. The client resumes
 //! from there, so a list and the watches after it rebuild the state if each of them is right.
 
-use super::violation;
 use crate::history::CallId;
 use crate::scenarios::objects::object::Object;
 use crate::scenarios::objects::operations::{Event, EventType, Verb, Watch};
@@ -39,7 +38,7 @@ pub(super) fn check(timeline: &Timeline<'_>, ends: &Ends<'_>) -> Vec<Violation> 
 pub(super) fn report(watch: &Watch<'_>, fault: &str, others: &[CallId]) -> Violation {
     let message = format!("A watch from resourceVersion {} {fault}.", watch.start);
 
-    violation(Guarantee::CompleteWatches, message, others.iter().copied().chain([watch.call.id]))
+    Violation::new(Guarantee::CompleteWatches, message, others.iter().copied().chain([watch.call.id]))
 }
 
 fn check_watch(

@@ -1,6 +1,5 @@
 //! Each version comes from one write that may be applied, and builds on the version before it.
 
-use super::violation;
 use crate::scenarios::objects::object::Object;
 use crate::scenarios::objects::operations::{Verb, Write, may_be_applied};
 use crate::scenarios::objects::timeline::{Change, Timeline};
@@ -14,14 +13,14 @@ pub(super) fn check(timeline: &Timeline<'_>) -> Vec<Violation> {
         let version = first.object.version;
         let message =
             format!("resourceVersion {version} was both {} and {}.", describe(first), describe(second));
-        violations.push(violation(LinearizableWrites, message, [first.seen.call, second.seen.call]));
+        violations.push(Violation::new(LinearizableWrites, message, [first.seen.call, second.seen.call]));
     }
 
     for (token, write) in &timeline.operations.writes {
         if let Some(result) = write.result.as_ref().filter(|result| result.write != *token) {
             let message =
                 format!("The write {token} was acknowledged with the content of the write {}.", result.write);
-            violations.push(violation(LinearizableWrites, message, [write.call.id]));
+            violations.push(Violation::new(LinearizableWrites, message, [write.call.id]));
         }
     }
 
@@ -73,7 +72,7 @@ fn check_origin<'a>(timeline: &Timeline<'a>, change: &Change<'_>) -> Result<&'a 
 
             // Later versions inherit the token; one report is enough.
             if first.object.version == *version {
-                return Err(violation(WritesApplyOnce, message, [write.call.id, change.seen.call]));
+                return Err(Violation::new(WritesApplyOnce, message, [write.call.id, change.seen.call]));
             }
         }
     }
@@ -85,7 +84,7 @@ fn check_origin<'a>(timeline: &Timeline<'a>, change: &Change<'_>) -> Result<&'a 
     });
     write.ok_or_else(|| {
         let message = format!("No request wrote the content that {name} has at resourceVersion {version}.");
-        violation(LinearizableWrites, message, [change.seen.call])
+        Violation::new(LinearizableWrites, message, [change.seen.call])
     })
 }
 
@@ -102,7 +101,7 @@ fn check_deleted_content(timeline: &Timeline<'_>, deletion: &Change<'_>) -> Resu
         "The DELETED event of {name} at resourceVersion {version} has the write {token}, but the change before it was {}.",
         describe(previous)
     );
-    Err(violation(CompleteWatches, message, [previous.seen.call, deletion.seen.call]))
+    Err(Violation::new(CompleteWatches, message, [previous.seen.call, deletion.seen.call]))
 }
 
 fn check_applied_once(
@@ -125,7 +124,7 @@ fn check_applied_once(
     } else {
         return Ok(());
     };
-    Err(violation(WritesApplyOnce, message, [write.call.id, first.seen.call, change.seen.call]))
+    Err(Violation::new(WritesApplyOnce, message, [write.call.id, first.seen.call, change.seen.call]))
 }
 
 fn check_real_time(timeline: &Timeline<'_>, change: &Change<'_>, write: &Write<'_>) -> Result<(), Violation> {
@@ -137,7 +136,11 @@ fn check_real_time(timeline: &Timeline<'_>, change: &Change<'_>, write: &Write<'
                 "The write {token} got resourceVersion {version}, although {} had been seen before it was sent.",
                 newest.object.version
             );
-            Err(violation(LinearizableWrites, message, [newest.seen.call, write.call.id, change.seen.call]))
+            Err(Violation::new(
+                LinearizableWrites,
+                message,
+                [newest.seen.call, write.call.id, change.seen.call],
+            ))
         }
         _ => Ok(()),
     }
@@ -176,5 +179,5 @@ fn check_predecessor(
         describe(previous),
         previous.object.version
     );
-    Err(violation(LinearizableWrites, message, [previous.seen.call, write.call.id, change.seen.call]))
+    Err(Violation::new(LinearizableWrites, message, [previous.seen.call, write.call.id, change.seen.call]))
 }

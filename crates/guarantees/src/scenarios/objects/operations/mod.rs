@@ -5,10 +5,10 @@ mod reads;
 pub(super) use reads::{Event, EventType, Freshness, List, PastRead, Watch};
 
 use super::kind::Kind;
-use super::object::{Object, is_own, is_terminating, text};
+use super::object::{Object, is_own, text};
 use crate::client::{CRDS, ONLY_METADATA, protobuf};
 use crate::history::{Call, Recording};
-use crate::metadata::{name_of, version_of};
+use crate::metadata::{is_terminating, name_of, version_of};
 use http::Method;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
