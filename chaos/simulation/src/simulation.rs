@@ -4,13 +4,15 @@
 //! Simulation   in each step: network, machines, clients, faults
 //!   |-- run        phases of a seed: faults, recovery, checks, and sometimes a restore
 //!   |-- processes  members that start and stop, and whether a fault explains it
-//!   |-- health     whether a majority is healthy and connected, and then acknowledges writes
+//!   |-- health     whether a majority is healthy and connected
+//!   |-- progress   such a majority acknowledges writes
 //!   |-- recovery   the cluster after the last fault
 //!   '-- workload   clients and watches, with their observations
 //! ```
 
 mod health;
 mod processes;
+mod progress;
 mod recovery;
 mod run;
 #[cfg(test)]

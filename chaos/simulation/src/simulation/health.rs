@@ -1,21 +1,16 @@
 //! Decides from the injected faults whether Raft must make progress: a majority of the voters is healthy, and
-//! its members reach each other in both directions. Then it checks that the cluster does.
+//! its members reach each other in both directions.
 
 use super::{HOSTS, SECOND, Simulation};
-use crate::clients::Records;
 use crate::network::Address;
 use pintle_chaos::bounds::STORAGE_FAILOVER;
-use pintle_raftstore::executor::{Device, Speed};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::Ordering;
 
 /// [`STORAGE_FAILOVER`] in microseconds.
 pub(crate) const PROGRESS_WITHIN: u64 = STORAGE_FAILOVER.as_secs() * SECOND;
 
 /// Interval of measurements. No fault is shorter.
 const MEASURED_EVERY: u64 = SECOND / 25;
-/// Interval of checks of progress.
-const CHECKED_EVERY: u64 = SECOND / 10;
 
 /// Result of the last measurement.
 #[derive(Debug, Default)]
@@ -89,31 +84,5 @@ impl Simulation {
         let ids: BTreeSet<u64> = nodes().map(|node| node.identity().member).collect();
         let sets: Vec<BTreeSet<u64>> = nodes().flat_map(|node| node.voter_sets()).collect();
         !sets.is_empty() && sets.iter().all(|voters| 2 * voters.intersection(&ids).count() > voters.len())
-    }
-
-    /// Checks that the cluster makes progress while faults last, if it has a healthy majority.
-    pub(super) fn check_progress(&mut self, records: &Records) {
-        let now = self.net.now();
-        if !now.is_multiple_of(CHECKED_EVERY) || !self.has_healthy_majority() {
-            return;
-        }
-        self.count("ProgressChecks");
-
-        let healthy = self.healthy_members();
-        let last_write = records.last_write.load(Ordering::Relaxed);
-        if last_write + PROGRESS_WITHIN < now {
-            self.violations.push(format!(
-                "no write was acknowledged since {last_write} us, although {healthy:?} are a healthy majority: {}",
-                self.describe_nodes()
-            ));
-        }
-
-        // Its followers commit entries without it, so writes fail only when it has run out of memory for them.
-        let hung = self.hosts.iter().filter(|host| host.speeds.of(Device::Log) == Speed::Hung);
-        for member in hung.filter_map(|host| host.disk.member()) {
-            if healthy.iter().any(|address| self.hosts[*address].leader_in_contact() == Some(member)) {
-                self.violations.push(format!("member {member:x} still leads although its log hangs"));
-            }
-        }
     }
 }
