@@ -19,7 +19,7 @@ mod viewer;
 use crate::request::receive::reserve_for_values;
 use crate::server::Server;
 use objects::Objects;
-use pintle_archive::{Record, Timestamp};
+use pintle_archive::Record;
 use pintle_auth::Authorized;
 use pintle_context::Query;
 use pintle_flowcontrol::cpu::expect_long_polls;
