@@ -9,8 +9,8 @@ use pintle_meta::Value;
 use pintle_meta::value::parse;
 
 /// Token of a pod, with the claims that an API server issues, and its key.
-const TOKEN: &str = include_str!("token.txt");
-const KEY: &str = include_str!("key.json");
+const TOKEN: &str = include_str!("../../tests/fuzz/data/token.txt");
+const KEY: &str = include_str!("../../tests/fuzz/data/key.json");
 
 /// Verifies the signature only.
 #[derive(Debug)]

@@ -7,9 +7,9 @@ use libfuzzer_sys::fuzz_target;
 use pintle_auth::{Algorithm, Claims, Jwt, KeySet, PublicKey};
 use pintle_meta::value::parse;
 
-/// Valid token and its key, as in the benchmark.
-const TOKEN: &str = include_str!("../../../benches/access/token.txt");
-const KEY: &str = include_str!("../../../benches/access/key.json");
+/// Token of a Pod, with the claims that an API server issues, and its key.
+const TOKEN: &str = include_str!("../data/token.txt");
+const KEY: &str = include_str!("../data/key.json");
 
 fuzz_target!(|bytes: &[u8]| {
     let Some((mode, rest)) = bytes.split_first() else { return };
