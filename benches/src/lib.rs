@@ -1,4 +1,4 @@
-//! What `pintle-load`, the storage benchmark and the benchmarks of functions share. It has no client.
+//! What `pintle-load` and the storage benchmark share. It has no client.
 #![allow(clippy::print_stderr, reason = "commands print to the terminal")]
 
 mod member;
