@@ -3,45 +3,28 @@
 
 use crate::client::Client;
 use crate::failure::Failure;
-use pintle_benches::{Member, Process};
+use pintle_launcher::apiserver::{self, User};
+use pintle_launcher::pki::{Credentials, Subject};
+use pintle_launcher::{Log, Member, Process, Signal, free_address};
 use pintle_soak::Call;
-use pintle_storage::suite::free_ports;
 use pintle_transport::{ApiEndpoint, EndpointError, EndpointFlags};
-use rcgen::{CertificateParams, KeyPair, PKCS_RSA_SHA256};
-use rustix::process::{Resource, Signal, getrlimit, setrlimit};
-use rustls::ServerConfig;
-use rustls::crypto::CryptoProvider;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustix::process::{Resource, getrlimit, setrlimit};
 use std::fs::{self, Permissions};
 use std::io;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::Arc;
 use std::time::Duration;
 use tempfile::TempDir;
-use tokio::time::{Instant, sleep};
 
 const START_TIMEOUT: Duration = Duration::from_secs(300);
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
-const KUBECONFIG: &str = "\
-apiVersion: v1
-kind: Config
-current-context: admin
-contexts: [{name: admin, context: {cluster: bench, user: admin}}]
-clusters: [{name: bench, cluster: {server: '$url', certificate-authority: server.crt}}]
-users: [{name: admin, user: {token: '$token'}}]
-";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 // Paths are relative to the temporary directory.
 const APISERVER_FLAGS: &[&str] = &[
-    "--advertise-address=127.0.0.1",
-    "--bind-address=127.0.0.1",
-    "--endpoint-reconciler-type=none",
     "--service-account-issuer=https://kubernetes.default.svc.cluster.local",
     "--service-account-key-file=server.key",
     "--service-account-signing-key-file=server.key",
@@ -112,16 +95,10 @@ pub(crate) struct ControlPlane {
     members: Vec<Process>,
     directory: TempDir,
     /// One for each API server.
-    urls: Vec<String>,
+    addresses: Vec<SocketAddr>,
     admin_token: String,
-    pub(crate) certificate: Certificate,
-}
-
-/// Self-signed certificate for an IP address with its key, as PEM. It has kubeadm's key type, RSA with 2048 bits.
-#[derive(Clone)]
-pub(crate) struct Certificate {
-    pub(crate) pem: String,
-    pub(crate) key_pem: String,
+    /// Self-signed, with kubeadm's key type.
+    pub(crate) credentials: Credentials,
 }
 
 impl ControlPlane {
@@ -137,27 +114,27 @@ impl ControlPlane {
     ) -> Result<ControlPlane, Failure> {
         raise_open_files_limit()?;
 
-        let ports = free_ports(deployment.shape.map_or(1, |shape| shape.apiservers))?;
+        let apiservers = deployment.shape.map_or(1, |shape| shape.apiservers);
         let private = Permissions::from_mode(0o700);
         let mut plane = ControlPlane {
             apiservers: Vec::new(),
             members: Vec::new(),
             directory: tempfile::Builder::new().prefix("pintle-bench-").permissions(private).tempdir()?,
-            urls: ports.iter().map(|port| format!("https://127.0.0.1:{port}")).collect(),
+            addresses: (0..apiservers).map(|_| free_address()).collect::<io::Result<_>>()?,
             admin_token: format!("{:032x}", rand::random::<u128>()),
-            certificate: Certificate::generate(Ipv4Addr::LOCALHOST.into()).map_err(io::Error::other)?,
+            credentials: Subject::hosts(&["127.0.0.1"]).self_signed_rsa(),
         };
         plane.write_files()?;
 
         let shape_flags = plane.start_storage(deployment, storage_flags)?;
 
         // One after the other, so that only the first one creates the default objects.
-        for (number, port) in ports.iter().enumerate() {
+        for number in 0..apiservers {
             let name = format!("apiserver-{number}");
             let mut command = deployment.apiserver.command(&["apiserver"], &deployment.wrapper)?;
+            command.args(apiserver::address_flags(plane.addresses[number]));
             command.args(APISERVER_FLAGS).args(&shape_flags);
             command.args(deployment.flags.iter().map(|flag| flag.replace("$name", &name)));
-            command.arg(format!("--secure-port={port}"));
 
             let process = plane.spawn(&name, command)?;
             plane.apiservers.push(process);
@@ -172,9 +149,9 @@ impl ControlPlane {
             let storage_flag = match &deployment.storage {
                 None => "--embedded-storage=data".to_owned(),
                 Some(program) => {
-                    let member = Member::new("storage".to_owned(), "http")?;
-                    self.start_members(program, &[&member], flags)?;
-                    format!("--etcd-servers={}", member.client_url)
+                    let members = [Member::new("storage", "http")?];
+                    self.start_members(program, &members, flags)?;
+                    format!("--etcd-servers={}", members[0].client_url)
                 }
             };
             return Ok(vec!["--authorization-mode=RBAC".to_owned(), storage_flag]);
@@ -187,7 +164,6 @@ impl ControlPlane {
         for cluster in 0..shape.storage_clusters {
             let member = |number: usize| Member::new(format!("member-{cluster}-{number}"), "https");
             let members = (0..shape.members).map(member).collect::<io::Result<Vec<_>>>()?;
-            let members: Vec<&Member> = members.iter().collect();
             self.start_members(program, &members, &member_flags)?;
 
             let urls: Vec<&str> = members.iter().map(|member| member.client_url.as_str()).collect();
@@ -200,11 +176,10 @@ impl ControlPlane {
     }
 
     /// The data directory of a member has its name.
-    fn start_members(&mut self, program: &Program, cluster: &[&Member], flags: &[&str]) -> io::Result<()> {
+    fn start_members(&mut self, program: &Program, cluster: &[Member], flags: &[&str]) -> io::Result<()> {
         for member in cluster {
             let mut command = program.command(&["storage", "--disk-reserve-bytes=0"], "")?;
-            command.args(flags);
-            member.add_flags(&mut command, Path::new(&member.name), cluster);
+            command.args(flags).args(member.flags(Path::new(&member.name), cluster));
 
             let process = self.spawn(&member.name, command)?;
             self.members.push(process);
@@ -214,7 +189,7 @@ impl ControlPlane {
 
     /// The first API server.
     pub(crate) fn apiserver_pid(&self) -> u32 {
-        self.apiservers[0].pid()
+        self.apiservers[0].id()
     }
 
     pub(crate) fn apiserver_count(&self) -> usize {
@@ -223,13 +198,13 @@ impl ControlPlane {
 
     /// The API servers, and then the members that are processes of their own.
     pub(crate) fn pids(&self) -> Vec<u32> {
-        self.apiservers.iter().chain(&self.members).map(Process::pid).collect()
+        self.apiservers.iter().chain(&self.members).map(Process::id).collect()
     }
 
     /// Kills the first API server. The second one, which must exist, becomes the first.
     pub(crate) fn kill_apiserver(&mut self) {
         drop(self.apiservers.remove(0));
-        self.urls.remove(0);
+        self.addresses.remove(0);
     }
 
     /// Kubeconfig of the administrator, for looking at the server during a benchmark.
@@ -245,7 +220,7 @@ impl ControlPlane {
     /// The first API server with a bearer token, or for anonymous requests.
     pub(crate) fn endpoint(&self, token: Option<&str>) -> Result<ApiEndpoint, Failure> {
         let mut flags = EndpointFlags {
-            server: self.urls[0].clone(),
+            server: url(self.addresses[0]),
             // Verification would only take CPU time from the server.
             insecure_skip_tls_verify: true,
             ..EndpointFlags::default()
@@ -260,7 +235,7 @@ impl ControlPlane {
 
     /// Each API server, with the credentials of `endpoint`.
     pub(crate) fn all_endpoints(&self, endpoint: &ApiEndpoint) -> Result<Vec<ApiEndpoint>, EndpointError> {
-        self.urls.iter().map(|url| endpoint.with_server(url)).collect()
+        self.addresses.iter().map(|address| endpoint.with_server(&url(*address))).collect()
     }
 
     /// Fails if a process has ended, such as for lack of memory.
@@ -270,70 +245,38 @@ impl ControlPlane {
 
     /// Stops the API servers, and then the storage. A process that takes too long is killed.
     pub(crate) async fn stop(mut self) -> io::Result<()> {
-        for processes in [&mut self.apiservers, &mut self.members] {
-            // All at once: the last member would wait for a quorum.
-            for process in processes.iter_mut() {
-                process.signal(Signal::TERM)?;
-            }
-            while let Some(process) = processes.pop() {
-                process.wait(STOP_TIMEOUT).await?;
-            }
-        }
-        Ok(())
+        Process::stop_all(std::mem::take(&mut self.apiservers), Signal::TERM, STOP_TIMEOUT).await?;
+        Process::stop_all(std::mem::take(&mut self.members), Signal::TERM, STOP_TIMEOUT).await
     }
 
     fn write_files(&self) -> io::Result<()> {
-        let kubeconfig = KUBECONFIG.replace("$url", &self.urls[0]).replace("$token", &self.admin_token);
+        let user = User::Token(&self.admin_token);
+        let kubeconfig = apiserver::kubeconfig(self.addresses[0], Path::new("server.crt"), user);
 
         fs::write(self.kubeconfig(), kubeconfig)?;
-        fs::write(self.path("tokens.csv"), format!("{},admin,1,system:masters\n", self.admin_token))?;
+        fs::write(self.path("tokens.csv"), apiserver::admin_token_file(&self.admin_token))?;
         fs::write(self.path("audit-policy.yaml"), AUDIT_POLICY)?;
-        fs::write(self.path("server.crt"), &self.certificate.pem)?;
-        fs::write(self.path("server.key"), &self.certificate.key_pem)
+        fs::write(self.path("server.crt"), &self.credentials.certificate)?;
+        fs::write(self.path("server.key"), &self.credentials.key)
     }
 
     fn spawn(&self, name: &str, mut command: Command) -> io::Result<Process> {
         command.current_dir(self.directory.path());
-        Process::spawn(name, command, self.directory.path())
+        Process::spawn(command, Log::named(name, self.directory.path()))
     }
 
-    async fn wait_until_ready(&mut self, apiserver: usize) -> Result<(), Failure> {
-        let endpoint = self.admin_endpoint()?.with_server(&self.urls[apiserver])?;
+    async fn wait_until_ready(&mut self, number: usize) -> Result<(), Failure> {
+        let endpoint = self.admin_endpoint()?.with_server(&url(self.addresses[number]))?;
         let readyz = Call::get("/readyz");
-        let probe = async || Client::connect(&endpoint).await?.must(&readyz).await;
+        let probe = async || Client::connect(&endpoint).await?.discard(&readyz).await;
 
-        let deadline = Instant::now() + START_TIMEOUT;
-        while let Err(error) = probe().await {
-            self.check_running()?;
-            if Instant::now() > deadline {
-                return Err(error);
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-        Ok(())
+        let mut processes: Vec<&mut Process> = self.members.iter_mut().chain(&mut self.apiservers).collect();
+        Process::wait_until_ready(&mut processes, START_TIMEOUT, POLL_INTERVAL, probe).await
     }
 
     /// A file in the working directory of the processes.
     pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.directory.path().join(name)
-    }
-}
-
-impl Certificate {
-    pub(crate) fn generate(address: IpAddr) -> Result<Certificate, rcgen::Error> {
-        let key = KeyPair::generate_for(&PKCS_RSA_SHA256)?;
-        let certificate = CertificateParams::new([address.to_string()])?.self_signed(&key)?;
-        Ok(Certificate { pem: certificate.pem(), key_pem: key.serialize_pem() })
-    }
-
-    /// TLS of a server with this certificate.
-    pub(crate) fn server_config(&self, provider: CryptoProvider) -> io::Result<ServerConfig> {
-        let certificate = CertificateDer::from_pem_slice(self.pem.as_bytes()).map_err(io::Error::other)?;
-        let key = PrivateKeyDer::from_pem_slice(self.key_pem.as_bytes()).map_err(io::Error::other)?;
-
-        let builder = ServerConfig::builder_with_provider(Arc::new(provider));
-        let builder = builder.with_safe_default_protocol_versions().map_err(io::Error::other)?;
-        builder.with_no_client_auth().with_single_cert(vec![certificate], key).map_err(io::Error::other)
     }
 }
 
@@ -350,6 +293,10 @@ impl Program {
         };
         Ok(command)
     }
+}
+
+fn url(address: SocketAddr) -> String {
+    format!("https://{address}")
 }
 
 /// Makes a relative path absolute, since processes start in another directory. A name is left for `$PATH`.

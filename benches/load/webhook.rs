@@ -1,7 +1,6 @@
 //! An admission webhook that allows everything.
 
 use crate::args::Encoding::Json;
-use crate::control_plane::Certificate;
 use crate::failure::Failure;
 use bytes::Bytes;
 use http::{Request, Response, header};
@@ -10,10 +9,10 @@ use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
+use pintle_launcher::pki::Subject;
 use pintle_meta::{Value, base64};
 use pintle_soak::WebhookServer;
 use pintle_soak::media_type::JSON;
-use rustls::crypto::aws_lc_rs::default_provider;
 use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -50,8 +49,8 @@ impl Webhook {
         let listener = TcpListener::bind((address, 0)).await?;
         let url = format!("https://{}", listener.local_addr()?);
 
-        let certificate = Certificate::generate(address).map_err(io::Error::other)?;
-        let mut config = certificate.server_config(default_provider())?;
+        let credentials = Subject::hosts(&[&address.to_string()]).self_signed_rsa();
+        let mut config = credentials.server_config()?;
         config.alpn_protocols = protocols.iter().map(|name| name.as_bytes().to_vec()).collect();
         let tls = TlsAcceptor::from(Arc::new(config));
 
@@ -59,7 +58,7 @@ impl Webhook {
         let mut task = JoinSet::new();
         task.spawn(accept(listener, Arc::clone(&state)));
 
-        let server = WebhookServer { url, ca_bundle: base64::encode(certificate.pem.as_bytes()) };
+        let server = WebhookServer { url, ca_bundle: base64::encode(credentials.certificate.as_bytes()) };
         Ok(Webhook { server, state, _task: task })
     }
 

@@ -1,12 +1,6 @@
-//! What `pintle-load` and the storage benchmark share. It has no client.
-#![allow(clippy::print_stderr, reason = "commands print to the terminal")]
+//! What `pintle-load` and the storage benchmark share. `pintle-launcher` starts their servers.
 
-mod member;
-mod process;
 pub mod usage;
-
-pub use member::Member;
-pub use process::Process;
 
 // The allocator of the server. It also leaves more CPU time to a server that shares the machine with its clients.
 #[cfg(all(unix, feature = "jemalloc"))]

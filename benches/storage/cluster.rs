@@ -2,18 +2,16 @@
 
 use crate::failure::Failure;
 use pintle_benches::usage::{self, Memory};
-use pintle_benches::{Member, Process};
-use pintle_storage::suite::free_ports;
+use pintle_launcher::{Log, Member, Process, Signal, free_ports};
 use pintle_wire::etcdserverpb::RangeRequest;
 use pintle_wire::etcdserverpb::kv_client::KvClient;
-use rustix::process::Signal;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 use std::{fmt, fs, io};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 use tonic::transport::{Channel, Endpoint};
 
 const START_TIMEOUT: Duration = Duration::from_secs(300);
@@ -92,23 +90,21 @@ impl Cluster {
     /// Starts the stopped cluster, and waits until each member serves a linearizable read. Returns the duration.
     pub(crate) async fn run(&mut self) -> Result<Duration, Failure> {
         let started = Instant::now();
-        let members: Vec<&Member> = self.members.iter().collect();
-
-        for (member, metrics_port) in members.iter().zip(&self.metrics_ports) {
+        for (member, metrics_port) in self.members.iter().zip(&self.metrics_ports) {
             let mut command = self.command();
-            member.add_flags(&mut command, &self.directory.join(&member.name), &members);
+            command.args(member.flags(&self.directory.join(&member.name), &self.members));
             command.arg(format!("--listen-metrics-urls=http://127.0.0.1:{metrics_port}"));
-            self.processes.push(Process::spawn(&member.name, command, &self.directory)?);
+            self.processes.push(Process::spawn(command, Log::named(&member.name, &self.directory))?);
         }
 
-        for member in members {
-            while !is_available(member).await {
-                if started.elapsed() > START_TIMEOUT {
-                    let text = format!("{} does not respond; see {}", self.kind, self.directory.display());
-                    return Err(Failure::Server(text));
-                }
-                sleep(POLL_INTERVAL).await;
-            }
+        let mut processes: Vec<&mut Process> = self.processes.iter_mut().collect();
+        for member in &self.members {
+            let probe = async || read_any_key(member).await;
+            let ready = Process::wait_until_ready(&mut processes, START_TIMEOUT, POLL_INTERVAL, probe).await;
+            ready.map_err(|error| {
+                let directory = self.directory.display();
+                Failure::Server(format!("{} does not respond; see {directory}: {error}", self.kind))
+            })?;
         }
         Ok(started.elapsed())
     }
@@ -179,18 +175,12 @@ impl Cluster {
     }
 
     fn pids(&self) -> impl Iterator<Item = u32> {
-        self.processes.iter().map(Process::pid)
+        self.processes.iter().map(Process::id)
     }
 
     /// Stops all members with this signal.
     pub(crate) async fn stop(&mut self, signal: Signal) -> io::Result<()> {
-        for process in &mut self.processes {
-            process.signal(signal)?;
-        }
-        while let Some(process) = self.processes.pop() {
-            process.wait(STOP_TIMEOUT).await?;
-        }
-        Ok(())
+        Process::stop_all(std::mem::take(&mut self.processes), signal, STOP_TIMEOUT).await
     }
 
     /// Stops all members, and removes their data directories.
@@ -206,13 +196,14 @@ fn endpoint(member: &Member) -> Result<Endpoint, Failure> {
     Ok(endpoint.initial_stream_window_size(8 << 20).initial_connection_window_size(32 << 20))
 }
 
-async fn is_available(member: &Member) -> bool {
+async fn read_any_key(member: &Member) -> Result<(), Failure> {
     let read = async {
         let channel = endpoint(member)?.connect().await?;
         let request = RangeRequest { key: "0".into(), ..RangeRequest::default() };
-        Ok::<_, Failure>(KvClient::new(channel).range(request).await?)
+        KvClient::new(channel).range(request).await?;
+        Ok(())
     };
-    matches!(timeout(Duration::from_secs(10), read).await, Ok(Ok(_)))
+    timeout(Duration::from_secs(10), read).await.map_err(io::Error::from)?
 }
 
 async fn metrics(port: u16) -> io::Result<String> {

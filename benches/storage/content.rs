@@ -1,7 +1,6 @@
 //! Keys and values like those of Kubernetes.
 
 use bytes::Bytes;
-use pintle_storage::KeyRange;
 use rand::RngCore;
 
 /// Size of a value, in bytes: a small object.
@@ -17,8 +16,8 @@ pub(crate) fn key(number: u64) -> Bytes {
 
 /// End of the range of all keys with [`PREFIX`].
 pub(crate) fn prefix_end() -> Bytes {
-    let (_, end) = KeyRange::prefix(PREFIX).to_etcd();
-    end
+    // `0` is the byte after `/`.
+    format!("{}0", PREFIX.trim_end_matches('/')).into()
 }
 
 /// Random value, which can't be compressed.

@@ -23,12 +23,6 @@ pub(crate) enum Failure {
     /// A client can't be created.
     #[error("{0}")]
     Client(#[from] pintle_storage::dial::ConfigError),
-    /// Certificates can't be generated.
-    #[error("can't generate certificates: {0}")]
-    Certificates(#[from] rcgen::Error),
-    /// The generated certificates are not accepted.
-    #[error("can't set up TLS: {0}")]
-    Tls(#[from] rustls::Error),
     /// A client of an API server can't be created.
     #[error("can't create a client of an API server: {0}")]
     Connection(Box<dyn std::error::Error + Send + Sync>),

@@ -253,7 +253,7 @@ async fn check_plain_limit(cluster: &mut Cluster) {
 
 #[tokio::test]
 async fn server_without_storage_has_the_mandatory_levels() {
-    let port = pintle_storage::suite::free_ports(1).unwrap()[0];
+    let port = pintle_launcher::free_ports(1).unwrap()[0];
     let storage = format!("--etcd-servers=http://127.0.0.1:{port}");
     let server = Apiserver::start(&[&storage, "--authorization-mode=AlwaysAllow"]);
     let mut connection = server.connect(Protocol::H2).await;

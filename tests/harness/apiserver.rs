@@ -6,6 +6,7 @@ use crate::directory::Directory;
 use crate::http::{Connection, Protocol, Reply, request};
 use crate::program;
 use crate::tls::{Tls, dial};
+use pintle_launcher::apiserver::admin_token_file;
 use pintle_meta::Value;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
@@ -21,9 +22,8 @@ const TIMEOUT: Duration = Duration::from_secs(180);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Interval between two reads of the log during the start. Some tests need a request before the server is ready.
 const LOG_POLL_INTERVAL: Duration = Duration::from_millis(5);
-/// Administrator's token as the value of an Authorization header, and the token file that defines it.
+/// Administrator's token as the value of an Authorization header.
 pub const TOKEN: &str = "Bearer a-token-for-tests";
-const TOKENS: &str = "a-token-for-tests,admin,1,system:masters\n";
 /// Flag for embedded storage in memory.
 pub const MEMORY: &str = "--embedded-storage=memory";
 /// Log message before the listen address, as text and as JSON.
@@ -219,10 +219,15 @@ fn command(program: &Path, directory: &Directory, flags: &[&str]) -> std::proces
     }
 
     command.arg("--advertise-address=127.0.0.1").arg(format!("--cert-dir={}", directory.path().display()));
-    command.arg(directory.write_flag("--token-auth-file", "tokens.csv", TOKENS));
+    command.arg(directory.write_flag("--token-auth-file", "tokens.csv", &token_file()));
     // The flags of the test come last, because the last value of a flag counts.
     command.args(flags);
     command
+}
+
+/// Content of the token file that defines [`TOKEN`].
+pub(crate) fn token_file() -> String {
+    admin_token_file(TOKEN.trim_start_matches("Bearer "))
 }
 
 /// The listen address, if this line of the log reports it.

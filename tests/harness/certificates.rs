@@ -2,10 +2,7 @@
 
 use crate::member::ctl;
 use crate::program::ProgramOutput;
-use pintle_testkit::pki::{Authority, Subject};
-use rustls::ServerConfig;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use pintle_launcher::pki::{Authority, Credentials, Subject};
 use std::path::Path;
 use std::sync::Arc;
 use tokio_rustls::TlsAcceptor;
@@ -28,13 +25,9 @@ pub(crate) fn issue_for_service(directory: &Path, name: &str) {
 
 /// Server side of TLS, with the certificate that [`issue`] has written for this host.
 pub fn acceptor(directory: &Path, host: &str) -> TlsAcceptor {
-    let certificate = CertificateDer::from_pem_file(directory.join(format!("{host}.crt"))).unwrap();
-    let key = PrivateKeyDer::from_pem_file(directory.join(format!("{host}.key"))).unwrap();
-
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-    let config = builder.unwrap().with_no_client_auth().with_single_cert(vec![certificate], key).unwrap();
-    TlsAcceptor::from(Arc::new(config))
+    let certificate = directory.join(format!("{host}.crt"));
+    let credentials = Credentials::read(&certificate, &certificate.with_extension("key")).unwrap();
+    TlsAcceptor::from(Arc::new(credentials.server_config().unwrap()))
 }
 
 /// Writes a new CA certificate (`ca.crt`) and, signed by it, client certificates with their keys: file name,

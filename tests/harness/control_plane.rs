@@ -1,7 +1,7 @@
 //! Runs a control plane with the certificates and flags of kubeadm, on free loopback ports. Each component is
 //! either Pintle or the stock program. Kubernetes' programs come from `$KUBERNETES_SERVER_BIN` or `$PATH`.
 
-use crate::apiserver::TOKEN;
+use crate::apiserver::{TOKEN, token_file};
 use crate::binary::pintle;
 use crate::cluster::Cluster;
 use crate::directory::Directory;
@@ -9,12 +9,13 @@ use crate::http::{Connection, Protocol, request};
 use crate::tls::dial;
 use crate::turn::wait_for_turn;
 use crate::{program, skip};
-use pintle_storage::suite::free_ports;
+use pintle_launcher::apiserver::address_flags;
+use pintle_launcher::{Member, etcd, free_address};
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -30,11 +31,9 @@ const PLACEHOLDER_ADDRESS: &str = "192.0.2.1";
 const STORAGE_FLAGS: &[&str] = &[
     "--cert-file=pki/etcd/server.crt",
     "--client-cert-auth=true",
-    "--data-dir=data",
     "--experimental-initial-corrupt-check=true",
     "--experimental-watch-progress-notify-interval=5s",
     "--key-file=pki/etcd/server.key",
-    "--name=control-plane",
     "--peer-cert-file=pki/etcd/peer.crt",
     "--peer-client-cert-auth=true",
     "--peer-key-file=pki/etcd/peer.key",
@@ -140,15 +139,14 @@ impl ControlPlane {
              apiServer: {{certSANs: [127.0.0.1]}}\n"
         );
         directory.write("kubeadm.yaml", &config);
-        let token = TOKEN.trim_start_matches("Bearer ");
-        directory.write("tokens.csv", &format!("{token},admin,1,system:masters\n"));
+        directory.write("tokens.csv", &token_file());
 
         let plane = ControlPlane {
             pintle: None,
             kube_apiserver: None,
             directory,
-            storage_client: free_address(),
-            storage_peer: free_address(),
+            storage_client: free_address().unwrap(),
+            storage_peer: free_address().unwrap(),
         };
         plane.kubeadm_phase(&["certs", "all"]).await;
         plane
@@ -164,15 +162,14 @@ impl ControlPlane {
     pub async fn start_storage(&self, implementation: Implementation) -> Process {
         let mut command = match implementation {
             Implementation::Pintle => self.pintle_command(&["storage", "--disk-reserve-bytes=0"]),
-            Implementation::Stock => crate::etcd::command(),
+            Implementation::Stock => etcd::command(),
         };
-        command.args(STORAGE_FLAGS).args([
-            format!("--listen-client-urls=https://{}", self.storage_client),
-            format!("--advertise-client-urls=https://{}", self.storage_client),
-            format!("--listen-peer-urls=https://{}", self.storage_peer),
-            format!("--initial-advertise-peer-urls=https://{}", self.storage_peer),
-            format!("--initial-cluster=control-plane=https://{}", self.storage_peer),
-        ]);
+        let cluster = [Member {
+            name: "control-plane".to_owned(),
+            client_url: format!("https://{}", self.storage_client),
+            peer_url: format!("https://{}", self.storage_peer),
+        }];
+        command.args(STORAGE_FLAGS).args(cluster[0].flags(Path::new("data"), &cluster));
         let member = self.spawn(command, "storage");
 
         let connect = async || self.connect_to_storage(Some("pki/etcd/healthcheck-client")).await;
@@ -186,16 +183,14 @@ impl ControlPlane {
         implementation: Implementation,
         flags: &[&str],
     ) -> Cluster<ControlPlaneServer> {
-        let address = free_address();
+        let address = free_address().unwrap();
         let mut command = match implementation {
             Implementation::Pintle => self.pintle_command(&["apiserver"]),
             Implementation::Stock => self.kube_apiserver_command(),
         };
 
         command.args(APISERVER_FLAGS).arg(format!("--etcd-servers=https://{}", self.storage_client));
-        command.args(["--bind-address=127.0.0.1", &format!("--secure-port={}", address.port())]);
-        // A loopback address can't be an endpoint of the Service `kubernetes`.
-        command.args(["--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none"]);
+        command.args(address_flags(address));
         command.arg("--token-auth-file=tokens.csv").args(flags);
 
         let process = self.spawn(command, &format!("apiserver-{implementation:?}-{}", address.port()));
@@ -272,7 +267,8 @@ impl ControlPlane {
         for flag in ["--kubeconfig", "--authentication-kubeconfig", "--authorization-kubeconfig"] {
             command.args([flag, &name]);
         }
-        command.args(["--bind-address=127.0.0.1", &format!("--secure-port={}", free_address().port())]);
+        command
+            .args(["--bind-address=127.0.0.1", &format!("--secure-port={}", free_address().unwrap().port())]);
         command.arg("--leader-elect=true");
         // The program exits if a busy machine delays a renewal beyond the deadline.
         command.args(["--leader-elect-lease-duration=10m", "--leader-elect-renew-deadline=9m"]);
@@ -320,10 +316,6 @@ async fn until_ok(connect: impl AsyncFn() -> io::Result<Connection>, path: &str,
     };
 
     eventually!(every = POLL_INTERVAL, get().await, "{path} does not return 200").await;
-}
-
-fn free_address() -> SocketAddr {
-    (Ipv4Addr::LOCALHOST, free_ports(1).unwrap()[0]).into()
 }
 
 pub(crate) fn stock_command(name: &str) -> Command {

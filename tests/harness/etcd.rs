@@ -2,8 +2,7 @@
 //! that can be killed and restarted on its data.
 
 use crate::directory::Directory;
-use crate::program;
-use pintle_storage::suite::free_ports;
+use pintle_launcher::{etcd, free_address};
 use pintle_testkit::process::Process;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -31,7 +30,7 @@ enum Listener {
 impl Etcd {
     /// Whether etcd is installed; prints `SKIPPED` when it is not.
     pub fn is_installed() -> bool {
-        let is_installed = program::exists(&binary().to_string_lossy());
+        let is_installed = etcd::version(&etcd::program()).is_ok();
         if !is_installed {
             crate::skip("install etcd (Debian: etcd-server), or set PINTLE_TEST_ETCD");
         }
@@ -46,7 +45,7 @@ impl Etcd {
     /// Like `start`, on a TCP port with the certificate `server.crt` in `pki`. Clients need one that `ca.crt`
     /// signs.
     pub fn start_with_tls(pki: &Path) -> Etcd {
-        let url = format!("https://127.0.0.1:{}", free_ports(1).unwrap()[0]);
+        let url = format!("https://{}", free_address().unwrap());
         Etcd::start_in(Directory::new(), Listener::Tls { url, pki: pki.to_owned() })
     }
 
@@ -92,37 +91,26 @@ impl Etcd {
     /// Client URL.
     pub fn url(&self) -> String {
         match &self.listener {
-            Listener::Socket => format!("unix://{}", self.directory.path().join("etcd:1").display()),
+            Listener::Socket => format!("unix://{}", etcd::socket_path(self.directory.path()).display()),
             Listener::Tls { url, .. } => url.clone(),
         }
     }
 }
 
-/// Starts etcd. As a unix socket it takes no path, only a name with a port; it creates the socket in its working
-/// directory.
 fn spawn_member(directory: &Directory, listener: &Listener) -> Process {
     // A killed member leaves its socket, and etcd 3.4 does not replace it.
-    let _ = std::fs::remove_file(directory.path().join("etcd:1"));
+    let _ = std::fs::remove_file(etcd::socket_path(directory.path()));
 
-    let mut command = command();
-    let url = match listener {
-        Listener::Socket => "unix://etcd:1",
+    let command = match listener {
+        Listener::Socket => etcd::single_member_command(directory.path(), etcd::SOCKET_URL),
         Listener::Tls { url, pki } => {
+            let mut command = etcd::single_member_command(directory.path(), url);
             command.arg("--cert-file").arg(pki.join("server.crt"));
             command.arg("--key-file").arg(pki.join("server.key"));
             command.arg("--client-cert-auth").arg("--trusted-ca-file").arg(pki.join("ca.crt"));
-            url.as_str()
+            command
         }
     };
-
-    command
-        .current_dir(directory.path())
-        .args(["--data-dir", "data", "--logger", "zap"])
-        .args(["--listen-client-urls", url, "--advertise-client-urls", url])
-        .args(["--listen-peer-urls", "http://127.0.0.1:0"])
-        .args(["--initial-advertise-peer-urls", "http://127.0.0.1:1"])
-        .args(["--initial-cluster", "default=http://127.0.0.1:1"])
-        .args(["--heartbeat-interval", "50", "--election-timeout", "500"]);
     Process::spawn(command, directory.path().join("log"))
 }
 
@@ -135,15 +123,4 @@ pub(crate) fn restorer() -> Option<OsString> {
         let output = command.env("ETCDCTL_API", "3").args(["snapshot", "restore", "--help"]).output();
         output.is_ok_and(|output| String::from_utf8_lossy(&output.stdout).contains("--data-dir"))
     })
-}
-
-/// Command that runs etcd, without flags.
-pub(crate) fn command() -> Command {
-    let mut command = Command::new(binary());
-    command.env("ETCD_UNSUPPORTED_ARCH", std::env::consts::ARCH);
-    command
-}
-
-fn binary() -> OsString {
-    std::env::var_os("PINTLE_TEST_ETCD").filter(|name| !name.is_empty()).unwrap_or_else(|| "etcd".into())
 }

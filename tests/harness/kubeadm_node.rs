@@ -6,8 +6,8 @@ use crate::binary::pintle;
 use crate::control_plane::stock_command;
 use crate::directory::Directory;
 use crate::program;
+use pintle_launcher::free_ports;
 use pintle_schema::yaml;
-use pintle_storage::suite::free_ports;
 use pintle_testkit::process::Process;
 use std::collections::BTreeMap;
 use std::fs;
@@ -191,7 +191,7 @@ impl KubeadmNode {
                 arguments
                     .extend([format!("--initial-cluster={members}"), "--initial-cluster-state=new".into()]);
             }
-            crate::etcd::command()
+            pintle_launcher::etcd::command()
         } else {
             stock_command(component)
         };

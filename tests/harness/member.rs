@@ -4,8 +4,8 @@ use crate::binary::pintle;
 use crate::directory::Directory;
 use crate::program::{self, ProgramOutput};
 use crate::turn::wait_for_turn;
+use pintle_launcher::{Member, free_ports};
 use pintle_storage::etcd::{Etcd, Options};
-use pintle_storage::suite::free_ports;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use std::ffi::OsStr;
@@ -53,8 +53,16 @@ impl Plan {
 
     /// Value of `--initial-cluster`.
     pub fn initial_cluster(&self) -> String {
-        let members = self.peers.iter().enumerate();
-        members.map(|(index, url)| format!("{}={url}", Plan::name(index))).collect::<Vec<_>>().join(",")
+        let members: Vec<Member> = (0..self.peers.len()).map(|index| self.member(index)).collect();
+        Member::initial_cluster(&members)
+    }
+
+    fn member(&self, index: usize) -> Member {
+        Member {
+            name: Plan::name(index),
+            client_url: self.clients[index].clone(),
+            peer_url: self.peers[index].clone(),
+        }
     }
 
     /// Flag that connects an API server to all members.
@@ -79,16 +87,12 @@ impl Plan {
 
     /// Like `start_with`, with this program, which may be an earlier release.
     pub fn start_program(&self, program: &Path, index: usize, directory: &Path, flags: &[&str]) -> Process {
-        let log = directory.with_extension("log");
-        let peer = &self.peers[index];
-        let client = &self.clients[index];
+        let member = self.member(index);
 
         let mut command = Command::new(program);
-        command.args(["storage", "--name", &Plan::name(index), "--data-dir"]).arg(directory);
-        command.args(["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer]);
-        command.args(["--listen-client-urls", client, "--advertise-client-urls", client]);
+        command.arg("storage").args(member.identity_flags(directory)).args(member.listen_flags());
         command.args(["--initial-cluster-token", &self.token, "--disk-reserve-bytes", "0"]).args(flags);
-        Process::spawn(command, log)
+        Process::spawn(command, directory.with_extension("log"))
     }
 
     /// Runs `pintle ctl` with all endpoints and a command line, which is split at white space.

@@ -1,9 +1,8 @@
 //! TLS connections to a server, with the administrator's certificate or without one.
 
 use crate::server::Server;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use rustls::{ClientConfig, RootCertStore};
+use pintle_launcher::pki::{Credentials, client_config};
+use rustls::pki_types::ServerName;
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -45,20 +44,9 @@ pub(crate) async fn dial(
     identity: Option<(PathBuf, PathBuf)>,
     protocols: &[&str],
 ) -> io::Result<TlsStream<TcpStream>> {
-    let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_file(trusted).unwrap()).unwrap();
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-    let builder = builder.unwrap().with_root_certificates(roots);
-
-    let mut config = match identity {
-        None => builder.with_no_client_auth(),
-        Some((certificate, key)) => {
-            let chain = CertificateDer::pem_file_iter(certificate).unwrap();
-            let chain = chain.collect::<Result<Vec<_>, _>>().unwrap();
-            builder.with_client_auth_cert(chain, PrivateKeyDer::from_pem_file(key).unwrap()).unwrap()
-        }
-    };
+    let trusted = std::fs::read_to_string(trusted).unwrap();
+    let identity = identity.map(|(certificate, key)| Credentials::read(&certificate, &key).unwrap());
+    let mut config = client_config(&trusted, identity.as_ref()).unwrap();
     config.alpn_protocols = protocols.iter().map(|name| name.as_bytes().to_vec()).collect();
 
     let tcp = TcpStream::connect(address).await?;

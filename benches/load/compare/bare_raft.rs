@@ -7,8 +7,9 @@
 use super::bare_tls::{client_config, cpu_seconds, handshake, server_config};
 use super::counter::Access;
 use crate::args::at_least_one;
-use crate::control_plane::{Certificate, Shape};
+use crate::control_plane::Shape;
 use clap::{Args, ValueEnum};
+use pintle_launcher::pki::Credentials;
 use rustix::time::ClockId;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConnection, StreamOwned};
@@ -70,12 +71,12 @@ struct Link {
 }
 
 /// Returns the CPU time of all API servers and members for one request, in microseconds.
-pub(super) async fn measure(requests: Requests, shape: Shape, certificate: &Certificate) -> io::Result<f64> {
+pub(super) async fn measure(requests: Requests, shape: Shape, credentials: &Credentials) -> io::Result<f64> {
     let Shape { members, apiservers, .. } = shape;
     let apiserver = BareServer { role: Role::Apiserver, access: requests.access, members, apiservers };
-    let certificate = certificate.clone();
+    let credentials = credentials.clone();
 
-    let client = spawn_blocking(move || send(requests, apiserver.start(&certificate)?));
+    let client = spawn_blocking(move || send(requests, apiserver.start(&credentials)?));
     client.await.map_err(io::Error::other)?
 }
 
@@ -98,10 +99,10 @@ impl BareServer {
     /// Serves until the caller closes its connection. Then prints the CPU seconds of this process and of all behind it,
     /// without their starts.
     pub(crate) fn serve(self) -> io::Result<()> {
-        let certificate = Certificate { pem: variable(CERTIFICATE)?, key_pem: variable(KEY)? };
+        let credentials = Credentials::from_pem(variable(CERTIFICATE)?, variable(KEY)?)?;
         let start = |role: Role, count: usize| -> io::Result<Vec<Link>> {
             let server = BareServer { role, ..self };
-            (0..count).map(|_| server.start(&certificate)).collect()
+            (0..count).map(|_| server.start(&credentials)).collect()
         };
 
         let is_write = self.access == Access::Write;
@@ -121,7 +122,7 @@ impl BareServer {
 
         // Last, as it tells the caller that all are ready.
         let socket = TcpStream::from(io::stdin().as_fd().try_clone_to_owned()?);
-        let mut caller = handshake(socket, &server_config(&certificate)?)?;
+        let mut caller = handshake(socket, &server_config(&credentials)?)?;
         let mut buffer = [0; OBJECT];
 
         // The time that /proc shows for real servers. Its steps of 10 ms there are too coarse for these.
@@ -155,7 +156,7 @@ impl BareServer {
         writeln!(io::stdout(), "{}", cpu + others)
     }
 
-    fn start(self, certificate: &Certificate) -> io::Result<Link> {
+    fn start(self, credentials: &Credentials) -> io::Result<Link> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
         let address = listener.local_addr()?;
         let mut socket = TcpStream::connect(address)?;
@@ -167,13 +168,13 @@ impl BareServer {
             .arg("bare-server")
             .args([name(&self.role), name(&self.access)])
             .args([self.members.to_string(), self.apiservers.to_string()])
-            .env(CERTIFICATE, &certificate.pem)
-            .env(KEY, &certificate.key_pem)
+            .env(CERTIFICATE, &credentials.certificate)
+            .env(KEY, &credentials.key)
             .stdin(OwnedFd::from(accepted))
             .stdout(Stdio::piped())
             .spawn()?;
 
-        let connection = ClientConnection::new(client_config(certificate)?, ServerName::from(address.ip()));
+        let connection = ClientConnection::new(client_config(credentials)?, ServerName::from(address.ip()));
         let mut connection = connection.map_err(io::Error::other)?;
         connection.complete_io(&mut socket)?;
         Ok(Link { server: self, stream: StreamOwned::new(connection, socket), process })

@@ -2,13 +2,12 @@
 //! number of connections, with one write for each.
 
 use crate::args::Fanout;
-use crate::control_plane::Certificate;
 use crate::failure::Failure;
+use pintle_launcher::pki::{self, Credentials};
 use rustix::time::{ClockId, clock_gettime};
 use rustls::crypto::aws_lc_rs::{cipher_suite, default_provider};
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::{ClientConfig, RootCertStore, ServerConfig, ServerConnection, StreamOwned};
+use rustls::pki_types::ServerName;
+use rustls::{ClientConfig, ServerConfig, ServerConnection, StreamOwned};
 use std::io::{self, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
@@ -25,12 +24,12 @@ const FRAME_HEADER: usize = 9;
 pub(super) async fn measure(
     load: &Fanout,
     event_size: usize,
-    certificate: &Certificate,
+    credentials: &Credentials,
 ) -> Result<f64, Failure> {
-    let config = server_config(certificate)?;
+    let config = server_config(credentials)?;
     let listener = TcpListener::bind("127.0.0.1:0")?;
 
-    let connector = TlsConnector::from(client_config(certificate)?);
+    let connector = TlsConnector::from(client_config(credentials)?);
     let mut readers = JoinSet::new();
     for _ in 0..load.connections {
         readers.spawn(read(listener.local_addr()?, connector.clone()));
@@ -93,24 +92,18 @@ pub(super) fn cpu_seconds(clock: ClockId) -> f64 {
     time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
 }
 
-pub(super) fn server_config(certificate: &Certificate) -> io::Result<Arc<ServerConfig>> {
+pub(super) fn server_config(credentials: &Credentials) -> io::Result<Arc<ServerConfig>> {
     let mut provider = default_provider();
     provider.cipher_suites = vec![cipher_suite::TLS13_AES_128_GCM_SHA256];
 
-    let mut config = certificate.server_config(provider)?;
+    let mut config = credentials.server_config_with(provider)?;
     // A peer that never reads them would reset its connection at the end.
     config.send_tls13_tickets = 0;
     Ok(Arc::new(config))
 }
 
-pub(super) fn client_config(certificate: &Certificate) -> io::Result<Arc<ClientConfig>> {
-    let certificate = CertificateDer::from_pem_slice(certificate.pem.as_bytes()).map_err(io::Error::other)?;
-    let mut roots = RootCertStore::empty();
-    roots.add(certificate).map_err(io::Error::other)?;
-
-    let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()));
-    let builder = builder.with_safe_default_protocol_versions().map_err(io::Error::other)?;
-    Ok(Arc::new(builder.with_root_certificates(roots).with_no_client_auth()))
+pub(super) fn client_config(credentials: &Credentials) -> io::Result<Arc<ClientConfig>> {
+    Ok(Arc::new(pki::client_config(&credentials.certificate, None)?))
 }
 
 async fn read(address: SocketAddr, connector: TlsConnector) -> io::Result<()> {

@@ -4,8 +4,8 @@ use super::CompareArgs;
 use super::rows::Row;
 use crate::control_plane::Program;
 use crate::failure::Failure;
+use pintle_launcher::etcd;
 use std::path::Path;
-use std::process::Command;
 
 pub(super) fn warn_if_storage_is_in_memory() -> Result<(), Failure> {
     let directory = std::env::temp_dir();
@@ -52,14 +52,11 @@ pub(super) fn fair_rows(args: &CompareArgs) -> Result<Vec<Row>, Failure> {
 
 fn etcd_version(etcd: &Path) -> Result<[u32; 3], Failure> {
     let invalid = |why| Failure::File { path: etcd.to_owned(), why };
-    let output = Command::new(etcd).arg("--version").output().map_err(|error| invalid(error.to_string()))?;
-
-    let version = parse_version(&String::from_utf8_lossy(&output.stdout));
-    version.ok_or_else(|| invalid("--version prints no version of etcd".to_owned()))
+    let version = etcd::version(etcd).map_err(|error| invalid(error.to_string()))?;
+    parse_version(&version).ok_or_else(|| invalid(format!("unexpected version {version}")))
 }
 
-fn parse_version(output: &str) -> Option<[u32; 3]> {
-    let version = output.lines().find_map(|line| line.strip_prefix("etcd Version: "))?;
+fn parse_version(version: &str) -> Option<[u32; 3]> {
     let mut numbers = version.split(['.', '-', '+']).map(|number| number.parse().ok());
     Some([numbers.next()??, numbers.next()??, numbers.next()??])
 }
@@ -80,9 +77,9 @@ mod tests {
         for (version, expected) in
             [("3.4.23", false), ("3.4.31", true), ("3.5.12", false), ("3.5.13", true), ("3.6.0-rc.1", true)]
         {
-            let parsed = parse_version(&format!("etcd Version: {version}\nGit SHA: 0\n")).unwrap();
+            let parsed = parse_version(version).unwrap();
             assert_eq!(sends_progress(parsed), expected, "{version}");
         }
-        assert_eq!(parse_version("etcd Version: 3.6"), None);
+        assert_eq!(parse_version("3.6"), None);
     }
 }

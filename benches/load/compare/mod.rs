@@ -196,12 +196,12 @@ async fn measure_limit(
 ) -> Result<Option<f64>, Failure> {
     let limit = match (load, server.shape) {
         (Load::Events(load), _) => {
-            bare_tls::measure(load, sample.event_size, &server.plane.certificate).await?
+            bare_tls::measure(load, sample.event_size, &server.plane.credentials).await?
         }
         (Load::Requests(operation, Some(rate)), Some(shape)) => {
             let count = operation.requests(Some(*rate), args.scale);
             let requests = bare_raft::Requests { access: operation.access(), count, rate: *rate };
-            bare_raft::measure(requests, shape, &server.plane.certificate).await?
+            bare_raft::measure(requests, shape, &server.plane.credentials).await?
         }
         _ => return Ok(None),
     };

@@ -1,10 +1,9 @@
 //! Tests of the processes with which `pintle-load compare` measures its limit. The test is their client.
 
 use super::RUN_MAX;
-use rcgen::{CertificateParams, KeyPair};
-use rustls::crypto::aws_lc_rs::default_provider;
+use pintle_launcher::pki::{Subject, client_config};
 use rustls::pki_types::ServerName;
-use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
+use rustls::{ClientConnection, StreamOwned};
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::os::fd::OwnedFd;
@@ -18,8 +17,7 @@ type Stream = StreamOwned<ClientConnection, TcpStream>;
 
 /// Starts three members and two API servers.
 fn start(access: &str, directory: &Path) -> (Child, Stream) {
-    let key = KeyPair::generate().unwrap();
-    let certificate = CertificateParams::new(["127.0.0.1".to_owned()]).unwrap().self_signed(&key).unwrap();
+    let credentials = Subject::hosts(&["127.0.0.1"]).self_signed();
 
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -28,8 +26,8 @@ fn start(access: &str, directory: &Path) -> (Child, Stream) {
 
     let process = Command::new(env!("CARGO_BIN_EXE_pintle-load"))
         .args(["bare-server", "apiserver", access, "3", "2"])
-        .env("BARE_SERVER_CERTIFICATE", certificate.pem())
-        .env("BARE_SERVER_KEY", key.serialize_pem())
+        .env("BARE_SERVER_CERTIFICATE", &credentials.certificate)
+        .env("BARE_SERVER_KEY", &credentials.key)
         .env("TMPDIR", directory)
         .stdin(OwnedFd::from(listener.accept().unwrap().0))
         .stdout(Stdio::piped())
@@ -37,12 +35,7 @@ fn start(access: &str, directory: &Path) -> (Child, Stream) {
         .spawn()
         .unwrap();
 
-    let mut roots = RootCertStore::empty();
-    roots.add(certificate.der().clone()).unwrap();
-    let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()));
-    let builder = builder.with_safe_default_protocol_versions().unwrap();
-    let config = builder.with_root_certificates(roots).with_no_client_auth();
-
+    let config = client_config(&credentials.certificate, None).unwrap();
     let connection = ClientConnection::new(Arc::new(config), ServerName::from(address.ip())).unwrap();
     (process, StreamOwned::new(connection, socket))
 }

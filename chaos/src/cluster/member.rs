@@ -83,24 +83,24 @@ impl Member {
         format!("https://{}:{}", self.address, self.peer_port)
     }
 
+    fn urls(&self) -> pintle_launcher::Member {
+        let name = self.process.name.clone();
+        pintle_launcher::Member { name, client_url: self.client_url(), peer_url: self.peer_url() }
+    }
+
     /// The flags that `pintle storage` and `pintle ctl snapshot restore` have in common.
     pub(super) fn identity_flags(&self, all: &[Member], token: &str) -> Vec<String> {
-        let data_dir = format!("--data-dir={}", self.directory().display());
         if self.embedded_in.is_some() {
-            return vec![data_dir];
+            return vec![format!("--data-dir={}", self.directory().display())];
         }
 
         let listed = if self.bootstrap == Bootstrap::Alone { std::slice::from_ref(self) } else { all };
-        let entry = |member: &Member| format!("{}={}", member.process.name, member.peer_url());
-        let entries: Vec<String> = listed.iter().map(entry).collect();
+        let listed: Vec<_> = listed.iter().map(Member::urls).collect();
 
-        vec![
-            format!("--name={}", self.process.name),
-            data_dir,
-            format!("--initial-advertise-peer-urls={}", self.peer_url()),
-            format!("--initial-cluster={}", entries.join(",")),
-            format!("--initial-cluster-token={token}"),
-        ]
+        let mut flags = self.urls().identity_flags(&self.directory());
+        flags.push(format!("--initial-cluster={}", pintle_launcher::Member::initial_cluster(&listed)));
+        flags.push(format!("--initial-cluster-token={token}"));
+        flags
     }
 
     /// Its command line.
@@ -112,9 +112,6 @@ impl Member {
         let state = if self.bootstrap == Bootstrap::Added { "existing" } else { "new" };
         let mut arguments = vec![
             "storage".to_owned(),
-            format!("--listen-client-urls={}", self.client_url()),
-            format!("--advertise-client-urls={}", self.client_url()),
-            format!("--listen-peer-urls={}", self.peer_url()),
             format!("--initial-cluster-state={state}"),
             format!("--disk-reserve-bytes={}", self.reserve_bytes()),
             format!("--log-segment-bytes={SEGMENT_BYTES}"),
@@ -123,6 +120,7 @@ impl Member {
             "--peer-client-cert-auth".to_owned(),
         ];
 
+        arguments.extend(self.urls().listen_flags());
         arguments.extend(self.identity_flags(all, token));
         arguments.extend(certificates.flags("trusted-ca-file", "cert-file", "key-file"));
         arguments.extend(certificates.flags("peer-trusted-ca-file", "peer-cert-file", "peer-key-file"));

@@ -8,14 +8,14 @@ mod start;
 
 pub(crate) use admin::Admin;
 pub(crate) use member::{Bootstrap, Member};
-pub(crate) use process::{Log, Process};
+pub(crate) use process::Process;
 pub(crate) use start::{Settings, find_binary};
 
 use crate::environment::{Disk, Environment, tool};
 use crate::failure::Failure;
+use pintle_launcher::free_ports;
 use pintle_storage::Storage;
 use pintle_storage::etcd::{Etcd, Options};
-use pintle_storage::suite::free_ports;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,19 +1,14 @@
-//! A process of `pintle` in either tier, and its log.
+//! A process of `pintle` in either tier, which faults kill and start again.
 
 use crate::environment::tool;
 use crate::failure::Failure;
-use rustix::process::{Pid, Signal, kill_process};
-use std::fs::File;
-use std::io::{self, Read, Seek, SeekFrom};
+use pintle_launcher::{Log, Signal};
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::process::{Child, Command};
 
-/// Size of the log excerpt in error messages, in bytes.
-const TAIL_BYTES: u64 = 1500;
 /// Threads of a multi-threaded runtime. More than the processors of a small machine cause more interleavings.
 const WORKER_THREADS: &str = "TOKIO_WORKER_THREADS=4";
 
@@ -32,14 +27,14 @@ pub(crate) struct Process {
     pub(crate) incarnation: Arc<AtomicU64>,
     /// Command prefix that enters its network namespace.
     enter: Vec<String>,
-    child: Option<Child>,
+    child: Option<pintle_launcher::Process>,
 }
 
 impl Process {
     /// A stopped process, whose log is in `directory`.
     pub(crate) fn new(name: String, binary: &Path, directory: &Path, enter: Vec<String>) -> Process {
         Process {
-            log: Log(directory.join(format!("{name}.log"))),
+            log: Log::named(&name, directory),
             name,
             binary: binary.to_owned(),
             arguments: Vec::new(),
@@ -70,16 +65,9 @@ impl Process {
             prefix.push(WORKER_THREADS.to_owned());
         }
 
-        let child = Command::new(&prefix[0])
-            .args(&prefix[1..])
-            .arg(&self.binary)
-            .args(&self.arguments)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(File::options().create(true).append(true).open(self.log.path())?)
-            .kill_on_drop(true)
-            .spawn()?;
-        self.child = Some(child);
+        let mut command = Command::new(&prefix[0]);
+        command.args(&prefix[1..]).arg(&self.binary).args(&self.arguments);
+        self.child = Some(pintle_launcher::Process::spawn(command, self.log.clone())?);
         self.incarnation.fetch_add(1, Ordering::SeqCst);
         Ok(())
     }
@@ -87,7 +75,8 @@ impl Process {
     /// Kills it, and waits for its end.
     pub(crate) async fn kill(&mut self) -> Result<(), Failure> {
         if let Some(mut child) = self.child.take() {
-            child.kill().await?;
+            child.signal(Signal::KILL)?;
+            child.ended().await?;
             self.incarnation.fetch_add(1, Ordering::SeqCst);
         }
         Ok(())
@@ -95,13 +84,13 @@ impl Process {
 
     /// Whether it has ended by itself.
     pub(crate) fn has_exited(&mut self) -> bool {
-        self.child.as_mut().is_some_and(|child| matches!(child.try_wait(), Ok(Some(_))))
+        self.child.as_mut().is_some_and(|child| matches!(child.exit_status(), Ok(Some(_))))
     }
 
     /// Waits until it has ended by itself. Returns false after the timeout.
     pub(crate) async fn await_end(&mut self, timeout: Duration) -> Result<bool, Failure> {
         if let Some(child) = &mut self.child
-            && tokio::time::timeout(timeout, child.wait()).await.is_err()
+            && tokio::time::timeout(timeout, child.ended()).await.is_err()
         {
             return Ok(false);
         }
@@ -111,8 +100,8 @@ impl Process {
     }
 
     pub(crate) fn signal(&self, signal: Signal) -> Result<(), Failure> {
-        if let Some(pid) = self.pid().and_then(|pid| Pid::from_raw(pid.try_into().ok()?)) {
-            kill_process(pid, signal).map_err(io::Error::from)?;
+        if let Some(child) = &self.child {
+            child.signal(signal)?;
         }
         Ok(())
     }
@@ -129,39 +118,6 @@ impl Process {
     }
 
     pub(crate) fn pid(&self) -> Option<u32> {
-        self.child.as_ref().and_then(Child::id)
-    }
-}
-
-/// File with the standard error of all runs of a process.
-#[derive(Clone, Debug)]
-pub(crate) struct Log(PathBuf);
-
-impl Log {
-    pub(crate) fn path(&self) -> &Path {
-        &self.0
-    }
-
-    /// Its size in bytes.
-    pub(crate) fn length(&self) -> u64 {
-        std::fs::metadata(&self.0).map_or(0, |log| log.len())
-    }
-
-    /// Output after an earlier size, or the reason why it can't be read.
-    pub(crate) fn since(&self, length: u64) -> String {
-        let read = || -> io::Result<String> {
-            let mut file = File::open(&self.0)?;
-            file.seek(SeekFrom::Start(length))?;
-            let mut text = Vec::new();
-            file.read_to_end(&mut text)?;
-            Ok(String::from_utf8_lossy(&text).into_owned())
-        };
-
-        read().unwrap_or_else(|error| format!("{}: {error}", self.0.display()))
-    }
-
-    /// Its end, for error messages.
-    pub(crate) fn tail(&self) -> String {
-        self.since(self.length().saturating_sub(TAIL_BYTES))
+        self.child.as_ref().and_then(pintle_launcher::Process::running_id)
     }
 }

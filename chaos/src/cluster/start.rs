@@ -3,7 +3,7 @@
 use super::{Bootstrap, Cluster, Member, POLL_INTERVAL, Process};
 use crate::environment::Environment;
 use crate::failure::Failure;
-use pintle_storage::suite::free_ports;
+use pintle_launcher::free_ports;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
 use tokio::time::timeout;

@@ -6,7 +6,7 @@
 use super::plane::ControlPlane;
 use crate::cluster::{Cluster, Member, Process};
 use crate::failure::Failure;
-use pintle_storage::suite::free_ports;
+use pintle_launcher::free_ports;
 use rand::Rng;
 
 const RESOURCES: [&str; 2] = ["/events", "coordination.k8s.io/leases"];

@@ -5,8 +5,8 @@ use super::{Args, encryption, full_disks};
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::https;
-use pintle_storage::suite::free_ports;
-use serde_json::json;
+use pintle_launcher::apiserver::{self, User};
+use pintle_launcher::free_ports;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
@@ -33,18 +33,9 @@ impl ApiServer {
 
     /// Its command line, without the flags that name its storage.
     pub(super) fn arguments(&self, cluster: &Cluster, args: &Args) -> Vec<String> {
-        let address = self.address;
-        // Endpoints can't have a loopback address.
-        let reconciler = if address.ip().is_loopback() { "none" } else { "lease" };
-        let mut arguments = vec![
-            "apiserver".to_owned(),
-            format!("--bind-address={}", address.ip()),
-            format!("--advertise-address={}", address.ip()),
-            format!("--secure-port={}", address.port()),
-            format!("--endpoint-reconciler-type={reconciler}"),
-            "--authorization-mode=RBAC".to_owned(),
-            "--controllers=true".to_owned(),
-        ];
+        let mut arguments =
+            ["apiserver", "--authorization-mode=RBAC", "--controllers=true"].map(String::from).to_vec();
+        arguments.extend(apiserver::address_flags(self.address));
 
         let certificates = &cluster.environment.certificates;
         arguments.extend(certificates.flags("client-ca-file", "tls-cert-file", "tls-private-key-file"));
@@ -69,22 +60,10 @@ pub(super) fn storage_flags(cluster: &Cluster, members: &[SocketAddr]) -> Vec<St
 
 fn write_kubeconfig(cluster: &Cluster, name: &str, address: SocketAddr) -> Result<PathBuf, Failure> {
     let certificates = &cluster.environment.certificates;
-    let kubeconfig = json!({
-        "apiVersion": "v1",
-        "kind": "Config",
-        "current-context": name,
-        "contexts": [{"name": name, "context": {"cluster": name, "user": "admin"}}],
-        "clusters": [{"name": name, "cluster": {
-            "server": format!("https://{address}"),
-            "certificate-authority": certificates.authority.to_string_lossy(),
-        }}],
-        "users": [{"name": "admin", "user": {
-            "client-certificate": certificates.certificate.to_string_lossy(),
-            "client-key": certificates.key.to_string_lossy(),
-        }}],
-    });
+    let user = User::Certificate { certificate: &certificates.certificate, key: &certificates.key };
+    let kubeconfig = apiserver::kubeconfig(address, &certificates.authority, user);
 
     let path = cluster.directory.join(format!("{name}.kubeconfig"));
-    std::fs::write(&path, kubeconfig.to_string())?;
+    std::fs::write(&path, kubeconfig)?;
     Ok(path)
 }

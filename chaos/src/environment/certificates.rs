@@ -1,13 +1,9 @@
 //! Certificates of a run: one CA, and one certificate with which all processes serve and connect.
 
 use crate::failure::Failure;
+use pintle_launcher::pki::{Authority, Subject, client_config};
 use pintle_storage::dial::TlsFiles;
-use rcgen::{
-    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose,
-};
-use rustls::pki_types::PrivateKeyDer;
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use rustls::{ClientConfig, ServerConfig};
 use std::fs::File;
 use std::io::Write;
 use std::net::IpAddr;
@@ -32,48 +28,23 @@ pub(crate) struct Certificates {
 impl Certificates {
     /// Writes new files into `directory`. They are valid for thousands of years, whatever a clock jumps to.
     pub(crate) fn create(directory: &Path, addresses: &[IpAddr]) -> Result<Certificates, Failure> {
-        let mut params = CertificateParams::default();
-        params.distinguished_name.push(DnType::CommonName, "pintle-chaos-ca");
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
-        let authority_key = KeyPair::generate()?;
-        let authority = params.self_signed(&authority_key)?;
-        let issuer = Issuer::new(params, authority_key);
+        let hosts: Vec<String> = addresses.iter().map(IpAddr::to_string).collect();
+        let hosts: Vec<&str> = hosts.iter().map(String::as_str).collect();
+        let authority = Authority::generate();
+        let own = authority.issue(Subject::hosts(&hosts).user("pintle-chaos", "system:masters"));
 
-        let mut params = CertificateParams::new(addresses.iter().map(IpAddr::to_string).collect::<Vec<_>>())?;
-        params.distinguished_name.push(DnType::CommonName, "pintle-chaos");
-        params.distinguished_name.push(DnType::OrganizationName, "system:masters");
-        params.extended_key_usages =
-            vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-        let key = KeyPair::generate()?;
-        let certificate = params.signed_by(&key, &issuer)?;
-
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let chain = vec![certificate.der().clone()];
-        let private_key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
-
-        let mut roots = RootCertStore::empty();
-        roots.add(authority.der().clone())?;
-        let mut client = ClientConfig::builder_with_provider(Arc::clone(&provider))
-            .with_safe_default_protocol_versions()?
-            .with_root_certificates(roots)
-            .with_client_auth_cert(chain.clone(), private_key.clone_key())?;
+        let mut client = client_config(&authority.pem(), Some(&own))?;
         client.alpn_protocols = vec![b"h2".to_vec()];
-
-        let server = ServerConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()?
-            .with_no_client_auth()
-            .with_single_cert(chain, private_key)?;
 
         Ok(Certificates {
             authority: write(directory.join("ca.crt"), &authority.pem())?,
-            certificate: write(directory.join("tls.crt"), &certificate.pem())?,
-            key: write(directory.join("tls.key"), &key.serialize_pem())?,
+            certificate: write(directory.join("tls.crt"), &own.certificate)?,
+            key: write(directory.join("tls.key"), &own.key)?,
             grpc_client: ClientTlsConfig::new()
                 .ca_certificate(Certificate::from_pem(authority.pem()))
-                .identity(Identity::from_pem(certificate.pem(), key.serialize_pem())),
+                .identity(Identity::from_pem(&own.certificate, &own.key)),
             client: Arc::new(client),
-            server: Arc::new(server),
+            server: Arc::new(own.server_config()?),
         })
     }
 

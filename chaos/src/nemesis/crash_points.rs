@@ -2,8 +2,9 @@
 
 use super::Nemesis;
 use super::snapshots::{grow_log, purge_log};
-use crate::cluster::{Admin, Bootstrap, Cluster, Log};
+use crate::cluster::{Admin, Bootstrap, Cluster};
 use crate::failure::Failure;
+use pintle_launcher::Log;
 use pintle_storage::Storage;
 use std::pin::pin;
 use std::time::Duration;

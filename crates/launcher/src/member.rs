@@ -1,18 +1,18 @@
 //! The flags of a storage member, which are the same for etcd and `pintle storage`.
 
-use pintle_storage::suite::free_ports;
+use crate::ports::free_address;
 use std::io;
 use std::path::Path;
-use std::process::Command;
 
-/// Name and addresses of a storage member on this machine.
-#[derive(Debug)]
+/// Name and URLs of a storage member.
+#[derive(Clone, Debug)]
 pub struct Member {
     /// Its `--name`.
     pub name: String,
     /// URL of its gRPC API.
     pub client_url: String,
-    peer_url: String,
+    /// URL at which the other members reach it.
+    pub peer_url: String,
 }
 
 impl Member {
@@ -20,25 +20,42 @@ impl Member {
     ///
     /// # Errors
     /// If no port is free.
-    pub fn new(name: String, scheme: &str) -> io::Result<Member> {
-        let ports = free_ports(2)?;
-        let url = |port: u16| format!("{scheme}://127.0.0.1:{port}");
-        Ok(Member { name, client_url: url(ports[0]), peer_url: url(ports[1]) })
+    pub fn new(name: impl Into<String>, scheme: &str) -> io::Result<Member> {
+        let client_url = format!("{scheme}://{}", free_address()?);
+        let peer_url = format!("{scheme}://{}", free_address()?);
+        Ok(Member { name: name.into(), client_url, peer_url })
     }
 
-    /// Adds the flags that make `command` this member of `cluster`.
-    pub fn add_flags(&self, command: &mut Command, data_dir: &Path, cluster: &[&Member]) {
-        let Member { name, client_url, peer_url } = self;
-        let peers: Vec<String> =
-            cluster.iter().map(|peer| format!("{}={}", peer.name, peer.peer_url)).collect();
+    /// Value of `--initial-cluster` for these members.
+    pub fn initial_cluster(members: &[Member]) -> String {
+        let entries: Vec<String> =
+            members.iter().map(|member| format!("{}={}", member.name, member.peer_url)).collect();
+        entries.join(",")
+    }
 
-        command.arg("--data-dir").arg(data_dir).args([
-            format!("--name={name}"),
-            format!("--listen-client-urls={client_url}"),
-            format!("--advertise-client-urls={client_url}"),
-            format!("--listen-peer-urls={peer_url}"),
-            format!("--initial-advertise-peer-urls={peer_url}"),
-            format!("--initial-cluster={}", peers.join(",")),
-        ]);
+    /// Flags that start it as one of the initial members in `cluster`.
+    pub fn flags(&self, data_dir: &Path, cluster: &[Member]) -> Vec<String> {
+        let mut flags = self.identity_flags(data_dir);
+        flags.extend(self.listen_flags());
+        flags.push(format!("--initial-cluster={}", Member::initial_cluster(cluster)));
+        flags
+    }
+
+    /// The part of its flags that a restore of a snapshot takes too, without `--initial-cluster`.
+    pub fn identity_flags(&self, data_dir: &Path) -> Vec<String> {
+        vec![
+            format!("--name={}", self.name),
+            format!("--data-dir={}", data_dir.display()),
+            format!("--initial-advertise-peer-urls={}", self.peer_url),
+        ]
+    }
+
+    /// The part of its flags that opens its listeners.
+    pub fn listen_flags(&self) -> Vec<String> {
+        vec![
+            format!("--listen-client-urls={}", self.client_url),
+            format!("--advertise-client-urls={}", self.client_url),
+            format!("--listen-peer-urls={}", self.peer_url),
+        ]
     }
 }

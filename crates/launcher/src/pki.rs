@@ -1,16 +1,28 @@
-//! Keys, certificates and certificate requests, all on the curve P-256.
+//! Keys, certificates and certificate requests, and the settings of TLS that use them.
 //!
-//! A test of one algorithm or of a malformed encoding uses rcgen itself.
+//! Keys are on the curve P-256, unless a name says RSA. A test of one algorithm or of a malformed encoding uses rcgen
+//! itself. Subjects come from the caller's code, so one that can't be signed is a bug, and panics.
 
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DistinguishedName, DnType, ExtendedKeyUsagePurpose,
-    IsCa, KeyPair, date_time_ymd,
+    IsCa, KeyPair, PKCS_RSA_SHA256, date_time_ymd,
 };
+use rustls::crypto::CryptoProvider;
+use rustls::crypto::aws_lc_rs::default_provider;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use std::io;
 use std::path::Path;
+use std::sync::Arc;
 
 /// New private key, in PEM.
 pub fn private_key() -> String {
-    KeyPair::generate().unwrap().serialize_pem()
+    new_key().serialize_pem()
+}
+
+fn new_key() -> KeyPair {
+    KeyPair::generate().expect("aws-lc-rs has P-256")
 }
 
 /// Certificate authority with a self-signed certificate.
@@ -21,7 +33,7 @@ impl Authority {
     pub fn generate() -> Authority {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        Authority(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
+        Authority(CertifiedIssuer::self_signed(params, new_key()).expect("the parameters are valid"))
     }
 
     /// Its certificate in PEM.
@@ -47,8 +59,8 @@ impl Authority {
         }
         params.extended_key_usages.push(ExtendedKeyUsagePurpose::ClientAuth);
 
-        let key = KeyPair::generate().unwrap();
-        Credentials::new(&params.signed_by(&key, &self.0).unwrap(), &key)
+        let key = new_key();
+        Credentials::new(&params.signed_by(&key, &self.0).expect("the subject is valid"), &key)
     }
 }
 
@@ -61,7 +73,7 @@ impl Subject {
     /// Subject with these DNS names and IP addresses.
     pub fn hosts(hosts: &[&str]) -> Subject {
         let hosts: Vec<String> = hosts.iter().map(ToString::to_string).collect();
-        Subject(CertificateParams::new(hosts).unwrap())
+        Subject(CertificateParams::new(hosts).expect("the hosts are ASCII"))
     }
 
     /// Replaces the common name.
@@ -97,19 +109,29 @@ impl Subject {
 
     /// Signs a certificate with its own, new key.
     pub fn self_signed(self) -> Credentials {
-        let key = KeyPair::generate().unwrap();
-        Credentials::new(&self.0.self_signed(&key).unwrap(), &key)
+        self.signed_with(&new_key())
+    }
+
+    /// The same with kubeadm's key type, RSA with 2048 bits.
+    pub fn self_signed_rsa(self) -> Credentials {
+        self.signed_with(&KeyPair::generate_for(&PKCS_RSA_SHA256).expect("aws-lc-rs has RSA"))
+    }
+
+    fn signed_with(self, key: &KeyPair) -> Credentials {
+        Credentials::new(&self.0.self_signed(key).expect("the subject is valid"), key)
     }
 
     /// Signs a certificate request with a new key.
     pub fn request(self) -> Request {
-        let key = KeyPair::generate().unwrap();
-        let pem = self.0.serialize_request(&key).unwrap().pem().unwrap();
+        let key = new_key();
+        let request = self.0.serialize_request(&key).expect("the subject is valid");
+        let pem = request.pem().expect("a request can be encoded");
         Request { pem, key: key.serialize_pem() }
     }
 }
 
 /// Certificate with its private key.
+#[derive(Clone)]
 pub struct Credentials {
     /// The certificate in PEM.
     pub certificate: String,
@@ -128,7 +150,50 @@ impl Credentials {
         }
     }
 
-    /// Writes `NAME.key` and `NAME.crt`.
+    /// Takes a certificate, which its issuers may follow, and its key.
+    ///
+    /// # Errors
+    /// If `certificate` has no certificate in PEM.
+    pub fn from_pem(certificate: String, key: String) -> io::Result<Credentials> {
+        let der = CertificateDer::from_pem_slice(certificate.as_bytes()).map_err(io::Error::other)?;
+        Ok(Credentials { der: der.to_vec(), certificate, key })
+    }
+
+    /// The same from two files.
+    ///
+    /// # Errors
+    /// If a file can't be read, or the first one has no certificate.
+    pub fn read(certificate: &Path, key: &Path) -> io::Result<Credentials> {
+        Credentials::from_pem(std::fs::read_to_string(certificate)?, std::fs::read_to_string(key)?)
+    }
+
+    /// TLS of a server with this certificate. It asks for no client certificate.
+    ///
+    /// # Errors
+    /// If the key does not fit the certificate.
+    pub fn server_config(&self) -> io::Result<ServerConfig> {
+        self.server_config_with(default_provider())
+    }
+
+    /// The same with the cipher suites of this provider.
+    ///
+    /// # Errors
+    /// Same as [`server_config`](Credentials::server_config).
+    pub fn server_config_with(&self, provider: CryptoProvider) -> io::Result<ServerConfig> {
+        let (chain, key) = self.decode()?;
+
+        let builder = ServerConfig::builder_with_provider(Arc::new(provider));
+        let builder = builder.with_safe_default_protocol_versions().map_err(io::Error::other)?;
+        builder.with_no_client_auth().with_single_cert(chain, key).map_err(io::Error::other)
+    }
+
+    fn decode(&self) -> io::Result<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>)> {
+        let chain: Result<_, _> = CertificateDer::pem_slice_iter(self.certificate.as_bytes()).collect();
+        let key = PrivateKeyDer::from_pem_slice(self.key.as_bytes());
+        Ok((chain.map_err(io::Error::other)?, key.map_err(io::Error::other)?))
+    }
+
+    /// Writes `NAME.key` and `NAME.crt` with [`replace_file`].
     pub fn write(&self, directory: &Path, name: &str) {
         replace_file(&directory.join(format!("{name}.key")), &self.key);
         replace_file(&directory.join(format!("{name}.crt")), &self.certificate);
@@ -143,9 +208,30 @@ pub struct Request {
     pub key: String,
 }
 
+/// TLS of a client that trusts the first certificate in the PEM of `trusted`, and may have a certificate of its own.
+///
+/// # Errors
+/// If a certificate or the key is malformed.
+pub fn client_config(trusted: &str, identity: Option<&Credentials>) -> io::Result<ClientConfig> {
+    let root = CertificateDer::from_pem_slice(trusted.as_bytes()).map_err(io::Error::other)?;
+    let mut roots = RootCertStore::empty();
+    roots.add(root).map_err(io::Error::other)?;
+
+    let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()));
+    let builder = builder.with_safe_default_protocol_versions().map_err(io::Error::other)?;
+    let builder = builder.with_root_certificates(roots);
+
+    let Some(identity) = identity else { return Ok(builder.with_no_client_auth()) };
+    let (chain, key) = identity.decode()?;
+    builder.with_client_auth_cert(chain, key).map_err(io::Error::other)
+}
+
 /// Writes a file atomically, as certificate managers do, because a server may reload it at any time.
+///
+/// # Panics
+/// If the file can't be written, which fails the test that calls it.
 pub fn replace_file(path: &Path, text: &str) {
     let new = path.with_extension("new");
-    std::fs::write(&new, text).unwrap();
-    std::fs::rename(new, path).unwrap();
+    std::fs::write(&new, text).expect("the directory can be written");
+    std::fs::rename(new, path).expect("the file can be replaced");
 }

@@ -1,7 +1,7 @@
-//! Ports for servers that tests and benchmarks start.
+//! Free ports of the loopback interface.
 
 use std::io;
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::ops::Range;
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -16,6 +16,14 @@ const PORTS: Range<u16> = 10_000..32_000;
 /// When no port is free, or when the system returns another error.
 pub fn free_ports(count: usize) -> io::Result<Vec<u16>> {
     (0..count).map(|_| free_port()).collect()
+}
+
+/// Returns a loopback address with one such port.
+///
+/// # Errors
+/// Same as [`free_ports`].
+pub fn free_address() -> io::Result<SocketAddr> {
+    Ok((Ipv4Addr::LOCALHOST, free_port()?).into())
 }
 
 fn free_port() -> io::Result<u16> {

@@ -1,82 +1,185 @@
-//! The process of a server under test, with its log in a file.
+//! The process of a server, with its log in a file.
+//!
+//! A server writes to the file itself, and waits for each line, so a reader sees what was logged before a response.
+//! With a pipe, the reader could be behind, and the server would drop lines while it is.
 
 use rustix::process::{Pid, Signal, kill_process};
-use std::fs::{self, File};
-use std::io;
+use std::fs::File;
+use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
+#[cfg(feature = "tokio")]
+use {
+    std::time::Duration,
+    tokio::time::{Instant, sleep},
+};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// Number of lines that are shown of the log of a failed process.
-const LOG_LINES: usize = 10;
+/// Size of the log excerpt in error messages, in bytes.
+const TAIL_BYTES: u64 = 2000;
+/// Interval between two checks for the end of a process.
+#[cfg(feature = "tokio")]
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// Running server. Dropping it kills the process.
+/// Process of a server. Dropping it kills the process, and waits for its end.
 #[derive(Debug)]
 pub struct Process {
-    name: String,
     child: Child,
-    log: PathBuf,
+    log: Log,
+    /// Whether its exit status was collected. From then on, its ID may belong to another process.
+    is_reaped: bool,
 }
 
 impl Process {
-    /// Starts a server, and appends its standard error to `NAME.log` in `directory`.
+    /// Starts a command without standard input and output, and appends its standard error to the log.
     ///
     /// # Errors
     /// If the log can't be opened, or the program can't be executed.
-    pub fn spawn(name: &str, mut command: Command, directory: &Path) -> io::Result<Process> {
-        let log = directory.join(format!("{name}.log"));
-        let stderr = File::options().create(true).append(true).open(&log)?;
+    pub fn spawn(command: Command, log: Log) -> io::Result<Process> {
+        Process::start(command, log, Stdio::null())
+    }
 
-        let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(stderr).spawn()?;
-        Ok(Process { name: name.to_owned(), child, log })
+    /// The same with a pipe for its standard output. The process blocks if nobody reads it.
+    ///
+    /// # Errors
+    /// Same as [`spawn`](Process::spawn).
+    pub fn spawn_with_stdout(command: Command, log: Log) -> io::Result<(Process, ChildStdout)> {
+        let mut process = Process::start(command, log, Stdio::piped())?;
+        let stdout = process.child.stdout.take().expect("standard output is a pipe");
+        Ok((process, stdout))
+    }
+
+    fn start(mut command: Command, log: Log, stdout: Stdio) -> io::Result<Process> {
+        let stderr = File::options().create(true).append(true).open(log.path())?;
+
+        match command.stdin(Stdio::null()).stdout(stdout).stderr(stderr).spawn() {
+            Ok(child) => Ok(Process { child, log, is_reaped: false }),
+            Err(error) => {
+                let program = command.get_program().display();
+                Err(io::Error::new(error.kind(), format!("can't execute {program}: {error}")))
+            }
+        }
     }
 
     /// ID of the process.
-    pub fn pid(&self) -> u32 {
+    pub fn id(&self) -> u32 {
         self.child.id()
+    }
+
+    /// Its ID, unless an earlier call has found that the process has ended.
+    pub fn running_id(&self) -> Option<u32> {
+        (!self.is_reaped).then(|| self.id())
+    }
+
+    /// File with its standard error.
+    pub fn log(&self) -> &Log {
+        &self.log
+    }
+
+    /// Its exit status; `None` while it runs.
+    ///
+    /// # Errors
+    /// If a system call fails.
+    pub fn exit_status(&mut self) -> io::Result<Option<ExitStatus>> {
+        let status = self.child.try_wait()?;
+        self.is_reaped = status.is_some();
+        Ok(status)
     }
 
     /// Checks that the process still runs.
     ///
     /// # Errors
-    /// If it has ended, such as for lack of memory. The error has the end of its log.
+    /// If it has ended, such as for lack of memory. The error has the name and the end of its log.
     pub fn check_running(&mut self) -> io::Result<()> {
-        let Some(status) = self.child.try_wait()? else { return Ok(()) };
+        let Some(status) = self.exit_status()? else { return Ok(()) };
 
-        let log = fs::read(&self.log)?;
-        let log = String::from_utf8_lossy(&log);
-        let lines: Vec<&str> = log.lines().collect();
-        let last_lines = lines[lines.len().saturating_sub(LOG_LINES)..].join("\n");
-
-        Err(io::Error::other(format!("{} has ended with {status}:\n{last_lines}", self.name)))
+        let name = self.log.name();
+        Err(io::Error::other(format!("{name} has ended with {status}:\n{}", self.log.tail().trim_end())))
     }
 
     /// Sends a signal, unless the process has ended.
     ///
     /// # Errors
     /// If a system call fails.
-    pub fn signal(&mut self, signal: Signal) -> io::Result<()> {
-        // The ID of a process that has ended may belong to another one.
-        if self.child.try_wait()?.is_none() {
+    pub fn signal(&self, signal: Signal) -> io::Result<()> {
+        if !self.is_reaped {
             kill_process(Pid::from_child(&self.child), signal)?;
         }
         Ok(())
     }
 
-    /// Waits for the end of the process, and kills it after the timeout.
+    /// Blocks until the process has ended.
     ///
     /// # Errors
     /// If a system call fails.
-    pub async fn wait(mut self, timeout: Duration) -> io::Result<()> {
+    pub fn wait(&mut self) -> io::Result<ExitStatus> {
+        let status = self.child.wait()?;
+        self.is_reaped = true;
+        Ok(status)
+    }
+
+    /// Sends SIGKILL, unless the process has ended, and blocks until it has.
+    ///
+    /// # Errors
+    /// If a system call fails.
+    pub fn kill(&mut self) -> io::Result<()> {
+        self.signal(Signal::KILL)?;
+        self.wait().map(drop)
+    }
+}
+
+#[cfg(feature = "tokio")]
+impl Process {
+    /// Repeats a probe every `interval` until it succeeds. Returns its last result, which is an error after `timeout`.
+    ///
+    /// # Errors
+    /// Those of the probe, or if one of the processes has ended.
+    pub async fn wait_until_ready<E: From<io::Error>>(
+        processes: &mut [&mut Process],
+        timeout: Duration,
+        interval: Duration,
+        probe: impl AsyncFn() -> Result<(), E>,
+    ) -> Result<(), E> {
         let deadline = Instant::now() + timeout;
-        while self.child.try_wait()?.is_none() {
-            if Instant::now() >= deadline {
-                eprintln!("warning: killing {}, which has not stopped; it writes no profile", self.name);
-                break;
+        while let Err(error) = probe().await {
+            processes.iter_mut().try_for_each(|process| process.check_running())?;
+            if Instant::now() > deadline {
+                return Err(error);
             }
-            sleep(POLL_INTERVAL).await;
+            sleep(interval).await;
+        }
+        Ok(())
+    }
+
+    /// Waits until the process has ended, while other tasks go on.
+    ///
+    /// # Errors
+    /// If a system call fails.
+    pub async fn ended(&mut self) -> io::Result<ExitStatus> {
+        loop {
+            if let Some(status) = self.exit_status()? {
+                return Ok(status);
+            }
+            sleep(EXIT_POLL_INTERVAL).await;
+        }
+    }
+
+    /// Sends a signal to all processes at once, because the last member of a cluster would wait for a quorum. Then
+    /// waits for their ends, and kills each one that takes longer than `timeout`.
+    ///
+    /// # Errors
+    /// If a system call fails.
+    #[allow(clippy::print_stderr, reason = "only commands stop processes in this way")]
+    pub async fn stop_all(processes: Vec<Process>, signal: Signal, timeout: Duration) -> io::Result<()> {
+        processes.iter().try_for_each(|process| process.signal(signal))?;
+
+        for mut process in processes {
+            match tokio::time::timeout(timeout, process.ended()).await {
+                Ok(status) => status.map(drop)?,
+                Err(_late) => {
+                    let name = process.log.name();
+                    eprintln!("warning: killing {name}, which has not stopped; it writes no profile");
+                }
+            }
         }
         Ok(())
     }
@@ -84,8 +187,98 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // The process may have ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        // A destructor has nobody to report to.
+        let _ = self.kill();
+    }
+}
+
+/// File with the standard error of all runs of a server.
+#[derive(Clone, Debug)]
+pub struct Log(PathBuf);
+
+impl Log {
+    /// The log at this path. The start of a process creates the file.
+    pub fn at(path: PathBuf) -> Log {
+        Log(path)
+    }
+
+    /// The log of the server with this name: `NAME.log` in `directory`.
+    pub fn named(name: &str, directory: &Path) -> Log {
+        Log(directory.join(format!("{name}.log")))
+    }
+
+    /// Path of the file.
+    pub fn path(&self) -> &Path {
+        &self.0
+    }
+
+    /// Name of its server, for messages.
+    fn name(&self) -> impl std::fmt::Display {
+        self.0.file_stem().unwrap_or_default().display()
+    }
+
+    /// Its size in bytes.
+    pub fn length(&self) -> u64 {
+        std::fs::metadata(&self.0).map_or(0, |log| log.len())
+    }
+
+    /// Output after an earlier size.
+    ///
+    /// # Errors
+    /// If the file can't be read.
+    pub fn read_from(&self, length: u64) -> io::Result<String> {
+        let mut file = File::open(&self.0)?;
+        file.seek(SeekFrom::Start(length))?;
+
+        let mut text = Vec::new();
+        file.read_to_end(&mut text)?;
+        Ok(String::from_utf8_lossy(&text).into_owned())
+    }
+
+    /// Output after an earlier size, or the reason why it can't be read.
+    pub fn since(&self, length: u64) -> String {
+        self.read_from(length).unwrap_or_else(|error| format!("{}: {error}", self.0.display()))
+    }
+
+    /// Its end, for error messages.
+    pub fn tail(&self) -> String {
+        self.since(self.length().saturating_sub(TAIL_BYTES))
+    }
+}
+
+#[cfg(all(test, feature = "tokio"))]
+mod tests {
+    use super::*;
+
+    const TIMEOUT: Duration = Duration::from_secs(300);
+
+    fn shell(script: &str, directory: &Path) -> Process {
+        let mut command = Command::new("sh");
+        command.args(["-c", script]);
+        Process::spawn(command, Log::named("server", directory)).unwrap()
+    }
+
+    #[tokio::test]
+    async fn end_during_the_start_is_reported_with_the_log() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut process = shell("echo 'unknown flag' >&2; exit 3", directory.path());
+
+        let probe = async || Err(io::Error::other("connection refused"));
+        let ready = Process::wait_until_ready(&mut [&mut process], TIMEOUT, EXIT_POLL_INTERVAL, probe).await;
+
+        assert_eq!(ready.unwrap_err().to_string(), "server has ended with exit status: 3:\nunknown flag");
+    }
+
+    #[tokio::test]
+    async fn process_that_has_ended_gets_no_signal() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut process = shell("exec sleep 300", directory.path());
+        assert_eq!(process.running_id(), Some(process.id()));
+
+        process.signal(Signal::TERM).unwrap();
+        assert!(!process.ended().await.unwrap().success());
+
+        assert_eq!(process.running_id(), None);
+        process.signal(Signal::TERM).unwrap();
     }
 }

@@ -8,8 +8,9 @@ pub mod generated_page;
 pub mod grpc;
 pub mod json;
 pub mod kms_plugin;
-pub mod pki;
 pub mod polling;
 pub mod process;
 pub mod published_metrics;
 pub mod random;
+
+pub use pintle_launcher::pki;

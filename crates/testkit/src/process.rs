@@ -1,14 +1,11 @@
-//! Servers as child processes of a test.
-//!
-//! A process writes its log to a file itself, and waits for each line, so a test sees what was logged before a
-//! response. With a pipe, the reader could be behind, and the server would drop lines while it is.
+//! Servers as child processes of a test: a failed step panics, and a failed test prints the logs.
 #![allow(clippy::print_stdout, reason = "a failed test prints the logs of its processes")]
 
 use parking_lot::Mutex;
-use std::fs::{self, File};
+use pintle_launcher::{Log, Signal};
 use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::time::Duration;
 
@@ -20,34 +17,30 @@ const LINES_MAX: usize = 1024;
 /// Running process. On drop, it is killed, and prints its log if the test has failed.
 #[derive(Debug)]
 pub struct Process {
-    child: Child,
-    log: PathBuf,
+    process: pintle_launcher::Process,
     lines: Mutex<Receiver<String>>,
 }
 
 impl Process {
     /// Starts a command without standard input, and appends its standard error to the file `log`.
-    pub fn spawn(mut command: Command, log: PathBuf) -> Process {
-        let stderr = File::options().create(true).append(true).open(&log).unwrap();
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(stderr);
-        let mut child = command.spawn().unwrap_or_else(|error| panic!("{command:?}: {error}"));
+    pub fn spawn(command: Command, log: PathBuf) -> Process {
+        let (process, stdout) = pintle_launcher::Process::spawn_with_stdout(command, Log::at(log)).unwrap();
 
-        let stdout = BufReader::new(child.stdout.take().unwrap());
         let (sender, lines) = sync_channel(LINES_MAX);
         // Ends when the process closes its standard output.
         std::thread::spawn(move || {
-            for line in stdout.lines().map_while(Result::ok) {
+            for line in BufReader::new(stdout).lines().map_while(Result::ok) {
                 // Most tests read no lines, which must not block the process.
                 let _ = sender.try_send(line);
             }
         });
 
-        Process { child, log, lines: Mutex::new(lines) }
+        Process { process, lines: Mutex::new(lines) }
     }
 
     /// Process ID.
     pub fn id(&self) -> u32 {
-        self.child.id()
+        self.process.id()
     }
 
     /// Blocks until the next line of standard output; `None` after the last.
@@ -60,30 +53,29 @@ impl Process {
 
     /// Complete lines of the log. The process may be in the middle of the next one.
     pub fn log(&self) -> String {
-        let bytes = fs::read(&self.log).unwrap();
-        let end = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
-        String::from_utf8_lossy(&bytes[..end]).into_owned()
+        let mut log = self.process.log().read_from(0).unwrap();
+        log.truncate(log.rfind('\n').map_or(0, |last| last + 1));
+        log
     }
 
     /// Whether the process has exited.
     pub fn has_ended(&mut self) -> bool {
-        self.child.try_wait().unwrap().is_some()
+        self.process.exit_status().unwrap().is_some()
     }
 
     /// Sends SIGKILL, unless the process has exited, and blocks until it has.
     pub fn kill(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        self.process.kill().unwrap();
     }
 
     /// Sends SIGTERM.
     pub fn terminate(&self) {
-        signal(self.id(), "TERM");
+        self.process.signal(Signal::TERM).unwrap();
     }
 
     /// Blocks until the process exits.
     pub fn wait(&mut self) -> ExitStatus {
-        self.child.wait().unwrap()
+        self.process.wait().unwrap()
     }
 
     /// Like `wait`, while the other tasks of the test go on. Returns the exit code and the log.
@@ -102,11 +94,9 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        self.kill();
-
         if std::thread::panicking() {
-            let log = fs::read(&self.log).unwrap_or_default();
-            println!("{}:\n{}", self.log.display(), String::from_utf8_lossy(&log));
+            let log = self.process.log();
+            println!("{}:\n{}", log.path().display(), log.since(0));
         }
     }
 }

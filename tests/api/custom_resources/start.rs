@@ -2,8 +2,8 @@
 
 use super::crd;
 use crate::fixtures::{AGGREGATED, CRDS};
+use pintle_launcher::free_ports;
 use pintle_meta::Value;
-use pintle_storage::suite::free_ports;
 use pintle_tests::{Apiserver, Cluster, Directory, TOKEN, member};
 
 fn crd_in(group: &str, plural: &str) -> String {

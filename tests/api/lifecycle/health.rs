@@ -106,7 +106,7 @@ async fn checks_have_the_names_and_order_of_kube_apiserver() {
 
 #[tokio::test]
 async fn start_without_storage_fails_the_checks_that_need_it() {
-    let port = pintle_storage::suite::free_ports(1).unwrap()[0];
+    let port = pintle_launcher::free_ports(1).unwrap()[0];
     let storage = format!("--etcd-servers=http://127.0.0.1:{port}");
     let server = Apiserver::start(&[&storage]);
 

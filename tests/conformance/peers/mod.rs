@@ -9,13 +9,14 @@ pub(crate) use client::Client;
 use crate::{Fallible, data_path, json, read_text};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use hook::Hook;
+use pintle_launcher::apiserver::address_flags;
+use pintle_launcher::free_address;
 use pintle_meta::value::Map;
-use pintle_storage::suite::free_ports;
 use pintle_testkit::process::Process;
 use pintle_tests::{Apiserver, Directory, Etcd, issue, issue_clients};
 use rcgen::{KeyPair, PKCS_RSA_SHA256};
 use std::fmt::Display;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::LazyLock;
@@ -184,13 +185,11 @@ fn start_server(
         }
         Program::KubeApiserver(path) => {
             let etcd = Etcd::start();
-            let address = SocketAddr::from((Ipv4Addr::LOCALHOST, free_ports(1)?[0]));
+            let address = free_address()?;
 
             let mut command = Command::new(path);
             command.args(flags).arg(format!("--etcd-servers={}", etcd.url()));
-            command.args(["--bind-address=127.0.0.1", &format!("--secure-port={}", address.port())]);
-            // A loopback address can't be an endpoint of the Service `kubernetes`.
-            command.args(["--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none"]);
+            command.args(address_flags(address));
 
             let process = Process::spawn(command, directory.path().join("log"));
             Ok((Server::KubeApiserver { process, _etcd: etcd }, address))

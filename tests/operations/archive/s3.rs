@@ -3,7 +3,7 @@
 
 use super::Archive;
 use crate::support::program_in;
-use pintle_storage::suite::free_ports;
+use pintle_launcher::free_ports;
 use pintle_testkit::process::Process;
 use pintle_tests::Directory;
 use std::process::Command;

@@ -2,7 +2,7 @@
 //! replace theirs.
 
 use crate::support::{deploy, probe_http, probe_https, run};
-use pintle_storage::suite::free_ports;
+use pintle_launcher::free_ports;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::{Directory, pintle, wait_for_turn};

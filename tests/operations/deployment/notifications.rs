@@ -1,7 +1,7 @@
 //! Notifications that systemd expects, and the exit status that ends its restarts.
 
 use super::read;
-use pintle_storage::suite::free_ports;
+use pintle_launcher::free_ports;
 use pintle_testkit::process::Process;
 use pintle_tests::member::Plan;
 use pintle_tests::program::{self, ProgramOutput};

@@ -1,7 +1,7 @@
 //! Two clusters of one member each, without data: one of etcd, one of pintle.
 
 use crate::support::{etcdctl_command, program_in};
-use pintle_storage::suite::free_ports;
+use pintle_launcher::free_ports;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::member::timeout_flags;

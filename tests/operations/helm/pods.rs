@@ -3,8 +3,8 @@
 
 use super::cli::find;
 use crate::support::{probe_http, probe_https};
+use pintle_launcher::free_ports;
 use pintle_meta::Value;
-use pintle_storage::suite::free_ports;
 use pintle_tests::{Directory, pintle};
 use regex::{Captures, Regex};
 use std::cell::RefCell;

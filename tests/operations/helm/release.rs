@@ -3,8 +3,8 @@
 use super::certificates;
 use super::cli::template;
 use super::pods::{Node, Pod};
+use pintle_launcher::free_ports;
 use pintle_meta::Value;
-use pintle_storage::suite::free_ports;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::program::{self, ProgramOutput};

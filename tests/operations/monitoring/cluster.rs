@@ -3,7 +3,7 @@
 use super::incidents;
 use crate::archive::Archive;
 use crate::support::{CONFIG_MAPS, start_members};
-use pintle_storage::suite::free_ports;
+use pintle_launcher::free_ports;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use pintle_tests::member::Plan;

@@ -3,9 +3,9 @@
 use super::cluster::{Cluster, copy_certificates};
 use super::expressions::{RULES, source};
 use crate::support::run;
+use pintle_launcher::free_ports;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
-use pintle_storage::suite::free_ports;
 use pintle_testkit::process::Process;
 use pintle_tests::program;
 use pintle_tests::{Connection, Directory, Protocol};

@@ -3,12 +3,12 @@
 use super::pki::Pki;
 use crate::fixtures::{options, wait_until_voting};
 use futures_util::future::join_all;
+use pintle_launcher::free_ports;
 use pintle_raftstore::etcd_api;
 use pintle_raftstore::node::{DataDirError, Node, Options, StartError};
 use pintle_raftstore::peers::{self, GrpcTransport, PeerTls};
 use pintle_raftstore::raft::RaftTimeouts;
 use pintle_raftstore::serve::{AllowedClients, Listener, ServerTls, serve};
-use pintle_storage::suite::free_ports;
 use pintle_testkit::eventually;
 use std::path::{Path, PathBuf};
 use std::time::Duration;

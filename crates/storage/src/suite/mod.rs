@@ -5,13 +5,11 @@
 //! tests of them with a macro, as `tests/memory.rs` of this crate does. Cases fail by panicking.
 
 mod cases;
-mod ports;
 mod steps;
 mod subject;
 mod test_watch;
 
 pub use cases::{CASES, Case};
-pub use ports::free_ports;
 pub use subject::{Running, Subject};
 
 use std::sync::Arc;

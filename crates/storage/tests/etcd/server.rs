@@ -1,21 +1,17 @@
 //! Runs etcd: a single member on a unix socket or on loopback, with a temporary data directory.
 
-use std::path::PathBuf;
 use std::process::Command;
 use std::sync::LazyLock;
 use std::time::Duration;
 
+use pintle_launcher::{Member, etcd, free_address};
 use pintle_storage::Storage;
 use pintle_storage::etcd::{Etcd, Options};
-use pintle_storage::suite::free_ports;
 use pintle_testkit::eventually;
 use pintle_testkit::process::Process;
 use tempfile::TempDir;
 
 use crate::new_client;
-
-/// Path of the etcd binary, instead of the one in PATH.
-const BINARY: &str = "PINTLE_TEST_ETCD";
 
 /// Startup timeout on a busy machine.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
@@ -36,60 +32,41 @@ pub(crate) fn version_or_skip() -> Option<&'static str> {
 }
 
 fn read_version() -> Result<String, String> {
-    let output = Command::new(binary()).arg("--version").output();
-    let output = output.map_err(|error| format!("install etcd, or set {BINARY} ({error})"))?;
-
-    let text = String::from_utf8_lossy(&output.stdout);
-    let version = text.lines().find_map(|line| line.strip_prefix("etcd Version: "));
-    version.map(|version| version.trim().to_owned()).ok_or_else(|| format!("etcd has no version: {text}"))
+    etcd::version(&etcd::program())
+        .map_err(|error| format!("install etcd, or set PINTLE_TEST_ETCD ({error})"))
 }
 
 impl Server {
     /// Starts a member on a unix socket.
     pub(crate) fn start() -> Server {
         let directory = new_directory();
-        // etcd only accepts a file name with a port, and creates the socket in its working directory.
-        let endpoint = format!("unix://{}", directory.path().join("etcd:1").display());
-        Server::start_in(directory, "unix://etcd:1", &endpoint, &[])
+        let endpoint = format!("unix://{}", etcd::socket_path(directory.path()).display());
+        Server::start_in(directory, etcd::SOCKET_URL, &endpoint, &[])
     }
 
     /// Starts a single member in an existing directory. It listens on `url`, which clients reach as
     /// `endpoint`.
     pub(crate) fn start_in(directory: TempDir, url: &str, endpoint: &str, more: &[&str]) -> Server {
-        let alone = [
-            "--listen-peer-urls=http://127.0.0.1:0",
-            "--initial-advertise-peer-urls=http://127.0.0.1:1",
-            "--initial-cluster=default=http://127.0.0.1:1",
-        ];
-        Server::run(directory, url, endpoint, &[&alone, more].concat())
+        let mut command = etcd::single_member_command(directory.path(), url);
+        command.args(more);
+        Server::run(command, directory, endpoint)
     }
 
     /// Starts the members of a cluster.
     pub(crate) fn start_cluster(size: usize) -> Vec<Server> {
-        let urls: Vec<_> = (0..size).map(|_| (free_url("http"), free_url("http"))).collect();
-        let cluster: Vec<_> = urls.iter().enumerate().map(|(i, (peer, _))| format!("m{i}={peer}")).collect();
+        let new_member = |number| Member::new(format!("m{number}"), "http").expect("ports are free");
+        let cluster: Vec<Member> = (0..size).map(new_member).collect();
 
-        let member = |(i, (peer, url)): (usize, &(String, String))| {
-            let flags = [
-                format!("--name=m{i}"),
-                format!("--listen-peer-urls={peer}"),
-                format!("--initial-advertise-peer-urls={peer}"),
-                format!("--initial-cluster={}", cluster.join(",")),
-            ];
-            Server::run(new_directory(), url, url, &flags.each_ref().map(String::as_str))
+        let start = |member: &Member| {
+            let directory = new_directory();
+            let command = etcd::member_command(directory.path(), member, &cluster);
+            Server::run(command, directory, &member.client_url)
         };
-        urls.iter().enumerate().map(member).collect()
+        cluster.iter().map(start).collect()
     }
 
-    fn run(directory: TempDir, url: &str, endpoint: &str, more: &[&str]) -> Server {
-        let mut command = Command::new(binary());
-        command
-            .current_dir(directory.path())
-            .args(["--data-dir", "data", "--logger", "zap"])
-            .args(["--listen-client-urls", url, "--advertise-client-urls", url])
-            .args(["--heartbeat-interval", "50", "--election-timeout", "500"])
-            .arg(progress_flag())
-            .args(more);
+    fn run(mut command: Command, directory: TempDir, endpoint: &str) -> Server {
+        command.arg(progress_flag());
 
         let process = Process::spawn(command, directory.path().join("log"));
         Server { _process: process, _directory: directory, endpoint: endpoint.to_owned() }
@@ -113,8 +90,7 @@ impl Server {
 
 /// URL with a free port. etcd does not report a port that it chose itself.
 pub(crate) fn free_url(scheme: &str) -> String {
-    let ports = free_ports(1).expect("a port is free");
-    format!("{scheme}://127.0.0.1:{}", ports[0])
+    format!("{scheme}://{}", free_address().expect("a port is free"))
 }
 
 pub(crate) fn new_directory() -> TempDir {
@@ -129,8 +105,4 @@ fn progress_flag() -> &'static str {
         }
         _ => "--watch-progress-notify-interval=100ms",
     }
-}
-
-fn binary() -> PathBuf {
-    std::env::var_os(BINARY).map_or_else(|| PathBuf::from("etcd"), PathBuf::from)
 }

@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering}
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use pintle_launcher::free_ports;
 use pintle_storage::etcd::{Etcd, Options};
-use pintle_storage::suite::free_ports;
 use pintle_wire::etcdserverpb as wire;
 use pintle_wire::etcdserverpb::kv_server::{Kv, KvServer};
 use pintle_wire::etcdserverpb::lease_server::{Lease, LeaseServer};
