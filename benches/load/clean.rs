@@ -1,10 +1,11 @@
 //! `pintle-load clean`: deletes what has the label of this program, and nothing else.
 
-use crate::args::Encoding::Json;
 use crate::client::Client;
+use crate::encoding::Encoding::Json;
 use crate::failure::Failure;
+use crate::manifests::{MANAGED_BY, PROGRAM};
 use crate::namespaces::list_namespaces;
-use crate::objects::{MANAGED_BY, PROGRAM, is_managed};
+use crate::objects::is_managed;
 use crate::progress::bar;
 use crate::{cluster, crds};
 use http::StatusCode;

@@ -1,7 +1,8 @@
 //! The HTTP/2 client of all commands. It never repeats a request, so that each attempt is measured.
 
-use crate::args::Encoding;
+use crate::encoding::Encoding;
 use crate::failure::Failure;
+use crate::progress::for_each;
 use bytes::Bytes;
 use http::{HeaderMap, Request, StatusCode, Uri};
 use http_body_util::{BodyExt, Full};
@@ -12,6 +13,7 @@ use pintle_meta::Value;
 use pintle_soak::Call;
 use pintle_soak::media_type::PROTOBUF;
 use pintle_transport::ApiEndpoint;
+use std::slice;
 use std::sync::Arc;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
@@ -20,6 +22,8 @@ use tower_service::Service;
 /// Large enough for a list, and small enough that an unread stream soon blocks.
 const WIDE: Windows = Windows { stream: 1 << 20, connection: 16 << 20 };
 const NARROW: Windows = Windows { stream: 16 << 10, connection: 64 << 10 };
+/// Number of handshakes in flight.
+const CONCURRENT_CONNECTS: usize = 16;
 /// Number of characters that a summary shows of a response.
 const SUMMARY_MAX: usize = 200;
 
@@ -190,6 +194,31 @@ impl Response {
         let body = String::from_utf8_lossy(&self.body);
         let start: String = body.chars().filter(|char| !char.is_control()).take(SUMMARY_MAX).collect();
         format!("{}: {start}", self.status)
+    }
+}
+
+/// Open connections, evenly shared by the clients.
+#[derive(Debug, Default)]
+pub(crate) struct Pool(Vec<Client>);
+
+impl Pool {
+    /// Opens the connections.
+    ///
+    /// # Errors
+    /// If one of them can't be opened.
+    pub(crate) async fn open(endpoint: &ApiEndpoint, connections: usize) -> Result<Pool, Failure> {
+        Pool::spread(slice::from_ref(endpoint), connections).await
+    }
+
+    /// Opens the connections to these servers in turn.
+    pub(crate) async fn spread(endpoints: &[ApiEndpoint], connections: usize) -> Result<Pool, Failure> {
+        let connect = async |number: usize| Client::connect(&endpoints[number % endpoints.len()]).await;
+        Ok(Pool(for_each(connections.max(1), CONCURRENT_CONNECTS, "connections", connect).await?))
+    }
+
+    /// Client on the connection for this number.
+    pub(crate) fn client(&self, number: usize) -> Client {
+        self.0[number % self.0.len()].share()
     }
 }
 

@@ -1,14 +1,14 @@
 //! CustomResourceDefinitions: time until all are established, and memory of the server for unused CRDs.
 
-use crate::args::Crds;
-use crate::args::Encoding::Json;
-use crate::client::Client;
+use crate::args::at_least_one;
+use crate::client::{Client, Pool};
+use crate::encoding::Encoding::Json;
 use crate::failure::Failure;
 use crate::manifests::{manifest, set};
 use crate::measure::{Measured, Meter, measure, used};
 use crate::objects::{is_managed, labels};
-use crate::pool::Pool;
 use crate::progress::bar;
+use clap::Args;
 use futures_util::future::try_join_all;
 use indicatif::ProgressBar;
 use pintle_meta::value::to_json;
@@ -28,6 +28,19 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const ESTABLISHED_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time after which the memory of unused CRDs is measured: allocators keep free memory for a while.
 const IDLE: Duration = Duration::from_secs(15);
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Crds {
+    /// Number of CRDs
+    #[arg(long, default_value_t = 1000, value_parser = at_least_one())]
+    pub(crate) count: usize,
+    /// Size of each CRD in JSON, in bytes
+    #[arg(long, default_value_t = 50_000)]
+    pub(crate) size: usize,
+    /// Number of concurrent clients, each on its own connection
+    #[arg(long, default_value_t = 4, value_parser = at_least_one())]
+    pub(crate) clients: usize,
+}
 
 /// Creates CRDs, and waits until each is established.
 ///

@@ -1,17 +1,18 @@
 //! Fan-out of changes to watchers of all objects and of single objects, and idle watchers.
 
-use crate::args::{By, Encoding, Fanout, Idle, Kind};
-use crate::client::Client;
+use crate::args::{at_least_one, positive};
+use crate::client::{Client, Pool};
+use crate::encoding::Encoding;
 use crate::failure::Failure;
 use crate::frames::Stamp;
 use crate::measure::{Measured, Meter, measure, used};
 use crate::namespaces::make_namespaces;
-use crate::objects::TestObject;
+use crate::objects::{Kind, TestObject};
 use crate::pace::Pace;
-use crate::pool::Pool;
 use crate::progress::{bar, for_each};
 use crate::requests::ensure;
 use crate::watchers::{Tally, WatchTarget, open, read, read_slowly};
+use clap::{Args, ValueEnum};
 use futures_util::TryStreamExt;
 use futures_util::stream::FuturesUnordered;
 use hyper::body::Incoming;
@@ -34,6 +35,74 @@ pub(crate) const WRITES_MAX: usize = 64;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
 /// Time for memory usage to become stable.
 const SETTLE: Duration = Duration::from_secs(3);
+
+/// Selection of the single object that a watcher receives
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub(crate) enum By {
+    /// Namespace that contains only this object
+    #[default]
+    Namespace,
+    /// Field selector for the name
+    Name,
+    /// Field selector for the node name, as used by kubelets; the objects are Pods
+    Node,
+}
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Fanout {
+    /// Number of watchers of all objects
+    #[arg(long, default_value_t = 1000)]
+    pub(crate) all_watchers: usize,
+    /// Number of watchers of a single object, evenly distributed over the objects
+    #[arg(long, default_value_t = 0)]
+    pub(crate) narrow_watchers: usize,
+    /// Selection of the single object
+    #[arg(long, value_enum, default_value_t)]
+    pub(crate) by: By,
+    /// Number of connections that the watchers share
+    #[arg(long, default_value_t = 12, value_parser = at_least_one())]
+    pub(crate) connections: usize,
+    /// Number of objects, which are updated in turn
+    #[arg(long, default_value_t = 100, value_parser = at_least_one())]
+    pub(crate) objects: usize,
+    /// Number of updates per second
+    #[arg(long, default_value_t = 100.0, value_parser = positive)]
+    pub(crate) rate: f64,
+    /// Duration of the test
+    #[arg(long, default_value_t = 20.0, value_parser = positive)]
+    pub(crate) seconds: f64,
+    /// Padding of each object, in bytes
+    #[arg(long, default_value_t = 900)]
+    pub(crate) size: usize,
+    /// Number of watchers of all objects that never read, each on its own connection
+    #[arg(long, default_value_t = 0)]
+    pub(crate) stuck: usize,
+    /// Number of watchers of all objects that read slowly, each on its own connection
+    #[arg(long, default_value_t = 0)]
+    pub(crate) slow: usize,
+    /// Number of bytes per second that slow watchers read
+    #[arg(long, default_value_t = 1024)]
+    pub(crate) slow_bytes: u64,
+    /// Encoding of requests and responses
+    #[arg(long, value_enum, default_value_t)]
+    pub(crate) encoding: Encoding,
+}
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Idle {
+    /// Number of watchers
+    #[arg(long, default_value_t = 10_000, value_parser = at_least_one())]
+    pub(crate) watchers: usize,
+    /// Number of connections that the watchers share
+    #[arg(long, default_value_t = 112, value_parser = at_least_one())]
+    pub(crate) connections: usize,
+    /// Duration of the test
+    #[arg(long, default_value_t = 20.0, value_parser = positive)]
+    pub(crate) seconds: f64,
+    /// Encoding of requests and responses
+    #[arg(long, value_enum, default_value_t)]
+    pub(crate) encoding: Encoding,
+}
 
 /// Open watches, and the objects that will change.
 pub(crate) struct Watchers {

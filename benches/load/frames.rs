@@ -1,7 +1,7 @@
 //! Splits a watch stream into events with little CPU time: only the framing and the time stamp of an event are parsed.
 
-use crate::args::Encoding;
-use crate::objects::STAMP;
+use crate::encoding::Encoding;
+use crate::manifests::STAMP;
 use memchr::memmem::Finder;
 use std::sync::LazyLock;
 

@@ -1,17 +1,35 @@
 //! Concurrent clients that list all objects of a kind.
 
-use crate::args::Lists;
-use crate::client::Client;
+use crate::client::{Client, Pool};
 use crate::failure::Failure;
 use crate::measure::{Measured, Meter, measure};
-use crate::pool::Pool;
 use crate::progress::bar;
+use crate::requests::Requests;
+use clap::Args;
 use futures_util::future::try_join_all;
 use indicatif::ProgressBar;
 use pintle_soak::Call;
 use pintle_transport::ApiEndpoint;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::time::Instant;
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Lists {
+    #[command(flatten)]
+    pub(crate) objects: Requests,
+    /// Number of lists
+    #[arg(long, default_value_t = 10)]
+    pub(crate) rounds: u64,
+    /// Number of objects per page; 0 disables pagination
+    #[arg(long, default_value_t = 0)]
+    pub(crate) limit: u64,
+    /// Accept gzip compression
+    #[arg(long)]
+    pub(crate) gzip: bool,
+    /// resourceVersion parameter; empty for the most recent one
+    #[arg(long, default_value = "")]
+    pub(crate) resource_version: String,
+}
 
 /// Lists all objects repeatedly.
 ///

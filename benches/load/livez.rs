@@ -1,12 +1,14 @@
 //! Latency of `/livez` while the largest objects that the API accepts are written and listed.
 
-use crate::args::Livez;
+use crate::args::positive;
 use crate::client::Client;
 use crate::failure::Failure;
 use crate::measure::{Measured, Meter, measure};
 use crate::namespaces::make_namespaces;
 use crate::progress::bar;
 use bytes::Bytes;
+use clap::Args;
+use clap::builder::RangedU64ValueParser;
 use futures_util::future::try_join_all;
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
@@ -31,6 +33,20 @@ const PATCHES: [(&str, &str); 4] = [
     ("strategic merge patch", STRATEGIC_PATCH),
     ("JSON patch", JSON_PATCH),
 ];
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Livez {
+    /// Duration of the test
+    #[arg(long, default_value_t = 20.0, value_parser = positive)]
+    pub(crate) seconds: f64,
+    /// Maximum latency of a probe, in milliseconds
+    #[arg(long, default_value_t = 100, value_name = "MILLISECONDS")]
+    pub(crate) latency_max: u64,
+    /// Number of keys per ConfigMap; with the default, it fits with its managed fields into etcd's request limit of 1.5
+    /// MiB
+    #[arg(long, default_value_t = 70_000, value_parser = RangedU64ValueParser::<usize>::new().range(1..=1_000_000))]
+    pub(crate) keys: usize,
+}
 
 /// Client that repeats the same requests in turn.
 struct Worker {

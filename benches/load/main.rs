@@ -1,18 +1,19 @@
 //! Load generator for any Kubernetes API server: requests, lists, leases and watches, with the CPU time and memory of
 //! the server. It has a single thread, to leave the other cores to the server; only `flood-bench` adds two.
 //!
-//! Every command sends its requests through `client`. Those that start their own servers do so with `control_plane`.
+//! A command and its flags are in one module. All send their requests through `client`. Those that start their own
+//! servers do so with `control_plane`.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 
 mod api_bench;
 mod args;
-mod call;
 mod clean;
 mod client;
 mod cluster;
 mod compare;
 mod control_plane;
 mod crds;
+mod encoding;
 mod failure;
 mod fanout;
 mod flood_bench;
@@ -26,7 +27,6 @@ mod namespaces;
 mod objects;
 mod pace;
 mod plot;
-mod pool;
 mod progress;
 mod report;
 mod requests;
@@ -35,19 +35,95 @@ mod soak;
 mod watchers;
 mod webhook;
 
-use args::{LoadArgs, OutputArgs, Requests, Work};
-use clap::Parser;
-use client::Client;
+use api_bench::ApiBenchArgs;
+use args::{EndpointArgs, endpoint};
+use clap::{Parser, Subcommand};
+use cluster::ClusterArgs;
+use compare::{BareServer, CompareArgs};
+use crds::Crds;
 use failure::Failure;
+use fanout::{Fanout, Idle};
+use flood_bench::FloodArgs;
+use lists::Lists;
+use livez::Livez;
 use machine::Machine;
 use measure::Measured;
-use pintle_soak::Call;
-use pintle_transport::ApiEndpoint;
-use requests::Verb;
-use std::collections::BTreeMap;
-use std::fs;
-use std::path::Path;
+use report::{OutputArgs, write_report};
+use requests::{Requests, Verb};
+use soak::SoakArgs;
 use std::process::ExitCode;
+
+/// Generate load on any Kubernetes API server, and measure it
+#[derive(Debug, Parser)]
+#[command(
+    name = "pintle-load",
+    version,
+    after_help = "All objects are created in namespaces named load-* with the label app.kubernetes.io/managed-by=pintle-load.
+`pintle-load clean` deletes only namespaces, CRDs, webhooks, policies, Nodes and their Leases with that label.
+
+Examples with the kubeconfig of `pintle dev`:
+  export KUBECONFIG=.pintle/kubeconfig
+  pintle-load create --kind pod --count 5000 --pid $(pgrep -x pintle)
+  pintle-load list --kind pod --count 5000 --rounds 20 --encoding protobuf --pid ..
+  pintle-load lease --clients 64 --seconds 10 --pid ..
+  pintle-load watch --all-watchers 300 --narrow-watchers 9700 --connections 112 --rate 100 --stuck 1 --slow 1 --pid ..
+  pintle-load idle --watchers 10000 --connections 112 --pid ..
+  pintle-load cluster --nodes 500 --pid ..
+  pintle-load soak --plot soak.html --pid ..
+
+CPU time and memory are measured for the processes in --pid: the API server, and its storage if that is another process."
+)]
+struct LoadArgs {
+    #[command(subcommand)]
+    work: Work,
+    #[command(flatten)]
+    endpoint: EndpointArgs,
+    #[command(flatten)]
+    report: OutputArgs,
+}
+
+/// Type of load
+#[derive(Debug, Subcommand)]
+enum Work {
+    /// Create objects with unique names
+    Create(Requests),
+    /// Update objects (PUT), each client its own
+    Update(Requests),
+    /// Change an annotation (merge patch), each client its own object
+    Patch(Requests),
+    /// Get single objects
+    Get(Requests),
+    /// List all objects, with pagination if --limit is set
+    List(Lists),
+    /// Renew Leases (PUT), each client its own, as kubelets do
+    Lease(Requests),
+    /// Deliver events to watchers of all objects and of single objects
+    Watch(Fanout),
+    /// Keep watches open without events
+    Idle(Idle),
+    /// Probe /livez during requests with the largest objects that the API accepts
+    Livez(Livez),
+    /// Create objects, and keep them
+    Fill(Requests),
+    /// Create CustomResourceDefinitions, and wait until they are established
+    #[command(name = "definitions")]
+    Crds(Crds),
+    /// Play the kubelets, the scheduler and the controllers of a cluster
+    Cluster(ClusterArgs),
+    /// Keep the live data constant for hours, and fail if memory, disk or anything else grows
+    Soak(SoakArgs),
+    /// Start several API servers, and compare the costs of the same requests
+    Compare(CompareArgs),
+    /// One of the processes with which `compare` measures its limit
+    #[command(hide = true)]
+    BareServer(BareServer),
+    /// Start an API server, and measure its CPU time for reads and writes of a Pod
+    ApiBench(ApiBenchArgs),
+    /// Start API servers, and measure the latency of one client while another one floods them
+    FloodBench(FloodArgs),
+    /// Delete all namespaces and objects that this program has created
+    Clean,
+}
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
@@ -71,14 +147,17 @@ async fn run(args: &LoadArgs) -> Result<ExitCode, Failure> {
         Work::Patch(requests) => repeat(Verb::Patch, requests, args).await?,
         Work::Get(requests) => repeat(Verb::Get, requests, args).await?,
         Work::Lease(requests) => repeat(Verb::Lease, requests, args).await?,
-        Work::List(lists) => lists::run(lists, &endpoint(args).await?, pids).await?,
-        Work::Watch(fanout) => fanout::run(fanout, &[endpoint(args).await?], pids).await?,
-        Work::Idle(idle) => fanout::idle(idle, &endpoint(args).await?, pids).await?,
-        Work::Livez(livez) => livez::run(livez, &endpoint(args).await?, pids).await?,
-        Work::Crds(crds) => crds::run(crds, &endpoint(args).await?, pids).await?,
-        Work::Cluster(cluster) => cluster::run(cluster, &[endpoint(args).await?], pids).await?,
-        Work::Soak(soak) => return soak::run(soak, args).await,
-        Work::Compare(compare) => return compare::run(compare, args).await.map(|()| ExitCode::SUCCESS),
+        Work::List(lists) => lists::run(lists, &endpoint(&args.endpoint).await?, pids).await?,
+        Work::Watch(fanout) => fanout::run(fanout, &[endpoint(&args.endpoint).await?], pids).await?,
+        Work::Idle(idle) => fanout::idle(idle, &endpoint(&args.endpoint).await?, pids).await?,
+        Work::Livez(livez) => livez::run(livez, &endpoint(&args.endpoint).await?, pids).await?,
+        Work::Crds(crds) => crds::run(crds, &endpoint(&args.endpoint).await?, pids).await?,
+        Work::Cluster(cluster) => cluster::run(cluster, &[endpoint(&args.endpoint).await?], pids).await?,
+        Work::Soak(soak) => return soak::run(soak, &args.endpoint, &args.report).await,
+        Work::Compare(compare) => {
+            until_interrupted(compare::run(compare, &args.endpoint, &args.report)).await?;
+            return Ok(ExitCode::SUCCESS);
+        }
         Work::BareServer(server) => {
             server.serve()?;
             return Ok(ExitCode::SUCCESS);
@@ -86,7 +165,7 @@ async fn run(args: &LoadArgs) -> Result<ExitCode, Failure> {
         Work::ApiBench(bench) => return run_benchmark(api_bench::run(bench), args).await,
         Work::FloodBench(bench) => return run_benchmark(flood_bench::run(bench), args).await,
         Work::Clean => {
-            let namespaces = clean::run(&endpoint(args).await?).await?;
+            let namespaces = clean::run(&endpoint(&args.endpoint).await?).await?;
             println!("deleted the contents of {namespaces} namespaces, which are now terminating");
             return Ok(ExitCode::SUCCESS);
         }
@@ -97,7 +176,7 @@ async fn run(args: &LoadArgs) -> Result<ExitCode, Failure> {
 }
 
 async fn repeat(verb: Verb, requests: &Requests, args: &LoadArgs) -> Result<Measured, Failure> {
-    requests::run(verb, requests, &endpoint(args).await?, &args.report.pids).await
+    requests::run(verb, requests, &endpoint(&args.endpoint).await?, &args.report.pids).await
 }
 
 /// Runs a benchmark that starts its own servers, and only prints a table.
@@ -125,50 +204,28 @@ async fn until_interrupted<T>(work: impl Future<Output = Result<T, Failure>>) ->
     }
 }
 
-/// The server that the flags name.
-async fn endpoint(args: &LoadArgs) -> Result<ApiEndpoint, Failure> {
-    let endpoint = args.endpoint.endpoint()?;
-    warn_if_not_optimized(&endpoint).await?;
-    Ok(endpoint)
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::CommandFactory;
 
-/// Warns about a Pintle server without a build date, which only release builds have.
-async fn warn_if_not_optimized(endpoint: &ApiEndpoint) -> Result<(), Failure> {
-    let response = Client::connect(endpoint).await?.request(&Call::get("/version")).await?;
-    if let Ok(version) = pintle_meta::value::parse(&response.body)
-        && version.text_at(&["gitVersion"]).ends_with("+pintle")
-        && version.text_at(&["buildDate"]).is_empty()
-    {
-        eprintln!("warning: the server has no build date, so it is probably not optimized");
-        eprintln!("help: measure a release build of the server");
+    #[test]
+    fn command_line_is_valid_and_rejects_invalid_values() {
+        LoadArgs::command().debug_assert();
+        let parse_error = |words: &str| LoadArgs::try_parse_from(words.split(' ')).unwrap_err().to_string();
+        for words in [
+            "load get --clients 0",
+            "load watch --rate 0",
+            "load watch --seconds inf",
+            "load idle --watchers 0",
+            "load soak --rate 1e-30",
+            "load soak --judge keys",
+        ] {
+            assert!(parse_error(words).contains("invalid value"), "{words}");
+        }
+        assert!(parse_error("load get --server https://a --client-certificate c").contains("--client-key"));
+        assert!(parse_error("load get --token-file t").contains("--server"));
+        assert!(parse_error("load get --server https://a --kubeconfig k").contains("cannot be used with"));
+        LoadArgs::try_parse_from("load get --clients 1 --seconds 0.5 --pid 1,2 --pid 3".split(' ')).unwrap();
     }
-    Ok(())
-}
-
-fn write_report(measured: &Measured, machine: &Machine, to: &OutputArgs) -> Result<(), Failure> {
-    let table = report::table(measured, machine);
-    print!("{table}");
-
-    if let Some(path) = &to.json_file {
-        write(path, &report::json(measured, machine))?;
-    }
-    if let Some(path) = &to.plot {
-        write(path, plot::page(measured, &table).as_bytes())?;
-    }
-
-    check_failures(&measured.failures, to)
-}
-
-fn check_failures(failures: &BTreeMap<String, u64>, to: &OutputArgs) -> Result<(), Failure> {
-    let failed: u64 = failures.values().sum();
-    if failed > 0 && !to.allow_errors {
-        return Err(Failure::Wrong(format!(
-            "{failed} failures, see above\nhelp: use --allow-errors to ignore them"
-        )));
-    }
-    Ok(())
-}
-
-fn write(path: &Path, bytes: &[u8]) -> Result<(), Failure> {
-    fs::write(path, bytes).map_err(|error| Failure::File { path: path.to_owned(), why: error.to_string() })
 }

@@ -1,7 +1,7 @@
 //! The namespaces of this program, and their service accounts.
 
-use crate::args::Encoding::Json;
 use crate::client::Client;
+use crate::encoding::Encoding::Json;
 use crate::failure::Failure;
 use crate::manifests::{manifest, named};
 use crate::objects::{self, NAMESPACE, is_managed};

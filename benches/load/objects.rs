@@ -1,24 +1,12 @@
-//! Objects that are written: ConfigMaps, Pods and Leases with a time stamp, as JSON or protobuf.
+//! Objects that are written: ConfigMaps, Pods and Leases with a time stamp.
 
-use crate::args::{Encoding, Kind};
-use crate::failure::Failure;
-use crate::manifests::{manifest, set};
-use bytes::Bytes;
-use pintle_catalog::catalog;
-use pintle_meta::value::{parse, to_json};
-use pintle_meta::{GroupVersion, Object, ObjectMut, Value};
-use pintle_schema::protobuf::{self, Envelope};
-use pintle_schema::{Struct, decode};
-use pintle_soak::media_type::{JSON, PROTOBUF};
-use std::sync::{Arc, LazyLock};
+use crate::manifests::{MANAGED_BY, PROGRAM, STAMP, manifest, set};
+use clap::ValueEnum;
+use pintle_meta::{ObjectMut, Value};
+use std::sync::LazyLock;
 
 /// Prefix of the namespaces that this program creates.
 pub(crate) const NAMESPACE: &str = "load-";
-/// Label of everything that this program creates. It deletes nothing that lacks the label.
-pub(crate) const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
-pub(crate) const PROGRAM: &str = "pintle-load";
-/// Annotation with the time stamp.
-pub(crate) const STAMP: &str = "pintle-load/sent";
 
 /// The container of each Pod, without its variables.
 static CONTAINER: LazyLock<Value> = LazyLock::new(|| {
@@ -29,6 +17,16 @@ static CONTAINER: LazyLock<Value> = LazyLock::new(|| {
             "readinessProbe": {"httpGet": {"path": "/ready", "port": 8080}}}"#,
     )
 });
+
+/// Kind of objects
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Kind {
+    /// ConfigMaps
+    #[default]
+    Configmap,
+    /// Pods, about 4 KB including defaults
+    Pod,
+}
 
 /// Object with its location.
 #[derive(Clone, Debug)]
@@ -50,52 +48,6 @@ impl Kind {
             Kind::Pod => "pods",
         }
     }
-}
-
-impl Encoding {
-    pub(crate) fn media_type(self) -> &'static str {
-        match self {
-            Encoding::Json => JSON,
-            Encoding::Protobuf => PROTOBUF,
-        }
-    }
-
-    /// Encodes a document.
-    ///
-    /// # Errors
-    /// If its kind is unknown.
-    pub(crate) fn encode(self, document: &Value) -> Result<Bytes, Failure> {
-        if self == Encoding::Json {
-            return Ok(Bytes::from(to_json(document)));
-        }
-
-        let schema = schema(document.api_version(), document.kind())?;
-        let invalid = |error: &dyn std::error::Error| Failure::Server(error.to_string());
-        let canonical = decode::value(document.clone(), &schema).map_err(|error| invalid(&error))?;
-        protobuf::encode_with_envelope(&schema, &canonical.value).map_err(|error| invalid(&error))
-    }
-
-    /// Decodes a response.
-    ///
-    /// # Errors
-    /// If it is malformed.
-    pub(crate) fn decode(self, bytes: &[u8]) -> Result<Value, Failure> {
-        let invalid =
-            |error: &dyn std::error::Error| Failure::Server(format!("can't decode a response: {error}"));
-        if self == Encoding::Json {
-            return parse(bytes).map_err(|error| invalid(&error));
-        }
-
-        let envelope = Envelope::read(bytes).map_err(|error| invalid(&error))?;
-        let schema = schema(&envelope.api_version, &envelope.kind)?;
-        envelope.document(&schema).map_err(|error| invalid(&error))
-    }
-}
-
-fn schema(api_version: &str, kind: &str) -> Result<Arc<Struct>, Failure> {
-    let found =
-        GroupVersion::parse(api_version).ok().and_then(|version| catalog().kind(&version.with_kind(kind)));
-    found.cloned().ok_or_else(|| Failure::Server(format!("unknown kind {kind} in {api_version}")))
 }
 
 impl TestObject {
@@ -207,6 +159,8 @@ pub(crate) fn lease(namespace: &str, name: &str, micros: u64, resource_version: 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::encoding::Encoding;
+    use pintle_meta::Object;
 
     #[test]
     fn encoded_documents_can_be_decoded() {

@@ -1,16 +1,67 @@
-//! Results as a table and as JSON.
+//! Results as a table and as JSON, and the flags that say where they go.
 
+use crate::failure::Failure;
 use crate::machine::Machine;
 use crate::measure::{Measured, Sample};
+use crate::plot;
+use clap::Args;
 use pintle_meta::value::to_pretty_json;
 use pintle_meta::{Map, Value};
+use std::collections::BTreeMap;
 use std::fmt::Write;
+use std::fs;
+use std::path::{Path, PathBuf};
 
 /// Reported percentiles.
 const PARTS: [(&str, f64); 5] = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999), ("max", 1.0)];
 
+/// Output of results
+#[derive(Args, Clone, Debug, Default, PartialEq)]
+pub(crate) struct OutputArgs {
+    /// IDs of processes whose CPU time and memory are measured
+    #[arg(long = "pid", global = true, value_name = "PID", value_delimiter = ',')]
+    pub(crate) pids: Vec<u32>,
+    /// Write all results to a JSON file
+    #[arg(long, global = true, value_name = "FILE")]
+    pub(crate) json_file: Option<PathBuf>,
+    /// Write plots of latency, memory and CPU usage to an HTML file
+    #[arg(long, global = true, value_name = "FILE.html")]
+    pub(crate) plot: Option<PathBuf>,
+    /// Exit successfully even if requests have failed
+    #[arg(long, global = true)]
+    pub(crate) allow_errors: bool,
+}
+
+pub(crate) fn write_report(measured: &Measured, machine: &Machine, to: &OutputArgs) -> Result<(), Failure> {
+    let table = table(measured, machine);
+    print!("{table}");
+
+    if let Some(path) = &to.json_file {
+        write(path, &json(measured, machine))?;
+    }
+    if let Some(path) = &to.plot {
+        write(path, plot::page(measured, &table).as_bytes())?;
+    }
+
+    check_failures(&measured.failures, to)
+}
+
+pub(crate) fn check_failures(failures: &BTreeMap<String, u64>, to: &OutputArgs) -> Result<(), Failure> {
+    let failed: u64 = failures.values().sum();
+    if failed > 0 && !to.allow_errors {
+        return Err(Failure::Wrong(format!(
+            "{failed} failures, see above\nhelp: use --allow-errors to ignore them"
+        )));
+    }
+    Ok(())
+}
+
+pub(crate) fn write(path: &Path, bytes: &[u8]) -> Result<(), Failure> {
+    fs::write(path, bytes).map_err(|error| Failure::File { path: path.to_owned(), why: error.to_string() })
+}
+
 /// Results as a table.
-pub(crate) fn table(measured: &Measured, machine: &Machine) -> String {
+fn table(measured: &Measured, machine: &Machine) -> String {
     let mut rows = vec![
         (measured.what.to_owned(), format!("{} in {:.1} s", measured.count(), measured.seconds)),
         (
@@ -52,7 +103,7 @@ pub(crate) fn table(measured: &Measured, machine: &Machine) -> String {
 }
 
 /// Results as JSON.
-pub(crate) fn json(measured: &Measured, machine: &Machine) -> Vec<u8> {
+fn json(measured: &Measured, machine: &Machine) -> Vec<u8> {
     let latency = PARTS.iter().map(|(name, part)| ((*name).into(), Value::Float(measured.latency(*part))));
     let failures = measured.failures.iter().map(|(words, count)| (words.as_str().into(), int(*count)));
     let facts = measured.facts.iter().map(|(name, value)| ((*name).into(), value.as_str().into()));

@@ -1,14 +1,16 @@
 //! Concurrent clients that each send one request after the other.
 
-use crate::args::{Encoding, Requests};
-use crate::client::Client;
+use crate::args::{at_least_one, positive};
+use crate::client::{Client, Pool};
+use crate::encoding::Encoding;
 use crate::failure::Failure;
 use crate::frames::Stamp;
+use crate::manifests::STAMP;
 use crate::measure::{Measured, Meter, measure};
 use crate::namespaces::make_namespaces;
-use crate::objects::{self, STAMP, TestObject};
-use crate::pool::Pool;
+use crate::objects::{self, Kind, TestObject};
 use crate::progress::bar;
+use clap::Args;
 use futures_util::future::try_join_all;
 use indicatif::ProgressBar;
 use pintle_meta::Object;
@@ -18,6 +20,34 @@ use pintle_transport::ApiEndpoint;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
+
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Requests {
+    /// Kind of objects
+    #[arg(long, value_enum, default_value_t)]
+    pub(crate) kind: Kind,
+    /// Padding of each object, in bytes
+    #[arg(long, default_value_t = 700)]
+    pub(crate) size: usize,
+    /// Number of concurrent clients
+    #[arg(long, default_value_t = 64, value_parser = at_least_one())]
+    pub(crate) clients: usize,
+    /// Number of connections that the clients share
+    #[arg(long, default_value_t = 4, value_parser = at_least_one())]
+    pub(crate) connections: usize,
+    /// Number of requests, instead of --seconds
+    #[arg(long)]
+    pub(crate) count: Option<u64>,
+    /// Duration of the test
+    #[arg(long, default_value_t = 10.0, value_parser = positive)]
+    pub(crate) seconds: f64,
+    /// Number of namespaces
+    #[arg(long, default_value_t = 10, value_parser = at_least_one())]
+    pub(crate) namespaces: usize,
+    /// Encoding of requests and responses
+    #[arg(long, value_enum, default_value_t)]
+    pub(crate) encoding: Encoding,
+}
 
 /// Operation that each client repeats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

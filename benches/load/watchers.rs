@@ -1,7 +1,7 @@
 //! Watchers that count the events of each object.
 
-use crate::args::Encoding;
 use crate::client::Client;
+use crate::encoding::Encoding;
 use crate::failure::Failure;
 use crate::frames::{Frames, Stamp};
 use crate::measure::Meter;

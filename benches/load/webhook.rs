@@ -1,6 +1,6 @@
 //! An admission webhook that allows everything.
 
-use crate::args::Encoding::Json;
+use crate::encoding::Encoding::Json;
 use crate::failure::Failure;
 use bytes::Bytes;
 use http::{Request, Response, header};

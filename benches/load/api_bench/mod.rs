@@ -1,12 +1,11 @@
 //! `pintle-load api-bench`: CPU time of an API server per request, with one client, one connection and a Pod of about
 //! 4 KB. It includes TLS, HTTP, all stages of the request and, if the object changes, storage.
 
-mod admission;
 mod rows;
 
-use crate::args::Encoding::Json;
 use crate::client::Client;
 use crate::control_plane::{ControlPlane, Deployment, Program};
+use crate::encoding::Encoding::Json;
 use crate::failure::Failure;
 use crate::progress::bar;
 use clap::Args;
@@ -71,7 +70,7 @@ pub(crate) async fn run(args: &ApiBenchArgs) -> Result<(), Failure> {
     for row in ROWS.iter().filter(is_wanted) {
         row.extensions.create(&mut client).await?;
         measure(row, &mut client, plane.apiserver_pid(), duration).await?;
-        admission::delete_all(&mut client).await?;
+        rows::delete_extensions(&mut client).await?;
     }
     Ok(())
 }

@@ -4,7 +4,7 @@ use super::actor::Actor;
 use super::layout::Layout;
 use super::metadata;
 use super::watch::Target;
-use crate::args::Encoding::Protobuf;
+use crate::encoding::Encoding::Protobuf;
 use crate::failure::Failure;
 use crate::manifests::{self, POD_CONFIG_MAP, status};
 use crate::objects;

@@ -69,7 +69,7 @@ fn field(message: &[u8], wanted: u32) -> Option<&[u8]> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::args::Encoding::Protobuf;
+    use crate::encoding::Encoding::Protobuf;
     use crate::manifests;
     use bytes::Bytes;
     use pintle_meta::ObjectMut;

@@ -4,7 +4,7 @@
 //! a real cluster. All use protobuf. There are no Services, and so no EndpointSlices and no kube-proxy.
 
 mod actor;
-mod arrivals;
+mod args;
 mod churn;
 mod kubelet;
 mod layout;
@@ -14,18 +14,18 @@ mod setup;
 mod watch;
 
 pub(crate) use actor::RETRIED;
+pub(crate) use args::ClusterArgs;
 pub(crate) use kubelet::LEASES;
 
-use crate::args::{Encoding, Kind, at_least_one, positive};
 use crate::client::Client;
 use crate::control_plane::raise_open_files_limit;
+use crate::encoding::Encoding;
 use crate::failure::Failure;
 use crate::fanout;
 use crate::measure::{Measured, measure, used};
+use crate::objects::Kind;
 use crate::progress::{bar, for_each};
 use actor::{Actor, Role};
-use arrivals::Arrivals;
-use clap::Args;
 use kubelet::Kubelet;
 use layout::Layout;
 use objectives::{Recorder, Scope};
@@ -38,7 +38,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval, sleep, sleep_until};
-use watch::{Target, Watch};
+use watch::{Arrivals, Target, Watch};
 
 /// Number of kubelets that start at once.
 const CONCURRENT_STARTS: usize = 16;
@@ -54,46 +54,6 @@ const SCHEDULER_WATCHES: [&str; 3] = [
 ];
 const CONTROLLER_WATCHES: [&str; 4] =
     ["/api/v1/pods", "/api/v1/nodes", "/apis/apps/v1/replicasets", kubelet::LEASES];
-
-#[derive(Args, Clone, Debug)]
-#[command(
-    after_help = "The user must be allowed to impersonate others. The server needs --authorization-mode=Node,RBAC, \
-and no kube-controller-manager, which would evict the Pods.
-
-Storage is first compacted after 10 minutes, and Events expire after an hour. A shorter test shows neither.
-
-Example with the size of Kubernetes' largest supported cluster:
-  pintle-load cluster --nodes 5000 --pod-rate 100 --pid $(pgrep -x pintle)"
-)]
-pub(crate) struct ClusterArgs {
-    /// Number of nodes, each with a connection and five watches
-    #[arg(long, default_value_t = 100, value_parser = at_least_one())]
-    nodes: usize,
-    /// Number of Pods on each node
-    #[arg(long, default_value_t = 30, value_parser = at_least_one())]
-    pods_per_node: usize,
-    /// Number of namespaces in which a node has Pods; its kubelet watches two ConfigMaps in each. At most one for 100
-    /// nodes
-    #[arg(long, default_value_t = 3, value_parser = at_least_one())]
-    namespaces_per_node: usize,
-    /// Number of new Pods per second, each of which replaces an old one; default: one for 50 nodes
-    #[arg(long, value_name = "RATE", value_parser = positive)]
-    pod_rate: Option<f64>,
-    /// Duration of the test, once the cluster is complete
-    #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..))]
-    seconds: u32,
-}
-
-impl ClusterArgs {
-    pub(crate) fn describe(&self) -> String {
-        let ClusterArgs { nodes, pods_per_node, .. } = self;
-        format!("{nodes} nodes with {pods_per_node} Pods each, {} new Pods per second", self.pod_rate())
-    }
-
-    fn pod_rate(&self) -> f64 {
-        self.pod_rate.unwrap_or(self.nodes as f64 / 50.0)
-    }
-}
 
 /// All actors, and what they share.
 struct Cluster {

@@ -1,15 +1,14 @@
 //! Creation and deletion of the objects that a cluster has before the test.
 
-use super::ClusterArgs;
+use super::args::ClusterArgs;
 use super::layout::{Layout, NODES_PER_NAMESPACE};
 use super::metadata;
-use crate::args::Encoding::{Json, Protobuf};
-use crate::client::Client;
+use crate::client::{Client, Pool};
+use crate::encoding::Encoding::{Json, Protobuf};
 use crate::failure::Failure;
 use crate::manifests::status::{self, Container};
 use crate::manifests::{self, POD_CONFIG_MAP, set};
 use crate::namespaces::make_namespaces;
-use crate::pool::Pool;
 use crate::progress::for_each;
 use pintle_transport::ApiEndpoint;
 

@@ -3,19 +3,21 @@
 //!
 //! Upstream: cache.Reflector.watch
 
-use super::actor::Actor;
-use super::arrivals::Arrivals;
+use super::actor::{Actor, Role};
 use super::metadata::{is_expiry, read_list, version_of_event};
 use super::objectives::Scope;
-use crate::args::Encoding::Protobuf;
+use crate::encoding::Encoding::Protobuf;
 use crate::failure::Failure;
 use crate::frames::{Frames, Stamp};
 use crate::retry::retry;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
+use parking_lot::Mutex;
 use rand::random_range;
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 /// Minimum timeouts; the maximum is twice as long.
@@ -153,5 +155,39 @@ impl Watch {
             Target::ConfigMap(_) => CONFIG_MAP_SECONDS,
         };
         random_range(minimum..2 * minimum)
+    }
+}
+
+/// Lets a writer wait until its change has reached the watch of another actor.
+#[derive(Debug, Default)]
+pub(super) struct Arrivals(Mutex<HashMap<u32, Expected>>);
+
+/// The event that is awaited for one Pod.
+#[derive(Debug)]
+struct Expected {
+    stamp: Stamp,
+    watcher: Role,
+    arrived: oneshot::Sender<Instant>,
+}
+
+impl Arrivals {
+    /// Returns the time at which the event arrives. Call it before the write, whose event may precede its response.
+    pub(super) fn expect(&self, watcher: Role, stamp: Stamp) -> oneshot::Receiver<Instant> {
+        let (arrived, arrival) = oneshot::channel();
+        self.0.lock().insert(stamp.object, Expected { stamp, watcher, arrived });
+        arrival
+    }
+
+    fn announce(&self, watcher: &Role, stamp: Stamp) {
+        let mut by_pod = self.0.lock();
+        let is_expected = |expected: &Expected| expected.stamp == stamp && expected.watcher == *watcher;
+        if !by_pod.get(&stamp.object).is_some_and(is_expected) {
+            return;
+        }
+
+        if let Some(expected) = by_pod.remove(&stamp.object) {
+            // A writer that has given up has reported that.
+            let _ = expected.arrived.send(Instant::now());
+        }
     }
 }

@@ -208,14 +208,16 @@ fn file_name(path: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::args::{LoadArgs, Work};
     use clap::Parser;
 
+    #[derive(Parser)]
+    struct Command {
+        #[command(flatten)]
+        args: CompareArgs,
+    }
+
     fn parse(words: &str) -> Result<CompareArgs, clap::Error> {
-        match LoadArgs::try_parse_from(format!("load compare {words}").split(' '))?.work {
-            Work::Compare(args) => Ok(args),
-            other => panic!("{other:?}"),
-        }
+        Ok(Command::try_parse_from(format!("compare {words}").split(' '))?.args)
     }
 
     #[test]

@@ -5,7 +5,7 @@
 //! connection from its caller, and it ends when that closes, so none outlives the load generator.
 
 use super::bare_tls::{client_config, cpu_seconds, handshake, server_config};
-use super::counter::Access;
+use super::rows::Access;
 use crate::args::at_least_one;
 use crate::control_plane::Shape;
 use clap::{Args, ValueEnum};

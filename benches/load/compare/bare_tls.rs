@@ -1,8 +1,8 @@
 //! The physical limit of a fan-out: a thread that only encrypts the bytes of the events, and writes them to the same
 //! number of connections, with one write for each.
 
-use crate::args::Fanout;
 use crate::failure::Failure;
+use crate::fanout::Fanout;
 use pintle_launcher::pki::{self, Credentials};
 use rustix::time::{ClockId, clock_gettime};
 use rustls::crypto::aws_lc_rs::{cipher_suite, default_provider};

@@ -1,6 +1,6 @@
 //! Checks of the machine and the programs for what would make a ratio misleading.
 
-use super::CompareArgs;
+use super::args::CompareArgs;
 use super::rows::Row;
 use crate::control_plane::Program;
 use crate::failure::Failure;

@@ -6,7 +6,6 @@ mod args;
 mod bare_raft;
 mod bare_tls;
 mod baseline;
-mod callgrind;
 mod chart;
 mod counter;
 mod fairness;
@@ -18,10 +17,11 @@ mod worker;
 pub(crate) use args::CompareArgs;
 pub(crate) use bare_raft::BareServer;
 
-use crate::args::LoadArgs;
+use crate::args::EndpointArgs;
 use crate::failure::Failure;
 use crate::machine::Machine;
 use crate::progress::bar;
+use crate::report::{OutputArgs, write};
 use baseline::Baseline;
 use results::{Line, PER_SECOND, Results};
 use rows::{Load, Row};
@@ -32,19 +32,23 @@ use tokio::time::sleep;
 /// Time for a server to return the memory of its start, or of the last row.
 const MEMORY_SETTLE: Duration = Duration::from_secs(10);
 
-pub(crate) async fn run(args: &CompareArgs, global: &LoadArgs) -> Result<(), Failure> {
-    reject_flags_of_other_commands(global)?;
+pub(crate) async fn run(
+    args: &CompareArgs,
+    endpoint: &EndpointArgs,
+    report: &OutputArgs,
+) -> Result<(), Failure> {
+    reject_flags_of_other_commands(endpoint, report)?;
     args.check_rows()?;
     let baseline = args.baseline.as_deref().map(Baseline::read).transpose()?;
 
-    let results = crate::until_interrupted(compare(args)).await?;
+    let results = compare(args).await?;
 
     print!("{}", results.table());
-    if let Some(path) = &global.report.json_file {
-        crate::write(path, &results.json())?;
+    if let Some(path) = &report.json_file {
+        write(path, &results.json())?;
     }
     if let Some(path) = &args.chart {
-        crate::write(path, chart::svg(&results).as_bytes())?;
+        write(path, chart::svg(&results).as_bytes())?;
     }
 
     match baseline {
@@ -53,8 +57,7 @@ pub(crate) async fn run(args: &CompareArgs, global: &LoadArgs) -> Result<(), Fai
     }
 }
 
-fn reject_flags_of_other_commands(global: &LoadArgs) -> Result<(), Failure> {
-    let LoadArgs { endpoint, report, .. } = global;
+fn reject_flags_of_other_commands(endpoint: &EndpointArgs, report: &OutputArgs) -> Result<(), Failure> {
     if endpoint.is_set() {
         return Err(Failure::Wrong(
             "compare starts its own servers\nhelp: name their programs instead of a kubeconfig or --server"

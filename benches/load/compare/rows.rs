@@ -1,9 +1,8 @@
 //! The rows of the comparison.
 
-use super::CompareArgs;
-use super::counter::Access;
-use crate::args::{By, Encoding, Fanout};
-use crate::fanout;
+use super::args::CompareArgs;
+use crate::encoding::Encoding;
+use crate::fanout::{self, By, Fanout};
 use clap::ValueEnum;
 
 /// Duration of a row with a fixed rate at the scale 1.
@@ -78,6 +77,13 @@ pub(super) enum Operation {
     GetPod,
     List(Encoding),
     ListByLabel,
+}
+
+/// What a batch does to the server.
+#[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
+pub(super) enum Access {
+    Read,
+    Write,
 }
 
 impl Row {

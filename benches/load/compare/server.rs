@@ -1,22 +1,18 @@
 //! A running server of the comparison, and the measurement of a row on it.
 
-use super::CompareArgs;
-use super::args::Contender;
-use super::callgrind;
-use super::counter::{Access, Cost, Counter};
-use super::rows::{self, Operation};
+use super::args::{CompareArgs, Contender};
+use super::counter::{CALLGRIND_WRAPPER, Cost, Counter};
+use super::rows::{self, Access, Operation};
 use super::worker::{Worker, pod_name};
-use crate::args::Encoding::Json;
-use crate::args::Fanout;
-use crate::client::Client;
+use crate::client::{Client, Pool};
 use crate::cluster;
 use crate::control_plane::{ControlPlane, Deployment, Shape};
+use crate::encoding::Encoding::Json;
 use crate::failure::Failure;
-use crate::fanout::Watchers;
+use crate::fanout::{Fanout, Watchers};
 use crate::manifests::{self, manifest};
 use crate::measure::{Measured, Meter, measure, used};
 use crate::namespaces::{create_namespace, request_token};
-use crate::pool::Pool;
 use crate::retry::retry;
 use futures_util::future::try_join_all;
 use pintle_benches::usage;
@@ -83,7 +79,7 @@ impl Server {
             apiserver: contender.apiserver.clone(),
             storage: contender.storage.clone(),
             shape: contender.shape,
-            wrapper: if args.instructions { callgrind::WRAPPER.to_owned() } else { String::new() },
+            wrapper: if args.instructions { CALLGRIND_WRAPPER.to_owned() } else { String::new() },
             flags: vec![
                 "--audit-policy-file=audit-policy.yaml".to_owned(),
                 "--audit-log-path=$name.audit.log".to_owned(),

@@ -1,9 +1,9 @@
 //! One client of a row, which sends one request after the other.
 
 use super::rows::Operation;
-use crate::args::Encoding::{Json, Protobuf};
-use crate::call::apply;
 use crate::client::Client;
+use crate::encoding::Encoding::{Json, Protobuf};
+use crate::encoding::apply;
 use crate::failure::Failure;
 use crate::manifests::status::{self, Container};
 use crate::measure::Meter;

@@ -3,8 +3,8 @@
 use super::args::Flood;
 use super::fixtures::{FLOOD, Fixtures, PodConfig, create_config_map, pod_path};
 use super::tally::{Outcome, Tally};
-use crate::args::Encoding::Json;
 use crate::client::Client;
+use crate::encoding::Encoding::Json;
 use crate::failure::Failure;
 use bytes::Bytes;
 use http::StatusCode;

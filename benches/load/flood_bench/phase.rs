@@ -3,8 +3,9 @@
 
 use super::args::{Flood, FloodArgs};
 use super::fixtures::Fixtures;
+use super::flooder;
 use super::tally::{Counts, Tally};
-use super::{flooder, victim};
+use super::victim::{self, Running};
 use crate::client::Client;
 use crate::failure::Failure;
 use crate::progress::bar;
@@ -13,7 +14,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{oneshot, watch};
-use tokio::time::{Instant, Interval, sleep};
+use tokio::time::{Instant, sleep};
 
 /// Nice value of the flood's thread. A real flood comes from another machine.
 const FLOOD_NICE: i32 = 10;
@@ -35,22 +36,6 @@ pub(super) struct Measurements {
     pub(super) peak_memory: u64,
     /// Resident memory of the API server after the pause, in bytes.
     pub(super) final_memory: u64,
-}
-
-/// Signal that lasts until the end of the phase.
-#[derive(Clone)]
-pub(super) struct Running(watch::Receiver<()>);
-
-impl Running {
-    /// Waits for the next tick. Returns false when the phase is over.
-    pub(super) async fn next(&self, ticks: &mut Interval) -> bool {
-        ticks.tick().await;
-        self.0.has_changed().is_ok()
-    }
-
-    async fn ended(mut self) {
-        while self.0.changed().await.is_ok() {}
-    }
 }
 
 /// Runs the victim beside a flood, from its first request on, and then lets the server settle.

@@ -4,10 +4,9 @@
 //! sending it.
 
 use super::fixtures::{LEASE, VICTIM, pod_path};
-use super::phase::Running;
 use super::tally::{Outcome, Tally};
-use crate::args::Encoding::Json;
 use crate::client::Client;
+use crate::encoding::Encoding::Json;
 use crate::failure::Failure;
 use http::StatusCode;
 use pintle_meta::Object;
@@ -15,6 +14,7 @@ use pintle_soak::Call;
 use pintle_soak::media_type::JSON;
 use pintle_transport::ApiEndpoint;
 use std::time::Duration;
+use tokio::sync::watch;
 use tokio::time::{Interval, MissedTickBehavior, interval, sleep};
 
 /// Interval of renewals, and that of gets.
@@ -23,6 +23,22 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(200);
 /// Update of the Lease. It has a new holder, because servers don't store an update that changes nothing.
 const RENEWAL: &str = r#"{"metadata":{"name":"leader","resourceVersion":"$version"},
             "spec":{"holderIdentity":"after-$version"}}"#;
+
+/// Signal that lasts until the end of the phase.
+#[derive(Clone)]
+pub(super) struct Running(pub(super) watch::Receiver<()>);
+
+impl Running {
+    /// Waits for the next tick. Returns false when the phase is over.
+    async fn next(&self, ticks: &mut Interval) -> bool {
+        ticks.tick().await;
+        self.0.has_changed().is_ok()
+    }
+
+    pub(super) async fn ended(mut self) {
+        while self.0.changed().await.is_ok() {}
+    }
+}
 
 /// Renews the Lease with updates, as leader election does.
 pub(super) async fn renew_lease(

@@ -4,13 +4,17 @@
 
 pub(crate) mod status;
 
-use crate::objects::{MANAGED_BY, PROGRAM};
 use pintle_meta::time::MicroTime;
 use pintle_meta::value::parse;
 use pintle_meta::{ObjectMut, Value};
 use rand::distr::{Alphanumeric, SampleString};
 use std::sync::LazyLock;
 
+/// Label of everything that this program creates. It deletes nothing that lacks the label.
+pub(crate) const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
+pub(crate) const PROGRAM: &str = "pintle-load";
+/// Annotation with the time stamp.
+pub(crate) const STAMP: &str = "pintle-load/sent";
 /// Name of the ConfigMap that Pods mount.
 pub(crate) const POD_CONFIG_MAP: &str = "web";
 /// Number of container images in the status of a Node.

@@ -3,8 +3,7 @@
 //! The patches are format strings, because one is built for each measured request, and `benches/instructions.txt` has
 //! the cost of exactly these bytes.
 
-use super::EPOCH;
-use crate::objects::STAMP;
+use super::{EPOCH, STAMP};
 use pintle_meta::Value;
 use pintle_meta::time::Time;
 

@@ -9,11 +9,12 @@ mod sampler;
 
 pub(crate) use args::SoakArgs;
 
-use crate::args::{LoadArgs, OutputArgs};
+use crate::args::EndpointArgs;
 use crate::control_plane::{ControlPlane, Deployment, Program};
 use crate::failure::Failure;
 use crate::measure::Meter;
 use crate::progress::bar;
+use crate::report::{OutputArgs, check_failures, write};
 use crate::webhook::Webhook;
 use pintle_soak::{Options, Report, Workload};
 use pintle_transport::ApiEndpoint;
@@ -64,23 +65,31 @@ struct Soak<'a> {
 /// Ctrl-C and SIGTERM, which no longer end the process.
 struct Signals([Signal; 2]);
 
-pub(crate) async fn run(args: &SoakArgs, global: &LoadArgs) -> Result<ExitCode, Failure> {
+pub(crate) async fn run(
+    args: &SoakArgs,
+    endpoint: &EndpointArgs,
+    report: &OutputArgs,
+) -> Result<ExitCode, Failure> {
     match &args.pintle {
-        Some(program) => run_on_own_server(program, args, global).await,
-        None => run_on_cluster(args, global).await,
+        Some(program) => run_on_own_server(program, args, endpoint, report).await,
+        None => run_on_cluster(args, endpoint, report).await,
     }
 }
 
-async fn run_on_cluster(args: &SoakArgs, global: &LoadArgs) -> Result<ExitCode, Failure> {
+async fn run_on_cluster(
+    args: &SoakArgs,
+    endpoint: &EndpointArgs,
+    report: &OutputArgs,
+) -> Result<ExitCode, Failure> {
     let target = Target {
-        endpoint: crate::endpoint(global).await?,
-        pids: global.report.pids.clone(),
+        endpoint: crate::args::endpoint(endpoint).await?,
+        pids: report.pids.clone(),
         data_dir: args.data_dir.clone(),
         webhook_address: args.webhook_address,
     };
     let mut soak = Soak::new(args, target).await?;
     let mut signals = Signals::listen()?;
-    let outcome = soak.run(&mut signals, &global.report).await;
+    let outcome = soak.run(&mut signals, report).await;
 
     let cleaned = tokio::select! {
         cleaned = soak.workload.clean() => cleaned.map_err(|error| error.to_string()),
@@ -95,8 +104,12 @@ async fn run_on_cluster(args: &SoakArgs, global: &LoadArgs) -> Result<ExitCode, 
 }
 
 /// Its objects end with its temporary directory.
-async fn run_on_own_server(program: &Path, args: &SoakArgs, global: &LoadArgs) -> Result<ExitCode, Failure> {
-    let LoadArgs { endpoint, report, .. } = global;
+async fn run_on_own_server(
+    program: &Path,
+    args: &SoakArgs,
+    endpoint: &EndpointArgs,
+    report: &OutputArgs,
+) -> Result<ExitCode, Failure> {
     if endpoint.is_set() || !report.pids.is_empty() {
         return Err(Failure::Wrong(
             "--pintle starts its own server\nhelp: remove --kubeconfig, --context, --server and --pid"
@@ -153,7 +166,7 @@ impl Soak<'_> {
     async fn run(&mut self, signals: &mut Signals, to: &OutputArgs) -> Result<ExitCode, Failure> {
         // A wrong path must not cost the results of hours.
         for path in to.json_file.iter().chain(&to.plot) {
-            crate::write(path, b"")?;
+            write(path, b"")?;
         }
         signals.interrupt(self.workload.start()).await?;
 
@@ -230,13 +243,13 @@ impl Soak<'_> {
 
         print!("{title}\n{table}");
         if let Some(path) = &to.json_file {
-            crate::write(path, &output::json(&title, report, &failures))?;
+            write(path, &output::json(&title, report, &failures))?;
         }
         if let Some(path) = &to.plot {
-            crate::write(path, output::page(&title, &table, report).as_bytes())?;
+            write(path, output::page(&title, &table, report).as_bytes())?;
         }
 
-        crate::check_failures(&failures, to)?;
+        check_failures(&failures, to)?;
         Ok(report.exit_status().into())
     }
 }

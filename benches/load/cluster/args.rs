@@ -1,0 +1,44 @@
+//! Flags of `pintle-load cluster`.
+
+use crate::args::{at_least_one, positive};
+use clap::Args;
+
+#[derive(Args, Clone, Debug)]
+#[command(
+    after_help = "The user must be allowed to impersonate others. The server needs --authorization-mode=Node,RBAC, \
+and no kube-controller-manager, which would evict the Pods.
+
+Storage is first compacted after 10 minutes, and Events expire after an hour. A shorter test shows neither.
+
+Example with the size of Kubernetes' largest supported cluster:
+  pintle-load cluster --nodes 5000 --pod-rate 100 --pid $(pgrep -x pintle)"
+)]
+pub(crate) struct ClusterArgs {
+    /// Number of nodes, each with a connection and five watches
+    #[arg(long, default_value_t = 100, value_parser = at_least_one())]
+    pub(super) nodes: usize,
+    /// Number of Pods on each node
+    #[arg(long, default_value_t = 30, value_parser = at_least_one())]
+    pub(super) pods_per_node: usize,
+    /// Number of namespaces in which a node has Pods; its kubelet watches two ConfigMaps in each. At most one for 100
+    /// nodes
+    #[arg(long, default_value_t = 3, value_parser = at_least_one())]
+    pub(super) namespaces_per_node: usize,
+    /// Number of new Pods per second, each of which replaces an old one; default: one for 50 nodes
+    #[arg(long, value_name = "RATE", value_parser = positive)]
+    pod_rate: Option<f64>,
+    /// Duration of the test, once the cluster is complete
+    #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..))]
+    pub(super) seconds: u32,
+}
+
+impl ClusterArgs {
+    pub(crate) fn describe(&self) -> String {
+        let ClusterArgs { nodes, pods_per_node, .. } = self;
+        format!("{nodes} nodes with {pods_per_node} Pods each, {} new Pods per second", self.pod_rate())
+    }
+
+    pub(super) fn pod_rate(&self) -> f64 {
+        self.pod_rate.unwrap_or(self.nodes as f64 / 50.0)
+    }
+}
