@@ -1,12 +1,13 @@
 //! Benchmark of constant data over many compactions: peak disk usage, bytes written, the memory that stays, and idle
 //! CPU time.
 
+use super::keys::put;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::objects::{self, Object};
 use futures_util::future::try_join_all;
+use pintle_wire::etcdserverpb::CompactionRequest;
 use pintle_wire::etcdserverpb::kv_client::KvClient;
-use pintle_wire::etcdserverpb::{CompactionRequest, PutRequest};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use std::cell::Cell;
@@ -166,14 +167,8 @@ async fn put_all(
     let mut done = 0;
 
     for group in objects.chunks(concurrent) {
-        let puts = group.iter().map(|object| async {
-            let request =
-                PutRequest { key: object.key.clone(), value: object.value.clone(), ..PutRequest::default() };
-            kv.clone().put(request).await
-        });
-        for response in try_join_all(puts).await? {
-            revision = revision.max(response.into_inner().header.map_or(0, |header| header.revision));
-        }
+        let puts = group.iter().map(|object| put(kv.clone(), object.key.clone(), object.value.clone()));
+        revision = try_join_all(puts).await?.into_iter().fold(revision, i64::max);
 
         done += group.len();
         sleep_until(began + time.mul_f64(done as f64 / objects.len() as f64)).await;

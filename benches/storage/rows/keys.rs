@@ -88,6 +88,12 @@ pub(super) async fn fill(kv: &Kv, numbers: std::ops::Range<u64>) -> Result<(), F
     Ok(())
 }
 
+/// Writes one object, and returns the revision of the write.
+pub(super) async fn put(mut kv: Kv, key: Bytes, value: Bytes) -> Result<i64, Failure> {
+    let response = kv.put(PutRequest { key, value, ..PutRequest::default() }).await?;
+    Ok(response.into_inner().header.map_or(0, |header| header.revision))
+}
+
 impl Client for Worker {
     async fn call(&mut self) -> Result<(), Failure> {
         match self.operation {

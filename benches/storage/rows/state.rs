@@ -1,19 +1,18 @@
 //! Benchmark of many objects: memory and disk usage after they were created and updated, and the duration of restarts.
 
-use super::keys::{FILL_OPS, fill};
+use super::keys::{FILL_OPS, fill, put};
 use crate::cluster::{Cluster, Kind, Programs};
 use crate::content::{key, value};
 use crate::failure::Failure;
+use futures_util::future::try_join_all;
+use futures_util::{StreamExt, stream};
 use pintle_benches::usage::Memory;
 use pintle_launcher::Signal;
+use pintle_wire::etcdserverpb::CompactionRequest;
 use pintle_wire::etcdserverpb::kv_client::KvClient;
-use pintle_wire::etcdserverpb::{CompactionRequest, PutRequest};
 use rand::Rng;
 use std::path::Path;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tonic::transport::Channel;
 
@@ -104,57 +103,36 @@ async fn phase(
 async fn fill_all(cluster: &Cluster, objects: u64) -> Result<(), Failure> {
     let channels = cluster.connect(CREATING_CLIENTS as usize).await?;
     let part = objects.div_ceil(CREATING_CLIENTS).next_multiple_of(FILL_OPS);
-    let mut filling = JoinSet::new();
-    for (channel, number) in channels.into_iter().zip(0..) {
+
+    let fill_part = async |(channel, number): (Channel, u64)| {
         let numbers = (number * part).min(objects)..((number + 1) * part).min(objects);
-        filling.spawn(async move { fill(&KvClient::new(channel), numbers).await });
-    }
-    join(filling).await
+        fill(&KvClient::new(channel), numbers).await
+    };
+    try_join_all(channels.into_iter().zip(0..).map(fill_part)).await.map(drop)
 }
 
 async fn write_again(cluster: &Cluster, volume: Volume) -> Result<(), Failure> {
     let channels = cluster.connect(4).await?;
-    let progress = Arc::new(Progress { left: AtomicU64::new(volume.churn), revision: AtomicI64::new(0) });
-    let mut compact_to = 0;
+    let updates_until = |part: u64| volume.churn * part / volume.compactions;
+    let update = async |number: u64| {
+        let channel = channels[number as usize % channels.len()].clone();
+        let key = key(rand::rng().random_range(0..volume.objects));
+        put(KvClient::new(channel), key, value()).await
+    };
 
-    for part in 1..=volume.compactions {
-        let stop_at = volume.churn - volume.churn * part / volume.compactions;
-        let mut writing = JoinSet::new();
-        for channel in channels.iter().cycle().take(UPDATING_CLIENTS) {
-            writing.spawn(write(channel.clone(), Arc::clone(&progress), stop_at, volume.objects));
+    let mut revision = 0;
+    for part in 0..volume.compactions {
+        let compaction = CompactionRequest { revision, physical: false };
+
+        let numbers = stream::iter(updates_until(part)..updates_until(part + 1));
+        let mut updates = numbers.map(&update).buffer_unordered(UPDATING_CLIENTS);
+        while let Some(written) = updates.next().await {
+            revision = revision.max(written?);
         }
-        join(writing).await?;
 
-        if compact_to > 0 {
-            let request = CompactionRequest { revision: compact_to, physical: false };
-            KvClient::new(channels[0].clone()).compact(request).await?;
+        if compaction.revision > 0 {
+            KvClient::new(channels[0].clone()).compact(compaction).await?;
         }
-        compact_to = progress.revision.load(Ordering::Relaxed);
-    }
-    Ok(())
-}
-
-struct Progress {
-    left: AtomicU64,
-    revision: AtomicI64,
-}
-
-async fn write(channel: Channel, progress: Arc<Progress>, stop_at: u64, objects: u64) -> Result<(), Failure> {
-    let mut kv = KvClient::new(channel);
-    let next = |left: u64| if left > stop_at { Some(left - 1) } else { None };
-
-    while progress.left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok() {
-        let key = key(rand::rng().random_range(0..objects));
-        let response = kv.put(PutRequest { key, value: value(), ..PutRequest::default() }).await?;
-        let revision = response.into_inner().header.map_or(0, |header| header.revision);
-        progress.revision.fetch_max(revision, Ordering::Relaxed);
-    }
-    Ok(())
-}
-
-async fn join(mut tasks: JoinSet<Result<(), Failure>>) -> Result<(), Failure> {
-    while let Some(done) = tasks.join_next().await {
-        done.map_err(std::io::Error::other)??;
     }
     Ok(())
 }
