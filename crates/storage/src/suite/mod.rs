@@ -5,12 +5,10 @@
 //! tests of them with a macro, as `tests/memory.rs` of this crate does. Cases fail by panicking.
 
 mod cases;
-mod ports;
 mod steps;
 mod test_watch;
 
 pub use cases::{CASES, Case};
-pub use ports::free_ports;
 
 use crate::Storage;
 use std::pin::Pin;

@@ -1,7 +1,7 @@
 //! One write as people read it: what it did, its field managers, and its diff.
 
-use super::objects::{Location, Unreadable};
 use super::HistoryRequest;
+use super::objects::{Location, Unreadable};
 use crate::request::route::diff;
 use pintle_archive::Record;
 use pintle_context::changed_parts;
