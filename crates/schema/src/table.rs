@@ -318,7 +318,7 @@ mod tests {
         );
         let object = object.unwrap();
 
-        for (ty, path, expected) in [
+        for (column_type, path, expected) in [
             ("integer", ".i", Value::Int(3)),
             ("integer", ".f", Value::Int(2)),
             ("integer", ".s", Value::Null),
@@ -333,8 +333,8 @@ mod tests {
             ("date", ".s", "<invalid>".into()),
             ("date", ".i", Value::Null),
         ] {
-            let source = column(ty, Cell::JsonPath(crate::JsonPath::parse(path).unwrap()));
-            assert_eq!(cell_value(&source, &ty(), &object, 90, &mut 1_000), expected, "{ty} {path}");
+            let source = column(column_type, Cell::JsonPath(crate::JsonPath::parse(path).unwrap()));
+            assert_eq!(cell_value(&source, &ty(), &object, 90, &mut 1_000), expected, "{column_type} {path}");
         }
     }
 

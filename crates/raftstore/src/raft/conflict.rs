@@ -74,8 +74,6 @@ mod tests {
     use super::*;
     use crate::files::MemoryFiles;
     use crate::log::{self, Options};
-    use crate::raft::codec::encode_log_id;
-    use crate::raft::state_machine::log_id;
     use bytes::Bytes;
     use openraft::EntryPayload;
     use std::sync::Arc;
@@ -146,7 +144,7 @@ mod tests {
         let mut log = Log::open(Arc::new(MemoryFiles::new()), Options::default()).unwrap();
         assert_eq!(required_index(&log).unwrap(), None, "a new log needs no state");
 
-        let entry = |index| Entry { index, payload: Bytes::from_static(b"entry") };
+        let entry = |index| log::Entry { index, payload: Bytes::from_static(b"entry") };
         log.append((0..10).map(entry).collect(), Box::new(|_| ()));
         log.save_committed(id(9));
         assert_eq!(required_index(&log).unwrap(), None, "all entries are in the log");

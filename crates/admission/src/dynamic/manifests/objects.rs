@@ -221,7 +221,7 @@ const SEPARATOR: &[u8] = b"---";
 /// kube-apiserver: a file that is cut off after its header must not remove its manifests.
 ///
 /// Upstream: manifest.splitYAMLDocuments
-fn read_documents(text: &[u8]) -> Result<Vec<Value>, InvalidManifest> {
+pub(super) fn read_documents(text: &[u8]) -> Result<Vec<Value>, InvalidManifest> {
     let documents = split(text)?.into_iter().map(<[u8]>::trim_ascii);
     documents.filter(|document| !document.is_empty()).map(parse_strictly).collect()
 }

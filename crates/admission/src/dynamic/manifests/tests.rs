@@ -115,13 +115,13 @@ fn documents_are_split_and_parsed_as_in_kube_apiserver() {
         ("{}\n{}", "one JSON object"),
         (r#"{"a": 1, "a": 2}"#, "already set"),
     ] {
-        let error = documents::read(text.as_bytes()).unwrap_err().to_string();
+        let error = objects::read_documents(text.as_bytes()).unwrap_err().to_string();
         assert!(error.contains(problem), "{text}: {error}");
     }
 
-    assert!(documents::read(b" \n\n").unwrap().is_empty());
+    assert!(objects::read_documents(b" \n\n").unwrap().is_empty());
     // YAML has no surrogate pairs.
-    let read = documents::read(br#"{"a": "\ud83d\ude00"}"#).unwrap();
+    let read = objects::read_documents(br#"{"a": "\ud83d\ude00"}"#).unwrap();
     assert_eq!(read[0].text_at(&["a"]), "\u{1f600}");
 }
 
