@@ -86,8 +86,8 @@ impl MemoryFiles {
             let mut content = content.lock();
             let Content { now, durable, unsynced } = &mut *content;
             unsynced.clear();
-            durable.resize(now.len().max(durable.len()), 0);
-            now.resize(durable.len(), 0);
+            resize(durable, now.len().max(durable.len()));
+            resize(now, durable.len());
 
             for (now, durable) in now.chunks_mut(SECTOR).zip(durable.chunks_mut(SECTOR)) {
                 if now != durable && keeps() {
@@ -234,7 +234,7 @@ impl File for MemoryFile {
         // A failed write may have written some of the bytes.
         let bytes = if outcome.is_err() { &bytes[..bytes.len() / 2] } else { bytes };
         if content.now.len() < at + bytes.len() {
-            content.now.resize(at + bytes.len(), 0);
+            resize(&mut content.now, at + bytes.len());
         }
         content.now[at..at + bytes.len()].copy_from_slice(bytes);
 
@@ -254,13 +254,19 @@ impl File for MemoryFile {
         let unsynced = std::mem::take(unsynced);
         outcome?;
 
-        durable.resize(now.len(), 0);
+        resize(durable, now.len());
         for sector in unsynced {
             let bytes = sector * SECTOR..now.len().min((sector + 1) * SECTOR);
             durable[bytes.clone()].copy_from_slice(&now[bytes]);
         }
         Ok(())
     }
+}
+
+/// Cuts `bytes`, or appends zeros. In a debug build, `Vec::resize` would write them one at a time.
+fn resize(bytes: &mut Vec<u8>, length: usize) {
+    bytes.truncate(length);
+    bytes.extend_from_slice(&vec![0; length - bytes.len()]);
 }
 
 #[cfg(test)]
