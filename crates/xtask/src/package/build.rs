@@ -36,6 +36,8 @@ pub(super) fn tools(names: &[&str]) -> Result<PathBuf, Failure> {
 fn cargo_build(packages: &[&str]) -> Command {
     let mut build = cargo(&["build", "--profile", CARGO_PROFILE, "--locked"]);
     build.args(packages.iter().flat_map(|name| ["--package", name]));
+    // `.cargo/config.toml` turns this second source of entropy off, to make the tests faster. Packages keep it.
+    build.env("AWS_LC_SYS_NO_JITTER_ENTROPY", "0");
     build
 }
 
