@@ -94,8 +94,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
             program::run(&mut cargo(&["compare", "target/release/pintle"]))?;
             program::run(&mut cargo(&["api-bench"]))?;
             program::run(&mut cargo(&["flood-bench", "--servers=pintle"]))?;
-            program::run(&mut cargo(&["storage-bench"]))?;
-            program::run(&mut cargo(&["bench", "--workspace", "--bench", "*"]))
+            program::run(&mut cargo(&["storage-bench"]))
         }),
         Run::Fuzzing => stages.run("fuzzing", "see tests/fuzz/README.md", || {
             program::run(Command::new("tests/fuzz/run").arg(&seconds))
