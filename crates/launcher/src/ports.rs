@@ -1,13 +1,18 @@
 //! Free ports of the loopback interface.
 
+use parking_lot::Mutex;
+use std::collections::VecDeque;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::ops::Range;
-use std::sync::atomic::{AtomicU32, Ordering};
 
 /// These ports are below the ephemeral range, from which the system chooses ports for outgoing connections and for
 /// listeners on port 0. So a port remains free until its server binds it.
 const PORTS: Range<u16> = 10_000..32_000;
+/// Number of ports that a process claims at once.
+const BLOCK_PORTS: u16 = 64;
+/// Number of blocks that a process keeps. It gives up the oldest one, so that a long run leaves ports for others.
+const CLAIMS_MAX: usize = 32;
 
 /// Returns different ports of the loopback interface on which nothing listens. A process never gets the same port
 /// twice, unless it requests thousands.
@@ -27,20 +32,63 @@ pub fn free_address() -> io::Result<SocketAddr> {
 }
 
 fn free_port() -> io::Result<u16> {
-    static PORTS_TRIED: AtomicU32 = AtomicU32::new(0);
-    // Processes that run at the same time start at different ports.
-    let first = std::process::id().wrapping_mul(64);
+    static BLOCKS: Mutex<Blocks> = Mutex::new(Blocks::new());
+    BLOCKS.lock().free_port()
+}
 
-    for _ in PORTS {
-        let offset = first.wrapping_add(PORTS_TRIED.fetch_add(1, Ordering::Relaxed)) % PORTS.len() as u32;
-        let port = PORTS.start + offset as u16;
-        match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
-            Ok(_) => return Ok(port),
-            Err(error) if error.kind() == io::ErrorKind::AddrInUse => {}
-            Err(error) => return Err(error),
-        }
+/// The blocks of ports that belong to one process.
+///
+/// A port is unused until its server starts, and again while that server restarts. So that no other process takes it
+/// then, each process claims a whole block, by listening on the first port of the block.
+struct Blocks {
+    claims: VecDeque<TcpListener>,
+    /// Number of blocks that this process has tried to claim.
+    tried: u32,
+    /// The remaining ports of the newest block.
+    unused: Range<u16>,
+}
+
+impl Blocks {
+    const fn new() -> Blocks {
+        Blocks { claims: VecDeque::new(), tried: 0, unused: 0..0 }
     }
-    Err(io::Error::new(io::ErrorKind::AddrNotAvailable, "no port between 10000 and 31999 is free"))
+
+    fn free_port(&mut self) -> io::Result<u16> {
+        for _ in PORTS {
+            match self.unused.next() {
+                Some(port) if listen(port)?.is_some() => return Ok(port),
+                Some(_in_use) => {}
+                None => self.try_next_block()?,
+            }
+        }
+        Err(io::Error::new(io::ErrorKind::AddrNotAvailable, "no port between 10000 and 31999 is free"))
+    }
+
+    fn try_next_block(&mut self) -> io::Result<()> {
+        // Each process begins at another block, so that it rarely gets the ports of one that has just ended.
+        let blocks = PORTS.len() as u32 / u32::from(BLOCK_PORTS);
+        let block = std::process::id().wrapping_add(self.tried) % blocks;
+        self.tried = self.tried.wrapping_add(1);
+
+        let first = PORTS.start + block as u16 * BLOCK_PORTS;
+        let Some(claim) = listen(first)? else { return Ok(()) };
+        self.unused = first + 1..first + BLOCK_PORTS;
+
+        self.claims.push_back(claim);
+        if self.claims.len() > CLAIMS_MAX {
+            self.claims.pop_front();
+        }
+        Ok(())
+    }
+}
+
+/// Returns `None` if the port is in use.
+fn listen(port: u16) -> io::Result<Option<TcpListener>> {
+    match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
+        Ok(listener) => Ok(Some(listener)),
+        Err(error) if error.kind() == io::ErrorKind::AddrInUse => Ok(None),
+        Err(error) => Err(error),
+    }
 }
 
 #[cfg(test)]
@@ -55,5 +103,18 @@ mod tests {
         let more = free_ports(20).unwrap();
         let different: HashSet<_> = first.iter().chain(&more).collect();
         assert_eq!(different.len(), 23);
+    }
+
+    #[test]
+    fn processes_that_begin_at_the_same_block_get_different_ports() {
+        let mut processes = [Blocks::new(), Blocks::new()];
+
+        let mut ports = HashSet::new();
+        for _ in 0..2 * BLOCK_PORTS {
+            for process in &mut processes {
+                let port = process.free_port().unwrap();
+                assert!(ports.insert(port), "{port} was returned twice");
+            }
+        }
     }
 }
