@@ -8,6 +8,10 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+/// Number of tests that each program runs at once. Most of them wait for servers and timers, but many more would starve
+/// each other until elections time out.
+const TESTS_AT_ONCE: &str = "6";
+
 /// One test program: the unit tests of a crate, or one of its integration tests.
 #[derive(Debug)]
 pub(super) struct TestProgram {
@@ -78,6 +82,7 @@ impl TestProgram {
         let mut command = self.command();
         // The test harness of a stable Rust reports the time of each test only with this variable.
         command.env("RUSTC_BOOTSTRAP", "1").args(["-Zunstable-options", "--report-time"]);
+        command.args(["--test-threads", TESTS_AT_ONCE]);
         run_with_log(&self.source, command.args(arguments))
     }
 
@@ -107,7 +112,8 @@ impl Finished {
     pub(super) fn print(&self) {
         println!("Ran {}", self.name);
         for line in self.output.lines() {
-            if !self.has_passed || line.starts_with("test result:") || line.contains("SKIPPED") {
+            let is_result = line.starts_with("test result:") && !line.contains(" 0 passed;");
+            if !self.has_passed || is_result || line.contains("SKIPPED") {
                 println!("{line}");
             }
         }

@@ -12,9 +12,12 @@ use crate::failure::Failure;
 const SECOND_TIER: [(&str, &[&str]); 4] = [
     ("crates/catalog/tests/growth/main.rs", &[]),
     ("crates/storage/tests/main.rs", &["etcd::"]),
-    ("tests/clients/main.rs", &["called_servers::", "charts::", "languages::"]),
+    ("tests/clients/main.rs", &["charts::", "languages::"]),
     ("tests/operations/main.rs", &["deployment::", "etcdctl::", "helm::", "monitoring::", "peers::"]),
 ];
+
+/// Modules below those of [`SECOND_TIER`] that stay in the first tier, because no other test covers their features.
+const FIRST_TIER: [&str; 3] = ["deployment::notifications::", "etcd::tls::", "etcdctl::certificates::"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Tier {
@@ -47,13 +50,15 @@ impl Tier {
 
     fn select(self, mut names: Vec<String>, second_tier: &[&str]) -> Result<Vec<String>, Failure> {
         for prefix in second_tier {
-            if !names.iter().any(|name| name.starts_with(prefix)) {
+            // Other systems lack some of the modules.
+            if cfg!(target_os = "linux") && !names.iter().any(|name| name.starts_with(prefix)) {
                 return Err(outdated(prefix));
             }
         }
 
         names.retain(|name| {
-            let is_second = second_tier.iter().any(|prefix| name.starts_with(prefix));
+            let is_in = |prefixes: &[&str]| prefixes.iter().any(|prefix| name.starts_with(prefix));
+            let is_second = is_in(second_tier) && !is_in(&FIRST_TIER);
             is_second == (self == Tier::Second)
         });
         Ok(names)
@@ -85,12 +90,17 @@ mod tests {
 
     #[test]
     fn each_test_is_in_exactly_one_tier() {
-        let names = || ["etcd::puts", "memory::puts", "peers::etcd::puts"].map(String::from).to_vec();
+        let all = ["etcd::puts", "etcd::tls::files", "memory::puts", "peers::etcd::puts"];
+        let select = |tier: Tier| tier.select(all.map(String::from).to_vec(), &["etcd::"]).unwrap();
 
-        assert_eq!(Tier::First.select(names(), &["etcd::"]).unwrap(), ["memory::puts", "peers::etcd::puts"]);
-        assert_eq!(Tier::Second.select(names(), &["etcd::"]).unwrap(), ["etcd::puts"]);
+        assert_eq!(select(Tier::First), all[1..]);
+        assert_eq!(select(Tier::Second), ["etcd::puts"]);
+    }
 
-        let error = Tier::First.select(names(), &["renamed::"]).unwrap_err().to_string();
-        assert!(error.starts_with("no test matches \"renamed::\""), "{error}");
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn module_without_tests_is_reported() {
+        let error = Tier::First.select(vec!["etcd::puts".to_owned()], &["renamed::"]).unwrap_err();
+        assert!(error.to_string().starts_with("no test matches \"renamed::\""), "{error}");
     }
 }
