@@ -42,21 +42,35 @@ async fn correct_server_has_no_violation_and_nothing_is_left() {
 async fn pods_and_custom_resources_are_checked_on_request_and_removed() {
     let server = start_server();
     let directory = Directory::new();
-    let flags =
-        "--duration=1s --scenarios=pods,custom-resources --objects=20 --large-objects --watch-history=20s";
-    let mut command = verify(&directory, flags);
-    command.arg("--kubeconfig").arg(server.kubeconfig());
+    let flags = "--scenarios=pods,custom-resources --objects=20 --large-objects --watch-history=20s";
 
-    let ended = program::run(command, "", RUN_MAX).await;
+    // Every run must pass. A slow machine may get nothing of some kind done in a short one, so the next run is longer.
+    let mut report = String::new();
+    for seconds in [1, 4, 16, 64] {
+        let mut command = verify(&directory, &format!("--duration={seconds}s {flags}"));
+        command.arg("--kubeconfig").arg(server.kubeconfig());
+        let ended = program::run(command, "", RUN_MAX).await;
 
-    assert_eq!(ended.code, Some(0), "{}{}", ended.stdout, ended.stderr);
-    assert!(ended.stderr.contains("the new CRD"), "{}", ended.stderr);
-    for unit in [" events of Pods", " events of custom resources", " objects in protobuf"] {
-        let (before, _) = ended.stdout.split_once(unit).unwrap();
-        let count: usize = before.rsplit([' ', '(']).next().unwrap().parse().unwrap();
-        assert!(count > 0, "{}", ended.stdout);
+        assert_eq!(ended.code, Some(0), "{}{}", ended.stdout, ended.stderr);
+        assert!(ended.stderr.contains("the new CRD"), "{}", ended.stderr);
+        assert_nothing_is_left(&server).await;
+
+        report = ended.stdout;
+        if has_checked_each_kind(&report) {
+            break;
+        }
     }
-    assert_nothing_is_left(&server).await;
+    assert!(has_checked_each_kind(&report), "{report}");
+}
+
+fn has_checked_each_kind(report: &str) -> bool {
+    let units = [" events of Pods", " events of custom resources", " objects in protobuf"];
+
+    units.iter().all(|unit| {
+        let (before, _) = report.split_once(unit).unwrap();
+        let count: usize = before.rsplit([' ', '(']).next().unwrap().parse().unwrap();
+        count > 0
+    })
 }
 
 /// Runs the workload through a proxy until the fault has happened, and ends it with Ctrl-C.
