@@ -22,6 +22,9 @@ const OTHER_FORMATS: &[&str] = &[
     // Aggregated discovery, and reports of `pintle trace`.
     "tools/src/discovery.rs",
     "tools/src/trace/",
+    // The workloads of tests, which read their own custom resources and annotations.
+    "guarantees/",
+    "soak/",
     // These read no Kubernetes objects.
     "cel/",
     "raftstore/",
