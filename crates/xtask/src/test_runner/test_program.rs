@@ -8,10 +8,6 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// Number of tests that each program runs at once. Most of them wait for servers and timers, but many more would starve
-/// each other until elections time out.
-const TESTS_AT_ONCE: &str = "6";
-
 /// One test program: the unit tests of a crate, or one of its integration tests.
 #[derive(Debug)]
 pub(super) struct TestProgram {
@@ -82,7 +78,6 @@ impl TestProgram {
         let mut command = self.command();
         // The test harness of a stable Rust reports the time of each test only with this variable.
         command.env("RUSTC_BOOTSTRAP", "1").args(["-Zunstable-options", "--report-time"]);
-        command.args(["--test-threads", TESTS_AT_ONCE]);
         run_with_log(&self.source, command.args(arguments))
     }
 
