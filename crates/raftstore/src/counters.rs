@@ -19,8 +19,6 @@ pub struct Counters {
     pub read_from_disk: AtomicU64,
     /// Times that apply waited because too many bytes were unwritten.
     pub waits_for_disk: AtomicU64,
-    /// Records removed after compactions.
-    pub removed_records: AtomicU64,
     /// Range requests.
     pub ranges: AtomicU64,
     /// Range requests repeated because compaction removed a record that they needed.

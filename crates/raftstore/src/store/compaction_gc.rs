@@ -12,7 +12,6 @@ use crate::records::Records;
 use bytes::Bytes;
 use parking_lot::{Condvar, Mutex};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -304,7 +303,6 @@ impl Removal {
             self.records = records;
             self.removed.clear();
         }
-        shared.counters.removed_records.fetch_add(removed.len() as u64, Ordering::Relaxed);
         self.removed.extend(removed);
         Ok(next)
     }

@@ -312,8 +312,6 @@ impl Copy<'_> {
 fn remove_uncopied(shared: &Shared, compacted: u64) {
     let mut from = Some(Bytes::new());
     while let Some(key) = from {
-        let mut removed = 0;
-        from = shared.state.write().state.index.compact(compacted, &key, STEP, |_| removed += 1);
-        shared.counters.removed_records.fetch_add(removed, Ordering::Relaxed);
+        from = shared.state.write().state.index.compact(compacted, &key, STEP, |_| ());
     }
 }
