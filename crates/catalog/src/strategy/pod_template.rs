@@ -162,7 +162,7 @@ fn pull_policy(image: &str) -> &'static str {
     if tag(image).is_some_and(|tag| tag == "latest") { "Always" } else { "IfNotPresent" }
 }
 
-/// Tag of an image; `latest` if it has neither tag nor digest, `None` if the reference is invalid.
+/// Tag of an image; `latest` if it has neither tag nor digest, `None` if the image reference is invalid.
 fn tag(image: &str) -> Option<&str> {
     // 64 hexadecimal digits are the ID of an image, which is not a reference.
     if image.len() == 64 && image.bytes().all(|byte| matches!(byte, b'a'..=b'f' | b'0'..=b'9')) {

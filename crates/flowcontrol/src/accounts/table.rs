@@ -313,7 +313,7 @@ impl Counts {
         self.combine(earlier, u64::saturating_sub)
     }
 
-    /// The largest share of `total` that any of the numbers has. So whoever leads in one of them is heavy.
+    /// The largest share of `total` that any of the numbers has. So an account that leads in one of them is heavy.
     fn weight(self, total: Counts) -> f64 {
         let pairs = self.numbers().into_iter().zip(total.numbers());
         pairs.map(|(number, sum)| number as f64 / sum.max(1) as f64).fold(0.0, f64::max)

@@ -107,7 +107,7 @@ async fn with_timeout(lookup: Lookup) -> Outcome {
 /// Key of a token for certain audiences: a message authentication code with a random secret, so that tokens are not
 /// kept in memory, and a client can't choose tokens whose keys collide.
 ///
-/// It must be a hash such as HMAC-SHA256. With the faster tag of a cipher, whoever reads the secret from memory could
+/// It must be a hash such as HMAC-SHA256. With the faster tag of a cipher, an attacker who reads the secret from memory could
 /// forge a token with the key of another user's.
 ///
 /// Upstream: cache.keyFunc

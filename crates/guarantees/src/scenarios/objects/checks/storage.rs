@@ -192,7 +192,8 @@ impl Stored {
 
         for event in &watch.events {
             let event: Value = serde_json::from_slice(&event.line).unwrap_or_default();
-            let (event_type, object) = (&event["type"], &event["object"]);
+            let event_type = &event["type"];
+            let object = &event["object"];
 
             if event_type == "ERROR" && (object["code"] != 410 || object["reason"] != "Expired") {
                 return Err(format!("ended with the error {object}"));
