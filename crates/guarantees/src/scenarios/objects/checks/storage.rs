@@ -5,7 +5,7 @@
 //! list is sorted by key, and only a compaction is a reason for a 410.
 
 use super::{lists, watches};
-use crate::history::{self, Call, Recording, StorageHistory};
+use crate::history::{self, Call, Recording, StorageHistory, WatchEnd};
 use crate::scenarios::objects::kind::{Kind, Scope};
 use crate::scenarios::objects::object::{Object, ends_initial_events, is_own};
 use crate::scenarios::objects::operations::{EventType, List, Watch};
@@ -190,7 +190,7 @@ impl Stored {
         let mut is_initial = call.parameter("sendInitialEvents").is_some();
         let mut names = BTreeSet::new();
 
-        for event in &watch.events {
+        for (index, event) in watch.events.iter().enumerate() {
             let event: Value = serde_json::from_slice(&event.line).unwrap_or_default();
             let event_type = &event["type"];
             let object = &event["object"];
@@ -198,6 +198,11 @@ impl Stored {
             if event_type == "ERROR" && (object["code"] != 410 || object["reason"] != "Expired") {
                 return Err(format!("ended with the error {object}"));
             }
+            let is_the_end = index + 1 == watch.events.len() && watch.end != WatchEnd::Closed;
+            if event_type == "ERROR" && !is_the_end {
+                return Err("did not end after its ERROR event".to_owned());
+            }
+
             is_initial &= !ends_initial_events(object);
             if !is_initial {
                 continue;

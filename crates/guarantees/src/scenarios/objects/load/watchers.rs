@@ -13,7 +13,7 @@ use rand::Rng;
 use serde_json::Value;
 use std::ops::Range;
 use std::time::Duration;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout, timeout_at};
 
 /// `timeoutSeconds` of a watch. kube-apiserver sends a bookmark two seconds earlier.
 const TIMEOUT_SECONDS: Range<u64> = 4..12;
@@ -120,8 +120,15 @@ impl<'a> Watcher<'a> {
                 self.advance(&event, is_due);
                 return true;
             }
-            Ok(Some(error)) if error["object"]["code"] == 410 => self.position = None,
-            Ok(_) => {}
+            Ok(Some(error)) => {
+                // The server must end the watch now. The history records whether it does.
+                let _recorded = timeout_at(stream.deadline, stream.events.next()).await;
+
+                if error["object"]["code"] == 410 {
+                    self.position = None;
+                }
+            }
+            Ok(None) => {}
             Err(_) if Instant::now() < stream.deadline => return false,
             Err(_) => {}
         }

@@ -16,7 +16,7 @@ use super::kind::{Endpoint, Kind};
 use super::object::Object;
 use super::selector::{Requirement, Selector};
 use crate::client::Request;
-use crate::history::{CallId, History, Outcome, Recording};
+use crate::history::{CallId, History, Outcome, Recording, WatchEnd};
 use crate::options::{Options, Scenario};
 use crate::violation::{Guarantee, Violation};
 use serde_json::{Value, json};
@@ -216,6 +216,10 @@ impl Script {
     }
 
     fn stream(&self, request: Request, events: &[Value]) -> &Script {
+        self.stream_until(request, events, WatchEnd::Ended)
+    }
+
+    fn stream_until(&self, request: Request, events: &[Value], end: WatchEnd) -> &Script {
         let call = self.begin(request.with_parameter("watch", "true"));
         self.end(call, Outcome::Response { code: 200, body: Default::default() });
 
@@ -223,6 +227,7 @@ impl Script {
         for event in events {
             self.history.add_event(watch, event.to_string().into());
         }
+        self.history.end_watch(watch, end);
         self
     }
 

@@ -101,6 +101,17 @@ fn only_a_compaction_is_a_reason_for_an_error() {
 }
 
 #[test]
+fn a_watch_ends_after_its_error() {
+    let expired = || json!({"type": "ERROR", "object": {"code": 410, "reason": "Expired"}});
+
+    Script::new().watch(&red(), 2, &[expired(), bookmark(2)]).differs_from_storage("did not end");
+
+    let script = Script::new();
+    script.stream_until(script.watch_from(2), &[expired()], WatchEnd::Closed);
+    script.differs_from_storage("did not end");
+}
+
+#[test]
 fn initial_events_add_up_to_the_stored_state() {
     let added = || event("ADDED", at(1));
     let modified = || event("MODIFIED", at(2));
