@@ -35,7 +35,8 @@ pub(crate) static CREATION_DESCRIPTION: LazyLock<Str> =
 #[derive(Debug)]
 pub struct OpenApiTypes {
     catalog: &'static Catalog,
-    descriptions: Descriptions,
+    /// Read at their first use, because the start of a server needs only the names of the documents.
+    descriptions: LazyLock<Descriptions>,
     kinds: HashMap<Str, Vec<GroupVersionKind>>,
     unions: HashMap<&'static str, Vec<Value>>,
     /// Meanings of the values of enums, by Go type without its package, and value.
@@ -91,7 +92,13 @@ pub fn openapi_types(version: KubernetesVersion) -> OpenApiTypes {
         unions.entry(definition).or_default().push(union(words));
     }
 
-    OpenApiTypes { catalog, descriptions: descriptions(), kinds, unions, enum_values: enum_values() }
+    OpenApiTypes {
+        catalog,
+        descriptions: LazyLock::new(descriptions),
+        kinds,
+        unions,
+        enum_values: enum_values(),
+    }
 }
 
 fn enum_values() -> HashMap<&'static str, HashMap<&'static str, &'static str>> {

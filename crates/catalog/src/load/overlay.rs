@@ -9,19 +9,22 @@
 
 use pintle_meta::value::parse;
 use pintle_meta::{KubernetesVersion, Value};
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 
-/// Facts by `PACKAGE.STRUCT.JSONNAME`. Each one is removed when its field uses it.
+/// A field's name in JSON, its struct and its package. The name comes first, because it decides most comparisons.
+type FieldName<'a> = (&'a str, &'a str, &'a str);
+
+/// Facts about fields. Each one is removed when its field uses it.
 #[derive(Default)]
-pub(super) struct Overlay {
-    defaults: HashMap<String, Value>,
+pub(super) struct Overlay<'a> {
+    defaults: BTreeMap<FieldName<'a>, Value>,
     /// Lists and maps for which empty and missing differ.
-    empties: HashSet<String>,
+    empties: BTreeSet<FieldName<'a>>,
 }
 
-impl Overlay {
+impl<'a> Overlay<'a> {
     /// Parses the facts of all packages, as this release has them.
-    pub(super) fn read(text: &str, release: KubernetesVersion) -> Overlay {
+    pub(super) fn read(text: &'a str, release: KubernetesVersion) -> Overlay<'a> {
         let mut package = "";
         let mut overlay = Overlay::default();
 
@@ -31,12 +34,12 @@ impl Overlay {
             match word {
                 "package" => package = rest,
                 "empty" => {
-                    let is_new = overlay.empties.insert(format!("{package}.{rest}"));
+                    let is_new = overlay.empties.insert(field_name(package, rest));
                     assert!(is_new, "{package}.{rest} stands twice");
                 }
                 field => {
                     let default = parse(rest.as_bytes()).expect("defaults are JSON");
-                    let previous = overlay.defaults.insert(format!("{package}.{field}"), default);
+                    let previous = overlay.defaults.insert(field_name(package, field), default);
                     assert!(previous.is_none(), "{package}.{field} has two defaults");
                 }
             }
@@ -45,13 +48,13 @@ impl Overlay {
     }
 
     /// Removes and returns the implied default of a field.
-    pub(super) fn take(&mut self, package: &str, owner: &str, field: &str) -> Option<Value> {
-        self.defaults.remove(&format!("{package}.{owner}.{field}"))
+    pub(super) fn take(&mut self, package: &'a str, owner: &'a str, field: &'a str) -> Option<Value> {
+        self.defaults.remove(&(field, owner, package))
     }
 
     /// Removes the field from [`Overlay::empties`]; returns whether it was there.
-    pub(super) fn take_empty(&mut self, package: &str, owner: &str, field: &str) -> bool {
-        self.empties.remove(&format!("{package}.{owner}.{field}"))
+    pub(super) fn take_empty(&mut self, package: &'a str, owner: &'a str, field: &'a str) -> bool {
+        self.empties.remove(&(field, owner, package))
     }
 
     /// Panics if a fact is left, because its field does not exist.
@@ -59,4 +62,10 @@ impl Overlay {
         let unused: Vec<_> = self.defaults.keys().chain(&self.empties).collect();
         assert!(unused.is_empty(), "the overlay has unknown fields: {unused:?}");
     }
+}
+
+/// Splits `STRUCT.JSONNAME`.
+fn field_name<'a>(package: &'a str, path: &'a str) -> FieldName<'a> {
+    let (owner, field) = path.split_once('.').expect("a struct and its field");
+    (field, owner, package)
 }

@@ -126,7 +126,12 @@ fn split(text: &str, release: KubernetesVersion) -> Vec<Lines<'_>> {
     struct_lines
 }
 
-fn lay_out(ty: &Struct, lines: &Lines<'_>, structs: &HashMap<Str, Arc<Struct>>, overlay: &mut Overlay) {
+fn lay_out<'a>(
+    ty: &Struct,
+    lines: &Lines<'a>,
+    structs: &HashMap<Str, Arc<Struct>>,
+    overlay: &mut Overlay<'a>,
+) {
     let mut fields = Vec::new();
     let mut inlines = Vec::new();
     for member in &lines.members {
