@@ -75,8 +75,11 @@ pub(super) fn reconcile(existing: &Value, expected: &Value) -> Reconciliation {
         add_entries(&mut object, expected, section);
     }
 
-    let rules = missing(&PolicyRule::of_role(existing), &PolicyRule::of_role(expected));
-    append(&mut object, &["rules"], rules.iter().map(PolicyRule::to_value).collect());
+    // At most starts the rules are equal, which is much cheaper to see than that they cover each other.
+    if existing.get("rules") != expected.get("rules") {
+        let rules = missing(&PolicyRule::of_role(existing), &PolicyRule::of_role(expected));
+        append(&mut object, &["rules"], rules.iter().map(PolicyRule::to_value).collect());
+    }
     append(&mut object, &["subjects"], absent(existing, expected, &["subjects"]));
     reconcile_aggregation_rule(&mut object, existing, expected);
 
