@@ -3,6 +3,7 @@
 use base64::Engine;
 use base64::alphabet::STANDARD;
 use base64::engine::general_purpose::{GeneralPurpose, GeneralPurposeConfig};
+use memchr::memmem;
 use std::collections::HashSet;
 use std::fmt;
 
@@ -53,11 +54,11 @@ pub fn blocks(mut text: &[u8]) -> impl Iterator<Item = Block> {
 /// Upstream: pem.Decode
 pub fn decode(mut text: &[u8]) -> Option<(Block, &[u8])> {
     loop {
-        let end = text.windows(END_LINE.len()).position(|window| window == END_LINE)?;
+        let end = memmem::find(text, END_LINE)?;
         let trailer = &text[end + END_LINE.len()..];
 
         // Of several BEGIN lines before an END line, the last one counts.
-        let begin = text[..end].windows(BEGIN.len()).rposition(|window| window == BEGIN);
+        let begin = memmem::rfind(&text[..end], BEGIN);
         let begin = begin.filter(|begin| *begin == 0 || text[begin - 1] == b'\n');
         if let Some(begin) = begin
             && let (first_line, after) = get_line(&text[begin + BEGIN.len()..])
