@@ -143,8 +143,7 @@ async fn quota_for_more_resources_than_a_transaction_has_compares_is_counted() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clients_of_three_servers_create_exactly_as_many_objects_as_the_limit_allows() {
     const CLIENTS: usize = 50;
-    let limit = if pintle_skip::is_long_run() { 1_000 } else { 200 };
-    let creates = 10 * limit;
+    let (limit, creates) = if pintle_skip::is_long_run() { (1_000, 10_000) } else { (200, 600) };
     wait_for_turn();
 
     let directory = Directory::new();

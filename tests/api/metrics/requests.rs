@@ -104,7 +104,9 @@ async fn random_requests_create_no_series() {
     let seed = rand::random::<u64>();
     let mut random = StdRng::seed_from_u64(seed);
     let mut counted = Vec::new();
-    for requests in [500, 10_000] {
+    // A label that is taken from the request would add a series with nearly every one.
+    let later_requests = if pintle_skip::is_long_run() { 10_000 } else { 1_000 };
+    for requests in [500, later_requests] {
         for _ in 0..requests {
             let path = path(&mut random);
             let agent = word(&mut random);
