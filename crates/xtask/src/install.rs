@@ -1,4 +1,6 @@
-//! Test of `cargo install`, which uses neither the settings in `.cargo/config.toml` nor, by default, `Cargo.lock`.
+//! Test of `cargo install` from a git URL, which does not use the settings in `.cargo/config.toml`.
+//!
+//! It leaves out `--locked`, as many users do, so it also shows whether the newest versions of the dependencies work.
 //!
 //! It builds all dependencies again, so it is a part of `cargo xtask long` and not of `cargo verify`.
 

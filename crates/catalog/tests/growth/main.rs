@@ -24,6 +24,10 @@ fn main() -> ExitCode {
         work();
         return ExitCode::SUCCESS;
     }
+    if is_filtered_out() {
+        println!("the test `growth` is filtered out");
+        return ExitCode::SUCCESS;
+    }
     if let Err(error) = Command::new("valgrind").arg("--version").output() {
         pintle_skip::skip(format_args!("install valgrind to measure the growth of work ({error})"));
         return ExitCode::SUCCESS;
@@ -41,6 +45,12 @@ fn main() -> ExitCode {
     }
 
     if all_pass { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// Whether the command selects other tests by name, as in `cargo tests watches::`.
+fn is_filtered_out() -> bool {
+    let first_argument = std::env::args().nth(1);
+    first_argument.is_some_and(|filter| !filter.starts_with('-') && !"growth".contains(&filter))
 }
 
 fn cases() -> impl Iterator<Item = Case> {

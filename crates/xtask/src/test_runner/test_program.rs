@@ -43,7 +43,8 @@ pub(super) fn build(mut cargo_test: Command) -> Result<Vec<TestProgram>, Failure
 
 /// Runs the examples in doc comments, for which cargo builds no program in advance.
 pub(super) fn run_doc_tests(mut cargo_test: Command) -> Result<Finished, Failure> {
-    let finished = run_with_log("doc tests", cargo_test.arg("--doc"))?;
+    // Only the names of doc tests match this filter. `--doc` would also start rustdoc for each package that has none.
+    let finished = run_with_log("doc tests", cargo_test.args(["--", "(line"]))?;
     finished.print();
     Ok(finished)
 }
