@@ -28,7 +28,7 @@ pub(crate) fn run_briefly() -> Outcome {
     program::run(Command::new(&chaos).args(["control-plane", "--objects=100"]).args(mode).args(short))
 }
 
-/// Runs the modes that need nothing but the release build at `server`, each for `minutes`.
+/// Runs the modes that need nothing but the optimized build at `server`, each for `minutes`.
 pub(crate) fn run_long(server: &Path, minutes: &str) -> Outcome {
     program::run(cargo(&["chaos", "--minutes", minutes, "--binary"]).arg(server))?;
     program::run(&mut control_plane(server, minutes))?;

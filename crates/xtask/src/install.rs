@@ -1,4 +1,4 @@
-//! Test of `cargo install` from a git URL, which does not use the settings in `.cargo/config.toml`.
+//! Test of `cargo install` without the settings in `.cargo/config.toml`, as in an installation from a git URL.
 //!
 //! It leaves out `--locked`, as many users do, so it also shows whether the newest versions of the dependencies work.
 //!
@@ -30,8 +30,8 @@ pub(crate) fn run(args: &Args) -> Outcome {
 
     let mut command = cargo(&["install", "--quiet", "--force", "--path", "crates/pintle"]);
     command.arg("--root").arg(&directory).arg("--target-dir").arg(directory.join("build"));
-    // An empty value overrides the flags of the workspace.
-    command.env("RUSTFLAGS", "");
+    // These values override those of the workspace.
+    command.env("RUSTFLAGS", "").env("AWS_LC_SYS_NO_JITTER_ENTROPY", "0");
     if !args.release {
         command.arg("--debug");
     }

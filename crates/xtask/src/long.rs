@@ -1,9 +1,12 @@
 //! `cargo xtask long`: the runs that take too long for `cargo verify`.
+//!
+//! Those with real servers test the program that the packages ship.
 
 use crate::Outcome;
 use crate::chaos;
 use crate::failure::Failure;
 use crate::install;
+use crate::package::build;
 use crate::program::{self, cargo};
 use crate::soak;
 use crate::stages::Stages;
@@ -40,8 +43,6 @@ pub(crate) fn run(args: &Args) -> Outcome {
     let minutes = args.minutes.to_string();
     let seconds = (u32::from(args.minutes) * 60).to_string();
     let threads = std::thread::available_parallelism().map_or(1, usize::from).to_string();
-    let build = || program::run(&mut cargo(&["build", "--release", "--package", "pintle"]));
-    let server = program::server()?.with_file_name("../release/pintle");
 
     let mut stages = Stages::default();
     let outcome = runs.iter().try_for_each(|run| match run {
@@ -64,22 +65,18 @@ pub(crate) fn run(args: &Args) -> Outcome {
         Run::Chaos => {
             let advice = "run the printed command again with the printed `--seed`";
 
-            stages.run("chaos", advice, || {
-                build()?;
-                chaos::run_long(&server, &minutes)
-            })?;
-            stages.run("small disks", advice, || chaos::run_with_small_disks(&server, &minutes))?;
-            stages.run("upgrade", advice, || chaos::run_with_upgrade(&server, &minutes))
+            stages.run("chaos", advice, || chaos::run_long(&build::server()?, &minutes))?;
+            stages.run("small disks", advice, || chaos::run_with_small_disks(&build::server()?, &minutes))?;
+            stages.run("upgrade", advice, || chaos::run_with_upgrade(&build::server()?, &minutes))
         }
         Run::Soak => stages.run("soak", "see docs/operations/soak-test.md", || {
-            build()?;
-            soak::run_long(&server, args.minutes)
+            soak::run_long(&build::server()?, args.minutes)
         }),
         Run::Cluster => stages.run("cluster", "see tests/cluster/README.md", || {
             if !can_run_nodes() {
                 return Err(Failure::Missing("root and cgroup v1, for `cargo cluster`".to_owned()));
             }
-            build()?;
+            let server = build::server()?;
 
             // The variable permits the build of an earlier release.
             program::run(cargo(&["cluster", "--all", "--binary"]).arg(&server).env("PINTLE_LONG_TESTS", "1"))
@@ -90,11 +87,12 @@ pub(crate) fn run(args: &Args) -> Outcome {
             })
         }
         Run::Benchmarks => stages.run("benchmarks", "see docs/reference/performance.md", || {
-            build()?;
-            program::run(&mut cargo(&["compare", "target/release/pintle"]))?;
-            program::run(&mut cargo(&["api-bench"]))?;
-            program::run(&mut cargo(&["flood-bench", "--servers=pintle"]))?;
-            program::run(&mut cargo(&["storage-bench"]))
+            let server = build::server()?;
+
+            program::run(cargo(&["compare"]).arg(&server))?;
+            program::run(cargo(&["api-bench", "--pintle"]).arg(&server))?;
+            program::run(cargo(&["flood-bench", "--servers=pintle", "--pintle"]).arg(&server))?;
+            program::run(cargo(&["storage-bench", "--pintle"]).arg(&server))
         }),
         Run::Fuzzing => stages.run("fuzzing", "see tests/fuzz/README.md", || {
             program::run(Command::new("tests/fuzz/run").arg(&seconds))

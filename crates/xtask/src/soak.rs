@@ -19,7 +19,7 @@ pub(crate) fn run_briefly() -> Outcome {
     program::run(Command::new(program::built("pintle-simulation")?).args(flags))
 }
 
-/// Uses the release build at `server`. The simulation ends after 30 days or `minutes`.
+/// Uses the optimized build at `server`. The simulation ends after 30 days or `minutes`.
 pub(crate) fn run_long(server: &Path, minutes: u16) -> Outcome {
     // A third is the warm-up. In it, caches fill for ten minutes, and sled's file for an hour.
     let real_minutes = minutes.max(40).to_string();

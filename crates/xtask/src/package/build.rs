@@ -17,7 +17,7 @@ const BUILD_DIRECTORY: &str = "target/profile-guided";
 ///
 /// # Errors
 /// If the build fails.
-pub(super) fn server() -> Result<PathBuf, Failure> {
+pub(crate) fn server() -> Result<PathBuf, Failure> {
     program::run(&mut cargo_build(&["pintle"]))?;
     Ok(output_directory()?.join("pintle"))
 }

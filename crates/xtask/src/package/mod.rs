@@ -10,7 +10,7 @@
 
 mod archive;
 mod bill;
-mod build;
+pub(crate) mod build;
 mod crates;
 mod debian;
 mod file_tree;
