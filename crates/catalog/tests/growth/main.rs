@@ -49,8 +49,9 @@ fn main() -> ExitCode {
 
 /// Whether the command selects other tests by name, as in `cargo tests watches::`.
 fn is_filtered_out() -> bool {
-    let first_argument = std::env::args().nth(1);
-    first_argument.is_some_and(|filter| !filter.starts_with('-') && !"growth".contains(&filter))
+    // A word after a flag may be its value, as in `--skip NAME`.
+    let filters: Vec<String> = std::env::args().skip(1).take_while(|word| !word.starts_with('-')).collect();
+    !filters.is_empty() && !filters.iter().any(|filter| "growth".contains(filter))
 }
 
 fn cases() -> impl Iterator<Item = Case> {
