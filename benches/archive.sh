@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Measures an archiver at the write rate of a cluster, and then history and restores as its archive grows.
 #
-#     unshare -n benches/archive.sh target/release
+#     unshare -n benches/archive.sh target/dist
 #
 # Needs curl, openssl and GNU time. All files are in $TMPDIR.
 set -euo pipefail

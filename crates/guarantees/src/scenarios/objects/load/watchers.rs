@@ -121,7 +121,7 @@ impl<'a> Watcher<'a> {
                 return true;
             }
             Ok(Some(error)) => {
-                // The server must end the watch now. The history records whether it does.
+                // The history records whether the watch ends without a further event. A slow server may take long.
                 let _recorded = timeout_at(stream.deadline, stream.events.next()).await;
 
                 if error["object"]["code"] == 410 {
