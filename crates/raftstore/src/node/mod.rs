@@ -357,7 +357,8 @@ impl Node {
         }
 
         // The last writes of this member are committed by the next leader, and their clients wait for the result.
-        let confirmed = tokio::time::timeout(self.inner.timeouts.election, self.linearize()).await;
+        // A busy successor may need longer than an election for that, so this member waits as long as those clients do.
+        let confirmed = tokio::time::timeout(propose::WRITE_TIMEOUT, self.linearize()).await;
         if !matches!(confirmed, Ok(Ok(()))) {
             tracing::info!("the new leader has not confirmed the last writes; their outcome may be unknown");
         }

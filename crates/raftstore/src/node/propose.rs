@@ -20,7 +20,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tracing::Instrument;
 
 /// Timeout of a write, as in etcd.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(7);
+pub(super) const WRITE_TIMEOUT: Duration = Duration::from_secs(7);
 /// Delay before another attempt to reach the leader.
 const PAUSE: Duration = Duration::from_millis(20);
 
