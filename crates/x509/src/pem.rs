@@ -148,7 +148,7 @@ fn repair(text: &[u8]) -> Vec<u8> {
                 3 => repaired.extend(b"=\n"),
                 _ => {}
             }
-            let label_length = trailer.windows(DASHES.len()).position(|window| window == DASHES);
+            let label_length = memmem::find(trailer, DASHES);
             let marker_length = label_length.map_or(line.len(), |length| END.len() + length + DASHES.len());
             repaired.extend(&line[..marker_length]);
             digits = 0;
@@ -167,8 +167,8 @@ fn repair(text: &[u8]) -> Vec<u8> {
 
 /// Likely reason why a file lacks the block that is needed. It quotes nothing of the file.
 pub(crate) fn flaw(text: &[u8]) -> Option<&'static str> {
-    let contains = |part: &[u8]| text.windows(part.len()).any(|window| window == part);
-    let markers = text.windows(BEGIN.len()).filter(|window| *window == BEGIN).count();
+    let contains = |part: &[u8]| memmem::find(text, part).is_some();
+    let markers = memmem::find_iter(text, BEGIN).count();
 
     if text.trim_ascii().is_empty() {
         Some("it is empty")
