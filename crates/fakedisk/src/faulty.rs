@@ -131,12 +131,20 @@ impl Disk for Faulty<dyn Disk> {
         self.inner.scan(from, to, visit)
     }
 
+    fn verify(&self, key: &[u8]) -> Result<(), DiskError> {
+        self.inner.verify(key)
+    }
+
     fn write(&self, batch: Batch) -> Result<(), DiskError> {
         self.inner.write(batch)
     }
 
     fn flush(&self) -> Result<(), DiskError> {
         self.inner.flush()
+    }
+
+    fn sync(&self) -> Result<(), DiskError> {
+        self.inner.sync()
     }
 
     fn size(&self) -> Result<u64, DiskError> {

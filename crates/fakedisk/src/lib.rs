@@ -11,19 +11,20 @@ pub use read_errors::ReadErrors;
 pub use space::{PLENTY, Space};
 
 use faulty::Faulty;
-use parking_lot::Mutex;
 use pintle_raftstore::disk::{MemoryVolume, Volume};
 use pintle_raftstore::executor::Device;
 use pintle_raftstore::files::{Files, MemoryFiles};
-use pintle_raftstore::node::{BootstrapState, DataDir, DataDirError, Identity};
+use pintle_raftstore::node::{DataDir, DataDirError, MemberFile};
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 
 /// Disk of a member. A clone has the same contents.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct Disk {
+    /// `member.json` with its copy, and the witness of the log.
+    pub root: MemoryFiles,
     /// Segments of the log.
     pub log: MemoryFiles,
     /// Snapshot files.
@@ -36,18 +37,27 @@ pub struct Disk {
     pub log_writes: Arc<LogWrites>,
     /// Free space.
     pub space: Arc<Space>,
-    /// Written once, and synced before any other write.
-    pub identity: Arc<Mutex<Option<(Identity, BootstrapState)>>>,
-    /// Whether the member has recorded that it has a log.
-    pub has_log: Arc<AtomicBool>,
-    /// Contents of the log while its disk is not mounted.
-    pub unmounted: Option<MemoryFiles>,
+}
+
+impl Default for Disk {
+    fn default() -> Disk {
+        Disk {
+            root: MemoryFiles::new(),
+            log: MemoryFiles::new(),
+            snapshots: MemoryFiles::new(),
+            volume: MemoryVolume::with_value_files(),
+            read_errors: ReadErrors::default(),
+            log_writes: Arc::default(),
+            space: Arc::default(),
+        }
+    }
 }
 
 impl Disk {
     /// Contents after the process was killed.
     pub fn after_exit(&self) -> Disk {
         Disk {
+            root: self.root.after_exit(),
             log: self.log.after_exit(),
             snapshots: self.snapshots.after_exit(),
             volume: self.volume.after_crash(None),
@@ -58,6 +68,7 @@ impl Disk {
     /// Contents after a power loss. `keeps` decides for each write that was not synced.
     pub fn after_power_loss(&self, mut keeps: impl FnMut() -> bool) -> Disk {
         Disk {
+            root: self.root.after_power_loss(&mut keeps),
             log: self.log.after_power_loss(&mut keeps),
             snapshots: self.snapshots.after_power_loss(&mut keeps),
             volume: self.volume.after_crash(Some(&mut keeps)),
@@ -67,7 +78,7 @@ impl Disk {
 
     /// ID of the member that it belongs to.
     pub fn member(&self) -> Option<u64> {
-        self.identity.lock().as_ref().map(|(identity, _)| identity.member)
+        Some(MemberFile::open(self).ok()?.identity()?.member)
     }
 
     /// Whether an operation has failed since the process started.
@@ -75,11 +86,10 @@ impl Disk {
         self.log.failures() + self.snapshots.failures() + self.read_errors.failures() > 0
     }
 
-    /// Whether it works, and its member may vote.
+    /// Whether it works.
     pub fn is_healthy(&self) -> bool {
-        let may_vote = matches!(self.bootstrap_state(), Ok(BootstrapState::Complete | BootstrapState::Alone));
         let is_full = self.space.free.load(Ordering::Relaxed) == 0;
-        may_vote && !is_full && self.log.failures() == 0 && !self.read_errors.are_pending()
+        !is_full && self.log.failures() == 0 && !self.read_errors.are_pending()
     }
 
     /// Makes the disk full, or frees its space.
@@ -108,33 +118,9 @@ impl Disk {
         self.snapshots.list().unwrap_or_default().len()
     }
 
-    /// Unmounts the disk of the log. Returns whether the member must detect this.
-    pub fn unmount_log(&mut self) -> bool {
-        let must_miss = self.has_log.load(Ordering::Relaxed) && self.unmounted.is_none();
-        if must_miss {
-            self.unmounted = Some(std::mem::take(&mut self.log));
-        }
-        must_miss
-    }
-
-    /// Mounts the disk of the log again. Returns false if it was mounted.
-    pub fn mount_log(&mut self) -> bool {
-        let Some(log) = self.unmounted.take() else { return false };
-        self.log = log;
-        true
-    }
-
-    /// Whether the disk of the log is mounted.
-    pub fn has_all_mounted(&self) -> bool {
-        self.unmounted.is_none()
-    }
-
     /// What a restart keeps besides the files and the database. Faults end with it.
     fn restarted(&self) -> Disk {
         Disk {
-            identity: Arc::new(Mutex::new(self.identity.lock().clone())),
-            has_log: Arc::new(AtomicBool::new(self.has_log.load(Ordering::Relaxed))),
-            unmounted: self.unmounted.clone(),
             space: Arc::new(Space {
                 free: self.space.free.load(Ordering::Relaxed).into(),
                 ..Space::default()
@@ -149,31 +135,8 @@ impl DataDir for Disk {
         PathBuf::from("memory")
     }
 
-    fn identity(&self) -> Result<Option<Identity>, DataDirError> {
-        Ok(self.identity.lock().as_ref().map(|(identity, _)| identity.clone()))
-    }
-
-    fn bootstrap_state(&self) -> Result<BootstrapState, DataDirError> {
-        let identity = self.identity.lock();
-        Ok(identity.as_ref().map_or(BootstrapState::Pending, |(_, bootstrap_state)| *bootstrap_state))
-    }
-
-    fn write_identity(
-        &self,
-        identity: &Identity,
-        bootstrap_state: BootstrapState,
-    ) -> Result<(), DataDirError> {
-        *self.identity.lock() = Some((identity.clone(), bootstrap_state));
-        Ok(())
-    }
-
-    fn has_log(&self) -> Result<bool, DataDirError> {
-        Ok(self.has_log.load(Ordering::Relaxed))
-    }
-
-    fn record_log(&self) -> Result<(), DataDirError> {
-        self.has_log.store(true, Ordering::Relaxed);
-        Ok(())
+    fn files(&self) -> Arc<dyn Files> {
+        Arc::new(self.root.clone())
     }
 
     fn log_files(&self) -> Result<Arc<dyn Files>, DataDirError> {

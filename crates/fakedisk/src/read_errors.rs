@@ -5,6 +5,9 @@ use pintle_raftstore::executor::Device;
 use std::io;
 use std::sync::Arc;
 
+/// The error of a disk that can't read a sector.
+const EIO: i32 = 5;
+
 /// Decides which reads of a machine fail.
 #[derive(Clone, Debug, Default)]
 pub struct ReadErrors(Arc<Mutex<State>>);
@@ -54,6 +57,6 @@ impl ReadErrors {
 
         state.left -= 1;
         state.failures += 1;
-        Err(io::Error::other("input/output error"))
+        Err(io::Error::from_raw_os_error(EIO))
     }
 }

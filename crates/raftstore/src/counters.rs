@@ -29,8 +29,10 @@ pub struct Counters {
     pub replays: AtomicU64,
     /// Written snapshots.
     pub snapshots_written: AtomicU64,
-    /// Damaged snapshots.
+    /// Damaged snapshots. The member resets it when it has reported them.
     pub snapshots_damaged: AtomicU64,
     /// Damaged state databases that were set aside.
     pub disks_set_aside: AtomicU64,
+    /// State databases that a start has not found, or could not read.
+    pub disks_missing: AtomicU64,
 }

@@ -176,18 +176,21 @@ fn a_flipped_byte_in_an_acknowledged_record_is_detected() {
         for offset in (0..6000).step_by(97) {
             files.flip(name, offset);
             match open(&files).map(|log| Model::of(&log)) {
-                Err(OpenError::Damaged { file, .. }) => assert_eq!(&file, name),
+                Err(OpenError::Damaged(damage)) => assert_eq!(damage.file(), format!("log/{name}")),
                 other => panic!("byte {offset} of {name} was flipped, but the log opened: {other:?}"),
             }
             files.flip(name, offset);
         }
     }
 
-    // In the newest segment, only damage of the last record looks like an incomplete write.
+    // No power loss changes a bit, so even that in the last record is damage.
     let newest = names.last().unwrap();
-    files.flip(newest, 40);
-    assert!(matches!(open(&files), Err(OpenError::Damaged { .. })));
-    files.flip(newest, 40);
+    let in_last_record = files.bytes(newest).windows(700).position(|bytes| bytes == [39; 700]).unwrap();
+    for offset in [40, in_last_record] {
+        files.flip(newest, offset);
+        assert!(matches!(open(&files), Err(OpenError::Damaged { .. })), "byte {offset}");
+        files.flip(newest, offset);
+    }
 
     assert_eq!(Model::of(&open(&files).unwrap()), model);
 }
@@ -384,7 +387,7 @@ fn a_damaged_record_is_detected_regardless_of_its_value() {
         for flipped in [record_start + 1, record_start + middle] {
             files.flip(&name, flipped);
             match Log::open(Arc::new(files.clone()), options).map(|log| log.range()) {
-                Err(OpenError::Damaged { offset, .. }) => assert_eq!(offset, record_start as u64),
+                Err(OpenError::Damaged(damage)) => assert_eq!(damage.offset, record_start as u64),
                 other => panic!("value {case}, byte {flipped}: {other:?}"),
             }
             files.flip(&name, flipped);

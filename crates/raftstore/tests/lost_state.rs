@@ -10,7 +10,6 @@ use pintle_raftstore::peers::InProcessTransport;
 use pintle_testkit::eventually;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 /// Returns the names of the snapshots, oldest first.
 fn snapshot_names(disk: &Disk) -> Vec<String> {
@@ -147,7 +146,7 @@ async fn a_state_ahead_of_its_log_has_a_snapshot_at_the_beginning_of_the_log() {
     let (disk, transport, node) = start_single().await;
     put_keys(&node, 10).await;
     // Entries that its own disk lost, but the other members had.
-    let shorter = disk.log.after_exit();
+    let shorter = disk.after_exit();
     put_keys(&node, 10).await;
 
     let revision = node.revision();
@@ -155,7 +154,7 @@ async fn a_state_ahead_of_its_log_has_a_snapshot_at_the_beginning_of_the_log() {
     node.stop().await;
     transport.leave(node.identity().member);
 
-    let lost = Disk { log: shorter, ..disk.clone() };
+    let lost = Disk { log: shorter.log, root: shorter.root, ..disk.clone() };
     let node = start(&lost, 0, 1, &transport).await.unwrap();
     assert_eq!(node.revision(), revision);
     let progress = node.progress();
@@ -166,7 +165,7 @@ async fn a_state_ahead_of_its_log_has_a_snapshot_at_the_beginning_of_the_log() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_without_its_log_does_not_start() {
+async fn a_single_member_without_its_log_does_not_start() {
     let (disk, transport, node) = start_single().await;
     put_keys(&node, 10).await;
     snapshot(&node).await;
@@ -178,11 +177,17 @@ async fn a_member_without_its_log_does_not_start() {
     transport.leave(member);
 
     let fresh = Disk::default();
+    let earlier = disk.root.after_exit();
+    let cluster = pintle_raftstore::node::MemberFile::open(&disk).unwrap().identity().unwrap().cluster;
+    let json = format!(r#"{{"format": 2, "cluster": "{cluster:x}", "member": "{member:x}", "token": "t"}}"#);
+    earlier.list().unwrap().iter().for_each(|name| earlier.delete(name));
+    earlier.create("member.json", 0).unwrap().write_at(json.as_bytes(), 0).unwrap();
+
     let without = |log: bool, snapshots: bool, volume: bool, has_log: bool| Disk {
         log: if log { fresh.log.after_exit() } else { disk.log.clone() },
         snapshots: if snapshots { fresh.snapshots.after_exit() } else { disk.snapshots.clone() },
         volume: if volume { MemoryVolume::new() } else { disk.volume.after_crash(None) },
-        has_log: Arc::new(AtomicBool::new(has_log)),
+        root: if has_log { disk.root.after_exit() } else { earlier.after_exit() },
         ..disk.clone()
     };
 

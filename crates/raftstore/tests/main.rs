@@ -6,6 +6,7 @@ mod fixtures;
 mod log;
 mod lost_state;
 mod partitions;
+mod repairs;
 mod served;
 mod store;
 

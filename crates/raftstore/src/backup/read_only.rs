@@ -1,4 +1,4 @@
-//! Read-only files. Changes that opening a log or a snapshot directory would make are recorded instead.
+//! Read-only files. The removals that opening a snapshot directory would make are recorded instead.
 
 use crate::files::{File, Files, removal};
 use parking_lot::Mutex;
@@ -13,24 +13,22 @@ use std::sync::atomic::{AtomicU64, Ordering};
 #[derive(Debug)]
 pub(super) struct ReadOnlyFiles {
     directory: PathBuf,
-    skipped_changes: Arc<Mutex<Vec<String>>>,
+    skipped_changes: Mutex<Vec<String>>,
 }
 
 /// A read-only file, or the beginning of one.
 #[derive(Debug)]
 pub(super) struct ReadOnlyFile {
-    name: String,
     file: fs::File,
     size: u64,
     /// End of the last read.
     position: AtomicU64,
-    skipped_changes: Arc<Mutex<Vec<String>>>,
 }
 
 impl ReadOnlyFiles {
     /// Opens the directory at `path`. A missing one is treated as empty.
     pub(super) fn new(path: &Path) -> ReadOnlyFiles {
-        ReadOnlyFiles { directory: path.to_owned(), skipped_changes: Arc::default() }
+        ReadOnlyFiles { directory: path.to_owned(), skipped_changes: Mutex::default() }
     }
 
     /// Describes the changes that were not made.
@@ -46,15 +44,11 @@ impl ReadOnlyFiles {
 impl ReadOnlyFile {
     /// Opens the file at `path`.
     pub(super) fn open(path: &Path) -> io::Result<ReadOnlyFile> {
-        ReadOnlyFile::with(path, path.display().to_string(), Arc::default())
-    }
-
-    fn with(path: &Path, name: String, skipped_changes: Arc<Mutex<Vec<String>>>) -> io::Result<ReadOnlyFile> {
         let file = fs::File::open(path)?;
         // It may be a snapshot of a running member, which removes its older ones.
         removal::protect(&file)?;
         let size = file.metadata()?.len();
-        Ok(ReadOnlyFile { name, file, size, position: AtomicU64::new(0), skipped_changes })
+        Ok(ReadOnlyFile { file, size, position: AtomicU64::new(0) })
     }
 
     /// Offset of the end of the last read.
@@ -82,9 +76,7 @@ impl Files for ReadOnlyFiles {
     }
 
     fn open(&self, name: &str) -> io::Result<Arc<dyn File>> {
-        let path = self.directory.join(name);
-        let file = ReadOnlyFile::with(&path, name.to_owned(), Arc::clone(&self.skipped_changes))?;
-        Ok(Arc::new(file))
+        Ok(Arc::new(ReadOnlyFile::open(&self.directory.join(name))?))
     }
 
     fn rename(&self, _: &str, _: &str) -> io::Result<()> {
@@ -115,15 +107,8 @@ impl File for ReadOnlyFile {
         self.file.read_exact_at(buffer, offset)
     }
 
-    fn write_at(&self, _: &[u8], offset: u64) -> io::Result<()> {
-        // The only write of a recovery is that of zeros over an incomplete record.
-        let change = format!(
-            "{}: the record at byte {offset} is incomplete, because the member stopped while it was written; it was \
-             never acknowledged, and a start drops it",
-            self.name
-        );
-        self.skipped_changes.lock().push(change);
-        Ok(())
+    fn write_at(&self, _: &[u8], _: u64) -> io::Result<()> {
+        Err(io::ErrorKind::ReadOnlyFilesystem.into())
     }
 
     fn sync(&self) -> io::Result<()> {

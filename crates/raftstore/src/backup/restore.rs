@@ -12,7 +12,8 @@ use crate::etcd_snapshot::EtcdAuth;
 use crate::key_index::{ChangeId, LeaseRecord, Record};
 use crate::log::{self, Log, LogError};
 use crate::node::etcd_guard::GUARD_DIRECTORY;
-use crate::node::local_data_dir::{BootstrapState, LocalDataDir};
+use crate::node::local_data_dir::LocalDataDir;
+use crate::node::member_file::{BootstrapState, MEMBER_COPY, MEMBER_FILE, MEMBER_UNFINISHED, MemberFile};
 use crate::node::{DataDir, Identity, member_id, restored_cluster_id};
 use crate::raft::{InitialRaftState, Member, members};
 use crate::records::StateMetadata;
@@ -153,10 +154,13 @@ impl NewMember {
     /// with an empty state.
     fn write(self, data_dir: &dyn DataDir, progress: Progress<'_>) -> Result<Restored, BackupError> {
         self.write_log(data_dir)?;
-        data_dir.write_identity(&self.restored.identity, BootstrapState::Complete)?;
+        let member_file = MemberFile::open(data_dir)?;
+        member_file.write_identity(&self.restored.identity, BootstrapState::Complete)?;
+        data_dir.guard_against_etcd();
+
         // The format is recorded before the first compressed byte is written.
         if self.header.metadata.cluster_version >= compression::CLUSTER_VERSION {
-            data_dir.record_compression()?;
+            member_file.record_compression()?;
         }
         self.write_snapshot(data_dir, progress)?;
         Ok(self.restored)
@@ -374,7 +378,7 @@ impl Drop for NewDataDir {
         for directory in ["log", "snapshots", GUARD_DIRECTORY] {
             let _ = fs::remove_dir_all(self.path.join(directory));
         }
-        for file in ["member.json", "member.json.new", "lock"] {
+        for file in [MEMBER_FILE, MEMBER_COPY, MEMBER_UNFINISHED, "lock"] {
             let _ = fs::remove_file(self.path.join(file));
         }
 

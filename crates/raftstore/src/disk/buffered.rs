@@ -165,6 +165,10 @@ impl Disk for BufferedDisk {
         Ok(())
     }
 
+    fn verify(&self, key: &[u8]) -> Result<(), DiskError> {
+        self.disk().map_or(Ok(()), |disk| disk.verify(key))
+    }
+
     fn write(&self, batch: Batch) -> Result<(), DiskError> {
         self.write_or_keep(batch)
     }
@@ -184,7 +188,7 @@ impl Disk for BufferedDisk {
         self.flush()?;
         match self.disk() {
             Some(disk) if self.is_written.load(Ordering::Acquire) => disk.sync(),
-            _ => Ok(()),
+            _ => Err(DiskError::system("can't be synced", "no space: changes are only in memory")),
         }
     }
 
@@ -252,6 +256,7 @@ mod tests {
         disk.write(batch(&[("a", Some("2")), ("b", None), ("d", Some("2")), ("g", Some("2"))])).unwrap();
         disk.write(batch(&[("g", None), ("e", Some("3"))])).unwrap();
         disk.flush().unwrap();
+        assert!(disk.sync().is_err(), "the changes are not durable");
 
         assert_eq!(content(&disk, 9), "a=2 d=2 e=3 f=1");
         assert_eq!((content(&disk, 1), content(&disk, 3)), ("a=2".to_owned(), "a=2 d=2 e=3".to_owned()));

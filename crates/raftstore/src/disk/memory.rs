@@ -1,6 +1,8 @@
 //! In-memory disks with simulated power loss, errors and damage, for tests and simulation.
 
+use super::separated::{SeparatedDisk, ValueFiles};
 use super::{Batch, Disk, DiskError, Visit, Volume};
+use crate::files::MemoryFiles;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,6 +21,8 @@ struct Disks {
     aside: Option<MemoryDisk>,
     /// Whether opening and creating disks fails, as on a full file system.
     is_full: bool,
+    /// Whether large values are in files, as they are beside sled.
+    has_value_files: bool,
 }
 
 /// An in-memory disk.
@@ -33,12 +37,20 @@ struct Content {
     unflushed: Vec<Batch>,
     /// Batches until writes fail; `None` when they don't.
     fails_after: Option<u64>,
+    /// A key that can't be read.
+    unreadable: Option<Vec<u8>>,
+    value_files: MemoryFiles,
 }
 
 impl MemoryVolume {
     /// An empty volume.
     pub fn new() -> MemoryVolume {
         MemoryVolume::default()
+    }
+
+    /// An empty volume whose disks keep large values in [files](MemoryDisk::value_files).
+    pub fn with_value_files() -> MemoryVolume {
+        MemoryVolume(Arc::new(Mutex::new(Disks { has_value_files: true, ..Disks::default() })))
     }
 
     /// The newest disk.
@@ -62,6 +74,8 @@ impl MemoryVolume {
                 flushed: content.flushed.clone(),
                 unflushed: content.unflushed.clone(),
                 fails_after: None,
+                unreadable: content.unreadable.clone(),
+                value_files: content.value_files.after_exit(),
             };
             MemoryDisk(Arc::new(Mutex::new(copy)))
         };
@@ -73,12 +87,24 @@ impl MemoryVolume {
             }
         }
 
-        MemoryVolume(Arc::new(Mutex::new(Disks { disks, aside: None, is_full: self.0.lock().is_full })))
+        let Disks { is_full, has_value_files, .. } = *self.0.lock();
+        MemoryVolume(Arc::new(Mutex::new(Disks { disks, aside: None, is_full, has_value_files })))
     }
 
     /// Makes opening and creating disks fail, as on a full file system, or work again.
     pub fn set_full(&self, is_full: bool) {
         self.0.lock().is_full = is_full;
+    }
+
+    /// Adds the value files to a disk, if it has any.
+    fn assemble(&self, disk: MemoryDisk) -> Result<Arc<dyn Disk>, DiskError> {
+        if !self.0.lock().has_value_files {
+            return Ok(Arc::new(disk));
+        }
+
+        let values = ValueFiles::open(Arc::new(disk.value_files()));
+        let values = values.map_err(|error| DiskError::system("can't be opened", error.to_string()))?;
+        Ok(Arc::new(SeparatedDisk::open(Box::new(disk), Arc::new(values))?))
     }
 
     fn check(&self, doing: &'static str) -> Result<(), DiskError> {
@@ -92,6 +118,7 @@ impl MemoryDisk {
     pub fn lose_power(&self, mut keeps: impl FnMut() -> bool) {
         let mut content = self.0.lock();
         content.fails_after = None;
+        content.value_files.lose_power(&mut keeps);
 
         let mut now = std::mem::take(&mut content.flushed);
         for batch in std::mem::take(&mut content.unflushed) {
@@ -109,6 +136,23 @@ impl MemoryDisk {
         self.0.lock().fails_after = Some(batches);
     }
 
+    /// The directory of the large values, see [`MemoryVolume::with_value_files`].
+    pub fn value_files(&self) -> MemoryFiles {
+        self.0.lock().value_files.clone()
+    }
+
+    /// Makes each read fail that includes this key.
+    pub fn make_unreadable(&self, key: Vec<u8>) {
+        self.0.lock().unreadable = Some(key);
+    }
+
+    fn check_readable(&self, is_read: impl FnOnce(&[u8]) -> bool) -> Result<(), DiskError> {
+        if self.0.lock().unreadable.as_deref().is_some_and(is_read) {
+            return Err(DiskError::system("can't be read", "input/output error"));
+        }
+        Ok(())
+    }
+
     /// Changes the content arbitrarily, as damage does.
     pub fn damage(&self, change: impl FnOnce(&mut BTreeMap<Vec<u8>, Vec<u8>>)) {
         let mut content = self.0.lock();
@@ -120,6 +164,7 @@ impl MemoryDisk {
 
 impl Disk for MemoryDisk {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, DiskError> {
+        self.check_readable(|unreadable| unreadable == key)?;
         Ok(self.0.lock().now.get(key).cloned())
     }
 
@@ -127,6 +172,8 @@ impl Disk for MemoryDisk {
         if from >= to {
             return Ok(());
         }
+
+        self.check_readable(|unreadable| (from..to).contains(&unreadable))?;
 
         // Copied, so that the visitor can use the disk.
         let found: Vec<(Vec<u8>, Vec<u8>)> = {
@@ -182,14 +229,14 @@ impl Disk for MemoryDisk {
 impl Volume for MemoryVolume {
     fn open(&self) -> Result<Option<Arc<dyn Disk>>, DiskError> {
         self.check("can't be opened")?;
-        Ok(self.newest().map(|disk| Arc::new(disk) as Arc<dyn Disk>))
+        self.newest().map(|disk| self.assemble(disk)).transpose()
     }
 
     fn create(&self) -> Result<Arc<dyn Disk>, DiskError> {
         self.check("can't be made")?;
         let disk = MemoryDisk::default();
         self.0.lock().disks.push(disk.clone());
-        Ok(Arc::new(disk))
+        self.assemble(disk)
     }
 
     fn remove_newest(&self) -> Result<(), DiskError> {

@@ -59,6 +59,11 @@ impl DiskError {
         DiskError { doing, reason: reason.into(), cause: Cause::System }
     }
 
+    /// Whether a read has failed.
+    pub fn is_read(&self) -> bool {
+        self.doing == "can't be read"
+    }
+
     /// Creates an error for damaged content.
     pub fn damage(doing: &'static str, reason: impl Into<String>) -> DiskError {
         DiskError { doing, reason: reason.into(), cause: Cause::Damage }
@@ -104,22 +109,31 @@ pub trait Disk: Debug + Send + Sync {
     /// [`DiskError`].
     fn scan(&self, from: &[u8], to: &[u8], visit: Visit<'_>) -> Result<(), DiskError>;
 
+    /// Checks that the next start could read the value of a key: its file still has its name, and the disk returns it.
+    /// The next [`get`](Self::get) then does not come from the page cache.
+    ///
+    /// # Errors
+    /// [`DiskError`].
+    fn verify(&self, _key: &[u8]) -> Result<(), DiskError> {
+        Ok(())
+    }
+
     /// Writes a batch atomically.
     ///
     /// # Errors
     /// [`DiskError`]; nothing may be written afterwards.
     fn write(&self, batch: Batch) -> Result<(), DiskError>;
 
-    /// Flushes written batches to the operating system.
+    /// Flushes written batches to the operating system, except for those that wait in memory for disk space.
     ///
     /// # Errors
     /// [`DiskError`].
     fn flush(&self) -> Result<(), DiskError>;
 
-    /// Makes written batches durable, except for those that wait in memory for disk space.
+    /// Makes written batches durable.
     ///
     /// # Errors
-    /// [`DiskError`].
+    /// [`DiskError`], also if batches wait in memory for disk space.
     fn sync(&self) -> Result<(), DiskError> {
         self.flush()
     }
@@ -176,4 +190,12 @@ pub trait Volume: Debug + Send + Sync {
     /// # Errors
     /// [`DiskError`].
     fn set_aside(&self) -> Result<String, DiskError>;
+
+    /// Removes the disk that was set aside, if there is one.
+    ///
+    /// # Errors
+    /// [`DiskError`].
+    fn remove_damaged(&self) -> Result<(), DiskError> {
+        Ok(())
+    }
 }

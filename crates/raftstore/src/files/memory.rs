@@ -2,12 +2,15 @@
 
 use super::{File, Files};
 use parking_lot::Mutex;
-use std::collections::{BTreeMap, BTreeSet};
+use rustix::io::Errno;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::sync::Arc;
 
 /// Unit of writes: a sector is written or lost as a whole.
 const SECTOR: usize = 512;
+/// Number of writes to a file that can be lost afterwards.
+const RECENT_WRITES: usize = 8;
 
 /// An in-memory directory.
 #[derive(Clone, Debug, Default)]
@@ -37,6 +40,10 @@ struct Content {
     /// Sectors that the next sync writes. A failed sync removes them, as on Linux: sectors that differ between `now`
     /// and `durable` then must be written again.
     unsynced: BTreeSet<usize>,
+    /// Sectors that can't be read until they are written again.
+    unreadable: BTreeSet<usize>,
+    /// The offsets of the last writes, with the bytes that they have replaced. The newest comes first.
+    replaced: VecDeque<(usize, Vec<u8>)>,
 }
 
 #[derive(Debug)]
@@ -84,7 +91,7 @@ impl MemoryFiles {
 
         for content in disk.files.values() {
             let mut content = content.lock();
-            let Content { now, durable, unsynced } = &mut *content;
+            let Content { now, durable, unsynced, .. } = &mut *content;
             unsynced.clear();
             resize(durable, now.len().max(durable.len()));
             resize(now, durable.len());
@@ -132,13 +139,68 @@ impl MemoryFiles {
     /// # Panics
     /// When the file or byte does not exist.
     pub fn flip(&self, name: &str, offset: usize) {
+        self.damage(name, |bytes| bytes[offset] ^= 0x40);
+    }
+
+    /// Changes the content of a file in any way, in the page cache and on disk. Bytes that stay the same are not synced
+    /// by that.
+    ///
+    /// # Panics
+    /// When the file does not exist.
+    pub fn damage(&self, name: &str, change: impl FnOnce(&mut Vec<u8>)) {
         let disk = self.0.lock();
         let mut content = disk.files[name].lock();
-        let Content { now, durable, .. } = &mut *content;
-        now[offset] ^= 0x40;
-        if let Some(durable) = durable.get_mut(offset) {
-            *durable = now[offset];
+        let Content { now, durable, unsynced, .. } = &mut *content;
+        let before = now.clone();
+        change(now);
+
+        durable.truncate(now.len());
+        unsynced.retain(|sector| sector * SECTOR < now.len());
+        for ((durable, now), before) in durable.iter_mut().zip(now).zip(before) {
+            if *now != before {
+                *durable = *now;
+            }
         }
+    }
+
+    /// Undoes a recent write, where `age` 0 is the last one. Returns the bytes that were there, or `None` if the file
+    /// was never written.
+    ///
+    /// # Panics
+    /// When the file does not exist.
+    pub fn lose_write(&self, name: &str, age: usize) -> Option<Vec<u8>> {
+        let replaced = self.0.lock().files[name].lock().replaced.clone();
+        let (offset, mut swapped) = replaced.get(age).or(replaced.back())?.clone();
+
+        self.damage(name, |bytes| {
+            bytes.iter_mut().skip(offset).zip(&mut swapped).for_each(|(now, old)| std::mem::swap(now, old));
+        });
+        Some(swapped)
+    }
+
+    /// Makes the sector at `offset` return an I/O error, until it is written again.
+    ///
+    /// # Panics
+    /// When the file does not exist.
+    pub fn make_unreadable(&self, name: &str, offset: usize) {
+        self.0.lock().files[name].lock().unreadable.insert(offset / SECTOR);
+    }
+
+    /// Removes a file durably. It stays readable where it is open.
+    pub fn delete(&self, name: &str) {
+        let mut disk = self.0.lock();
+        disk.files.remove(name);
+        disk.durable.remove(name);
+    }
+
+    /// Whether a power loss could lose a part of a file.
+    pub fn has_unsynced_bytes(&self) -> bool {
+        self.0
+            .lock()
+            .files
+            .values()
+            .map(|content| content.lock())
+            .any(|content| content.now != content.durable)
     }
 
     /// Content of a file.
@@ -222,6 +284,9 @@ impl File for MemoryFile {
         let content = self.content.lock();
         let at = usize::try_from(offset).map_err(|_| io::ErrorKind::UnexpectedEof)?;
         let bytes = content.now.get(at..at + buffer.len()).ok_or(io::ErrorKind::UnexpectedEof)?;
+        if content.unreadable.range(at / SECTOR..(at + buffer.len()).div_ceil(SECTOR)).next().is_some() {
+            return Err(Errno::IO.into());
+        }
         buffer.copy_from_slice(bytes);
         Ok(())
     }
@@ -236,9 +301,14 @@ impl File for MemoryFile {
         if content.now.len() < at + bytes.len() {
             resize(&mut content.now, at + bytes.len());
         }
+        let replaced = content.now[at..at + bytes.len()].to_vec();
+        content.replaced.push_front((at, replaced));
+        content.replaced.truncate(RECENT_WRITES);
         content.now[at..at + bytes.len()].copy_from_slice(bytes);
 
-        content.unsynced.extend(at / SECTOR..(at + bytes.len()).div_ceil(SECTOR));
+        let sectors = at / SECTOR..(at + bytes.len()).div_ceil(SECTOR);
+        content.unreadable.retain(|sector| !sectors.contains(sector));
+        content.unsynced.extend(sectors);
         outcome
     }
 
@@ -249,7 +319,7 @@ impl File for MemoryFile {
     fn sync(&self) -> io::Result<()> {
         let outcome = self.disk.operate();
         let mut content = self.content.lock();
-        let Content { now, durable, unsynced } = &mut *content;
+        let Content { now, durable, unsynced, .. } = &mut *content;
         // Taken before the error is returned: as on Linux, a failed sync does not leave them for the next one.
         let unsynced = std::mem::take(unsynced);
         outcome?;

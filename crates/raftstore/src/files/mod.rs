@@ -9,6 +9,7 @@ pub(crate) mod reserve;
 pub use memory::MemoryFiles;
 
 use rustix::fs::FallocateFlags;
+use rustix::io::Errno;
 use std::fmt::Debug;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
@@ -69,6 +70,15 @@ pub trait File: Debug + Send + Sync {
     /// An I/O error; `UnexpectedEof` past the end.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()>;
 
+    /// Like [`read_at`](Self::read_at), but reads the disk instead of the page cache where that is possible, and leaves
+    /// nothing in the cache.
+    ///
+    /// # Errors
+    /// As [`read_at`](Self::read_at).
+    fn read_uncached_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
+        self.read_at(buffer, offset)
+    }
+
     /// Writes all of `bytes`.
     ///
     /// # Errors
@@ -91,6 +101,63 @@ pub trait File: Debug + Send + Sync {
     fn sync(&self) -> io::Result<()>;
 }
 
+/// Number of attempts before a part of a file counts as unreadable.
+const READ_ATTEMPTS: usize = 4;
+/// Size in bytes above which a file that should be small is damaged.
+const SMALL_FILE_MAX: u64 = 1 << 20;
+
+/// Whether the disk or the file system can't return the data. Other errors, such as a missing permission, say nothing
+/// about the content of a file.
+pub(crate) fn is_media_error(error: &io::Error) -> bool {
+    let errno = Errno::from_io_error(error);
+    // XFS and ext4 report a damaged inode in this way.
+    #[cfg(target_os = "linux")]
+    if errno == Some(Errno::UCLEAN) {
+        return true;
+    }
+    matches!(errno, Some(Errno::IO | Errno::BADMSG))
+}
+
+/// Whether a write has failed for lack of space.
+pub(crate) fn is_disk_full(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+}
+
+/// Repeats a read a few times if the disk reports an error, so that a single failure is not taken for damage.
+pub(crate) fn with_retries<T>(mut read: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    for _ in 1..READ_ATTEMPTS {
+        match read() {
+            Err(error) if is_media_error(&error) => {}
+            outcome => return outcome,
+        }
+    }
+    read()
+}
+
+/// Removes a file that is no longer needed. It does not matter if it was lost before.
+pub(crate) fn remove_if_exists(files: &dyn Files, name: &str) -> io::Result<()> {
+    match files.remove(name) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        outcome => outcome,
+    }
+}
+
+/// Reads a whole file from the disk. The inner error says that it is missing or unreadable, which is damage. The outer
+/// one says nothing about the file.
+pub(crate) fn read_small_file(files: &dyn Files, name: &str) -> io::Result<io::Result<Vec<u8>>> {
+    let read = with_retries(|| {
+        let file = files.open(name)?;
+        let mut bytes = vec![0; file.size()?.min(SMALL_FILE_MAX) as usize];
+        file.read_uncached_at(&mut bytes, 0)?;
+        Ok(bytes)
+    });
+
+    match read {
+        Err(error) if error.kind() != io::ErrorKind::NotFound && !is_media_error(&error) => Err(error),
+        read => Ok(read),
+    }
+}
+
 /// A directory of a real file system.
 #[derive(Debug)]
 pub struct SystemFiles {
@@ -111,7 +178,12 @@ impl SystemFiles {
         if let Some(parent) = path.parent().filter(|parent| !parent.as_os_str().is_empty()) {
             fs::File::open(parent)?.sync_all()?;
         }
-        Ok(SystemFiles { directory: path.to_owned() })
+        Ok(SystemFiles::existing(path))
+    }
+
+    /// Uses the directory at `path`, which must exist.
+    pub fn existing(path: &Path) -> SystemFiles {
+        SystemFiles { directory: path.to_owned() }
     }
 }
 
@@ -136,7 +208,7 @@ impl Files for SystemFiles {
         match rustix::fs::fallocate(&file, FallocateFlags::empty(), 0, size) {
             Ok(()) => {}
             // tmpfs gives up at a signal, and a CPU profile would interrupt each retry, too.
-            Err(rustix::io::Errno::OPNOTSUPP | rustix::io::Errno::INTR) => file.set_len(size)?,
+            Err(Errno::OPNOTSUPP | Errno::INTR) => file.set_len(size)?,
             Err(error) => {
                 // The failed call may have allocated all the remaining space.
                 fs::remove_file(path)?;
@@ -172,6 +244,20 @@ impl File for SystemFile {
 
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         self.0.read_exact_at(buffer, offset)
+    }
+
+    #[cfg(target_os = "linux")]
+    fn read_uncached_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
+        // Only advice: where the file system rejects it, the bytes come from the cache.
+        let length = std::num::NonZero::new(buffer.len() as u64);
+        let evict = || {
+            let _ = rustix::fs::fadvise(&self.0, offset, length, rustix::fs::Advice::DontNeed);
+        };
+
+        evict();
+        self.read_at(buffer, offset)?;
+        evict();
+        Ok(())
     }
 
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {

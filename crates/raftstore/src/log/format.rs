@@ -186,6 +186,18 @@ pub(super) fn checksum(segment: u64, offset: u64, body: &[u8]) -> u32 {
     crc32c::crc32c_append(position_checksum(segment, offset, body.len()), body)
 }
 
+/// Body of the record that `bytes` begin with, if it is intact and was written for `offset` in `segment`.
+pub(super) fn intact_body(segment: u64, offset: u64, bytes: &[u8]) -> Option<&[u8]> {
+    let (frame, rest) = bytes.split_at_checked(FRAME)?;
+    let length = usize::try_from(u32::from_le_bytes(frame[..4].try_into().ok()?)).ok()?;
+    let crc = u32::from_le_bytes(frame[4..].try_into().ok()?);
+
+    // The unused part of a segment is zeros, which have no kind.
+    let body = rest.get(..length)?;
+    kind(body)?;
+    if checksum(segment, offset, body) == crc { Some(body) } else { None }
+}
+
 /// Checksum of segment, offset and length, which the checksum of the body continues.
 pub(super) fn position_checksum(segment: u64, offset: u64, length: usize) -> u32 {
     let mut position = [0; 24];

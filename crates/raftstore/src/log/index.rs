@@ -123,6 +123,11 @@ impl Index {
         if self.first < self.end { Some((self.first, self.end - 1)) } else { None }
     }
 
+    /// Index of the last entry, or of the last purged one if there is none.
+    pub(super) fn last(&self) -> Option<u64> {
+        self.range().map(|(_, last)| last).or(self.state.purged.as_ref().map(|purged| purged.index))
+    }
+
     /// Adds entries. Returns the number of the first; the others follow it.
     pub(super) fn append(&mut self, entries: &[Entry]) -> u64 {
         let first_number = self.next_number;

@@ -6,27 +6,37 @@
 //!   |                                |
 //!   v                                v
 //! Index (in memory: location of     segments  0000000000000001.log, 0000000000000002.log, ..
-//! each entry, newest payloads)      header | batch | batch | .. | seal
+//! each entry, newest payloads)      header | batch | batch | .. | seal      end marker
 //! ```
 //!
 //! Invariants:
 //! - an entry can be read as soon as [`Log::append`] returns, and is durable when its callback succeeds;
 //! - after a crash a record is complete or absent; entries that need several records may be present in part;
-//! - an incomplete record at the end was never acknowledged and is dropped; any other mismatch is damage, and the log
-//!   does not open;
+//! - records that were synced can't vanish unnoticed: the end marker and the witness say where the log has to end;
+//! - a log with damage does not open, but its intact entries can be copied to a new one;
 //! - after the first failed write or sync nothing is acknowledged any more.
 //!
 //! Entries, votes and IDs are opaque bytes here.
 
+mod end;
 mod format;
 mod index;
+mod inspect;
+mod marker;
 mod reader;
 mod recover;
+mod scrub;
 mod search;
 mod segment;
+mod witness;
 mod writer;
 
+pub use end::{End, EndCondition};
+pub use inspect::{FoundLog, WitnessLocation};
 pub use reader::LogReader;
+pub use recover::Replacement;
+pub use scrub::{ScrubPosition, Scrubbed, Scrubber};
+pub use witness::WITNESS_FILE;
 
 use crate::compression::Compression;
 use crate::files::Files;
@@ -68,12 +78,20 @@ pub struct Entry {
 }
 
 /// Identifies an entry of the Raft log. Ordered as Raft compares logs: by term, then by index.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize,
+)]
 pub struct EntryId {
     /// Term of the leader that proposed the entry.
     pub term: u64,
     /// Index of the entry in the log.
     pub index: u64,
+}
+
+impl std::fmt::Display for EntryId {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} of term {}", self.index, self.term)
+    }
 }
 
 /// The last purged entry.
@@ -107,18 +125,35 @@ pub enum OpenError {
         /// The operating system's error.
         source: io::Error,
     },
-    /// The content was damaged. Restore the member from a snapshot or from other members.
-    #[error(
-        "{file} is damaged at byte {offset}: {reason}; the log was not changed, restore this member from another one"
-    )]
-    Damaged {
-        /// The file.
-        file: String,
-        /// Byte offset of the damage.
-        offset: u64,
-        /// What is wrong.
-        reason: &'static str,
-    },
+    /// The content is damaged.
+    #[error(transparent)]
+    Damaged(Damage),
+}
+
+impl OpenError {
+    /// Returns a function that converts an I/O error of this file.
+    fn io(file: &str) -> impl FnOnce(io::Error) -> OpenError {
+        move |source| OpenError::Io { file: file.to_owned(), source }
+    }
+}
+
+/// A damaged place in a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{} is damaged at byte {offset}: {reason}", self.file())]
+pub struct Damage {
+    /// Number of the segment.
+    pub segment: u64,
+    /// Byte offset of the damage.
+    pub offset: u64,
+    /// What is wrong.
+    pub reason: &'static str,
+}
+
+impl Damage {
+    /// Path of the segment in the data directory.
+    pub fn file(&self) -> String {
+        format!("log/{}", segment::name(self.segment))
+    }
 }
 
 /// Why a command did not become durable.
@@ -152,11 +187,13 @@ pub struct Log {
     index: Arc<RwLock<Index>>,
     reader: LogReader,
     rotation: Arc<Rotation>,
+    scrubber: Scrubber,
     writer: Writer,
 }
 
 impl Log {
-    /// Opens the log in `files`, or creates it, and starts the writer. New entries are not compressed.
+    /// Opens the log in `files`, or creates it, and starts the writer. It has no witness, and new entries are not
+    /// compressed. A member opens its log with [`FoundLog`].
     ///
     /// # Errors
     /// [`OpenError`]; no intact record was changed.
@@ -173,13 +210,12 @@ impl Log {
         options: Options,
         compression: Compression,
     ) -> Result<Log, OpenError> {
-        let recovered = recover::recover(&*files, &options)?;
-        let index = Arc::new(RwLock::new(recovered.index));
-        let reader = LogReader::new(Arc::clone(&index));
-        let rotation = Arc::clone(&recovered.segments.rotation);
+        FoundLog::read(files, None, options)?.open(None, compression)
+    }
 
-        let writer = Writer::start(files, options, Arc::clone(&index), recovered.segments, compression);
-        Ok(Log { index, reader, rotation, writer })
+    /// Verifies the files of this log.
+    pub fn scrubber(&self) -> Scrubber {
+        self.scrubber.clone()
     }
 
     /// A reader of this log.
@@ -320,6 +356,8 @@ impl Backlog {
 /// full.
 #[derive(Debug, Default)]
 pub struct Rotation {
+    /// The oldest segment whose removal has not begun.
+    oldest: AtomicU64,
     newest: AtomicU64,
     /// Segments up to this one get no further record.
     ended: AtomicU64,
@@ -328,8 +366,8 @@ pub struct Rotation {
 }
 
 impl Rotation {
-    fn new(newest: u64) -> Rotation {
-        Rotation { newest: AtomicU64::new(newest), ..Rotation::default() }
+    fn new(oldest: u64, newest: u64) -> Rotation {
+        Rotation { oldest: AtomicU64::new(oldest), newest: AtomicU64::new(newest), ..Rotation::default() }
     }
 
     /// Makes the next record begin a new segment. Returns the number of the last segment before it.
@@ -346,6 +384,14 @@ impl Rotation {
 
     fn is_ended(&self, segment: u64) -> bool {
         segment <= self.ended.load(Ordering::SeqCst)
+    }
+
+    fn oldest(&self) -> u64 {
+        self.oldest.load(Ordering::SeqCst)
+    }
+
+    fn note_oldest(&self, segment: u64) {
+        self.oldest.store(segment, Ordering::SeqCst);
     }
 
     fn note_created(&self, segment: u64) {

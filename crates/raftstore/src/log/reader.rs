@@ -3,11 +3,12 @@
 use super::format::{self, GROUP_HEAD, Group};
 use super::index::{FoundEntry, Index, SegmentFile};
 use super::{Entry, HardState};
+use crate::files::with_retries;
 use bytes::Bytes;
 use parking_lot::RwLock;
 use std::io;
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// Approximate bytes that an entry takes in a segment in addition to its payload.
 const ENTRY_OVERHEAD: u64 = 48;
@@ -15,12 +16,19 @@ const ENTRY_OVERHEAD: u64 = 48;
 /// Reads a log; cheap to clone.
 #[derive(Clone, Debug)]
 pub struct LogReader {
-    index: Arc<RwLock<Index>>,
+    pub(super) index: Arc<RwLock<Index>>,
+    /// The error of the first read that has failed.
+    damage: Arc<OnceLock<String>>,
 }
 
 impl LogReader {
-    pub(super) fn new(index: Arc<RwLock<Index>>) -> LogReader {
-        LogReader { index }
+    pub(super) fn new(index: Index) -> LogReader {
+        LogReader { index: Arc::new(RwLock::new(index)), damage: Arc::default() }
+    }
+
+    /// The error of the first read that has failed, in this reader or in a clone.
+    pub fn damage(&self) -> Option<&str> {
+        self.damage.get().map(String::as_str)
     }
 
     /// Index of the first and of the last entry; `None` when there are none.
@@ -86,10 +94,11 @@ impl LogReader {
 
         // The disk is read without the lock. A segment that is purged meanwhile stays readable, because it is open.
         let mut fetcher = Fetcher::default();
-        found
-            .into_iter()
-            .map(|(index, found)| Ok(Entry { index, payload: fetcher.fetch(index, found)? }))
-            .collect()
+        let fetch = |(index, found)| Ok(Entry { index, payload: fetcher.fetch(index, found)? });
+        let entries: io::Result<Vec<Entry>> = found.into_iter().map(fetch).collect();
+        entries.inspect_err(|error| {
+            self.damage.get_or_init(|| error.to_string());
+        })
     }
 }
 
@@ -129,7 +138,7 @@ impl Fetcher {
         let location = (segment.number, offset);
         if self.group.as_ref().is_none_or(|(last, _)| *last != location) {
             let mut head = [0; GROUP_HEAD];
-            segment.file.read_at(&mut head, offset)?;
+            with_retries(|| segment.file.read_at(&mut head, offset))?;
             let Some(length) = format::read_group_head(head) else { return Ok(None) };
 
             let compressed = read(segment, offset + GROUP_HEAD as u64, length)?;
@@ -141,6 +150,6 @@ impl Fetcher {
 
 fn read(segment: &SegmentFile, offset: u64, length: usize) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; length];
-    segment.file.read_at(&mut bytes, offset)?;
+    with_retries(|| segment.file.read_at(&mut bytes, offset))?;
     Ok(bytes)
 }

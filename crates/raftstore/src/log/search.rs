@@ -4,13 +4,38 @@
 //! constant time, so the search is linear.
 
 use super::format::{self, FRAME, RecordKind};
-use super::recover::Progress;
 use bytes::Bytes;
 use std::cell::LazyCell;
 use std::ops::Range;
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// Bytes searched between two checks whether to report progress.
 const REPORT_EVERY: usize = 1 << 20;
+
+/// Interval between two messages.
+const INTERVAL: Duration = Duration::from_secs(5);
+
+/// Limits the progress messages of a long recovery to one per [`INTERVAL`]; a shorter recovery logs none.
+#[derive(Debug)]
+pub(super) struct Progress {
+    last: Instant,
+}
+
+impl Progress {
+    pub(super) fn begin() -> Progress {
+        Progress { last: Instant::now() }
+    }
+
+    /// Whether a message is due. The next one is due an interval later.
+    pub(super) fn is_due(&mut self) -> bool {
+        let is_due = self.last.elapsed() >= INTERVAL;
+        if is_due {
+            self.last = Instant::now();
+        }
+        is_due
+    }
+}
 
 /// Offset of the first intact record that begins within `range` of a segment's `bytes`.
 pub(super) fn find_record(

@@ -2,9 +2,11 @@
 
 use super::format::{FRAME, RecordBuilder, RecordKind};
 use super::index::SegmentFile;
+use super::marker::{self, Marker, RecordsEnd};
+use super::witness::WitnessFile;
 use super::{Backlog, HardState, Options, Rotation};
 use crate::crash_point::CrashPoint;
-use crate::files::{File, Files};
+use crate::files::{File, Files, is_disk_full, remove_if_exists};
 use crate::histograms::timed;
 use metrics::Histogram;
 use std::collections::VecDeque;
@@ -13,16 +15,19 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Bytes of a seal.
-const SEAL: u64 = FRAME as u64 + 1;
+pub(super) const SEAL: u64 = FRAME as u64 + 1;
 
 /// All segments, oldest first.
 #[derive(Debug)]
 pub(super) struct Segments {
     pub(super) sealed: VecDeque<SealedSegment>,
     pub(super) open: Option<OpenSegment>,
+    /// Index of the last durable entry, or of the last purged one if there is none.
+    pub(super) last: u64,
     /// Size of all files in bytes.
     pub(super) size: Arc<AtomicU64>,
     pub(super) rotation: Arc<Rotation>,
+    pub(super) witness: Arc<WitnessFile>,
     /// Durations of syncs, which dominate write latency.
     pub(super) sync_seconds: Histogram,
 }
@@ -32,7 +37,7 @@ pub(super) struct Segments {
 pub(super) struct SealedSegment {
     pub(super) number: u64,
     pub(super) size: u64,
-    /// Index of the last entry in it; 0 when it has none.
+    /// No entry in it has a higher index.
     pub(super) last: u64,
 }
 
@@ -65,8 +70,8 @@ pub(super) fn number(name: &str) -> Option<u64> {
 }
 
 impl Segments {
-    /// Writes a record and syncs it; begins a new segment when the open one is full or ended. `last` is the index of
-    /// the last entry in the record, 0 when it has none; `before` is the hard state before it.
+    /// Writes a record and syncs it; begins a new segment when the open one is full or ended. `last` is the index at
+    /// which the log ends after the record; `before` is the hard state before it.
     pub(super) fn write(
         &mut self,
         files: &dyn Files,
@@ -78,7 +83,7 @@ impl Segments {
     ) -> io::Result<Written> {
         let length = record.len() as u64;
         // The space of the seal stays free, so that a segment can be sealed on a full disk.
-        let is_full = |open: &OpenSegment| open.at + length + SEAL > open.size;
+        let is_full = |open: &OpenSegment| open.at + length + SEAL > marker::offset(open.size);
         if self.open.as_ref().is_none_or(|open| is_full(open) || self.rotation.is_ended(open.number)) {
             self.begin_next(files, options, length, before, backlog)?;
         }
@@ -87,12 +92,18 @@ impl Segments {
         // crash, which is how recovery tells a crash from damage.
         let open = self.open.as_mut().expect("a segment is open");
         let offset = open.at;
+        let written = RecordsEnd { offset: offset + length, last };
         open.file.write_at(&record.finish(open.number, offset), offset)?;
+        // After the record, so that the end of the process can't leave a marker that announces an incomplete one.
+        let marker = Marker { synced: RecordsEnd { offset, last: self.last }, written };
+        marker.write(open.number, &*open.file, open.size)?;
         timed(&self.sync_seconds, || open.file.sync())?;
         backlog.note_sync();
 
-        open.at += length;
+        open.at = written.offset;
         open.last = open.last.max(last);
+        self.last = last;
+        self.witness.note_end(written)?;
         Ok(Written { segment: SegmentFile { number: open.number, file: Arc::clone(&open.file) }, offset })
     }
 
@@ -123,11 +134,18 @@ impl Segments {
 
         // A crash here can leave a segment without a header, which recovery removes. The directory is synced before
         // the first batch is written: a power loss would otherwise lose the file with acknowledged entries in it.
-        let (size, file) = create(files, &name(number), options.segment_bytes, at + length + SEAL)?;
+        let needed = marker::segment_size(at + length + SEAL);
+        let (size, file) = create(files, &name(number), options.segment_bytes, needed)?;
+        let end = RecordsEnd { offset: at, last: self.last };
         file.write_at(&header, 0)?;
+        Marker::at(end).write(number, &*file, size)?;
         file.sync()?;
         backlog.note_sync();
         files.sync()?;
+        backlog.note_sync();
+
+        // From now on, a start notices if this segment is missing.
+        self.witness.save(|witness| (witness.segment, witness.end) = (number, end))?;
         backlog.note_sync();
 
         self.size.fetch_add(size, Ordering::Relaxed);
@@ -145,7 +163,8 @@ impl Segments {
         backlog: &Backlog,
     ) -> io::Result<()> {
         while let Some(oldest) = self.sealed.front().filter(|oldest| oldest.last <= purged) {
-            files.remove(&name(oldest.number))?;
+            self.rotation.note_oldest(oldest.number + 1);
+            remove_if_exists(files, &name(oldest.number))?;
             CrashPoint::LogSegmentRemoved.reach();
             files.sync()?;
             backlog.note_sync();
@@ -170,8 +189,4 @@ fn create(files: &dyn Files, name: &str, size: u64, needed: u64) -> io::Result<(
             created => return Ok((size, created?)),
         }
     }
-}
-
-fn is_disk_full(error: &io::Error) -> bool {
-    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }

@@ -150,7 +150,11 @@ impl Drop for Writer {
                     tracing::error!("log writer panicked");
                 }
             }
-            Driver::Task { writer, .. } => writer.lock().take_all(),
+            Driver::Task { writer, .. } => {
+                let mut writer = writer.lock();
+                writer.take_all();
+                writer.state.close();
+            }
         }
     }
 }
@@ -216,6 +220,8 @@ struct Batch {
     group: Option<GroupStart>,
     /// The hard state after this record.
     after: HardState,
+    /// The index at which the log ends after this record.
+    last: u64,
     /// Callbacks of the commands that end in this record.
     callbacks: Vec<Callback>,
 }
@@ -239,11 +245,23 @@ impl WriterState {
         while let Ok(first) = waiting.recv() {
             self.write_queued(first, waiting);
         }
+        self.close();
+    }
+
+    /// Records that the log ends here. The next start then knows exactly what damage has destroyed.
+    fn close(&self) {
+        if self.failed.is_some() {
+            return;
+        }
+
+        if let Err(error) = self.segments.witness.save(|witness| witness.is_closed = true) {
+            tracing::warn!(%error, "can't record the end of the log; the next start treats it like a crash");
+        }
     }
 
     /// Writes queued commands in order until a record is full or the queue is empty.
     fn write_queued(&mut self, first: Waiting, waiting: &Receiver<Waiting>) {
-        let mut batch = Batch::new(&self.durable);
+        let mut batch = Batch::new(&self.durable, self.segments.last);
         let mut next = Some(first);
         let mut commands = 0;
 
@@ -277,9 +295,14 @@ impl WriterState {
                 batch.record.vote(&vote);
                 batch.after.vote = Some(vote);
             }
-            Command::Truncate(from) => batch.record.truncate(from),
+            Command::Truncate(from) => {
+                batch.record.truncate(from);
+                let purged = batch.after.purged.as_ref().map_or(0, |purged| purged.index);
+                batch.last = batch.last.min(from.saturating_sub(1)).max(purged);
+            }
             Command::Purge(purged) => {
                 batch.record.purge(&purged);
+                batch.last = batch.last.max(purged.index);
                 if batch.after.purged.as_ref().is_none_or(|before| before.index < purged.index) {
                     batch.after.purged = Some(purged);
                 }
@@ -298,13 +321,14 @@ impl WriterState {
         for (number, entry) in (first_number..).zip(entries) {
             if !batch.has_space(entry, self.options.batch_bytes) {
                 self.finish(batch);
-                batch = Batch::new(&self.durable);
+                batch = Batch::new(&self.durable, self.segments.last);
             }
 
             let start = GroupStart { offset: batch.record.len(), entries: batch.entries.len() };
             let group_offset = batch.group.get_or_insert(start).offset;
             let position = batch.record.entry(entry);
             batch.entries.push(BatchEntry { index: entry.index, number, position });
+            batch.last = entry.index;
 
             if batch.record.len() - group_offset >= GROUP_BYTES {
                 self.end_group(&mut batch);
@@ -356,15 +380,20 @@ impl WriterState {
             batch.after.committed = Some(committed);
         }
 
-        let last = batch.entries.iter().map(|entry| entry.index).max().unwrap_or_default();
         let written = self.segments.write(
             &*self.files,
             &self.options,
             batch.record,
-            last,
+            batch.last,
             &self.durable,
             &self.backlog,
         )?;
+
+        // A vote is kept twice, because a member that has lost it could vote twice in a term.
+        if batch.after.vote != self.durable.vote {
+            self.segments.witness.save(|witness| witness.vote.clone_from(&batch.after.vote))?;
+            self.backlog.note_sync();
+        }
 
         // Only now may the cache drop these payloads: until the sync, readers have no other copy.
         let mut index = self.index.write();
@@ -390,13 +419,14 @@ impl WriterState {
 }
 
 impl Batch {
-    /// An empty batch after the hard state `durable`.
-    fn new(durable: &HardState) -> Batch {
+    /// An empty batch after the hard state `durable` and the entry `last`.
+    fn new(durable: &HardState, last: u64) -> Batch {
         Batch {
             record: RecordBuilder::new(RecordKind::Batch),
             entries: Vec::new(),
             group: None,
             after: durable.clone(),
+            last,
             callbacks: Vec::new(),
         }
     }

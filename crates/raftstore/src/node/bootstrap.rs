@@ -11,23 +11,24 @@
 //! - It is the only initial member, the founder, and no member has contacted it for a while. The cluster may
 //!   have grown since the flags were written, and only the other members know that (`data_loss.rs`).
 //!
-//! An initial member that was in the cluster before stops with [`StartError::LostDataDir`]. etcd checks this only with
+//! An initial member that was in the cluster before restarts, and recovers with the help of the others. etcd checks this only with
 //! the members that respond during its start, and continues if none does
 //! (`member has already been bootstrapped`).
 
-use super::local_data_dir::BootstrapState;
+use super::join::earlier_identity;
 use super::start::initial_members;
-use super::{Identity, Inner, NodeError, Options, StartError};
+use super::{BootstrapState, Identity, Inner, NodeError, Options, StartError};
 use crate::executor;
 use crate::raft::{Member, PeerError};
-use futures_util::future::join_all;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use pintle_storage::{Error, Reason};
 use pintle_wire::pintle::peer::IntroduceResponse;
 use pintle_wire::pintle::raft as raft_wire;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -44,6 +45,11 @@ pub(super) struct Bootstrap {
     initial_members: BTreeMap<u64, Member>,
     /// Whether the member is known to be new.
     completed: watch::Sender<bool>,
+    /// Whether it may acknowledge entries. One that has lost its data could acknowledge those of a leader that it has
+    /// helped to depose.
+    may_follow: watch::Sender<bool>,
+    /// The identity under which the member was in the cluster before, if another member has named one.
+    earlier_identity: OnceLock<Identity>,
     /// Whether the member is a founder that has never had another member.
     is_alone: AtomicBool,
     /// Whether it has also initialized its cluster.
@@ -80,6 +86,8 @@ impl Bootstrap {
         Bootstrap {
             initial_members: if is_initial { initial_members(options) } else { BTreeMap::new() },
             completed: watch::Sender::new(matches!(state, BootstrapState::Complete | BootstrapState::Alone)),
+            may_follow: watch::Sender::new(state != BootstrapState::Pending || has_data || is_only_member),
+            earlier_identity: OnceLock::new(),
             is_alone: AtomicBool::new(has_founded || (state == BootstrapState::Pending && is_founding)),
             has_founded: AtomicBool::new(has_founded),
             is_lost: watch::Sender::new(false),
@@ -119,6 +127,21 @@ impl Bootstrap {
         *self.completed.borrow()
     }
 
+    /// Whether [`may_follow`](Self::may_follow) would not wait.
+    pub(super) fn may_follow_now(&self) -> bool {
+        *self.may_follow.borrow()
+    }
+
+    /// Waits until the member may acknowledge entries: a member with data has not known it as one that has started.
+    pub(super) fn may_follow(&self) -> impl Future<Output = ()> + use<> {
+        let mut may_follow = self.may_follow.subscribe();
+        async move {
+            if may_follow.wait_for(|may_follow| *may_follow).await.is_err() {
+                std::future::pending().await
+            }
+        }
+    }
+
     /// Waits until the member may vote.
     pub(super) async fn completed(&self) {
         // `self` has the sender, so this does not fail.
@@ -149,20 +172,19 @@ pub(super) async fn complete_bootstrap(inner: Arc<Inner>, founder_delay: Duratio
 
 /// Asks the other initial members until it is known whether this one is new.
 async fn is_new(inner: &Inner) -> bool {
-    let mut last_report = Instant::now();
+    // The first message comes soon, because a member that does not vote can keep its cluster from electing a leader.
+    let mut next_report = Instant::now() + 2 * inner.timeouts.election;
     let mut reported_missing = Vec::new();
 
     loop {
         match ask_initial_members(inner).await {
-            Finding::Unknown(missing)
-                if last_report.elapsed() > REPORT_EVERY && missing != reported_missing =>
-            {
+            Finding::Unknown(missing) if Instant::now() >= next_report && missing != reported_missing => {
                 tracing::warn!(
                     missing = missing.join("; "),
                     "the data directory is new: waiting for a leader, or for a majority of the other members of \
-                     --initial-cluster to start without data"
+                     --initial-cluster to start without data. If the members have changed, update that flag"
                 );
-                last_report = Instant::now();
+                next_report = Instant::now() + REPORT_EVERY;
                 reported_missing = missing;
             }
             Finding::Unknown(_) => {}
@@ -181,6 +203,7 @@ async fn begin_voting(inner: &Arc<Inner>, state: BootstrapState) {
     }
     inner.bootstrap.has_founded.store(state == BootstrapState::Alone, Ordering::SeqCst);
 
+    inner.bootstrap.may_follow.send_replace(true);
     inner.consensus.enable_elections();
     if let Err(error) = inner.consensus.initialize(inner.bootstrap.initial_members.clone()).await {
         tracing::error!(%error, "can't initialize the cluster; trying again");
@@ -211,23 +234,31 @@ async fn ask_initial_members(inner: &Inner) -> Finding {
         let peer = inner.peers.peer(*id, member);
         (member, peer.introduce().await)
     });
-    let responses = join_all(requests).await;
+    let mut responses: FuturesUnordered<_> = requests.collect();
 
     let mut missing = Vec::new();
     let other_count = responses.len();
     let cluster = inner.identity.cluster;
-    for (member, response) in responses {
-        if let Ok(response) = &response
-            && response.cluster == cluster
-            && has_taken_part(&response.members, own_id)
-        {
-            return Finding::LostData;
+    let own_urls = inner.bootstrap.initial_members.get(&own_id).map_or(&[][..], |own| &own.peer_urls);
+    while let Some((member, response)) = responses.next().await {
+        if let Ok(response) = &response {
+            if let Some(earlier) = earlier_identity(response, &inner.identity, own_urls) {
+                // Entries show that the identity from the flags is right.
+                if inner.has_no_data() {
+                    inner.bootstrap.earlier_identity.get_or_init(|| earlier);
+                }
+                return Finding::LostData;
+            }
+            if response.cluster == cluster && !response.fresh {
+                inner.bootstrap.may_follow.send_replace(true);
+            }
         }
         if let Some(why) = why_missing(&response, cluster) {
             missing.push(format!("{} at {}: {why}", member.name, member.peer_urls.join(", ")));
         }
     }
 
+    missing.sort_unstable();
     let without_data = other_count - missing.len();
     // If a leader has written entries here in the meantime, the membership decides.
     if 2 * without_data > other_count && inner.has_no_data() {
@@ -269,7 +300,8 @@ impl Inner {
             if *inner.bootstrap.is_lost.borrow() && !is_loss {
                 return Err(StartError::LostDataDir { member: inner.identity.member });
             }
-            Ok(inner.data_dir.write_identity(&inner.identity, state)?)
+            let identity = inner.bootstrap.earlier_identity.get().unwrap_or(&inner.identity);
+            Ok(inner.member_file.write_identity(identity, state)?)
         });
         writing.await.map_err(|error| StartError::Inconsistent(error.to_string()))?
     }
@@ -312,7 +344,9 @@ impl Inner {
     /// Whether no entry can have been acknowledged yet: the log has at most the initial membership.
     pub(super) fn has_no_data(&self) -> bool {
         let progress = self.consensus.progress();
-        progress.last == 0 && progress.applied == 0 && progress.snapshot == 0 && progress.purged == 0
+        let is_empty =
+            progress.last == 0 && progress.applied == 0 && progress.snapshot == 0 && progress.purged == 0;
+        is_empty && self.consensus.doubt().is_none()
     }
 }
 

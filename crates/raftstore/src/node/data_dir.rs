@@ -1,7 +1,6 @@
 //! Persistent storage of a member: a data directory on disk or, in simulations, memory with injected faults.
 
-use super::identity::Identity;
-use super::local_data_dir::{BootstrapState, DataDirError, LocalDataDir};
+use super::local_data_dir::LocalDataDir;
 use crate::disk::{SledVolume, Volume};
 use crate::files::{Files, SystemFiles, reserve};
 use std::fmt::Debug;
@@ -9,52 +8,56 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+/// Error of a data directory.
+#[derive(Debug, thiserror::Error)]
+pub enum DataDirError {
+    /// I/O error.
+    #[error("{path}: {source}", path = path.display())]
+    Io {
+        /// Path of the file.
+        path: PathBuf,
+        /// The I/O error.
+        source: io::Error,
+    },
+    /// Another process uses the directory.
+    #[error("{} is in use by another process", .0.display())]
+    InUse(PathBuf),
+    /// `member.json` can't be read.
+    #[error("{} can't be read: {reason}", path.display())]
+    Unreadable {
+        /// Path of the file.
+        path: PathBuf,
+        /// Reason.
+        reason: String,
+    },
+    /// The directory belongs to another member.
+    #[error(
+        "{} belongs to member {found:x} of cluster {cluster:x}, but the flags describe member {wanted:x}; use \
+         the flags that the member was created with, or another data directory",
+        path.display()
+    )]
+    Foreign {
+        /// Path of the file.
+        path: PathBuf,
+        /// Member ID in the directory.
+        found: u64,
+        /// Cluster ID in the directory.
+        cluster: u64,
+        /// Member ID from the flags.
+        wanted: u64,
+    },
+}
+
 /// Data directory of one member. Only one process can use it at a time.
 pub trait DataDir: Debug + Send + Sync {
     /// Path for messages.
     fn path(&self) -> PathBuf;
 
-    /// Identity of its member. `None` for a new directory.
-    ///
-    /// # Errors
-    /// [`DataDirError`].
-    fn identity(&self) -> Result<Option<Identity>, DataDirError>;
+    /// The files in the directory itself: `member.json` with its copy, and the witness of the log.
+    fn files(&self) -> Arc<dyn Files>;
 
-    /// Whether the member may vote.
-    ///
-    /// # Errors
-    /// [`DataDirError`].
-    fn bootstrap_state(&self) -> Result<BootstrapState, DataDirError>;
-
-    /// Stores the identity durably.
-    ///
-    /// # Errors
-    /// [`DataDirError`].
-    fn write_identity(
-        &self,
-        identity: &Identity,
-        bootstrap_state: BootstrapState,
-    ) -> Result<(), DataDirError>;
-
-    /// Whether the member has a log, see [`record_log`](Self::record_log).
-    ///
-    /// # Errors
-    /// [`DataDirError`].
-    fn has_log(&self) -> Result<bool, DataDirError>;
-
-    /// Records durably that the member has a log. After that, it can't start without it.
-    ///
-    /// # Errors
-    /// [`DataDirError`].
-    fn record_log(&self) -> Result<(), DataDirError>;
-
-    /// Records durably that the directory may have compressed data, so that earlier releases reject it.
-    ///
-    /// # Errors
-    /// [`DataDirError`].
-    fn record_compression(&self) -> Result<(), DataDirError> {
-        Ok(())
-    }
+    /// Keeps etcd from starting on the directory. Call it only when `member.json` exists.
+    fn guard_against_etcd(&self) {}
 
     /// Returns the directory of the log and creates it if necessary.
     ///
@@ -88,19 +91,6 @@ pub trait DataDir: Debug + Send + Sync {
     fn set_reserve(&self, _bytes: u64) -> io::Result<u64> {
         Ok(0)
     }
-
-    /// Rejects the data directory of another member.
-    ///
-    /// # Errors
-    /// [`DataDirError::Foreign`].
-    fn check(&self, found: &Identity, wanted: u64) -> Result<(), DataDirError> {
-        if found.member == wanted {
-            return Ok(());
-        }
-
-        let path = self.path().join("member.json");
-        Err(DataDirError::Foreign { path, found: found.member, cluster: found.cluster, wanted })
-    }
 }
 
 impl DataDir for LocalDataDir {
@@ -108,32 +98,12 @@ impl DataDir for LocalDataDir {
         self.own_path().to_owned()
     }
 
-    fn identity(&self) -> Result<Option<Identity>, DataDirError> {
-        LocalDataDir::identity(self)
+    fn files(&self) -> Arc<dyn Files> {
+        Arc::new(SystemFiles::existing(self.own_path()))
     }
 
-    fn bootstrap_state(&self) -> Result<BootstrapState, DataDirError> {
-        LocalDataDir::bootstrap_state(self)
-    }
-
-    fn write_identity(
-        &self,
-        identity: &Identity,
-        bootstrap_state: BootstrapState,
-    ) -> Result<(), DataDirError> {
-        LocalDataDir::write_identity(self, identity, bootstrap_state)
-    }
-
-    fn has_log(&self) -> Result<bool, DataDirError> {
-        LocalDataDir::has_log(self)
-    }
-
-    fn record_log(&self) -> Result<(), DataDirError> {
-        LocalDataDir::record_log(self)
-    }
-
-    fn record_compression(&self) -> Result<(), DataDirError> {
-        LocalDataDir::record_compression(self)
+    fn guard_against_etcd(&self) {
+        LocalDataDir::guard_against_etcd(self);
     }
 
     fn log_files(&self) -> Result<Arc<dyn Files>, DataDirError> {

@@ -1,6 +1,5 @@
-//! Stops a member that has lost its data directory or a part of its log. It has forgotten votes and
-//! acknowledged entries, and could contradict them. The loss is recorded, so that the member does not start
-//! again at a moment when nobody can tell it.
+//! Stops a member when the others show that it has lost its data directory, or has an older copy of it. It has forgotten
+//! votes and acknowledged entries, and could contradict them. The loss is recorded, and the next start recovers from it.
 //!
 //! A founder that was not contacted in time has founded a second cluster, and stops at the first contact.
 //! That cluster may have accepted writes, so it starts again if no member contacts it within 1.5 election
@@ -10,9 +9,8 @@
 //! the member acknowledged its last entry; a founder that nobody contacts, because it was removed or is
 //! embedded; and a second cluster that has added members before the first one contacts it.
 
-use super::local_data_dir::BootstrapState;
-use super::{FatalError, Inner, Node};
-use crate::raft::{PeerError, Rejection};
+use super::{BootstrapState, FatalError, Inner, Node, Part};
+use crate::raft::{LogFault, PeerError, Rejection};
 use futures_util::future::join_all;
 use std::sync::Arc;
 use tokio::time::{sleep_until, timeout};
@@ -69,21 +67,31 @@ pub(super) async fn contact_members_without_leader(inner: Arc<Inner>) {
 
 /// Waits until a loss is found, records it, and stops the member.
 pub(super) async fn stop_on_loss(inner: Arc<Inner>) {
-    tokio::select! {
-        () = inner.bootstrap.loss_reported() => {}
-        () = inner.consensus.log_reverted() => inner.bootstrap.report_loss(),
-    }
-    inner.consensus.disable_elections();
-
     let member = inner.identity.member;
+    let fault = tokio::select! {
+        () = inner.bootstrap.loss_reported() => LogFault::Reverted,
+        fault = inner.consensus.log_fault() => fault,
+    };
+    inner.consensus.disable_elections();
+    if let LogFault::Contradicted { committed, leaders } = fault {
+        return inner.fail(FatalError::Contradicted { member, committed, leaders });
+    }
+
+    inner.bootstrap.report_loss();
     let has_founded = inner.bootstrap.has_founded();
     // A founder may have the only copy of the writes that it has accepted, so it must be able to start again.
     let state = if has_founded { BootstrapState::Contested } else { BootstrapState::Lost };
-    if let Err(error) = inner.record_bootstrap_state(state).await {
+    let recorded = inner.record_bootstrap_state(state).await;
+    if let Err(error) = &recorded {
         tracing::error!(%error, "can't record that this member has lost data; do not start it again");
     }
 
-    let error =
-        if has_founded { FatalError::SecondCluster { member } } else { FatalError::LostDataDir { member } };
-    inner.fatal_error.send_replace(Some(error));
+    if has_founded {
+        inner.fail(FatalError::SecondCluster { member });
+    } else if inner.bootstrap.is_alone() || recorded.is_err() {
+        inner.fail(FatalError::LostDataDir { member });
+    } else {
+        let details = "the data directory is empty or outdated".to_owned();
+        inner.stop_for_repair(Part::Log, details).await;
+    }
 }

@@ -3,8 +3,9 @@
 //!
 //! A [`FatalError`] goes to no client: it stops a running member.
 
-use super::StartError;
+use super::{Part, StartError};
 use crate::key_index::Damaged;
+use crate::log::EntryId;
 use crate::raft::ConsensusError;
 use crate::state_machine::CommandError;
 use crate::store::ReadError;
@@ -72,7 +73,7 @@ pub enum NodeError {
     /// Clients can't raise this alarm.
     #[error("pintle: the alarm NOSPACE is raised while a member's disk is full, and by nothing else")]
     AlarmNotForClients,
-    /// Data on this member's disk is damaged. Restore the member from the others.
+    /// Data on this member's disk is damaged. The member restarts to repair it.
     #[error(transparent)]
     Damaged(#[from] Damaged),
 }
@@ -161,6 +162,28 @@ pub enum FatalError {
     /// Consensus has stopped, for example because the log can't be written.
     #[error("{0}")]
     Consensus(String),
+    /// The log or the state is damaged, or the data directory is outdated. The next start repairs that.
+    #[error("the {} of this member is damaged: {details}", part.name())]
+    Damaged {
+        /// What is damaged.
+        part: Part,
+        /// Where and how.
+        details: String,
+    },
+    /// The leader lacks an entry that is committed on this member.
+    #[error(
+        "member {member:x} has committed entry {committed}, but the leader has entry {leaders}: the other members \
+         have lost writes that this one has. Keep a copy of its data directory if you need those writes. Then empty \
+         the directory and start the member again: it gets the data of the others"
+    )]
+    Contradicted {
+        /// Member ID.
+        member: u64,
+        /// The last entry that is committed on this member.
+        committed: EntryId,
+        /// An entry of the leader that can't be in the same log.
+        leaders: EntryId,
+    },
     /// The member was removed from its cluster.
     #[error(
         "member {member:x} was removed from the cluster; to run a member here again, empty its data \
@@ -190,8 +213,8 @@ pub enum FatalError {
     },
     /// The corruption check at the start has found that the majority has another state.
     #[error(
-        "this member's state differs from that of the majority at revision {revision}: remove {member:x} \
-         from the cluster, and add it again with an empty data directory"
+        "this member's state differs from that of the majority at revision {revision}: empty the data \
+         directory of {member:x} and start it again, so that it gets the data of the others"
     )]
     Corrupt {
         /// Member ID.
@@ -199,4 +222,11 @@ pub enum FatalError {
         /// Revision at which the hashes were compared.
         revision: u64,
     },
+}
+
+impl FatalError {
+    /// Whether the member should be started again at once, because a start repairs what has stopped it.
+    pub fn is_repaired_by_restart(&self) -> bool {
+        matches!(self, FatalError::Damaged { .. })
+    }
 }

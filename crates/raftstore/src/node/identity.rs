@@ -46,6 +46,11 @@ pub fn member_id(peer_urls: &[String], token: &str, added: Option<AddTime>) -> u
     hash(hashed.as_bytes())
 }
 
+/// Hashes a cluster token, so that members can compare theirs.
+pub(super) fn token_hash(token: &str) -> u64 {
+    hash(token.as_bytes())
+}
+
 /// Hashes a cluster ID from the IDs of the initial members.
 pub fn cluster_id<'a>(members: impl IntoIterator<Item = &'a u64>) -> u64 {
     hash(&sorted(members))

@@ -74,7 +74,7 @@ impl Inner {
             Comparison::Different { corrupt, by_majority: true } if at_start && corrupt.contains(&own_id) => {
                 let error = FatalError::Corrupt { member: own_id, revision };
                 tracing::error!("{error}");
-                self.fatal_error.send_replace(Some(error));
+                self.fail(error);
             }
             Comparison::Different { corrupt, by_majority: true } if at_start => {
                 // They notice it when they start, and the leader does at its next comparison.

@@ -58,6 +58,8 @@ pub(super) async fn watch_leadership(inner: Arc<Inner>) {
         let leadership = inner.consensus.leadership();
         if let Some(known) = leadership.leader
             && leader != Some(known)
+            // After a start, consensus names the last leader that it has known.
+            && inner.consensus.reported_leader().is_some()
         {
             // The first leader after a start does not count as a change.
             inner.counters.leaders.fetch_add(u64::from(leader.is_some()), Ordering::Relaxed);
@@ -75,6 +77,10 @@ pub(super) async fn watch_leadership(inner: Arc<Inner>) {
             if inner.is_lagging() {
                 tracing::warn!(
                     "this member does not keep up with the leader; it rejects requests until it does"
+                );
+            } else if inner.consensus.is_starved() {
+                tracing::warn!(
+                    "the disk has no space for the leader's entries; watches that require a leader end"
                 );
             } else {
                 tracing::warn!("no leader: writes and linearizable reads wait for one");
@@ -224,7 +230,7 @@ impl Node {
         }
 
         // A member that lags, or whose disk does, would write old values after the rotation.
-        self.apply_new_entry().await?;
+        self.inner.apply_new_entry().await?;
         inner.consensus.wait_flushed().await.map_err(NodeError::from_read)?;
 
         let rotation = &inner.log_rotation;
@@ -253,13 +259,15 @@ impl Node {
 
     /// Writes a snapshot that is later than all existing ones. Returns the index of its last entry.
     async fn write_later_snapshot(&self) -> Result<u64> {
-        self.apply_new_entry().await?;
+        self.inner.apply_new_entry().await?;
         self.inner.write_snapshot().await
     }
+}
 
+impl Inner {
     /// Proposes an entry that changes nothing, and waits until this member has applied it.
-    async fn apply_new_entry(&self) -> Result<()> {
-        self.inner.propose(Command::Txn(TxnRequest::default())).await.map(drop)
+    pub(super) async fn apply_new_entry(&self) -> Result<()> {
+        self.propose(Command::Txn(TxnRequest::default())).await.map(drop)
     }
 }
 

@@ -17,6 +17,7 @@ mod check;
 mod data_dir;
 mod data_loss;
 mod disk_stall;
+mod doubt;
 mod error;
 pub(crate) mod etcd_guard;
 mod identity;
@@ -27,34 +28,40 @@ mod kv;
 mod leases;
 pub(crate) mod local_data_dir;
 mod maintenance;
+pub(crate) mod member_file;
 mod members;
 mod peer;
 mod propose;
 mod range_stream;
 mod read;
 mod reconfigure;
+pub(crate) mod recovery;
 mod removed_member;
+mod repairs;
+mod scrub;
 mod spans;
 mod start;
+mod survey;
 mod telemetry;
 mod ticks;
 mod versions;
 
 pub use alarms::{Alarm, AlarmKind};
-pub use data_dir::DataDir;
+pub use data_dir::{DataDir, DataDirError};
 pub use error::{FatalError, NodeError, Result};
 pub(crate) use identity::restored_cluster_id;
 pub use identity::{AddTime, Identity, cluster_id, member_id, parse_members};
 pub use leases::RemainingTtl;
-pub use local_data_dir::{BootstrapState, DataDirError};
+pub use member_file::{BootstrapState, MEMBER_COPY, MEMBER_FILE, MemberFile};
 pub use members::{PeerUrlError, parse_peer_url};
 pub use peer::{PeerAccess, PeerCall};
+pub use repairs::{Part, accept_loss, accept_loss_in};
 pub use start::{Options, ResourceLimits, StartError};
 pub use telemetry::{METRIC_LABELS, describe};
 pub use versions::{CLUSTER_VERSION_MAX, ETCD_VERSION};
 
 use crate::executor;
-use crate::log::{Backlog, LogReader, LogSize, Rotation};
+use crate::log::{Backlog, LogReader, LogSize, Rotation, Scrubber};
 use crate::raft::{Consensus, DiskQuota, DiskStall, Lag, Leadership, Peers, Progress, RaftTimeouts};
 use crate::store::{HashKv, Store};
 use crate::watch::{WatchOptions, Watcher};
@@ -98,9 +105,13 @@ struct Inner {
     log_reader: LogReader,
     log_backlog: Arc<Backlog>,
     log_rotation: Arc<Rotation>,
+    log_scrubber: Scrubber,
     disk_quota: DiskQuota,
     bootstrap: Bootstrap,
     data_dir: Arc<dyn DataDir>,
+    member_file: Arc<MemberFile>,
+    /// What this member waits for while it is in doubt.
+    doubt_reason: parking_lot::Mutex<String>,
     reads: LinearizableReads,
     large_reads: Arc<tokio::sync::Semaphore>,
     lease_expiry: LeaseExpiry,
@@ -122,8 +133,13 @@ struct Inner {
 }
 
 impl Inner {
+    /// Makes the member stop, unless it does for another reason already.
+    fn fail(&self, error: FatalError) {
+        self.fatal_error.send_if_modified(|first| first.is_none() && first.replace(error).is_none());
+    }
+
     fn follows_leader(&self) -> bool {
-        self.consensus.has_leader_contact() && !self.is_lagging()
+        self.consensus.has_leader_contact() && !self.is_lagging() && !self.consensus.is_starved()
     }
 
     fn is_lagging(&self) -> bool {
@@ -200,9 +216,10 @@ impl Node {
         self.inner.follows_leader()
     }
 
-    /// Whether this member rejects requests, because it is far behind the leader or its disk is stalled.
+    /// Whether this member rejects requests, because it is far behind the leader, its disk is stalled, or damage has
+    /// destroyed entries that it has not got back yet.
     pub fn is_lagging(&self) -> bool {
-        self.inner.is_lagging()
+        self.inner.is_lagging() || self.inner.consensus.doubt().is_some_and(|doubt| doubt.is_damage)
     }
 
     /// What the disk has stopped writing, if anything.
@@ -308,7 +325,8 @@ impl Node {
         self.header_at(self.revision())
     }
 
-    /// Waits until the member has to stop because of an error, and returns the error. The process should exit.
+    /// Waits until the member has to stop because of an error, and returns the error. The process should exit, or start
+    /// the member again if the error [is repaired by that](FatalError::is_repaired_by_restart).
     pub async fn failure(&self) -> FatalError {
         let mut fatal_error = self.inner.fatal_error.subscribe();
         let reported = async {
@@ -320,16 +338,36 @@ impl Node {
             }
         };
 
+        let of_consensus = async {
+            let reason = self.inner.consensus.failure().await;
+            let Some((part, details)) = self.inner.known_damage() else {
+                return FatalError::Consensus(reason);
+            };
+            self.inner.stop_for_repair(part, details.clone()).await;
+            FatalError::Damaged { part, details }
+        };
+
         tokio::select! {
-            reason = self.inner.consensus.failure() => FatalError::Consensus(reason),
+            biased;
             error = reported => error,
+            error = of_consensus => error,
         }
     }
 
     /// Whether this member has failed because the cluster can't use it anymore: it was removed, its data was lost, or
     /// its state is corrupt. It would fail again after a restart.
     pub fn is_excluded(&self) -> bool {
-        self.inner.fatal_error.borrow().is_some()
+        self.inner.fatal_error.borrow().as_ref().is_some_and(|error| !error.is_repaired_by_restart())
+    }
+
+    /// Whether this member has found damage, and is about to restart.
+    pub fn awaits_repair(&self) -> bool {
+        self.inner.fatal_error.borrow().as_ref().is_some_and(FatalError::is_repaired_by_restart)
+    }
+
+    /// Number of repairs of a part of the data directory, since that was created.
+    pub fn repairs(&self, part: Part) -> u64 {
+        self.inner.member_file.repairs(part)
     }
 
     /// Writes a snapshot now and returns when it is written. The log is purged slightly later.
@@ -343,6 +381,17 @@ impl Node {
 
     /// Transfers leadership to another reachable voter, if this member is the leader.
     pub async fn resign(&self) {
+        if !self.awaits_repair() {
+            return self.hand_over().await;
+        }
+
+        // The repair is more urgent than a smooth change, and the others may need this member to elect anybody.
+        if tokio::time::timeout(self.inner.timeouts.election, self.hand_over()).await.is_err() {
+            tracing::info!("leadership transfer takes too long; the other members will elect a leader");
+        }
+    }
+
+    async fn hand_over(&self) {
         if !self.leadership().is_leader {
             return;
         }

@@ -13,8 +13,8 @@ use super::Node;
 use crate::executor;
 use crate::log::EntryId;
 use crate::raft::{ConsensusError, PeerError, Rejection, members, wire_member};
-use futures_util::StreamExt;
-use futures_util::stream::BoxStream;
+use futures_util::stream::{self, BoxStream};
+use futures_util::{FutureExt, StreamExt};
 use parking_lot::RwLock;
 use pintle_wire::pintle::peer as wire;
 use std::collections::BTreeSet;
@@ -35,6 +35,7 @@ impl Node {
             members,
             fresh: self.inner.has_no_data(),
             no_space: self.is_full(),
+            log: Some(self.inner.log_status()),
         }
     }
 
@@ -51,7 +52,8 @@ impl Node {
         &self,
         requests: BoxStream<'static, PeerResult<wire::AppendRequest>>,
     ) -> BoxStream<'static, PeerResult<wire::AppendResponse>> {
-        let requests = requests.take_until(self.stopped()).boxed();
+        let admitted = stream::once(self.inner.bootstrap.may_follow().map(|()| requests)).flatten();
+        let requests = admitted.take_until(self.stopped()).boxed();
         self.inner.consensus.append(requests).take_until(self.stopped()).boxed()
     }
 
@@ -87,6 +89,9 @@ impl Node {
         &self,
         requests: BoxStream<'static, PeerResult<wire::InstallSnapshotRequest>>,
     ) -> PeerResult<wire::InstallSnapshotResponse> {
+        if !self.inner.bootstrap.may_follow_now() {
+            return Err(unavailable("it may have lost its data, and asks the other members first"));
+        }
         self.inner.consensus.install_snapshot(requests).await
     }
 

@@ -2,6 +2,7 @@
 //! that index is applied on this member.
 
 use super::{Inner, NodeError, Result};
+use crate::log::EntryId;
 use crate::raft::{ConsensusError, PeerError, Rejection};
 use pintle_storage::{Error, Reason};
 use pintle_wire::pintle::peer::ReadIndexRequest;
@@ -114,7 +115,13 @@ impl Inner {
         let request = ReadIndexRequest { follower: self.identity.member, term };
 
         match self.consensus.while_leads(leader, peer.read_index(request)).await {
-            Ok(response) => Ok(response.read.map_or(0, |read| read.index)),
+            Ok(response) => {
+                // Entries that this member has applied count only if they are those of the leader.
+                let read = response.read.map(|read| EntryId { term: read.term, index: read.index });
+                let leaders_term = read.map_or(0, |read| read.term);
+                self.consensus.check_entries_of_leader(leaders_term, read.into_iter()).map_err(Retry::of)?;
+                Ok(read.map_or(0, |read| read.index))
+            }
             Err(PeerError::Rejected(Rejection::NotLeader(_))) => Err(Retry::Later),
             Err(error) => {
                 tracing::debug!(%error, leader = format!("{leader:x}"), "can't get the read index");

@@ -19,7 +19,7 @@ pub(super) async fn watch(inner: Arc<Inner>) {
     let mut leader_lost = inner.leader_lost.subscribe();
     while leader_lost.wait_for(|lost| *lost).await.is_ok() {
         if inner.is_removed().await {
-            inner.fatal_error.send_replace(Some(FatalError::Removed { member: inner.identity.member }));
+            inner.fail(FatalError::Removed { member: inner.identity.member });
             return;
         }
         tokio::time::sleep(PAUSE).await;

@@ -1,35 +1,30 @@
 //! Start of a member: data directory, log, state, and then consensus.
 
 use super::bootstrap::{Bootstrap, complete_bootstrap};
-use super::data_dir::DataDir;
+use super::data_dir::{DataDir, DataDirError};
 use super::identity::{Identity, member_id};
 use super::ids::IdGenerator;
-use super::join::MissingState;
 use super::leases::{LeaseExpiry, revoke_expired_leases};
-use super::local_data_dir::{DataDirError, LocalDataDir};
+use super::local_data_dir::LocalDataDir;
+use super::member_file::MemberFile;
 use super::read::{LinearizableReads, confirm_reads};
 use super::telemetry::{self, NodeCounters};
 use super::{
-    Inner, Node, alarms, data_loss, disk_stall, integrity, join, maintenance, members, removed_member,
-    versions,
+    FatalError, Inner, Node, alarms, data_loss, disk_stall, doubt, integrity, join, maintenance, members,
+    recovery, removed_member, scrub, versions,
 };
-use crate::compression::Compression;
-use crate::disk::Volume;
-use crate::executor::{self, BlockingTask};
-use crate::files::Files;
-use crate::log::{self, Log, LogError};
-use crate::raft::{self, Consensus, ConsensusError, DiskQuota, Member, Peers, RaftTimeouts, Transport};
+use crate::log::{self, Log};
+use crate::raft::{Consensus, ConsensusError, DiskQuota, Member, Peers, RaftTimeouts, Transport};
 use crate::store::{self, Store};
 use futures_util::future::BoxFuture;
 use pintle_storage::Limits;
 use std::collections::BTreeMap;
 use std::future::Future;
-use std::io;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -47,13 +42,16 @@ pub struct Options {
     pub existing: bool,
     /// Token that distinguishes clusters with the same addresses.
     pub token: String,
+    /// Whether the data is thrown away after a test. The only initial member then does not wait for a cluster that it
+    /// may have been in.
+    pub is_disposable: bool,
     /// Timeouts of consensus.
     pub timeouts: RaftTimeouts,
     /// Limits of requests.
     pub limits: Limits,
     /// Limits of memory and disk space.
     pub resource_limits: ResourceLimits,
-    /// Returns the time since 1970. It is used only to generate unique IDs.
+    /// Returns the time since 1970. It is used only to generate unique IDs, and to date repairs.
     pub since_epoch: fn() -> Duration,
 }
 
@@ -76,6 +74,8 @@ pub struct ResourceLimits {
     /// Interval between comparisons of the members' states, for which each member reads all its data. `None`: compare
     /// only after a start.
     pub corrupt_check_interval: Option<Duration>,
+    /// Least time between two passes of the scrub. It is longer for much data.
+    pub scrub_rest: Duration,
     /// Time by which an election may prolong a lease. After this time, the leader commits how much of its TTL remains.
     pub lease_checkpoint_interval: Duration,
     /// Holds the cluster version back: it does not rise above this one. `None`: no limit.
@@ -92,6 +92,7 @@ impl Default for ResourceLimits {
             reserve_bytes: 192 << 20,
             quota_bytes: 0,
             corrupt_check_interval: Some(Duration::from_secs(12 * 60 * 60)),
+            scrub_rest: Duration::from_secs(10),
             lease_checkpoint_interval: Duration::from_secs(30),
             max_cluster_version: None,
         }
@@ -116,31 +117,65 @@ pub enum StartError {
     /// The flags do not contain this member.
     #[error("--name={0} is not among the members of --initial-cluster")]
     NotAMember(String),
-    /// The member has lost its data directory, or the end of its log. It has forgotten votes and acknowledged
-    /// entries, and could contradict them.
+    /// The member has lost its data directory, and knows no other member that could help it to recover.
     #[error(
-        "member {member:x} has been in this cluster before, and its data directory is empty or outdated: it can't \
-         come back under its old id; remove it (`pintle ctl member remove {member:x}`), add it again (`member add`), \
-         and start it in an empty data directory with --initial-cluster-state=existing"
+        "member {member:x} has been in this cluster before, and its data directory is empty or outdated. Add the other \
+         members to --initial-cluster and start it again: it then gets its data from them"
     )]
     LostDataDir {
         /// Member ID.
         member: u64,
     },
-    /// The log is lost, and with it votes and acknowledged entries that the member could contradict.
+    /// The member has data but no identity, and no other member has said who it is.
     #[error(
-        "{} is empty, but member {member:x} has been in its cluster: without its log it could vote twice and lose \
-         acknowledged writes. If the log is on another disk, mount it and start again. If it is lost, remove the \
-         member (`pintle ctl member remove {member:x}`), add it again (`member add`), and start it in an empty data \
-         directory with --initial-cluster-state=existing. If it is the only member, restore a backup or its newest \
-         file of snapshots/ into a new data directory (`pintle ctl snapshot restore`)",
-        log.display()
+        "{0}; this member gets its identity back when another member of --initial-cluster runs and knows it"
     )]
-    LostLog {
-        /// Directory of the log.
-        log: PathBuf,
+    NoIdentity(DataDirError),
+    /// The member has lost its vote, and not all other voters say in which terms it may have voted.
+    #[error(
+        "member {member:x} has lost its log or its data directory, and must hear from all other voters before it can \
+         recover. It waits for {missing}. If this member's disk is not mounted, mount it. Otherwise start what is \
+         missing, or remove it (`pintle ctl member remove`). If a majority is gone for good, restore a backup"
+    )]
+    NoTerm {
         /// Member ID.
         member: u64,
+        /// The voters that have not responded, with the reason.
+        missing: String,
+    },
+    /// The member has lost data, and is no longer in its cluster.
+    #[error("{}", FatalError::Removed { member: *member })]
+    Removed {
+        /// Member ID.
+        member: u64,
+    },
+    /// The only member of a cluster has lost its whole log.
+    #[error(
+        "{} is empty, but member {member:x} has had a log, and its cluster has no other member. If the log is on another \
+         disk, mount it and start again. If it is lost, restore a backup (`pintle ctl snapshot restore`), or go on \
+         without the last writes, which may have been acknowledged: `pintle ctl accept-loss {}`",
+        data_dir.join("log").display(),
+        data_dir.display()
+    )]
+    LostLog {
+        /// The data directory.
+        data_dir: PathBuf,
+        /// Member ID.
+        member: u64,
+    },
+    /// Damage has destroyed entries of the only member of a cluster.
+    #[error(
+        "this member has lost {loss}, and its cluster has no other member. Acknowledged writes may be among them. \
+         Restore a backup (`pintle ctl snapshot restore`), or go on without those writes: `pintle ctl accept-loss {}`",
+        data_dir.display()
+    )]
+    LostEntries {
+        /// The data directory.
+        data_dir: PathBuf,
+        /// The entries and the damage.
+        loss: String,
+        /// Whether the disk has returned an error, which may be temporary.
+        is_read_error: bool,
     },
     /// The member was not added to the cluster.
     #[error(
@@ -153,7 +188,7 @@ pub enum StartError {
     /// No other member has the snapshot that this one needs.
     #[error(
         "this member lost its state up to entry {needed}, and its log does not contain it{}; no other member hands \
-         out a snapshot: {why}; start it again when the others run or, if there are none, restore a backup into a \
+         out a snapshot: {why}; start the others or, if there are none, restore a backup into a \
          new data directory (`pintle ctl snapshot restore`)",
         store::OpenError::named(damaged)
     )]
@@ -164,6 +199,8 @@ pub enum StartError {
         damaged: Vec<String>,
         /// Error of the last member that was asked.
         why: String,
+        /// Whether there are other members.
+        has_others: bool,
     },
     /// The cluster version is newer than this member supports.
     #[error(
@@ -188,7 +225,8 @@ impl StartError {
     pub fn is_permanent(&self) -> bool {
         match self {
             StartError::DataDir(DataDirError::Foreign { .. })
-            | StartError::Log(log::OpenError::Damaged { .. })
+            | StartError::LostEntries { is_read_error: false, .. }
+            | StartError::Removed { .. }
             | StartError::NotAMember(_)
             | StartError::LostDataDir { .. }
             | StartError::Outdated { .. } => true,
@@ -197,11 +235,24 @@ impl StartError {
             | StartError::Store(_)
             | StartError::Consensus(_)
             | StartError::LostLog { .. }
+            | StartError::LostEntries { .. }
+            | StartError::NoTerm { .. }
+            | StartError::NoIdentity(_)
             | StartError::NotAdded(_)
             | StartError::NoResponse(_)
             | StartError::NoSnapshot { .. }
             | StartError::Inconsistent(_) => false,
         }
+    }
+
+    /// Whether a repair needs other members that do not respond yet. The start should be repeated until they do.
+    pub fn awaits_other_members(&self) -> bool {
+        matches!(
+            self,
+            StartError::NoIdentity(_)
+                | StartError::NoTerm { .. }
+                | StartError::NoSnapshot { has_others: true, .. }
+        )
     }
 }
 
@@ -238,39 +289,28 @@ impl Node {
             tracing::warn!(%error, "can't release the reserved disk space; the start may fail on a full disk");
         }
 
-        let identity = join::identify(&*data_dir, &options, transport).await?;
-        let storage = Storage {
-            logs: data_dir.log_files()?,
-            snapshots: data_dir.snapshot_files()?,
-            volume: data_dir.volume(options.resource_limits.cache_bytes)?,
-            data_dir: Arc::clone(&data_dir),
-            member: identity.member,
-            resource_limits: options.resource_limits,
-        };
+        let mut member_file = MemberFile::open(&*data_dir)?;
+        member_file.since_epoch = options.since_epoch;
+        let member_file = Arc::new(member_file);
+
+        let (identity, knows_term) = join::identify(&*data_dir, &member_file, &options, transport).await?;
+        data_dir.guard_against_etcd();
 
         let peers = transport.peers(identity.cluster, identity.member);
-        let first_attempt = storage.clone();
-        let (mut log, store) = match blocking(move || first_attempt.open()).await? {
-            Err(StartError::Store(store::OpenError::NeedsSnapshot { needed, damaged })) => {
-                let others = join::others(&options, &identity, transport).await;
-                let snapshots = Arc::clone(&storage.snapshots);
-                join::fetch_snapshot(others, &*peers, snapshots, MissingState { needed, damaged }).await?;
-                blocking(move || storage.open()).await??
-            }
-            opened => opened?,
-        };
-        record_log(&*data_dir, &mut log).await?;
+        let (log, store) =
+            recovery::open(&data_dir, &member_file, (&identity, knows_term), &options, (transport, &*peers))
+                .await?;
 
         // Long enough for a founder to hear from a cluster that it has been in before: a leader sends heartbeats, and
         // other members make contact within one election timeout after the last heartbeat.
-        let founder_delay =
-            if transport.is_networked() { options.timeouts.election * 3 / 2 } else { Duration::ZERO };
-        let parts = Components { data_dir, identity, log, store, peers, founder_delay };
+        let may_be_contacted = transport.is_networked() && !options.is_disposable;
+        let founder_delay = if may_be_contacted { options.timeouts.election * 3 / 2 } else { Duration::ZERO };
+        let parts = Components { data_dir, member_file, identity, log, store, peers, founder_delay };
         Node::assemble(parts, options).await
     }
 
     async fn assemble(parts: Components, options: Options) -> Result<Node, StartError> {
-        let Components { data_dir, identity, log, store, peers, founder_delay } = parts;
+        let Components { data_dir, member_file, identity, log, store, peers, founder_delay } = parts;
         versions::check(store.cluster_version(), options.resource_limits.max_cluster_version)?;
 
         let disk_quota = DiskQuota::default();
@@ -278,8 +318,9 @@ impl Node {
         let log_reader = log.reader();
         let log_backlog = Arc::clone(log.backlog());
         let log_rotation = Arc::clone(log.rotation());
+        let log_scrubber = log.scrubber();
         let has_data = log.range().is_some() || store.applied().is_some();
-        let bootstrap = Bootstrap::of(&options, &identity, data_dir.bootstrap_state()?, has_data);
+        let bootstrap = Bootstrap::of(&options, &identity, member_file.bootstrap_state(), has_data);
 
         let consensus = Consensus::start(
             identity.member,
@@ -292,6 +333,7 @@ impl Node {
         .await?;
 
         // Before the election timer is started below: a member that may have lost its data must not campaign.
+        consensus.set_doubt(member_file.contents().doubt);
         if !bootstrap.is_complete() {
             consensus.disable_elections();
         } else if !options.existing {
@@ -313,9 +355,12 @@ impl Node {
             log_reader,
             log_backlog,
             log_rotation,
+            log_scrubber,
             disk_quota,
             bootstrap,
             data_dir,
+            member_file,
+            doubt_reason: parking_lot::Mutex::new("it asks the other members".to_owned()),
             reads,
             large_reads: Arc::new(tokio::sync::Semaphore::new(super::kv::LARGE_READS_MAX)),
             lease_expiry: LeaseExpiry::default(),
@@ -346,6 +391,11 @@ impl Node {
         if !inner.bootstrap.is_complete() {
             node.run(complete_bootstrap(Arc::clone(&inner), founder_delay));
         }
+        if inner.consensus.doubt().is_some() {
+            node.run(doubt::resolve(Arc::clone(&inner)));
+        }
+        node.run(scrub::scrub(Arc::clone(&inner)));
+        node.run(scrub::watch(Arc::clone(&inner)));
         node.run(data_loss::stop_on_loss(Arc::clone(&inner)));
         node.run(data_loss::contact_members_without_leader(Arc::clone(&inner)));
         node.run(disk_stall::watch(Arc::clone(&inner)));
@@ -376,125 +426,13 @@ impl Node {
 
 struct Components {
     data_dir: Arc<dyn DataDir>,
+    member_file: Arc<MemberFile>,
     identity: Identity,
     log: Log,
     store: Arc<Store>,
     peers: Arc<dyn Peers>,
     /// How long a founder waits for requests of the cluster that it may have been in.
     founder_delay: Duration,
-}
-
-/// What is needed to open log and state. It is used twice if a snapshot has to be fetched.
-#[derive(Clone)]
-struct Storage {
-    data_dir: Arc<dyn DataDir>,
-    member: u64,
-    logs: Arc<dyn Files>,
-    snapshots: Arc<dyn Files>,
-    volume: Arc<dyn Volume>,
-    resource_limits: ResourceLimits,
-}
-
-impl Storage {
-    /// Opens log and state. Blocks until all data is read.
-    fn open(self) -> Result<(Log, Arc<Store>), StartError> {
-        // A snapshot may have been renamed just before a crash. Make that durable before the log is purged up to it.
-        self.snapshots
-            .sync()
-            .map_err(|source| DataDirError::Io { path: self.data_dir.path().join("snapshots"), source })?;
-
-        let data_dir = Arc::clone(&self.data_dir);
-        let compression = Compression::new(move || data_dir.record_compression().map_err(io::Error::other));
-
-        // Log and state database are read in parallel.
-        let logs = Arc::clone(&self.logs);
-        let log_options = self.resource_limits.log;
-        let log_compression = compression.clone();
-        let mut opening = Some(BlockingTask::begin(move || open_log(logs, log_options, log_compression)));
-        let mut opened = None;
-        let options = store::Options {
-            volume: Arc::clone(&self.volume),
-            snapshots: Arc::clone(&self.snapshots),
-            memory_limits: self.resource_limits.store,
-            compression,
-        };
-
-        let store = Store::open(options, || {
-            opened = opening.take().map(BlockingTask::finish).transpose()?;
-            Ok::<_, StartError>(opened.as_ref().and_then(|(_, needed)| *needed))
-        });
-
-        // Close the log before another attempt.
-        drop(opening.map(BlockingTask::finish));
-        let store = store?;
-
-        let (mut log, _) = opened.expect("the store opens the log before it asks for the needed entry");
-        self.check_log_not_lost(&log, &store)?;
-        if let Some(applied) = store.applied() {
-            raft::drop_conflicting_entries(&mut log, applied)
-                .map_err(|error| StartError::Inconsistent(format!("the log: {error}")))?;
-        }
-
-        store.set_reserve(self.resource_limits.reserve_bytes);
-
-        // The snapshot was damaged, or the state is ahead of the entries that were durable in this member's log,
-        // because a majority had them. The log then continues after the state.
-        let purged = log.state().purged.map(|purged| purged.index);
-        if store.newest_snapshot().map(|file| file.entry_id.index) < purged
-            && let Err(error) = store.snapshot()
-        {
-            tracing::error!(%error, "can't write a snapshot; until then only the state database has all data");
-        }
-        Ok((log, Arc::new(store)))
-    }
-
-    /// Rejects a start without the log: a member writes its vote to the log before it takes part in anything.
-    fn check_log_not_lost(&self, log: &Log, store: &Store) -> Result<(), StartError> {
-        if log.is_new() && (store.applied().is_some() || self.data_dir.has_log()?) {
-            return Err(StartError::LostLog { log: self.data_dir.path().join("log"), member: self.member });
-        }
-        Ok(())
-    }
-}
-
-/// Creates the log and records that it exists. From then on it must not be missing.
-async fn record_log(data_dir: &dyn DataDir, log: &mut Log) -> Result<(), StartError> {
-    if data_dir.has_log()? {
-        return Ok(());
-    }
-
-    if log.is_new() {
-        let (sender, written) = oneshot::channel();
-        log.append(Vec::new(), Box::new(move |outcome| drop(sender.send(outcome))));
-        let outcome = written.await.unwrap_or(Err(LogError::Closed));
-        outcome.map_err(|error| log::OpenError::Io {
-            file: "the first segment".to_owned(),
-            source: io::Error::other(error),
-        })?;
-    }
-
-    // Only after the first segment is durable. Otherwise a crash in between would look like a lost log.
-    if let Err(error) = data_dir.record_log() {
-        // A member with a full disk has to start. The next start tries again.
-        tracing::warn!(%error, "can't record that this member has a log; a lost log may go unnoticed");
-    }
-    Ok(())
-}
-
-/// Opens the log and returns the entry that the state has to reach.
-fn open_log(
-    files: Arc<dyn Files>,
-    options: log::Options,
-    compression: Compression,
-) -> Result<(Log, Option<u64>), StartError> {
-    let log = Log::open_with(files, options, compression)?;
-    let needed =
-        raft::required_index(&log).map_err(|error| StartError::Inconsistent(format!("the log: {error}")))?;
-    Ok((log, needed))
-}
-
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, StartError> {
-    executor::blocking(work).await.map_err(|error| StartError::Inconsistent(error.to_string()))
 }
 
 /// Returns the members of a new cluster.

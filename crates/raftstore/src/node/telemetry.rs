@@ -1,7 +1,7 @@
 //! Metrics of a member. They have etcd's names where etcd has the same metric, so that dashboards and alerts continue
 //! to work. Current values are read when metrics are collected; only events are counted as they happen.
 
-use super::{Inner, Node};
+use super::{Inner, Node, Part};
 use crate::histograms::{GRPC_CALL, LOG_SYNC, ROUND_TRIP, STATE_WRITE};
 use futures_util::future::join_all;
 use metrics::{Histogram, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram};
@@ -24,6 +24,7 @@ pub const METRIC_LABELS: &[(&str, &[&str])] = &[
     ("grpc_server_started_total", &["grpc_method", "grpc_service", "grpc_type"]),
     (GRPC_CALL, &["grpc_method", "grpc_service", "grpc_type"]),
     ("pintle_storage_corrupt", &["member"]),
+    ("pintle_storage_repairs_total", &["part"]),
 ];
 
 /// Describes all metrics. Call it once per process.
@@ -115,6 +116,19 @@ pub fn describe() {
         "pintle_storage_disks_set_aside_total",
         "Damaged state databases that were built again."
     );
+    describe_counter!(
+        "pintle_storage_repairs_total",
+        "Repairs of damaged data since the data directory was created, by the part of it."
+    );
+    describe_gauge!(
+        "pintle_storage_last_repair_timestamp_seconds",
+        "Time of the last repair of damaged data, in seconds since 1970. 0 if there was none."
+    );
+    describe_gauge!(
+        "pintle_storage_in_doubt",
+        "Whether this member may have lost log entries, and has not got them back yet."
+    );
+    describe_counter!("pintle_storage_scrubs_total", "Completed verifications of all files of this member.");
 }
 
 /// Counted events of a member.
@@ -124,6 +138,7 @@ pub(super) struct NodeCounters {
     pub(super) pending: AtomicU64,
     pub(super) failed: AtomicU64,
     pub(super) comparisons: AtomicU64,
+    pub(super) scrubs: AtomicU64,
 }
 
 /// Counts a proposal as in flight while it exists.
@@ -190,6 +205,14 @@ impl Node {
 
         gauge!("pintle_storage_snapshot_index").set(progress.snapshot as f64);
         counter!("pintle_storage_disks_set_aside_total").absolute(load(&store.counters().disks_set_aside));
+
+        for part in Part::ALL {
+            counter!("pintle_storage_repairs_total", "part" => part.name()).absolute(self.repairs(part));
+        }
+        let repaired_at = self.inner.member_file.contents().repaired_at.unwrap_or_default();
+        gauge!("pintle_storage_last_repair_timestamp_seconds").set(repaired_at as f64);
+        gauge!("pintle_storage_in_doubt").set(flag(self.inner.consensus.doubt().is_some()));
+        counter!("pintle_storage_scrubs_total").absolute(load(&counters.scrubs));
     }
 }
 

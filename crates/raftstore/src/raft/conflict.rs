@@ -3,9 +3,10 @@
 //! still have the log that the snapshot replaces. That log may end before the snapshot, or contain entries of a former
 //! leader at the same indexes. openraft does not start with such a log.
 
-use super::codec::{decode_entry, decode_log_id, encode_log_id};
+use super::codec::{decode_log_id, encode_log_id};
+use super::salvage::read_id;
 use super::state_machine::log_id;
-use crate::log::{EntryId, Log, LogError, Purged};
+use crate::log::{EntryId, Log, LogError, LogReader, Purged};
 use std::io;
 
 /// Drops all log entries if the log does not contain the last applied entry, so that it continues after the state. Only
@@ -19,7 +20,7 @@ use std::io;
 /// If the entry at the applied index can't be read.
 pub(crate) fn drop_conflicting_entries(log: &mut Log, applied: EntryId) -> io::Result<()> {
     let purged = log.state().purged.map(|purged| purged.index);
-    if purged >= Some(applied.index) || contains_entry(log, applied)? {
+    if purged >= Some(applied.index) || read_id(&log.reader(), applied.index)? == Some(applied) {
         return Ok(());
     }
 
@@ -38,13 +39,6 @@ pub(crate) fn drop_conflicting_entries(log: &mut Log, applied: EntryId) -> io::R
     Ok(())
 }
 
-/// Whether the log contains this entry with the same term.
-fn contains_entry(log: &Log, entry_id: EntryId) -> io::Result<bool> {
-    let found = log.reader().read(entry_id.index..entry_id.index + 1, 0)?.pop();
-    let found = found.map(|entry| decode_entry(entry.payload)).transpose()?;
-    Ok(found.is_some_and(|entry| entry.log_id == log_id(entry_id)))
-}
-
 fn log_failure(outcome: Result<(), LogError>) {
     if let Err(error) = outcome {
         tracing::error!(%error, "can't remove the dropped log entries from disk; the next start drops them again");
@@ -59,7 +53,7 @@ fn log_failure(outcome: Result<(), LogError>) {
 ///
 /// # Errors
 /// If the hard state of the log can't be read.
-pub(crate) fn required_index(log: &Log) -> io::Result<Option<u64>> {
+pub(super) fn required_index(log: &LogReader) -> io::Result<Option<u64>> {
     let state = log.state();
     let purged = state.purged.map(|purged| purged.index);
     let last_index = log.range().map(|(_, last)| last).max(purged);
@@ -142,27 +136,27 @@ mod tests {
     #[test]
     fn requires_purged_entries_and_committed_ones_beyond_the_log() {
         let mut log = Log::open(Arc::new(MemoryFiles::new()), Options::default()).unwrap();
-        assert_eq!(required_index(&log).unwrap(), None, "a new log needs no state");
+        assert_eq!(required_index(&log.reader()).unwrap(), None, "a new log needs no state");
 
         let entry = |index| log::Entry { index, payload: Bytes::from_static(b"entry") };
         log.append((0..10).map(entry).collect(), Box::new(|_| ()));
         log.save_committed(id(9));
-        assert_eq!(required_index(&log).unwrap(), None, "all entries are in the log");
+        assert_eq!(required_index(&log.reader()).unwrap(), None, "all entries are in the log");
 
         log.purge(Purged { index: 4, id: id(4) }, Box::new(|_| ()));
-        assert_eq!(required_index(&log).unwrap(), Some(4), "the other entries are in the log");
+        assert_eq!(required_index(&log.reader()).unwrap(), Some(4), "the other entries are in the log");
 
         log.save_committed(id(30));
         assert_eq!(
-            required_index(&log).unwrap(),
+            required_index(&log.reader()).unwrap(),
             Some(30),
             "a snapshot was installed, but the log was not purged after it"
         );
 
         log.purge(Purged { index: 30, id: id(30) }, Box::new(|_| ()));
-        assert_eq!(required_index(&log).unwrap(), Some(30));
+        assert_eq!(required_index(&log.reader()).unwrap(), Some(30));
 
         log.save_committed(Bytes::from_static(b"\xff"));
-        assert!(required_index(&log).is_err());
+        assert!(required_index(&log.reader()).is_err());
     }
 }

@@ -15,6 +15,7 @@ pub use status::{Leadership, MemberStatus, Progress};
 use super::confirmations::{Confirmations, is_quorum};
 use super::disk_quota::DiskQuota;
 use super::leader_contact::LeaderContact;
+use super::log_position::{LogPosition, SharedPosition};
 use super::log_reversion::Acknowledgements;
 use super::log_store::LogStore;
 use super::network::{Network, RESPONSE_TIMEOUT};
@@ -24,7 +25,7 @@ use super::proposal_queue::ProposalQueue;
 use super::snapshot_receiver::SnapshotReceiver;
 use super::state_machine::{Applier, entry_id};
 use super::types::{Config, Member};
-use crate::log::{EntryId, Log};
+use crate::log::{EntryId, Log, LogReader};
 use crate::store::Store;
 use elections::Participation;
 use error::{ended, stopped};
@@ -61,6 +62,20 @@ impl Default for RaftTimeouts {
     }
 }
 
+/// What a leader has shown to be wrong with the log of a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LogFault {
+    /// The member lacks entries which it has acknowledged, and did not know that.
+    Reverted,
+    /// The leader lacks an entry that is committed on the member.
+    Contradicted {
+        /// The last entry that is committed on the member.
+        committed: EntryId,
+        /// An entry of the leader that can't be in the same log.
+        leaders: EntryId,
+    },
+}
+
 /// Consensus on one member.
 #[derive(Clone)]
 pub struct Consensus {
@@ -78,8 +93,10 @@ pub struct Consensus {
     acknowledgements: Arc<Acknowledgements>,
     confirmations: Arc<Confirmations>,
     pre_votes: Arc<PreVotes>,
-    /// Whether a leader has found that this member lacks entries which it has acknowledged.
-    is_log_reverted: watch::Sender<bool>,
+    position: SharedPosition,
+    log_reader: LogReader,
+    /// What a leader has shown to be wrong with the log of this member.
+    log_fault: watch::Sender<Option<LogFault>>,
     proposals: Arc<ProposalQueue>,
     batcher: Arc<Batcher<PendingProposal>>,
 }
@@ -121,7 +138,11 @@ impl Consensus {
             Arc::clone(&pre_votes),
         );
 
-        let raft = Raft::new(id, config, network, LogStore::new(log), applier).await;
+        let log_reader = log.reader();
+        let log_store = LogStore::new(log, store.applied());
+        let log_store = log_store.map_err(|error| ConsensusError::Stopped(error.to_string()))?;
+        let position = log_store.position();
+        let raft = Raft::new(id, config, network, log_store, applier).await;
         let raft = raft.map_err(stopped)?;
 
         let snapshot_receiver = Arc::new(SnapshotReceiver::new(store, disk_quota.clone()));
@@ -140,7 +161,9 @@ impl Consensus {
             acknowledgements,
             confirmations,
             pre_votes,
-            is_log_reverted: watch::Sender::new(false),
+            position,
+            log_reader,
+            log_fault: watch::Sender::new(None),
             proposals: ProposalQueue::new(),
             batcher: Arc::new(Batcher::lingering()),
         })
@@ -208,10 +231,41 @@ impl Consensus {
         }
     }
 
-    /// Waits until a leader has found that this member lacks entries which it has acknowledged.
-    pub async fn log_reverted(&self) {
-        // `self` has the sender, so this does not fail.
-        let _ = self.is_log_reverted.subscribe().wait_for(|is_reverted| *is_reverted).await;
+    /// Waits until a leader has shown that something is wrong with the log of this member.
+    pub async fn log_fault(&self) -> LogFault {
+        let mut faults = self.log_fault.subscribe();
+        loop {
+            if let Some(fault) = *faults.borrow_and_update() {
+                return fault;
+            }
+            // `self` has the sender, so this does not fail.
+            let _ = faults.changed().await;
+        }
+    }
+
+    /// The position of this member in its log. Unlike [`progress`](Self::progress), it never lags.
+    pub fn log_position(&self) -> LogPosition {
+        *self.position.lock()
+    }
+
+    /// Checks entries that the leader of `term` has against those that are committed here.
+    ///
+    /// # Errors
+    /// [`Stopped`](ConsensusError::Stopped) if they contradict each other, which is also a [`LogFault`].
+    pub fn check_entries_of_leader(
+        &self,
+        term: u64,
+        mut entries: impl Iterator<Item = EntryId>,
+    ) -> Result<(), ConsensusError> {
+        let position = self.log_position();
+        // A former leader may have entries that were never committed. Its requests are rejected anyway.
+        if term < position.term {
+            return Ok(());
+        }
+
+        let Some(leaders) = entries.find(|entry| position.is_contradicted_by(*entry)) else { return Ok(()) };
+        self.log_fault.send_replace(Some(LogFault::Contradicted { committed: position.committed, leaders }));
+        Err(ConsensusError::Stopped("its committed entries differ from those of the leader".to_owned()))
     }
 
     /// Returns the read index, confirmed by a quorum: a read that has applied it sees all writes acknowledged before

@@ -1,9 +1,9 @@
 //! Followers that lack entries which they have acknowledged, as their leader sees them. openraft must not
 //! learn of such a conflict without its one-time permission, `allow_next_revert`.
 //!
-//! The permission is given only if the entries never counted for a commit or the member does not vote. Any
-//! other member could help to elect a leader that lacks acknowledged writes. It is instructed to stop, as a
-//! member of etcd does ("tocommit is out of range").
+//! The permission is given only if the entries never counted for a commit, or the member knows of its loss and does not
+//! vote freely. Any other member could help to elect a leader that lacks acknowledged writes. It is told of its loss, and
+//! restarts to recover from it.
 
 use super::types::LogId;
 use parking_lot::Mutex;
@@ -65,7 +65,7 @@ impl Acknowledgements {
         });
     }
 
-    /// Logs, once in a term, that a follower has lost entries and does not get them again.
+    /// Logs, once in a term, that a follower has lost entries and does not know it.
     pub(super) fn log_loss(&self, follower: u64, term: u64, index: u64) {
         self.update(follower, term, |acknowledged| {
             if acknowledged.is_loss_logged {
@@ -76,8 +76,8 @@ impl Acknowledgements {
             tracing::error!(
                 member = format!("{follower:x}"),
                 index,
-                "follower log is reverted: the member lacks an entry that it has acknowledged; remove it, and \
-                 add it again with an empty data directory"
+                "follower log is reverted: the member lacks an entry that it has acknowledged; it gets its entries \
+                 again when it has restarted to repair its log"
             );
         });
     }

@@ -1,15 +1,19 @@
 //! Adapter from the log to openraft's log storage.
 
 use super::codec::{decode_entry, decode_log_id, decode_vote, encode_entry, encode_log_id, encode_vote};
+use super::log_position::{LogPosition, SharedPosition};
+use super::salvage::read_id;
+use super::state_machine::entry_id;
 use super::types::{Config, Entry, LogId, Vote};
 use crate::executor;
-use crate::log::{self, Log, LogError, LogReader, Purged};
+use crate::log::{self, EntryId, Log, LogError, LogReader, Purged};
 use openraft::entry::RaftEntry;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, Range, RangeBounds};
+use std::sync::Arc;
 use tokio::sync::oneshot;
 
 /// Maximum size in bytes of the entries in one message to a peer, and of one read from the log. One entry is always
@@ -20,6 +24,7 @@ const READ_MAX: usize = 8 << 20;
 #[derive(Debug)]
 pub(super) struct LogStore {
     log: Log,
+    position: SharedPosition,
 }
 
 /// Reader of the log for openraft, independent of the writer.
@@ -29,9 +34,23 @@ pub(super) struct LogStoreReader {
 }
 
 impl LogStore {
-    /// Creates the log store of `log`.
-    pub(super) fn new(log: Log) -> LogStore {
-        LogStore { log }
+    /// Creates the log store of `log`, whose entries are `applied` up to this one.
+    pub(super) fn new(log: Log, applied: Option<EntryId>) -> io::Result<LogStore> {
+        let state = log.state();
+        let saved = state.committed.map(decode_log_id).transpose()?;
+        let committed = saved.as_ref().map(entry_id).max(applied).unwrap_or_default();
+
+        let last_in_log = log.range().map(|(_, last)| read_id(&log.reader(), last)).transpose()?.flatten();
+        let last = last_in_log.unwrap_or(committed);
+        let term = state.vote.map(decode_vote).transpose()?.map_or(0, |vote| vote.leader_id.term);
+
+        let position = LogPosition { term, last, flushed: last, committed };
+        Ok(LogStore { log, position: Arc::new(position.into()) })
+    }
+
+    /// The position in the log, as it changes.
+    pub(super) fn position(&self) -> SharedPosition {
+        Arc::clone(&self.position)
     }
 }
 
@@ -113,6 +132,7 @@ impl RaftLogStorage<Config> for LogStore {
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         let (callback, wait) = durable();
         self.log.backlog().wait_for_capacity().await;
+        self.position.lock().vote(vote.leader_id.term)?;
         self.log.save_vote(encode_vote(vote), callback);
         // A vote must be durable before it is sent, or this member could vote twice in a term after a crash.
         wait.await
@@ -121,6 +141,7 @@ impl RaftLogStorage<Config> for LogStore {
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
         // It need not be durable at once: a member that has lost its commit index learns it from the leader again.
         if let Some(committed) = committed {
+            self.position.lock().commit(entry_id(&committed))?;
             self.log.save_committed(encode_log_id(&committed));
         }
         Ok(())
@@ -135,23 +156,31 @@ impl RaftLogStorage<Config> for LogStore {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let entries = entries.into_iter().map(|entry| {
-            let index = entry.log_id.index;
-            log::Entry { index, payload: encode_entry(&entry) }
-        });
+        let encode = |entry: Entry| {
+            self.position.lock().append(entry_id(&entry.log_id))?;
+            Ok(log::Entry { index: entry.log_id.index, payload: encode_entry(&entry) })
+        };
+        let entries = entries.into_iter().map(encode).collect::<io::Result<Vec<_>>>()?;
+
         // There is no wait for the disk here: openraft counts the entries for a commit only after this callback.
+        let position = self.position();
+        let last = position.lock().last;
         let on_durable = Box::new(move |outcome: Result<(), LogError>| {
+            if outcome.is_ok() {
+                position.lock().flushed = last;
+            }
             callback.io_completed(outcome.map_err(io::Error::other));
         });
 
         self.log.backlog().wait_for_capacity().await;
-        self.log.append(entries.collect(), on_durable);
+        self.log.append(entries, on_durable);
         Ok(())
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {
         let (callback, wait) = durable();
         self.log.backlog().wait_for_capacity().await;
+        self.position.lock().truncate_after(last.as_ref().map(entry_id).unwrap_or_default())?;
         self.log.truncate(last.map_or(0, |last| last.index + 1), callback);
         wait.await
     }
@@ -166,6 +195,7 @@ impl RaftLogStorage<Config> for LogStore {
         });
 
         self.log.backlog().wait_for_capacity().await;
+        self.position.lock().commit(entry_id(&id))?;
         self.log.purge(Purged { index: id.index, id: encode_log_id(&id) }, callback);
         Ok(())
     }

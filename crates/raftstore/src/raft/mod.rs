@@ -15,6 +15,7 @@ mod disk_quota;
 mod initial_state;
 mod leader_contact;
 mod lockstep_stream;
+mod log_position;
 mod log_reversion;
 mod log_store;
 mod messages;
@@ -22,18 +23,24 @@ mod network;
 mod peers;
 mod pre_votes;
 mod proposal_queue;
+mod salvage;
 mod snapshot_receiver;
 mod snapshot_sender;
 mod state_machine;
 mod types;
 
 pub(crate) use codec::{read_member, wire_member};
-pub(crate) use conflict::{drop_conflicting_entries, required_index};
-pub use consensus::{Consensus, ConsensusError, DiskStall, Leadership, MemberStatus, Progress, RaftTimeouts};
+pub(crate) use conflict::drop_conflicting_entries;
+pub use consensus::{
+    Consensus, ConsensusError, DiskStall, Leadership, LogFault, MemberStatus, Progress, RaftTimeouts,
+};
 pub use disk_quota::{DiskQuota, ReservedSpace};
 pub(crate) use initial_state::{InitialRaftState, members};
 pub use leader_contact::Lag;
 pub(crate) use lockstep_stream::{LockstepStream, lockstep_requests};
+pub use log_position::LogPosition;
 pub use peers::{Peer, PeerError, PeerFuture, Peers, Rejection, Transport};
+pub use salvage::Doubt;
+pub(crate) use salvage::{Salvage, latest_vote, required_state, salvage, state_after};
 pub use snapshot_sender::snapshot_parts;
 pub use types::Member;

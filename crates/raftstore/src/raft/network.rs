@@ -291,7 +291,7 @@ struct FollowerLog {
     term: u64,
     /// What was acknowledged when the stream began. Later entries may reach the follower after its requests.
     before: Acknowledged,
-    /// Number of entries without which the follower has to stop.
+    /// Number of entries without which the follower has to repair its log.
     required: u64,
     acknowledgements: Arc<Acknowledgements>,
 }
@@ -299,15 +299,16 @@ struct FollowerLog {
 impl FollowerLog {
     /// Converts a response for openraft.
     fn read(&self, response: AppendResponse) -> Rpc<StreamAppendResult<Config>> {
+        let is_in_doubt = response.is_in_doubt;
         match read_appended(response).map_err(invalid_message)? {
-            Some(result) if self.admit(&result) => Ok(result),
+            Some(result) if self.admit(&result, is_in_doubt) => Ok(result),
             Some(_) => Err(RPCError::Unreachable(Unreachable::from_string("it lacks acknowledged entries"))),
             None => Err(RPCError::Unreachable(Unreachable::from_string("there is no room on its disk"))),
         }
     }
 
     /// Records a response. Returns whether openraft may get it.
-    fn admit(&self, result: &StreamAppendResult<Config>) -> bool {
+    fn admit(&self, result: &StreamAppendResult<Config>, is_in_doubt: bool) -> bool {
         let missing = match result {
             Ok(through) => {
                 self.acknowledgements.note_appended(self.id, self.term, *through);
@@ -322,7 +323,7 @@ impl FollowerLog {
             return true;
         }
 
-        if missing < self.required {
+        if missing < self.required && !is_in_doubt {
             self.acknowledgements.log_loss(self.id, self.term, missing);
         } else {
             self.acknowledgements.request_revert(self.id);

@@ -131,6 +131,13 @@ impl SnapshotReceiver {
             // A broken stream is no error: what it has delivered is kept for the next one.
             let Ok(request) = request else { break };
             let Some(part) = request.part else { continue };
+            if crc32c::crc32c(&part.data) != part.crc32c {
+                tracing::warn!(
+                    offset = part.offset,
+                    "a part of a snapshot was damaged in transit; it is sent again"
+                );
+                break;
+            }
             current = current.add_part(part).await?;
         }
 
@@ -160,9 +167,6 @@ impl PartialSnapshot {
         let end = part.offset.saturating_add(part.data.len() as u64);
         if part.offset != self.receiving.received() || end > self.head.bytes {
             return Err(invalid_snapshot("the part of the snapshot is not the next one").into());
-        }
-        if crc32c::crc32c(&part.data) != part.crc32c {
-            return Err(invalid_snapshot("the part of the snapshot was damaged during the transfer").into());
         }
 
         executor::wait_for(Device::Snapshots).await;

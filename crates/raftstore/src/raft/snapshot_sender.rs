@@ -3,7 +3,7 @@
 use super::codec::{
     encode_membership, invalid, read_log_id, read_membership, wire_log_id, wire_membership, wire_vote,
 };
-use super::peers::{Peer, PeerError};
+use super::peers::{Peer, PeerError, Rejection};
 use super::state_machine::{entry_id, log_id};
 use super::types::Vote;
 use crate::executor::{self, Device};
@@ -34,15 +34,22 @@ pub(super) async fn send_snapshot(
     };
 
     let probe = stream::iter([first.clone()]).boxed();
-    let response = peer.install_snapshot(probe).await?;
-    // The peer responds with its vote only when it has the whole snapshot.
-    if response.vote.is_some() {
-        return Ok(response);
-    }
+    let mut response = peer.install_snapshot(probe).await?;
 
-    let parts = parts(file, response.offset);
-    let requests = parts.map(|part| InstallSnapshotRequest { vote: None, part: Some(part) });
-    peer.install_snapshot(stream::iter([first]).chain(requests).boxed()).await
+    // The peer responds with its vote only when it has the whole snapshot.
+    while response.vote.is_none() {
+        let offset = response.offset;
+        let requests =
+            parts(file.clone(), offset).map(|part| InstallSnapshotRequest { vote: None, part: Some(part) });
+        response = peer.install_snapshot(stream::iter([first.clone()]).chain(requests).boxed()).await?;
+
+        // The file may be unreadable from there on. This error makes the caller verify it.
+        if response.vote.is_none() && response.offset <= offset {
+            let why = format!("the transfer of the snapshot does not get beyond byte {offset}");
+            return Err(PeerError::Rejected(Rejection::Unavailable(why)));
+        }
+    }
+    Ok(response)
 }
 
 /// Describes a snapshot file for a message.

@@ -1,6 +1,7 @@
 //! Adapter from the store to openraft's state machine.
 
 use super::codec::{decode_membership, encode_membership};
+use super::log_position::broken;
 use super::types::{Config, Entry, LogId, Snapshot, SnapshotData, SnapshotMeta, StoredMembership};
 use crate::crash_point::CrashPoint;
 use crate::executor::{self, Device};
@@ -103,6 +104,12 @@ impl Applier {
             .into_iter()
             .map(|(entry, waiting)| (committed_entry(entry, waiting.is_some()), waiting))
             .unzip();
+
+        let next = self.store.applied().map_or(0, |applied| applied.index + 1);
+        if let Some((entry, _)) = batch.iter().zip(next..).find(|(entry, next)| entry.entry_id.index != *next)
+        {
+            return Err(broken(format!("entry {} is to be applied out of order", entry.entry_id)));
+        }
 
         let batch = self.store.decode(batch).map_err(io::Error::other)?;
         let replies = if batch.is_long() {

@@ -1,6 +1,6 @@
 //! Past revisions for watches that start in the past: the newest in memory, and older ones read in order.
 
-use super::read::damaged;
+use super::read::{checked_frame, damaged};
 use super::{Records, Shared};
 use crate::key_index::{Change, ChangeId, Damaged, Record};
 use std::collections::VecDeque;
@@ -49,7 +49,8 @@ impl Records {
         }
 
         drop(recent);
-        self.shared.history_on_disk(from, to.min(first - 1), bytes)
+        let history = self.shared.history_on_disk(from, to.min(first - 1), bytes);
+        history.inspect_err(|damaged| self.shared.note_failed_read(damaged.at))
     }
 
     /// The changes of one revision, if they are in memory.
@@ -93,11 +94,15 @@ impl Shared {
             blocks.retain(|(_, entry)| entry.last >= next);
 
             let frames = self.read_blocks(&blocks)?;
-            for ((first, _), frames) in blocks.into_iter().zip(frames) {
+            for ((first, entry), frames) in blocks.into_iter().zip(frames) {
                 // The block can be missing only if the revision was compacted, and callers ignore the error then.
                 let frames = frames.ok_or_else(|| damaged(first, "its block is missing"))?;
                 for frame in frames {
-                    let (at, encoded) = frame.ok_or_else(|| damaged(first, "its block is damaged"))?;
+                    // Also the frames that are skipped: damage may have changed the revision of a wanted one. Each is
+                    // copied, so that the block can be freed.
+                    let frame = frame.map(|(at, encoded)| (at, bytes::Bytes::copy_from_slice(&encoded)));
+                    let record = checked_frame(first, &entry, frame)?;
+                    let at = record.version.at;
                     if at < next || at >= end {
                         continue;
                     }
@@ -106,8 +111,7 @@ impl Shared {
                         return Ok(collected.finish(at.revision - 1));
                     }
 
-                    let record = Record::decode(at, &bytes::Bytes::copy_from_slice(&encoded));
-                    collected.add(record.ok_or_else(|| damaged(at, "its checksum is wrong"))?);
+                    collected.add(record);
                     next = ChangeId { revision: at.revision, sub: at.sub + 1 };
                 }
             }

@@ -22,6 +22,7 @@ mod load;
 mod metadata;
 mod queue;
 mod read;
+mod verify;
 mod writer;
 
 pub(crate) use disk_builder::DiskBuilder;
@@ -36,7 +37,7 @@ use crate::counters::Counters;
 use crate::disk::{Disk, DiskError};
 use crate::executor::{self, Device};
 use crate::histograms::STATE_WRITE;
-use crate::key_index::{Change, LeaseRecord, SizedChange};
+use crate::key_index::{Change, ChangeId, LeaseRecord, SizedChange};
 use block_index::BlockIndex;
 use cache::Cache;
 use driver::Driver;
@@ -74,6 +75,8 @@ struct Shared {
     recent: RwLock<RecentRevisions>,
     cache: Mutex<Cache>,
     queue: Queue,
+    /// The record of the last read that has failed or found nothing, until its block is verified.
+    failed_read: Mutex<Option<ChangeId>>,
     counters: Arc<Counters>,
 }
 
@@ -117,6 +120,7 @@ impl Records {
             recent: RwLock::new(RecentRevisions::new(meta.metadata.revision, recent_bytes)),
             cache: Mutex::new(Cache::new(cached_bytes)),
             queue: Queue::new(QueueBounds { unwritten_bytes, write_bytes, write_after }),
+            failed_read: Mutex::default(),
             counters,
         });
 

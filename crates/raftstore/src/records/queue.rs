@@ -172,6 +172,11 @@ impl Queue {
         self.fail(DiskError::system("is no longer written", "it was replaced"));
     }
 
+    /// The error that has stopped the writer.
+    pub(super) fn failure(&self) -> Option<DiskError> {
+        self.waiting.lock().failed.clone()
+    }
+
     /// Records that the writer has failed.
     pub(super) fn fail(&self, error: DiskError) {
         let mut waiting = self.waiting.lock();

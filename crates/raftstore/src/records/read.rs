@@ -57,7 +57,11 @@ impl Records {
         }
 
         if found.iter().any(Option::is_none) {
-            self.shared.find_on_disk(ids, &mut found, cached_max)?;
+            let read = self.shared.find_on_disk(ids, &mut found, cached_max);
+            read.inspect_err(|damaged| self.shared.note_failed_read(damaged.at))?;
+            if let Some(missing) = found.iter().position(Option::is_none) {
+                self.shared.note_failed_read(ids[missing]);
+            }
         }
         Ok(found)
     }
@@ -70,6 +74,11 @@ impl RecordReader for Records {
 }
 
 impl Shared {
+    /// Has the block of this record verified.
+    pub(super) fn note_failed_read(&self, at: ChangeId) {
+        *self.failed_read.lock() = Some(at);
+    }
+
     fn find_cached(&self, ids: &[ChangeId], found: &mut [Option<Record>]) {
         let mut cache = self.cache.lock();
         for (at, found) in ids.iter().zip(found).filter(|(_, found)| found.is_none()) {
@@ -202,6 +211,18 @@ fn decode_wanted(
     Ok(())
 }
 
+/// Verifies a frame of the block that begins at `first`. A misplaced write can put an intact block of other records
+/// there.
+pub(super) fn checked_frame(
+    first: ChangeId,
+    entry: &BlockEntry,
+    frame: Option<(ChangeId, Bytes)>,
+) -> Result<Record, Damaged> {
+    let frame = frame.filter(|(at, _)| (first..=entry.last).contains(at));
+    let (at, encoded) = frame.ok_or_else(|| damaged(first, "its block is damaged"))?;
+    Record::decode(at, &encoded).ok_or_else(|| damaged(at, "its checksum is wrong"))
+}
+
 /// Error for a record that should exist.
 pub(crate) fn missing_record(at: ChangeId) -> Damaged {
     damaged(at, "it is missing")
@@ -220,10 +241,15 @@ impl Shared {
     ) -> Result<Vec<Option<Frames>>, Damaged> {
         // A scan would also read the many pieces of a large record.
         let are_single_pieces = blocks.iter().all(|(_, entry)| pieces(entry.stored_bytes) == 1);
-        match blocks {
-            [(first, _), .., (last, _)] if are_single_pieces => self.scan_blocks(*first, *last, blocks),
-            _ => blocks.iter().map(|(first, entry)| self.read_block_if_there(*first, entry)).collect(),
+        if let [(first, _), .., (last, _)] = blocks
+            && are_single_pieces
+            && let Ok(found) = self.scan_blocks(*first, *last, blocks)
+        {
+            return Ok(found);
         }
+
+        // Also after a scan has failed, so that the error names the block that is damaged.
+        blocks.iter().map(|(first, entry)| self.read_block_if_there(*first, entry)).collect()
     }
 
     fn scan_blocks(

@@ -6,6 +6,7 @@ use super::block_index::{BlockEntry, BlockPacker};
 use super::lease_set::LeaseChecksums;
 use super::metadata::{self, DiskMetadata, SetChecksum, StateMetadata};
 use super::queue::{Item, LeaseChange, QueuedWork};
+use super::read::checked_frame;
 use crate::compression::Compression;
 use crate::disk::DiskError;
 use crate::histograms::timed;
@@ -202,7 +203,11 @@ impl Writer {
             .map_err(|damaged| DiskError::damage("can't be cleared", damaged.to_string()))?;
 
         let mut block = Block::new(first);
-        for (at, record) in frames.into_iter().flatten() {
+        for frame in frames {
+            // The new block would otherwise take its range of revisions from a damaged frame.
+            checked_frame(first, entry, frame.clone())
+                .map_err(|damaged| DiskError::damage("can't be cleared", damaged.to_string()))?;
+            let Some((at, record)) = frame else { continue };
             if entry.dead.binary_search(&at).is_err() {
                 block.push_encoded(at, &record);
             }

@@ -3,10 +3,9 @@
 use super::format::{SnapshotHeader, SnapshotWriter};
 use super::{OlderSnapshot, SnapshotError, SnapshotFile, read};
 use crate::crash_point::CrashPoint;
-use crate::files::{File, Files};
+use crate::files::{File, Files, remove_if_exists, with_retries};
 use crate::log::EntryId;
 use crate::state_machine::CLUSTER_VERSION_MAX;
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -37,6 +36,24 @@ pub(crate) fn names(files: &dyn Files) -> Result<Vec<String>, SnapshotError> {
     Ok(found.into_iter().map(|(_, _, name)| name).collect())
 }
 
+/// Lists the snapshots, newest first, and leaves incomplete files alone.
+pub(crate) fn complete_names(files: &dyn Files) -> Result<Vec<String>, SnapshotError> {
+    Ok(names_of_all(files)?.into_iter().map(|(_, name)| name).collect())
+}
+
+/// Verifies the checksums of about `bytes` of a snapshot, from the chunk at `offset` on. Returns the offset of the next
+/// chunk, or `None` after the last one.
+pub(crate) fn verify_part(
+    files: &dyn Files,
+    name: &str,
+    offset: u64,
+    bytes: u64,
+) -> Result<Option<u64>, SnapshotError> {
+    let file = with_retries(|| files.open(name));
+    let file = file.map_err(|source| SnapshotError::Io { file: name.to_owned(), source })?;
+    read::verify_chunks(name, &*file, offset, bytes)
+}
+
 /// The snapshot before the newest one.
 pub(crate) fn older(files: &dyn Files) -> Result<Option<OlderSnapshot>, SnapshotError> {
     let names = names_of_all(files)?;
@@ -47,7 +64,10 @@ pub(crate) fn older(files: &dyn Files) -> Result<Option<OlderSnapshot>, Snapshot
 }
 
 /// Opens a snapshot and verifies all of it.
-pub(crate) fn verify(files: &dyn Files, name: &str) -> Result<SnapshotFile, SnapshotError> {
+///
+/// # Errors
+/// [`SnapshotError`].
+pub fn verify(files: &dyn Files, name: &str) -> Result<SnapshotFile, SnapshotError> {
     let file = open(files, name)?;
     let header = read::read(name, &*file, |_| Ok(()), &mut |_| Ok::<(), SnapshotError>(()))?;
     snapshot(name, file, &header)
@@ -136,13 +156,8 @@ pub(crate) fn sync_and_prune(files: &dyn Files, kept: usize) -> Result<(), Snaps
     files.sync().map_err(|source| SnapshotError::Io { file: DIRECTORY.to_owned(), source })?;
 
     for (_, old) in names.into_iter().skip(kept) {
-        match files.remove(&old) {
-            // A snapshot may be installed at the same time.
-            Err(source) if source.kind() != io::ErrorKind::NotFound => {
-                return Err(SnapshotError::Io { file: old, source });
-            }
-            Ok(()) | Err(_) => {}
-        }
+        // A snapshot may be installed at the same time.
+        remove_if_exists(files, &old).map_err(|source| SnapshotError::Io { file: old.clone(), source })?;
     }
     Ok(())
 }

@@ -13,8 +13,9 @@ mod format;
 mod read;
 mod receive;
 
+pub use directory::verify;
 pub(crate) use directory::{
-    names, older, read_header, remove_damaged, set_aside, sync_and_prune, verify, write,
+    complete_names, names, older, read_header, remove_damaged, set_aside, sync_and_prune, verify_part, write,
 };
 pub(crate) use format::{MAGIC, Sink, SnapshotHeader, SnapshotWriter};
 pub(crate) use read::{length, read};

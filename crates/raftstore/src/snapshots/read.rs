@@ -6,7 +6,7 @@ use super::format::{
     read_chunk_head,
 };
 use crate::compression;
-use crate::files::File;
+use crate::files::{File, with_retries};
 use crate::key_index::{ChangeId, Record};
 use crate::records::{SetChecksum, record_hash};
 use bytes::{Buf, Bytes};
@@ -62,6 +62,33 @@ pub(crate) fn length(name: &str, file: &dyn File) -> Result<u64, SnapshotError> 
     }
 }
 
+/// Verifies the checksums of about `bytes`, from the chunk at `offset` on, and reads past the page cache. The content of
+/// the chunks was verified when the file was written. Returns the offset of the next chunk, or `None` after the last one.
+pub(super) fn verify_chunks(
+    name: &str,
+    file: &dyn File,
+    offset: u64,
+    bytes: u64,
+) -> Result<Option<u64>, SnapshotError> {
+    let mut reader = SnapshotReader { offset, is_uncached: true, ..SnapshotReader::new(name, file) };
+    if offset == 0 {
+        reader.header()?;
+    } else {
+        reader.size = file.size().map_err(|source| reader.io(source))?;
+    }
+
+    loop {
+        let (kind, start, _) = reader.chunk()?;
+        if kind == Kind::Trailer {
+            let is_last = reader.offset == reader.size;
+            return if is_last { Ok(None) } else { Err(reader.damaged(start, "its length is wrong")) };
+        }
+        if reader.offset - offset >= bytes {
+            return Ok(Some(reader.offset));
+        }
+    }
+}
+
 /// Reads the header of a snapshot.
 pub(super) fn read_head(name: &str, file: &dyn File) -> Result<SnapshotHeader, SnapshotError> {
     SnapshotReader::new(name, file).header()
@@ -74,11 +101,21 @@ struct SnapshotReader<'a> {
     records: SetChecksum,
     last: Option<ChangeId>,
     size: u64,
+    /// Whether it reads past the page cache.
+    is_uncached: bool,
 }
 
 impl<'a> SnapshotReader<'a> {
     fn new(name: &'a str, file: &'a dyn File) -> SnapshotReader<'a> {
-        SnapshotReader { name, file, offset: 0, records: SetChecksum::default(), last: None, size: 0 }
+        SnapshotReader {
+            name,
+            file,
+            offset: 0,
+            records: SetChecksum::default(),
+            last: None,
+            size: 0,
+            is_uncached: false,
+        }
     }
 
     fn header(&mut self) -> Result<SnapshotHeader, SnapshotError> {
@@ -170,7 +207,8 @@ impl<'a> SnapshotReader<'a> {
         }
 
         let mut bytes = vec![0; length];
-        self.file.read_at(&mut bytes, self.offset).map_err(|source| self.io(source))?;
+        let read = if self.is_uncached { File::read_uncached_at } else { File::read_at };
+        with_retries(|| read(self.file, &mut bytes, self.offset)).map_err(|source| self.io(source))?;
         self.offset += length as u64;
         Ok(bytes)
     }

@@ -51,6 +51,9 @@ impl Store {
         let guard = PanicGuard(&self.shared);
         let applied = apply_all(&self.shared, batch);
         drop(guard);
+        if let Err(ApplyError::Damaged(damaged)) = &applied {
+            self.shared.damage.get_or_init(|| damaged.clone());
+        }
         let outcome = applied.inspect_err(|_| self.shared.stop())?;
 
         // Watchers need not wait for the state database. The entries are committed, so after a crash they are applied

@@ -171,9 +171,6 @@ pub(super) fn defragment(shared: &Shared, is_running: &dyn Fn() -> bool) -> Resu
     let size = |records: &Records| records.size().unwrap_or_default();
     let size_before = size(&before);
 
-    // The new database is durable before the old one is removed. While there is no space for a snapshot, the old one
-    // may be the only copy of the data.
-    disk.sync()?;
     volume.retire()?;
 
     let after = Arc::clone(&shared.state.read().records);
@@ -224,11 +221,14 @@ fn copy(
         std::thread::sleep(RETRY);
     };
 
+    // Apply has to wait for the last sync, which this one makes short.
+    disk.sync()?;
+
     // No entry is applied between the last copied revision and the switch, so the copy has them all.
     let before = {
         let _nothing_is_applied = shared.applying.lock();
         copy.catch_up(0, check)?;
-        copy.switch()?
+        copy.switch(&**disk)?
     };
 
     // The new database has the revisions that the old one has not written yet.
@@ -294,7 +294,7 @@ impl Copy<'_> {
     }
 
     /// Replaces the records in use by the copy and returns them. Apply must be locked.
-    fn switch(self) -> Result<Arc<Records>, DefragmentError> {
+    fn switch(self, disk: &dyn Disk) -> Result<Arc<Records>, DefragmentError> {
         let shared = self.shared;
         let (metadata, leases) = {
             let inner = shared.state.read();
@@ -303,6 +303,10 @@ impl Copy<'_> {
 
         let limits = shared.options.memory_limits.limits();
         let records = self.fill.complete(metadata, &leases, limits, Arc::clone(&shared.counters))?;
+
+        // The new database is durable before the old one is given up. While there is no space for a snapshot, the old
+        // one may be the only copy of the data.
+        disk.sync()?;
         let mut inner = shared.state.write();
         Ok(std::mem::replace(&mut inner.records, Arc::new(records)))
     }

@@ -58,7 +58,7 @@ impl Store {
 
         match self.check_free(needed) {
             Err(SnapshotError::NoSpace { .. }) => {
-                self.remove_damaged_snapshot()?;
+                self.remove_damaged_files()?;
                 self.check_free(needed)
             }
             checked => checked,

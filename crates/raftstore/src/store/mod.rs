@@ -22,6 +22,7 @@ mod open;
 mod pacer;
 mod read;
 mod scan;
+mod scrub;
 mod shared;
 mod snapshot;
 

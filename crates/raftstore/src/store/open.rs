@@ -83,8 +83,14 @@ fn from_disk(
 ) -> Result<Option<StoreState>, OpenError> {
     // After a database is removed or set aside, the one before it is tried: a crash during a defragmentation or an
     // installation leaves two.
+    let mut is_first = true;
     loop {
-        let loaded = match options.volume.open() {
+        let opened = options.volume.open();
+        if std::mem::take(&mut is_first) && matches!(opened, Ok(None)) {
+            counters.disks_missing.fetch_add(1, Ordering::Relaxed);
+        }
+
+        let loaded = match opened {
             Ok(None) => return Ok(None),
             Ok(Some(disk)) => load(disk, options, counters),
             Err(error) => Err(error.into()),
@@ -102,6 +108,7 @@ fn from_disk(
                     "can't open the state database; it is kept, and a new one is built from a snapshot and the log"
                 );
                 damaged.push(format!("the state database: {error}"));
+                counters.disks_missing.fetch_add(error.is_read().into(), Ordering::Relaxed);
                 return Ok(None);
             }
             Err(unusable) => {

@@ -4,15 +4,15 @@ use super::Options;
 use super::compression_gain::CompressionGain;
 use crate::counters::Counters;
 use crate::disk::DiskError;
-use crate::key_index::{ChangeId, LeaseRecord};
+use crate::key_index::{ChangeId, Damaged, LeaseRecord};
 use crate::log::EntryId;
 use crate::records::{Records, StateMetadata};
 use crate::state_machine::State;
 use crate::watch::{WatchSource, WatcherGroups};
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard, RwLock};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 
 /// State shared by the store, its watchers and the compaction.
 #[derive(Debug)]
@@ -23,6 +23,8 @@ pub(super) struct Shared {
     pub(super) counters: Arc<Counters>,
     /// Set when an entry could not be applied: the state may be inconsistent and must not be read.
     stopped: AtomicBool,
+    /// The first damaged record that was confirmed.
+    pub(super) damage: OnceLock<Damaged>,
     pub(super) options: Options,
     /// Locked while a batch is applied or a snapshot is installed.
     pub(super) applying: Mutex<()>,
@@ -79,6 +81,7 @@ impl Shared {
             pins: Pins::default(),
             counters,
             stopped: AtomicBool::new(false),
+            damage: OnceLock::new(),
             options,
             applying: Mutex::default(),
             copying: Mutex::default(),

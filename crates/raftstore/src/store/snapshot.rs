@@ -49,13 +49,30 @@ impl Store {
         Ok(snapshot)
     }
 
+    /// Makes sure that a verified snapshot has the applied state. Blocks.
+    ///
+    /// # Errors
+    /// [`SnapshotError`].
+    pub fn verified_snapshot(&self) -> Result<(), SnapshotError> {
+        let before = self.newest_snapshot();
+        let snapshot = self.snapshot()?;
+        // A new one was just read back.
+        if before.is_some_and(|before| before.is_same(&snapshot)) {
+            self.replace_if_damaged(&snapshot)?;
+        }
+        Ok(())
+    }
+
     /// Verifies a snapshot. One that is damaged or can't be read is replaced by a new one (see [`Store::snapshot`]),
     /// and a damaged one is set aside. Returns whether it was unusable. Blocks.
     ///
     /// # Errors
     /// [`SnapshotError`] if no new snapshot can be created; the damaged one stays the newest then.
     pub fn replace_if_damaged(&self, snapshot: &SnapshotFile) -> Result<bool, SnapshotError> {
-        let Err(error) = snapshot.verify() else { return Ok(false) };
+        // The open file stays readable even if it was deleted.
+        let opened = self.shared.options.snapshots.open(&snapshot.name);
+        let exists = opened.map_err(|source| SnapshotError::Io { file: snapshot.name.clone(), source });
+        let Err(error) = snapshot.verify().and(exists) else { return Ok(false) };
         let is_newest = self.note_unusable(snapshot);
         if !is_newest {
             return Ok(true);
@@ -64,7 +81,7 @@ impl Store {
         self.shared.counters.snapshots_damaged.fetch_add(1, Ordering::Relaxed);
         tracing::error!(%error, "snapshot is damaged on disk; creating a new one");
         // After an I/O error it may still be good, and the only one.
-        if matches!(error, SnapshotError::Damaged { .. })
+        if !matches!(error, SnapshotError::Io { .. })
             && let Err(error) = snapshots::set_aside(&*self.shared.options.snapshots, &snapshot.name)
         {
             // It may have been set aside by an earlier attempt that could not create a new one.
@@ -130,12 +147,13 @@ impl Store {
         snapshots::sync_and_prune(&*self.shared.options.snapshots, 1)
     }
 
-    /// Removes the damaged snapshot that is kept for inspection, if there is one. Blocks.
+    /// Removes the damaged snapshot and state database that are kept for inspection, if there are any. Blocks.
     ///
     /// # Errors
-    /// [`SnapshotError::Io`].
-    pub fn remove_damaged_snapshot(&self) -> Result<(), SnapshotError> {
-        snapshots::remove_damaged(&*self.shared.options.snapshots)
+    /// [`SnapshotError`].
+    pub fn remove_damaged_files(&self) -> Result<(), SnapshotError> {
+        snapshots::remove_damaged(&*self.shared.options.snapshots)?;
+        self.shared.options.volume.remove_damaged().map_err(SnapshotError::Disk)
     }
 
     /// Begins to receive a snapshot from another member, to be installed with [`Store::install`].
@@ -189,7 +207,7 @@ impl Store {
     }
 
     /// Marks the newest snapshot as unusable if it is `snapshot`. Returns whether it is.
-    fn note_unusable(&self, snapshot: &SnapshotFile) -> bool {
+    pub(super) fn note_unusable(&self, snapshot: &SnapshotFile) -> bool {
         let newest = self.newest.lock();
         let is_newest = newest.as_ref().is_some_and(|newest| newest.is_same(snapshot));
         if is_newest {

@@ -301,7 +301,10 @@ fn largest(directory: &Path) -> PathBuf {
 
 fn flip(path: &Path) {
     let mut bytes = fs::read(path).unwrap();
-    let end = bytes.iter().rposition(|byte| *byte != 0).unwrap();
+    // The records of a segment end long before its end marker.
+    let is_segment = path.extension().is_some_and(|extension| extension == "log");
+    let content = &bytes[..bytes.len() - if is_segment { 64 } else { 0 }];
+    let end = content.iter().rposition(|byte| *byte != 0).unwrap();
     // In the middle of a JSON file may be a hexadecimal digit, which has the same meaning in upper and lower case.
     let at = if path.extension().is_some_and(|extension| extension == "json") { 0 } else { end / 2 };
     bytes[at] ^= 0x20;
@@ -347,8 +350,7 @@ async fn a_check_detects_a_flipped_byte_in_each_kind_of_file_and_changes_nothing
         assert!(damaged(&report, kind), "{kind}: {report:#?}");
         assert!(!report.is_good());
         assert!(contents(&path) == before, "nothing is changed");
-        let start_fails = matches!(report.expected_start, ExpectedStart::Fails(_));
-        assert_eq!(start_fails, kind == "log" || kind == "member.json", "{kind}: {report:#?}");
+        assert!(matches!(report.expected_start, ExpectedStart::Starts(_)), "{kind}: {report:#?}");
         if kind == "state" {
             let ExpectedStart::Starts(how) = &report.expected_start else { panic!("{report:#?}") };
             assert!(how.contains("built from snapshots/"), "{how}");
@@ -377,7 +379,7 @@ async fn a_member_does_not_start_with_an_incomplete_restore() {
     fs::remove_dir_all(member.join("snapshots")).unwrap();
     let report = check(&member, directory.path());
     assert!(
-        matches!(&report.expected_start, ExpectedStart::NeedsSnapshot(why) if why.contains("up to entry 1")),
+        matches!(&report.expected_start, ExpectedStart::NeedsOthers(why) if why.contains("up to entry 1")),
         "{report:?}"
     );
 

@@ -39,8 +39,7 @@ async fn a_member_that_lost_its_data_does_not_vote_even_if_it_starts_first() {
     // There is no leader while only the member that lags could become one.
     members.restart(behind).await;
     let why = failure(members.node(lost)).await;
-    let id = members.id(lost);
-    assert!(why.contains(&format!("member {id:x} has been in this cluster before")), "{why}");
+    assert!(why.contains("the data directory is empty"), "{why}");
     assert!(!members.node(behind).leadership().is_leader);
 
     members.stop(lost).await;
@@ -48,6 +47,9 @@ async fn a_member_that_lost_its_data_does_not_vote_even_if_it_starts_first() {
     members.restart(last).await;
     members.leader().await;
     assert_eq!(count_keys(members.node(behind), get("key")).await, 1);
+
+    members.restart(lost).await;
+    assert_eq!(count_keys(members.node(lost), get("key")).await, 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -104,7 +106,7 @@ async fn two_members_without_data_do_not_initialize_a_cluster_while_the_third_ma
     // It knows them, and none of its data is erased.
     for index in [lost, empty] {
         let why = failure(members.node(index)).await;
-        assert!(why.contains("has been in this cluster before"), "{why}");
+        assert!(why.contains("the data directory is empty"), "{why}");
     }
     assert_eq!(count_keys(members.node(leader), RangeRequest { serializable: true, ..get("key") }).await, 1);
 }

@@ -2,7 +2,7 @@
 
 use super::members::{self, Members};
 use crate::copy_directory;
-use crate::fixtures::{TIMEOUT, failure, options, put};
+use crate::fixtures::{TIMEOUT, count_keys, failure, get, options, put};
 use pintle_raftstore::node::{Node, NodeError, Options, StartError};
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_raftstore::serve::Listener;
@@ -123,7 +123,11 @@ async fn a_founder_of_an_earlier_release_starts_with_the_flags_of_its_grown_clus
     let mut members = grown(2).await;
     members.stop(0).await;
     let path = members.path(0).join("member.json");
-    fs::write(&path, fs::read_to_string(&path).unwrap().replacen('{', r#"{"unproven": true,"#, 1)).unwrap();
+    #[expect(clippy::disallowed_types, reason = "this crate has no other document type")]
+    let current: serde_json::Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+    let fields =
+        ["format", "cluster", "member", "token"].map(|name| format!(r#""{name}": {}"#, current[name]));
+    fs::write(&path, format!(r#"{{"unproven": true, {}}}"#, fields.join(", "))).unwrap();
 
     members.restart(0).await;
     eventually!(members.node(0).put(put("key", "new")).await.is_ok(), "both members accept a write").await;
@@ -163,7 +167,7 @@ async fn a_wiped_member_does_not_take_its_old_id_from_a_member_that_is_behind() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_with_an_older_copy_of_its_data_stops() {
+async fn a_member_with_an_older_copy_of_its_data_restarts_and_recovers() {
     let mut members = Members::start(3).await;
     for index in 0..3 {
         members.announce_until_done(index).await;
@@ -185,9 +189,12 @@ async fn a_member_with_an_older_copy_of_its_data_stops() {
 
     members.restart(follower).await;
     assert!(failure(members.node(follower)).await.contains("empty or outdated"));
+    assert!(members.node(follower).awaits_repair());
     members.stop(follower).await;
-    assert!(matches!(start_error(&members, follower, |_| {}).await, StartError::LostDataDir { .. }));
+    assert!(matches!(start_error(&members, follower, |_| {}).await, StartError::NoTerm { .. }));
 
     members.restart((leader + 2) % 3).await;
-    eventually!(members.node(leader).put(put("key", "next")).await.is_ok(), "the others continue").await;
+    members.restart(follower).await;
+    eventually!(members.node(follower).votes_freely(), "the member catches up").await;
+    assert_eq!(count_keys(members.node(follower), get("key")).await, 1);
 }

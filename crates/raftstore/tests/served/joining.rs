@@ -102,7 +102,7 @@ async fn a_removed_member_stops_and_says_why() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_without_its_data_must_be_added_again() {
+async fn a_member_without_its_data_gets_it_from_the_others() {
     let mut members = Members::start(3).await;
     for index in 0..3 {
         members.announce(index).await;
@@ -113,19 +113,17 @@ async fn a_member_without_its_data_must_be_added_again() {
     let old = members.id(lost);
     members.wipe(lost).await;
 
+    // It may have voted for either of the others, so both have to respond.
+    members.stop(1).await;
     let remote = GrpcTransport::new(PeerTls::default()).unwrap();
     let result = Node::start(options(&members.path(lost), lost, members.peer_urls()), &remote).await;
-    assert!(matches!(result, Err(StartError::LostDataDir { member }) if member == old), "{result:?}");
+    assert!(matches!(result, Err(StartError::NoTerm { member, .. }) if member == old), "{result:?}");
     assert!(!members.path(lost).join("member.json").exists(), "nothing is written");
 
-    members.leader().await;
-    members.node(0).remove_member(old).await.unwrap();
-    let socket = members::socket("http").await;
-    let id = members.node(0).add_member(vec![socket.url.clone()], false).await.unwrap();
-    assert_ne!(id, old);
-    let index = members.join(socket).await;
-    members.leader().await;
-    assert_eq!(keys(members.node(index)).await, 1);
+    members.restart(1).await;
+    members.restart(lost).await;
+    eventually!(members.node(lost).votes_freely(), "the member catches up").await;
+    assert_eq!((members.id(lost), keys(members.node(lost)).await), (old, 1));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -11,6 +11,25 @@ pub struct IntroduceResponse {
     pub fresh: bool,
     #[prost(bool, tag = "4")]
     pub no_space: bool,
+    #[prost(message, optional, tag = "5")]
+    pub log: ::core::option::Option<LogStatus>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LogStatus {
+    #[prost(uint64, tag = "1")]
+    pub member: u64,
+    #[prost(uint64, tag = "2")]
+    pub term: u64,
+    #[prost(message, optional, tag = "3")]
+    pub last: ::core::option::Option<super::raft::LogId>,
+    #[prost(uint64, repeated, tag = "4")]
+    pub voters: ::prost::alloc::vec::Vec<u64>,
+    #[prost(message, optional, tag = "5")]
+    pub damaged_through: ::core::option::Option<super::raft::LogId>,
+    #[prost(bool, tag = "6")]
+    pub is_unproven: bool,
+    #[prost(uint64, tag = "7")]
+    pub token_hash: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MembersRequest {}
@@ -34,6 +53,8 @@ pub struct AppendRequest {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AppendResponse {
+    #[prost(bool, tag = "5")]
+    pub is_in_doubt: bool,
     #[prost(oneof = "append_response::Outcome", tags = "1, 2, 3, 4")]
     pub outcome: ::core::option::Option<append_response::Outcome>,
 }

@@ -10,11 +10,14 @@ mod state;
 
 use super::read_only::ReadOnlyFiles;
 use super::{BackupError, Progress};
-use crate::log::{self, Log, OpenError};
+use crate::log::{self, EndCondition, EntryId, FoundLog, OpenError, WITNESS_FILE, WitnessLocation};
 use crate::node::local_data_dir::LocalDataDir;
-use crate::node::{DataDirError, Identity};
-use crate::raft::required_index;
+use crate::node::member_file::MemberJson;
+use crate::node::recovery::{has_no_peers, known_loss};
+use crate::node::{BootstrapState, Identity, MEMBER_FILE, MemberFile};
+use crate::raft;
 use crate::snapshots;
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -72,12 +75,22 @@ pub fn check(path: &Path, scratch: &Path, progress: Progress<'_>) -> Result<Chec
 
     let directory = LocalDataDir::lock_existing(path)?;
     let mut checker = Checker { files: Vec::new(), found: FoundState::default() };
-    let identity = checker.identity(&directory)?;
-    checker.log(&directory)?;
+    let member_file = checker.member_file(&directory)?;
+    let mut log = checker.log(&directory, &member_file.contents())?;
     checker.snapshots(&directory)?;
     checker.state(&directory, scratch, progress)?;
 
-    let expected_start = checker.found.expected_start();
+    let identity = member_file.identity();
+    let expected_start = match identity {
+        Some(_) => checker.found.expected_start_with(&mut log, &member_file.contents()),
+        None => Ok(ExpectedStart::NeedsOthers(
+            "the identity of the member can't be read; it asks the other members of --initial-cluster for it: if there \
+             are none, restore a backup"
+                .to_owned(),
+        )),
+    };
+    let expected_start =
+        expected_start.map_err(|source| BackupError::Io { path: directory.log(), source })?;
     Ok(CheckReport { identity, files: checker.files, expected_start })
 }
 
@@ -92,56 +105,62 @@ impl Checker {
         self.files.push(CheckedFile { file, condition });
     }
 
-    fn identity(&mut self, directory: &LocalDataDir) -> Result<Option<Identity>, BackupError> {
-        let file = "member.json".to_owned();
+    fn member_file(&mut self, directory: &LocalDataDir) -> Result<MemberFile, BackupError> {
+        let path = directory.own_path();
+        let member_file = MemberFile::read(Arc::new(ReadOnlyFiles::new(path)), path)?;
 
-        match directory.identity() {
-            Ok(Some(identity)) => {
-                let description = format!("member {:x} of cluster {:x}", identity.member, identity.cluster);
-                self.note(file, FileCondition::Good(description));
-                Ok(Some(identity))
-            }
-            Ok(None) => {
-                self.note(file, FileCondition::Damaged("it is missing".to_owned()));
-                self.found.identity_is_lost = true;
-                Ok(None)
-            }
-            Err(DataDirError::Unreadable { reason, .. }) => {
-                self.note(file, FileCondition::Damaged(reason));
-                self.found.identity_is_lost = true;
-                Ok(None)
-            }
-            Err(error) => Err(error.into()),
+        let is_damaged = member_file.damage().iter().any(|(name, _)| *name == MEMBER_FILE);
+        if let Some(identity) = member_file.identity().filter(|_| !is_damaged) {
+            let description = format!("member {:x} of cluster {:x}", identity.member, identity.cluster);
+            self.note(MEMBER_FILE.to_owned(), FileCondition::Good(description));
         }
+        for (name, reason) in member_file.damage() {
+            self.note((*name).to_owned(), FileCondition::Damaged(reason.clone()));
+        }
+        Ok(member_file)
     }
 
-    fn log(&mut self, directory: &LocalDataDir) -> Result<(), BackupError> {
+    fn log(&mut self, directory: &LocalDataDir, member: &MemberJson) -> Result<FoundLog, BackupError> {
+        let root = Arc::new(ReadOnlyFiles::new(directory.own_path()));
+        let witness = WitnessLocation { directory: root, is_expected: member.witness };
         let files = Arc::new(ReadOnlyFiles::new(&directory.log()));
-        match Log::open(Arc::clone(&files) as Arc<dyn crate::files::Files>, log::Options::default()) {
-            Ok(log) => {
-                self.found.needed = required_index(&log)
-                    .map_err(|source| BackupError::Io { path: directory.log(), source })?;
-                self.found.log = log.range();
-                let description = match log.range() {
-                    Some((first, last)) => format!("entries {first} to {last}, {} bytes", log.size()),
-                    None => format!("no entries, {} bytes", log.size()),
-                };
-                self.note("log".to_owned(), FileCondition::Good(description));
-            }
-            Err(OpenError::Damaged { file, offset, reason }) => {
-                self.found.log_is_damaged = Some(format!("log/{file}"));
-                let description = format!("at byte {offset}: {reason}");
-                self.note(format!("log/{file}"), FileCondition::Damaged(description));
-            }
-            Err(OpenError::Io { file, source }) => {
-                return Err(BackupError::Io { path: directory.log().join(file), source });
-            }
+        let mut log =
+            FoundLog::read(files, Some(witness), log::Options::default()).map_err(|error| match error {
+                OpenError::Io { file, source } => {
+                    BackupError::Io { path: directory.log().join(file), source }
+                }
+                damaged => BackupError::Io { path: directory.log(), source: io::Error::other(damaged) },
+            })?;
+        if member.log {
+            log.expect_segments();
         }
 
-        for description in files.skipped_changes() {
-            self.note("log".to_owned(), FileCondition::Unfinished(description));
+        let needed = raft::required_state(&log);
+        self.found.needed = needed.map_err(|source| BackupError::Io { path: directory.log(), source })?;
+        if let ([run], []) = (log.runs(), log.damage()) {
+            self.found.log = run.range();
+            let description = match run.range() {
+                Some((first, last)) => format!("entries {first} to {last}, {} bytes", log.size()),
+                None => format!("no entries, {} bytes", log.size()),
+            };
+            self.note("log".to_owned(), FileCondition::Good(description));
         }
-        Ok(())
+
+        for damage in log.damage() {
+            let description = format!("at byte {}: {}", damage.offset, damage.reason);
+            self.note(damage.file(), FileCondition::Damaged(description));
+        }
+        if log.end().condition == EndCondition::Uncertain
+            || (log.end().is_intact() && log.has_incomplete_record())
+        {
+            let description =
+                "it ends as it does after a crash during a write; a start drops the incomplete record";
+            self.note("log".to_owned(), FileCondition::Unfinished(description.to_owned()));
+        }
+        if log.has_lost_witness() {
+            self.note(WITNESS_FILE.to_owned(), FileCondition::Damaged("it is missing or damaged".to_owned()));
+        }
+        Ok(log)
     }
 
     fn snapshots(&mut self, directory: &LocalDataDir) -> Result<(), BackupError> {
@@ -150,7 +169,8 @@ impl Checker {
             let file = format!("snapshots/{name}");
             match snapshots::verify(&files, &name) {
                 Ok(snapshot) => {
-                    self.found.snapshots.push((name, snapshot.entry_id.index));
+                    self.found.note_membership(snapshot.membership.clone());
+                    self.found.snapshots.push((name, snapshot.entry_id));
                     let revision = snapshot.revision;
                     let index = snapshot.entry_id.index;
                     let description =
@@ -177,12 +197,18 @@ impl Checker {
             state::Read::None => {}
             state::Read::Good(metadata) => {
                 let applied = metadata.applied.map_or(0, |applied| applied.index);
-                self.found.state = Some(metadata.applied.map(|applied| applied.index));
+                self.found.state = Some(metadata.applied);
+                self.found.note_membership(metadata.membership.clone());
                 let description = format!("revision {} at entry {applied}", metadata.revision);
 
-                // The state database is flushed before a snapshot is written.
-                let newest = self.found.snapshots.first().map_or(0, |(_, index)| *index);
-                let condition = if applied < newest {
+                // The state database is flushed before a snapshot is written. One that was received is beyond the log.
+                let newest = self.found.snapshots.first().map_or(0, |(_, last)| last.index);
+                let is_received = self.found.log.is_none_or(|(first, last)| newest < first || newest > last);
+                let condition = if applied < newest && is_received {
+                    FileCondition::Unfinished(format!(
+                        "{description}; a start builds it from the snapshot of entry {newest}"
+                    ))
+                } else if applied < newest {
                     FileCondition::Damaged(format!(
                         "{description}, but there is a snapshot of entry {newest}: the records between them are lost"
                     ))
@@ -200,13 +226,14 @@ impl Checker {
     }
 }
 
-/// What a start would do. The prediction has to match the decisions of `store::open` and `log::recover`.
+/// What a start would do. The prediction has to match the decisions of `store::open`. Those about the log are the
+/// start's own.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ExpectedStart {
     /// The member starts. Says with which state.
     Starts(String),
-    /// The member starts only if it gets a snapshot from another member. Says why, and what to do otherwise.
-    NeedsSnapshot(String),
+    /// The member recovers only with the help of other members. Says why, and what to do otherwise.
+    NeedsOthers(String),
     /// The start fails. Says why, and what to do.
     Fails(String),
 }
@@ -214,47 +241,75 @@ pub enum ExpectedStart {
 /// The files found, as far as they matter for the decision.
 #[derive(Clone, Debug, Default)]
 struct FoundState {
-    identity_is_lost: bool,
-    /// Name of the damaged segment.
-    log_is_damaged: Option<String>,
     /// Last entry that the state has to contain, because the log begins after it.
     needed: Option<u64>,
     /// First and last entry of the log.
     log: Option<(u64, u64)>,
     /// Last applied entry of an intact state database.
-    state: Option<Option<u64>>,
+    state: Option<Option<EntryId>>,
     state_is_damaged: bool,
     /// Names and last entries of intact snapshots, newest first.
-    snapshots: Vec<(String, u64)>,
+    snapshots: Vec<(String, EntryId)>,
+    /// The latest membership in those: the entry that has set it, and the number of members.
+    members: Option<(EntryId, usize)>,
 }
 
 impl FoundState {
-    fn expected_start(&self) -> ExpectedStart {
-        if self.identity_is_lost {
-            return ExpectedStart::Fails(
-                "the identity of the member can't be read; remove this member and add it again with an empty data \
-                 directory or, if it is the only one, restore a backup"
-                    .to_owned(),
-            );
+    fn note_membership(&mut self, membership: Option<(EntryId, bytes::Bytes)>) {
+        let members = membership.and_then(|(at, encoded)| Some((at, raft::members(encoded).ok()?.len())));
+        self.members = self.members.max(members);
+    }
+
+    /// What a start would do with this state and this log.
+    fn expected_start_with(&self, log: &mut FoundLog, member: &MemberJson) -> io::Result<ExpectedStart> {
+        let ExpectedStart::Starts(state) = self.expected_start() else { return Ok(self.expected_start()) };
+        let applied = self.state.flatten().max(self.snapshots.first().map(|(_, last)| *last));
+        if applied.is_some() {
+            log.expect_segments();
         }
-        if let Some(segment) = &self.log_is_damaged {
-            return ExpectedStart::Fails(format!(
-                "{segment} is damaged, and a log with missing entries can't be used; remove this member and add it \
-                 again with an empty data directory or, if it is the only one, restore a backup"
+
+        let salvage = raft::salvage(log, applied)?;
+        let has_other_members = member.bootstrap_state() != BootstrapState::Alone && self.members.is_none();
+        if has_no_peers(member, self.members.map(|(_, count)| count), has_other_members) {
+            if let Some(loss) = known_loss(log, &salvage, member) {
+                return Ok(ExpectedStart::Fails(format!(
+                    "it has lost {loss}, and its cluster has no other member; restore a backup, or start it once and \
+                     then accept the loss with `pintle ctl accept-loss`"
+                )));
+            }
+        } else if let Some(doubt) = salvage.doubt.or(member.doubt).filter(|doubt| doubt.is_damage) {
+            let entries = doubt.describe(salvage.last);
+            return Ok(ExpectedStart::NeedsOthers(format!(
+                "it has lost {entries}, and gets them from the other members"
+            )));
+        } else if log.may_have_lost_vote() || member.bootstrap_state() == BootstrapState::Lost {
+            return Ok(ExpectedStart::NeedsOthers(
+                "it has lost its vote, and asks all other voters".to_owned(),
             ));
         }
 
+        let repair = if log.damage().is_empty() {
+            ""
+        } else {
+            "; the damaged log is replaced by what the state lacks"
+        };
+        Ok(ExpectedStart::Starts(format!("{state}{repair}")))
+    }
+
+    /// What a start would do with this state.
+    fn expected_start(&self) -> ExpectedStart {
         let is_sufficient = |index: Option<u64>| index >= self.needed;
-        let snapshot = self.snapshots.iter().find(|(_, index)| is_sufficient(Some(*index)));
-        let state = self.state.filter(|applied| is_sufficient(*applied));
+        let snapshot = self.snapshots.iter().find(|(_, last)| is_sufficient(Some(last.index)));
+        let state = self.state.map(|applied| applied.map(|applied| applied.index));
+        let state = state.filter(|applied| is_sufficient(*applied));
         match (state, snapshot) {
-            (Some(applied), Some((_, index))) if applied < Some(*index) => self.rebuilt(snapshot),
+            (Some(applied), Some((_, last))) if applied < Some(last.index) => self.rebuilt(snapshot),
             (Some(applied), _) => {
                 ExpectedStart::Starts(format!("the state database is used{}", self.rest(applied)))
             }
             (None, Some(_)) => self.rebuilt(snapshot),
             (None, None) if self.needed.is_none() => self.rebuilt(None),
-            (None, None) => ExpectedStart::NeedsSnapshot(format!(
+            (None, None) => ExpectedStart::NeedsOthers(format!(
                 "the log lacks everything up to entry {}, and neither the state database nor a snapshot has it; the \
                  member asks the others for a snapshot: if there is none, restore a backup",
                 self.needed.unwrap_or_default()
@@ -262,7 +317,7 @@ impl FoundState {
         }
     }
 
-    fn rebuilt(&self, snapshot: Option<&(String, u64)>) -> ExpectedStart {
+    fn rebuilt(&self, snapshot: Option<&(String, EntryId)>) -> ExpectedStart {
         let reason = match (self.state_is_damaged, self.state) {
             (true, _) => "the state database is damaged: it is set aside, and a new one is",
             (false, Some(_)) => "the state database is outdated: a new one is",
@@ -270,8 +325,8 @@ impl FoundState {
         };
 
         ExpectedStart::Starts(match snapshot {
-            Some((name, index)) => {
-                format!("{reason} built from snapshots/{name}{}", self.rest(Some(*index)))
+            Some((name, last)) => {
+                format!("{reason} built from snapshots/{name}{}", self.rest(Some(last.index)))
             }
             None => format!("{reason} built from the beginning{}", self.rest(None)),
         })
@@ -293,12 +348,16 @@ impl FoundState {
 mod tests {
     use super::*;
 
+    fn at(index: u64) -> EntryId {
+        EntryId { term: 1, index }
+    }
+
     fn found() -> FoundState {
         FoundState {
             needed: Some(10),
             log: Some((11, 30)),
-            state: Some(Some(25)),
-            snapshots: vec![("b".to_owned(), 20), ("a".to_owned(), 10)],
+            state: Some(Some(at(25))),
+            snapshots: vec![("b".to_owned(), at(20)), ("a".to_owned(), at(10))],
             ..FoundState::default()
         }
     }
@@ -312,14 +371,7 @@ mod tests {
 
     fn needs_snapshot(found: &FoundState) -> String {
         match found.expected_start() {
-            ExpectedStart::NeedsSnapshot(reason) => reason,
-            other => panic!("{other:?}"),
-        }
-    }
-
-    fn start_error(found: &FoundState) -> String {
-        match found.expected_start() {
-            ExpectedStart::Fails(reason) => reason,
+            ExpectedStart::NeedsOthers(reason) => reason,
             other => panic!("{other:?}"),
         }
     }
@@ -336,13 +388,13 @@ mod tests {
              entries 21 to 30"
         );
 
-        let behind = FoundState { state: Some(Some(15)), ..found() };
+        let behind = FoundState { state: Some(Some(at(15))), ..found() };
         assert!(
             starts(&behind)
                 .starts_with("the state database is outdated: a new one is built from snapshots/b")
         );
 
-        let older = FoundState { state: None, snapshots: vec![("a".to_owned(), 10)], ..found() };
+        let older = FoundState { state: None, snapshots: vec![("a".to_owned(), at(10))], ..found() };
         assert!(starts(&older).contains("snapshots/a with log entries 11 to 30"));
 
         let complete_log = FoundState { log: Some((0, 3)), ..FoundState::default() };
@@ -357,11 +409,8 @@ mod tests {
         let nothing = FoundState { state: None, snapshots: Vec::new(), ..found() };
         assert!(needs_snapshot(&nothing).contains("up to entry 10"));
 
-        let short = FoundState { state: Some(Some(9)), snapshots: vec![("a".to_owned(), 8)], ..found() };
+        let short =
+            FoundState { state: Some(Some(at(9))), snapshots: vec![("a".to_owned(), at(8))], ..found() };
         needs_snapshot(&short);
-
-        let log = FoundState { log_is_damaged: Some("log/1.log".to_owned()), ..found() };
-        assert!(start_error(&log).contains("log/1.log is damaged"));
-        start_error(&FoundState { identity_is_lost: true, ..found() });
     }
 }

@@ -18,6 +18,7 @@ mod tests;
 pub(super) use value_files::ValueFiles;
 
 use super::{Batch, Cause, Disk, DiskError, Visit};
+use crate::files::is_media_error;
 use bytes::{Buf, BufMut};
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
@@ -52,7 +53,8 @@ impl SeparatedDisk {
     /// Finds out which files the index uses. The next write removes the others.
     pub(super) fn open(index: Box<dyn Disk>, values: Arc<ValueFiles>) -> Result<SeparatedDisk, DiskError> {
         let Some(marker) = index.get(MARKER_KEY)? else {
-            return Ok(SeparatedDisk { index, values, marker: RandomState::new().hash_one(()) });
+            let marker = crate::executor::random().unwrap_or_else(|| RandomState::new().hash_one(()));
+            return Ok(SeparatedDisk { index, values, marker });
         };
         let marker =
             marker.try_into().map_err(|_| DiskError::damage("can't be opened", "its marker is damaged"))?;
@@ -204,6 +206,18 @@ impl Disk for SeparatedDisk {
             }
         })?;
         outcome
+    }
+
+    fn verify(&self, key: &[u8]) -> Result<(), DiskError> {
+        self.index.verify(key)?;
+        let Some(extent) = self.index.get(key)?.and_then(|stored| self.extent(&stored)) else {
+            return Ok(());
+        };
+        match self.values.verify(extent).map_err(|error| (unreadable(extent, &error), error)) {
+            Err((failure, error)) if failure.cause == Cause::Damage || is_media_error(&error) => Err(failure),
+            // Too many open files, for example, say nothing about this one. The next pass tries again.
+            Ok(()) | Err(_) => Ok(()),
+        }
     }
 
     fn write(&self, mut batch: Batch) -> Result<(), DiskError> {

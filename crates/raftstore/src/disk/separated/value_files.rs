@@ -1,7 +1,7 @@
 //! Files to which values are only appended. They have no structure: the index knows where each value is, and a value
 //! has its own checksum.
 
-use crate::files::{File, Files};
+use crate::files::{File, Files, remove_if_exists};
 use crate::key_index::{KeyMap, PackedKey};
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard, RwLock};
@@ -108,6 +108,12 @@ impl ValueFiles {
         Ok(value)
     }
 
+    /// Reads a value as the next start would: from the file with that name, and not from the page cache.
+    pub(super) fn verify(&self, extent: Extent) -> io::Result<()> {
+        let mut value = vec![0; extent.length.into()];
+        self.directory.open(&name(extent.file))?.read_uncached_at(&mut value, extent.offset)
+    }
+
     /// Size of all files in bytes.
     pub(super) fn bytes(&self) -> u64 {
         self.bytes.load(Ordering::Relaxed)
@@ -195,7 +201,7 @@ impl Writer<'_> {
         self.files.bytes.fetch_sub(usage.file_bytes, Ordering::Relaxed);
 
         self.files.open.write().remove(&number);
-        self.files.directory.remove(&name(number))
+        remove_if_exists(&*self.files.directory, &name(number))
     }
 
     /// The files that no longer grow, with their numbers.

@@ -9,12 +9,13 @@ mod lock;
 use super::buffered::FREE_MIN;
 use super::separated::{SeparatedDisk, ValueFiles};
 use super::{Batch, BufferedDisk, Cause, Disk, DiskError, VALUE_MAX, Visit, Volume};
-use crate::files::{SystemFiles, removal};
+use crate::files::{Files, SystemFiles, removal};
 use cache::{CacheBound, readable_in};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
@@ -113,8 +114,9 @@ impl SledVolume {
             .flush_every_ms(None);
         let index = catch_panics("can't be opened", || SledDisk::open(&config, self.cache_bytes))?;
 
-        let values =
-            SystemFiles::open(&self.path(number)).and_then(|files| ValueFiles::open(Arc::new(files)));
+        // The sync makes the names of sled's files durable.
+        let files = SystemFiles::open(&self.path(number)).and_then(|files| files.sync().map(|()| files));
+        let values = files.and_then(|files| ValueFiles::open(Arc::new(files)));
         let values = Arc::new(values.map_err(|error| failed("can't be opened", &error))?);
         self.value_files.lock().insert(number, Arc::downgrade(&values));
         let disk = SeparatedDisk::open(Box::new(index), values)?;
@@ -200,6 +202,17 @@ impl Volume for SledVolume {
         moved.map_err(|error| failed("can't be set aside", &error))?;
         Ok(aside.display().to_string())
     }
+
+    fn remove_damaged(&self) -> Result<(), DiskError> {
+        match fs::remove_dir_all(self.directory.join(ASIDE)) {
+            Ok(()) => tracing::warn!(
+                "disk space is low; removed the damaged state database that was kept for inspection"
+            ),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => return Err(failed("can't be removed", &error)),
+        }
+        Ok(())
+    }
 }
 
 impl Disk for SledDisk {
@@ -226,6 +239,15 @@ impl Disk for SledDisk {
             }
         }
         Ok(())
+    }
+
+    fn verify(&self, _: &[u8]) -> Result<(), DiskError> {
+        let metadata = self.file.metadata().map_err(|error| failed("can't be read", &error))?;
+        if metadata.nlink() == 0 {
+            Err(DiskError::damage("can't be read", "its file is missing"))
+        } else {
+            Ok(())
+        }
     }
 
     fn write(&self, batch: Batch) -> Result<(), DiskError> {

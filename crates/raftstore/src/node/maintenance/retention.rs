@@ -31,8 +31,6 @@ const RETRY: Duration = Duration::from_secs(30);
 /// written, because an attempt walks the whole index, and one that fails may have copied most of the data.
 const DEFRAGMENT_RETRY: Duration = Duration::from_secs(5);
 const DEFRAGMENT_RETRY_MAX: Duration = Duration::from_secs(160);
-/// Interval between verifications of the newest snapshot. Nothing else may read it until the state database is lost.
-const VERIFY_INTERVAL: Duration = Duration::from_secs(12 * 60 * 60);
 
 /// Writes snapshots and purges the log.
 pub(in crate::node) async fn snapshot_and_purge_log(inner: Arc<Inner>) {
@@ -47,7 +45,6 @@ pub(in crate::node) async fn snapshot_and_purge_log(inner: Arc<Inner>) {
         purge_after: now,
         defragment_after: now,
         defragment_retry: DEFRAGMENT_RETRY,
-        verify_after: now + VERIFY_INTERVAL,
     };
 
     loop {
@@ -67,7 +64,6 @@ struct Retention {
     snapshot_after: Instant,
     purge_after: Instant,
     defragment_after: Instant,
-    verify_after: Instant,
     defragment_retry: Duration,
 }
 
@@ -85,14 +81,6 @@ impl Retention {
         let store = &self.inner.store;
         store.note_copy_settled();
         store.set_space_short(self.inner.disk_quota.is_short());
-
-        if Instant::now() >= self.verify_after {
-            self.verify_after = Instant::now() + VERIFY_INTERVAL;
-            if let Err(error) = self.verify_newest().await {
-                tracing::error!(%error, "can't replace a damaged snapshot; trying again");
-                self.verify_after = Instant::now() + RETRY;
-            }
-        }
 
         // First, because they need no free space.
         self.inner.consensus.remove_obsolete_transfer();
@@ -128,8 +116,8 @@ impl Retention {
             self.defragment_after = Instant::now() + self.defragment_retry;
             self.defragment_retry = DEFRAGMENT_RETRY_MAX.min(2 * self.defragment_retry);
 
-            if let Err(error) = self.on_disk(Store::remove_damaged_snapshot).await {
-                tracing::warn!(%error, "can't remove the damaged snapshot; trying again");
+            if let Err(error) = self.on_disk(Store::remove_damaged_files).await {
+                tracing::warn!(%error, "can't remove the damaged files that were set aside; trying again");
             }
             store.reconsider_defragmentation();
         }

@@ -5,11 +5,15 @@ use super::super::messages::{read_append, read_transfer, read_vote_request, wire
 use super::super::network::RESPONSE_TIMEOUT;
 use super::super::peers::{PeerError, Rejection};
 use super::super::snapshot_receiver::Received;
-use super::super::state_machine::snapshot;
+use super::super::state_machine::{entry_id, log_id, snapshot};
 use super::super::types::Config;
 use super::error::stopped;
-use super::{Consensus, ConsensusError};
-use crate::raft::types::LogId;
+use super::{Consensus, ConsensusError, LogFault};
+use crate::executor;
+use crate::log::{EntryId, LogReader};
+use crate::raft::LogPosition;
+use crate::raft::salvage::read_id;
+use crate::raft::types::{LogId, Vote};
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream, Fuse};
@@ -18,6 +22,7 @@ use parking_lot::Mutex;
 use pintle_wire::pintle::peer::{self as wire, AppendRequest};
 use std::collections::VecDeque;
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -63,19 +68,22 @@ impl Consensus {
             }
         });
 
-        let is_log_reverted = self.is_log_reverted.clone();
+        // A doubt begins only at a start. It may end while this stream still reports what was missing.
+        let is_in_doubt = self.doubt().is_some();
+        let log_fault = self.log_fault.clone();
         let responses = self.respond_in_order(checked.boxed()).map(move |result| {
             response_counter.count();
 
             // Raft assumes that an acknowledged entry is never lost. The leader may have committed it on that basis.
             if let Ok(Err(StreamAppendError::Conflict(missing))) = &result
                 && missing.index < acknowledged.load(Ordering::SeqCst)
+                && !is_in_doubt
             {
-                is_log_reverted.send_replace(true);
+                log_fault.send_replace(Some(LogFault::Reverted));
             }
 
             match result {
-                Ok(result) => Ok(wire_appended(&result)),
+                Ok(result) => Ok(wire::AppendResponse { is_in_doubt, ..wire_appended(&result) }),
                 Err(error) => Err(unavailable(&error)),
             }
         });
@@ -129,7 +137,13 @@ impl Consensus {
             return Err(AppendRejection::NoSpace);
         }
 
-        read_append(request).map_err(|error| AppendRejection::Failed(invalid_message(error)))
+        let request =
+            read_append(request).map_err(|error| AppendRejection::Failed(invalid_message(error)))?;
+        let entries = request.entries.iter().map(|entry| &entry.log_id);
+        let ids = request.prev_log_id.iter().chain(entries).map(entry_id);
+        let checked = self.check_entries_of_leader(request.vote.leader_id.term, ids);
+        checked.map_err(|error| AppendRejection::Failed(unavailable(&error)))?;
+        Ok(request)
     }
 
     /// Handles a vote request.
@@ -141,6 +155,9 @@ impl Consensus {
 
         let pre_vote = request.pre_vote;
         let request = read_vote_request(request).map_err(invalid_message)?;
+        let last = request.last_log_id.as_ref().map(entry_id).unwrap_or_default();
+        self.participation.lock().check_candidate(last)?;
+
         let is_outrun = pre_vote && self.outruns(request.vote.leader_id.voted_for).await;
 
         let response =
@@ -191,6 +208,12 @@ impl Consensus {
         match self.snapshot_receiver.receive(requests).await? {
             Received::Partial(offset) => Ok(wire::InstallSnapshotResponse { vote: None, offset }),
             Received::Complete(leader, file) => {
+                let checked =
+                    self.check_entries_of_leader(leader.leader_id.term, [file.entry_id].into_iter());
+                checked.map_err(|error| unavailable(&error))?;
+
+                self.drop_entries_of_later_terms(leader, file.entry_id).await?;
+
                 let offset = file.size;
                 let snapshot = snapshot(file).map_err(invalid_message)?;
                 let installed = self.raft.install_full_snapshot(leader, snapshot).await;
@@ -200,10 +223,43 @@ impl Consensus {
         }
     }
 
+    /// Removes the entries that come before the end of a snapshot, but have a later term: those of a leader that has never
+    /// committed them. openraft asserts that there are none when it installs the snapshot.
+    async fn drop_entries_of_later_terms(&self, leader: Vote, snapshot: EntryId) -> Result<(), PeerError> {
+        let LogPosition { last, committed, .. } = self.log_position();
+        if last.index >= snapshot.index || last.term <= snapshot.term {
+            return Ok(());
+        }
+
+        let log = self.log_reader.clone();
+        let search = move || first_of_later_term(&log, committed.index + 1..last.index, snapshot.term);
+        let index = executor::blocking(search).await.map_err(|error| unavailable(&error))?;
+        let index = index.map_err(|error| unavailable(&error))?;
+
+        // The leader's entry there has at most the term of the snapshot, so the leader itself would cause this conflict.
+        let prev_log_id = Some(log_id(EntryId { term: snapshot.term, index }));
+        let request =
+            AppendEntriesRequest { vote: leader, prev_log_id, entries: Vec::new(), leader_commit: None };
+        self.raft.append_entries(request).await.map(drop).map_err(|error| unavailable(&error))
+    }
+
     /// Frees the disk space of a transfer of a snapshot that was interrupted, and is no longer needed.
     pub(crate) fn remove_obsolete_transfer(&self) {
         self.snapshot_receiver.remove_obsolete(self.progress().applied);
     }
+}
+
+/// The first index in `range` whose entry has a later term than `term`, or the end of the range.
+fn first_of_later_term(log: &LogReader, mut range: Range<u64>, term: u64) -> io::Result<u64> {
+    while !range.is_empty() {
+        let middle = range.start.midpoint(range.end);
+        if read_id(log, middle)?.is_some_and(|entry| entry.term > term) {
+            range.end = middle;
+        } else {
+            range.start = middle + 1;
+        }
+    }
+    Ok(range.end)
 }
 
 /// Reason why a leader's request is not passed to openraft.
@@ -217,7 +273,7 @@ impl AppendRejection {
         match self {
             AppendRejection::NoSpace => {
                 let outcome = wire::append_response::Outcome::NoSpace(wire::NoSpace {});
-                Ok(wire::AppendResponse { outcome: Some(outcome) })
+                Ok(wire::AppendResponse { outcome: Some(outcome), is_in_doubt: false })
             }
             AppendRejection::Failed(error) => Err(error),
         }
@@ -336,8 +392,6 @@ impl HeldResponses {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::EntryId;
-    use crate::raft::state_machine::log_id;
     use futures_util::FutureExt;
     use tokio::time::Instant;
 

@@ -116,6 +116,14 @@ impl Consensus {
         if self.has_leader_contact() { lag } else { Lag::None }
     }
 
+    /// Whether this follower has no disk space for the entries that the leader has committed. Its watches are silent.
+    pub fn is_starved(&self) -> bool {
+        let applied = *self.applied.borrow();
+        self.disk_quota.is_exhausted()
+            && !self.leadership().is_leader
+            && self.leader_contact.lag(applied) == Lag::Behind
+    }
+
     /// Waits until [`leadership`](Self::leadership) differs from `seen`.
     ///
     /// # Errors

@@ -1,0 +1,430 @@
+//! `member.json`: who a member is, and what it must remember even if its log and its state are lost.
+//!
+//! The file has a checksum and a copy, `member.copy`. Each change is written to one after the other, so that one of them
+//! is always intact. Earlier releases ignore the copy and the fields that they don't know, and drop the checksum when
+//! they change the file.
+
+#![expect(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "the checksum also covers the fields of later releases, and no request reads this file"
+)]
+
+use super::data_dir::{DataDir, DataDirError};
+use super::identity::Identity;
+use super::repairs::Part;
+use crate::files::{Files, read_small_file};
+use crate::raft::{Doubt, Member};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::io;
+use std::ops::Not;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Name of the file in the data directory.
+pub const MEMBER_FILE: &str = "member.json";
+/// Name of its copy.
+pub const MEMBER_COPY: &str = "member.copy";
+/// Name of either while it is written.
+pub(crate) const MEMBER_UNFINISHED: &str = "member.json.new";
+
+/// Format of a directory that all releases can open.
+const FORMAT_PLAIN: u32 = 1;
+/// Format of a directory that may have compressed data.
+const FORMAT_COMPRESSED: u32 = 2;
+/// The field with the checksum of all other fields.
+const CHECKSUM: &str = "checksum";
+
+/// Whether the member may have been in its cluster before with another data directory, which was lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BootstrapState {
+    /// It may have been.
+    Pending,
+    /// It has not been, or it has recovered from that.
+    Complete,
+    /// It has founded its cluster alone, and has never had another member. No member has a reason to contact
+    /// it.
+    Alone,
+    /// It was [`Alone`](Self::Alone) when a member contacted it: it has probably founded a second cluster.
+    Contested,
+    /// It has been, or its directory is an outdated copy. It must learn its term from the others before it starts.
+    Lost,
+}
+
+/// Content of the file.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct MemberJson {
+    format: u32,
+    cluster: String,
+    member: String,
+    token: String,
+    /// Whether it is still unknown if the member was in the cluster before.
+    #[serde(rename = "unproven", default, skip_serializing_if = "Not::not")]
+    bootstrap_pending: bool,
+    /// Whether the member has founded its cluster and never had another member.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    alone: bool,
+    /// Whether other members have shown that this one lost data.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    lost: bool,
+    /// Whether a log was created. From then on, a missing one is damage.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub(crate) log: bool,
+    /// The same for the witness of the log.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub(crate) witness: bool,
+    /// The other members, which may differ from those in the flags.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) peers: Option<RecordedPeers>,
+    /// The entries that the member has to get back before it votes freely.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) doubt: Option<Doubt>,
+    /// What the member has reported as possibly lost. An operator can accept that loss.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) loss: Option<String>,
+    /// The damaged part for which the member has stopped, so that its next start repairs it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) repairing: Option<Part>,
+    /// Number of repairs. A repair may restart the process, so they can't be counted in memory.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) repairs: BTreeMap<Part, u64>,
+    /// Time of the last one, in seconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) repaired_at: Option<u64>,
+    /// Counts the changes, so that the newer of two intact files is known.
+    #[serde(default)]
+    sequence: u64,
+}
+
+/// The other members in an applied membership.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RecordedPeers {
+    /// Index of the entry that has set them.
+    pub(crate) index: u64,
+    /// Their peer URLs, by member ID.
+    pub(crate) urls: BTreeMap<u64, Vec<String>>,
+}
+
+impl MemberJson {
+    pub(crate) fn bootstrap_state(&self) -> BootstrapState {
+        match self {
+            MemberJson { lost: true, alone: true, .. } => BootstrapState::Contested,
+            MemberJson { lost: true, .. } => BootstrapState::Lost,
+            MemberJson { alone: true, .. } => BootstrapState::Alone,
+            MemberJson { bootstrap_pending: false, .. } if self.format > 0 => BootstrapState::Complete,
+            MemberJson { .. } => BootstrapState::Pending,
+        }
+    }
+
+    pub(crate) fn set_identity(&mut self, identity: &Identity, state: BootstrapState) {
+        self.format = self.format.max(FORMAT_PLAIN);
+        self.cluster = format!("{:x}", identity.cluster);
+        self.member = format!("{:x}", identity.member);
+        self.token.clone_from(&identity.token);
+
+        self.bootstrap_pending = matches!(state, BootstrapState::Pending | BootstrapState::Lost);
+        self.alone = matches!(state, BootstrapState::Alone | BootstrapState::Contested);
+        self.lost = matches!(state, BootstrapState::Lost | BootstrapState::Contested);
+    }
+
+    /// The other members, of which only the peer URLs are known.
+    pub(crate) fn recorded_members(&self) -> BTreeMap<u64, Member> {
+        let urls = self.peers.iter().flat_map(|peers| peers.urls.clone());
+        urls.map(|(id, peer_urls)| (id, Member { peer_urls, ..Member::default() })).collect()
+    }
+
+    fn identity(&self) -> Option<Identity> {
+        let id = |text: &str| u64::from_str_radix(text, 16).ok();
+        Some(Identity { cluster: id(&self.cluster)?, member: id(&self.member)?, token: self.token.clone() })
+    }
+
+    fn encode(&self) -> serde_json::Result<Vec<u8>> {
+        let mut fields = serde_json::to_value(self)?;
+        fields[CHECKSUM] = checksum(&fields).into();
+        serde_json::to_vec_pretty(&fields)
+    }
+
+    /// Also returns whether the file has a checksum. The error says what is damaged.
+    fn decode(text: &[u8]) -> Result<(MemberJson, bool), String> {
+        let mut fields: Value = serde_json::from_slice(text).map_err(|error| error.to_string())?;
+        let stored = fields.as_object_mut().and_then(|fields| fields.remove(CHECKSUM));
+        // Only this release and later ones write a sequence number.
+        let needs_checksum = stored.is_some() || fields.get("sequence").is_some();
+        if needs_checksum && stored != Some(checksum(&fields).into()) {
+            return Err("its checksum is wrong".to_owned());
+        }
+
+        let contents: MemberJson = serde_json::from_value(fields).map_err(|error| error.to_string())?;
+        if contents.identity().is_none() {
+            return Err("an ID is not a hexadecimal number".to_owned());
+        }
+        Ok((contents, needs_checksum))
+    }
+}
+
+/// The checksum of the fields. It does not depend on their order or on white space.
+fn checksum(fields: &Value) -> u32 {
+    let mut sorted = fields.clone();
+    sorted.sort_all_objects();
+    crc32c::crc32c(sorted.to_string().as_bytes())
+}
+
+/// The two files of a data directory.
+#[derive(Debug)]
+pub struct MemberFile {
+    directory: Arc<dyn Files>,
+    /// Path of `member.json`, for messages.
+    path: PathBuf,
+    /// The durable content. It has no identity in a new directory.
+    contents: Mutex<MemberJson>,
+    /// Locked while the files are written or verified. Readers of `contents` don't wait for the disk.
+    writing: Mutex<()>,
+    /// The files that were damaged when they were read, with the reason.
+    damage: Vec<(&'static str, String)>,
+    /// Returns the time since 1970, for the record of a repair.
+    pub(super) since_epoch: fn() -> Duration,
+}
+
+impl MemberFile {
+    /// Reads both files, and changes nothing.
+    ///
+    /// # Errors
+    /// [`DataDirError`] after an I/O error, or if a newer release has written the directory. Damage is no error.
+    pub fn read(directory: Arc<dyn Files>, data_dir: &std::path::Path) -> Result<MemberFile, DataDirError> {
+        let path = data_dir.join(MEMBER_FILE);
+        let read = |name| {
+            let text = read_small_file(&*directory, name);
+            let text = text.map_err(|source| DataDirError::Io { path: data_dir.join(name), source })?;
+            Ok(text.map_err(|error| describe(&error)).and_then(|text| MemberJson::decode(&text)))
+        };
+
+        let (contents, damage) = match (read(MEMBER_FILE)?, read(MEMBER_COPY)?) {
+            (Ok((original, true)), Ok((copy, _))) if copy.sequence > original.sequence => {
+                (copy, vec![(MEMBER_FILE, "it is outdated".to_owned())])
+            }
+            // An earlier release has written the original. The next change must be newer than the copy.
+            (Ok((original, false)), Ok((copy, _))) => {
+                (MemberJson { sequence: copy.sequence, ..original }, Vec::new())
+            }
+            // The first change writes no copy before a crash, and an earlier release writes none at all.
+            (Ok((original, true)), Err(reason)) if original.log => (original, vec![(MEMBER_COPY, reason)]),
+            (Ok((original, _)), _) => (original, Vec::new()),
+            (Err(reason), Ok((copy, _))) => (copy, vec![(MEMBER_FILE, reason)]),
+            (Err(reason), Err(_)) => (MemberJson::default(), vec![(MEMBER_FILE, reason)]),
+        };
+
+        let format = contents.format;
+        if format > FORMAT_COMPRESSED {
+            let reason = format!(
+                "it has format {format}, but this version supports formats up to {FORMAT_COMPRESSED}"
+            );
+            return Err(DataDirError::Unreadable { path, reason });
+        }
+        Ok(MemberFile {
+            directory,
+            path,
+            contents: Mutex::new(contents),
+            writing: Mutex::default(),
+            damage,
+            since_epoch: Duration::default,
+        })
+    }
+
+    /// Reads the files of a data directory.
+    ///
+    /// # Errors
+    /// As [`read`](Self::read).
+    pub fn open(data_dir: &dyn DataDir) -> Result<MemberFile, DataDirError> {
+        MemberFile::read(data_dir.files(), &data_dir.path())
+    }
+
+    /// Identity of the member. `None` if the directory is new, or both files are lost.
+    pub fn identity(&self) -> Option<Identity> {
+        self.contents.lock().identity()
+    }
+
+    /// Whether the member may vote.
+    pub fn bootstrap_state(&self) -> BootstrapState {
+        self.contents.lock().bootstrap_state()
+    }
+
+    /// The files that were missing or damaged when they were read, with the reason. That includes `member.json` in a
+    /// new directory.
+    pub fn damage(&self) -> &[(&'static str, String)] {
+        &self.damage
+    }
+
+    /// A copy of the content.
+    pub(crate) fn contents(&self) -> MemberJson {
+        self.contents.lock().clone()
+    }
+
+    /// The error for a used directory without an identity.
+    pub(crate) fn unreadable(&self) -> DataDirError {
+        let reason = self.damage.first().map_or("it is missing", |(_, reason)| reason).to_owned();
+        DataDirError::Unreadable { path: self.path.clone(), reason }
+    }
+
+    /// Stores the identity durably.
+    pub(crate) fn write_identity(
+        &self,
+        identity: &Identity,
+        state: BootstrapState,
+    ) -> Result<(), DataDirError> {
+        self.change(|contents| contents.set_identity(identity, state))
+    }
+
+    /// Records durably that the directory may have compressed data. Earlier releases then reject it.
+    pub(crate) fn record_compression(&self) -> Result<(), DataDirError> {
+        self.change(|contents| contents.format = FORMAT_COMPRESSED)
+    }
+
+    /// Changes the content durably. Needs no disk space if the change has no effect. Blocks.
+    pub(crate) fn change(&self, change: impl FnOnce(&mut MemberJson)) -> Result<(), DataDirError> {
+        let _writing = self.writing.lock();
+        let before = self.contents();
+        let mut after = before.clone();
+        change(&mut after);
+
+        if after == before { Ok(()) } else { self.write(after) }
+    }
+
+    /// Writes both files again unless they have the content. Returns what was wrong with them. Blocks.
+    pub(crate) fn repair(&self) -> Result<Option<String>, DataDirError> {
+        let _writing = self.writing.lock();
+        let contents = self.contents();
+
+        for name in [MEMBER_FILE, MEMBER_COPY] {
+            let text = read_small_file(&*self.directory, name).map_err(|source| self.io(source))?;
+            let reason =
+                match text.map_err(|error| describe(&error)).and_then(|text| MemberJson::decode(&text)) {
+                    // A change that has failed may have reached one of them.
+                    Ok((found, true)) if found.sequence >= contents.sequence => continue,
+                    Ok(_) => "it is outdated".to_owned(),
+                    Err(reason) => reason,
+                };
+
+            self.write(contents)?;
+            return Ok(Some(format!("{name}: {reason}")));
+        }
+        Ok(None)
+    }
+
+    fn write(&self, mut contents: MemberJson) -> Result<(), DataDirError> {
+        contents.sequence += 1;
+        let text = contents.encode().map_err(|error| self.io(error.into()))?;
+
+        for name in [MEMBER_FILE, MEMBER_COPY] {
+            self.replace(name, &text).map_err(|source| self.io(source))?;
+        }
+        *self.contents.lock() = contents;
+        Ok(())
+    }
+
+    fn replace(&self, name: &str, text: &[u8]) -> io::Result<()> {
+        let file = self.directory.create(MEMBER_UNFINISHED, 0)?;
+        file.write_at(text, 0)?;
+        // Synced before the rename, so that a crash leaves either the old or the new file, and never a part.
+        file.sync()?;
+        self.directory.rename(MEMBER_UNFINISHED, name)?;
+        self.directory.sync()
+    }
+
+    fn io(&self, source: io::Error) -> DataDirError {
+        DataDirError::Io { path: self.path.clone(), source }
+    }
+}
+
+fn describe(error: &io::Error) -> String {
+    if error.kind() == io::ErrorKind::NotFound { "it is missing".to_owned() } else { error.to_string() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::files::MemoryFiles;
+    use std::path::Path;
+
+    fn identity() -> Identity {
+        Identity { cluster: 0xc, member: 0xa, token: "t".to_owned() }
+    }
+
+    fn read(files: &MemoryFiles) -> MemberFile {
+        MemberFile::read(Arc::new(files.clone()), Path::new("data")).unwrap()
+    }
+
+    fn written() -> MemoryFiles {
+        let files = MemoryFiles::new();
+        let file = read(&files);
+        file.write_identity(&identity(), BootstrapState::Complete).unwrap();
+        file.change(|contents| contents.log = true).unwrap();
+        files
+    }
+
+    #[test]
+    fn remembers_each_bootstrap_state_beside_the_other_fields() {
+        let files = MemoryFiles::new();
+        assert_eq!(
+            (read(&files).identity(), read(&files).bootstrap_state()),
+            (None, BootstrapState::Pending)
+        );
+
+        let files = written();
+        read(&files).record_compression().unwrap();
+        for state in [
+            BootstrapState::Pending,
+            BootstrapState::Complete,
+            BootstrapState::Alone,
+            BootstrapState::Contested,
+            BootstrapState::Lost,
+        ] {
+            read(&files).write_identity(&identity(), state).unwrap();
+
+            let file = read(&files.after_power_loss(|| false));
+            assert_eq!((file.identity(), file.bootstrap_state()), (Some(identity()), state));
+            assert_eq!((file.contents().format, file.contents().log), (FORMAT_COMPRESSED, true));
+        }
+    }
+
+    #[test]
+    fn no_changed_byte_changes_the_content() {
+        let intact = written();
+        let expected = read(&intact).contents();
+
+        for name in [MEMBER_FILE, MEMBER_COPY] {
+            for offset in 0..intact.bytes(name).len() {
+                let files = intact.after_exit();
+                files.flip(name, offset);
+
+                let file = read(&files);
+                assert_eq!(file.contents(), expected, "{name} at {offset}");
+                assert_eq!(file.damage().len(), 1, "{name} at {offset}");
+                assert!(file.repair().unwrap().is_some_and(|reason| reason.starts_with(name)));
+                assert_eq!(read(&files).damage(), []);
+            }
+        }
+    }
+
+    #[test]
+    fn the_file_of_an_earlier_release_wins_over_the_copy() {
+        let files = written();
+        let earlier = br#"{"format": 2, "cluster": "c", "member": "a", "token": "t", "alone": true}"#;
+        files.create(MEMBER_FILE, 0).unwrap().write_at(earlier, 0).unwrap();
+
+        let file = read(&files);
+        assert_eq!((file.bootstrap_state(), file.damage()), (BootstrapState::Alone, &[][..]));
+    }
+
+    #[test]
+    fn a_newer_format_is_rejected() {
+        let files = written();
+        read(&files).change(|contents| contents.format = FORMAT_COMPRESSED + 1).unwrap();
+
+        let error = MemberFile::read(Arc::new(files), Path::new("data")).unwrap_err();
+        assert!(error.to_string().contains("it has format 3"), "{error}");
+    }
+}

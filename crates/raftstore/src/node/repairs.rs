@@ -1,0 +1,121 @@
+//! Reports repairs, because a disk that has damaged data once may be failing. Also the way in which an operator accepts
+//! a loss that can't be repaired.
+
+use super::data_dir::DataDirError;
+use super::member_file::MemberFile;
+use crate::files::{Files, SystemFiles, read_small_file, remove_if_exists};
+use serde::{Deserialize, Serialize};
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+/// The file with which an operator accepts a loss. It repeats the description of that loss, so it accepts no other one.
+pub(crate) const ACCEPTED_LOSS_FILE: &str = "accepted-loss";
+
+/// A part of the data directory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Part {
+    /// The Raft log, and its witness.
+    Log,
+    /// The state database.
+    State,
+    /// A snapshot.
+    Snapshot,
+    /// `member.json` and its copy.
+    Member,
+}
+
+impl Part {
+    /// All parts.
+    pub const ALL: [Part; 4] = [Part::Log, Part::State, Part::Snapshot, Part::Member];
+
+    /// Its name in logs and metrics.
+    pub fn name(self) -> &'static str {
+        match self {
+            Part::Log => "log",
+            Part::State => "state",
+            Part::Snapshot => "snapshot",
+            Part::Member => "member",
+        }
+    }
+}
+
+impl MemberFile {
+    /// Logs and counts a repair. Blocks.
+    pub(super) fn note_repair(&self, part: Part, damage: &str) {
+        tracing::warn!(
+            part = part.name(),
+            damage,
+            "repairing damaged data; check the disk, which may be failing"
+        );
+
+        let counted = self.change(|contents| {
+            *contents.repairs.entry(part).or_default() += 1;
+            contents.repaired_at = Some((self.since_epoch)().as_secs());
+            contents.repairing.take_if(|repairing| *repairing == part);
+        });
+        if let Err(error) = counted {
+            tracing::warn!(%error, "can't record a repair; the metric does not count it");
+        }
+    }
+
+    /// Number of repairs of this part since the data directory was created.
+    pub fn repairs(&self, part: Part) -> u64 {
+        self.contents().repairs.get(&part).copied().unwrap_or_default()
+    }
+
+    /// Whether an operator has accepted the loss that is described as `loss`. Blocks.
+    pub(super) fn is_accepted(directory: &dyn Files, loss: &str) -> io::Result<bool> {
+        Ok(read_small_file(directory, ACCEPTED_LOSS_FILE)?.is_ok_and(|accepted| accepted == loss.as_bytes()))
+    }
+
+    /// Records that the member has no doubt and reports no loss. Blocks.
+    pub(super) fn end_doubt(&self, directory: &dyn Files) -> Result<(), DataDirError> {
+        self.change(|contents| (contents.doubt, contents.loss) = (None, None))?;
+
+        // Only now: a crash in between must not ask the operator again.
+        let removed = remove_if_exists(directory, ACCEPTED_LOSS_FILE);
+        removed.map_err(|source| DataDirError::Io { path: ACCEPTED_LOSS_FILE.into(), source })
+    }
+}
+
+/// Lets the member in the data directory at `path` go on without the data that it has reported as lost. The member may
+/// be running. Returns the description of that loss, or `None` if it has reported none.
+///
+/// # Errors
+/// [`DataDirError`].
+pub fn accept_loss(path: &Path) -> Result<Option<String>, DataDirError> {
+    let accepted = accept_loss_in(Arc::new(SystemFiles::existing(path)), path)?;
+
+    // An operator may be root, and the member must be able to read the file.
+    if accepted.is_some() {
+        use std::os::unix::fs::{MetadataExt, chown};
+        let file = path.join(ACCEPTED_LOSS_FILE);
+        let owner = std::fs::metadata(path.join(super::MEMBER_FILE));
+        let changed = owner.and_then(|owner| chown(&file, Some(owner.uid()), None));
+        changed.map_err(|source| DataDirError::Io { path: file, source })?;
+    }
+    Ok(accepted)
+}
+
+/// As [`accept_loss`], for the files of a data directory. `path` is only for messages.
+///
+/// # Errors
+/// [`DataDirError`].
+pub fn accept_loss_in(directory: Arc<dyn Files>, path: &Path) -> Result<Option<String>, DataDirError> {
+    let member_file = MemberFile::read(Arc::clone(&directory), path)?;
+    if member_file.identity().is_none() {
+        return Err(member_file.unreadable());
+    }
+    let Some(loss) = member_file.contents().loss else { return Ok(None) };
+
+    let write = || {
+        let file = directory.create(ACCEPTED_LOSS_FILE, 0)?;
+        file.write_at(loss.as_bytes(), 0)?;
+        file.sync()?;
+        directory.sync()
+    };
+    write().map_err(|source| DataDirError::Io { path: path.join(ACCEPTED_LOSS_FILE), source })?;
+    Ok(Some(loss))
+}

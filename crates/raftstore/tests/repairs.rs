@@ -1,0 +1,249 @@
+//! Damage that the sweep of the simulation can't cause or judge: files of earlier releases, contradicting leaders, and
+//! snapshots in transit.
+
+use crate::fixtures::{count_keys, failure, get, in_process_options, put, snapshot, wait_until_voting};
+use futures_util::StreamExt;
+use futures_util::stream;
+use pintle_fakedisk::Disk;
+use pintle_raftstore::files::Files;
+use pintle_raftstore::node::{Node, Part, StartError, accept_loss_in};
+use pintle_raftstore::peers::InProcessTransport;
+use pintle_testkit::eventually;
+use pintle_wire::pintle::peer::{AppendRequest, FetchSnapshotRequest, InstallSnapshotRequest, SnapshotPart};
+use pintle_wire::pintle::raft::{Entry, LogId, Vote};
+use prost::Message;
+use std::path::Path;
+use std::sync::Arc;
+
+const PRECIOUS: &[u8] = b"acknowledged-to-the-client";
+
+/// Members on disks in memory.
+struct Cluster {
+    transport: InProcessTransport,
+    disks: Vec<Disk>,
+    nodes: Vec<Option<Node>>,
+}
+
+impl Cluster {
+    async fn start(size: usize) -> Cluster {
+        let disks = (0..size).map(|_| Disk::default()).collect();
+        let mut cluster =
+            Cluster { transport: InProcessTransport::default(), disks, nodes: vec![None; size] };
+        for index in 0..size {
+            cluster.restart(index).await.unwrap();
+        }
+        for index in 0..size {
+            wait_until_voting(cluster.node(index)).await;
+        }
+        cluster.leader().await;
+        cluster
+    }
+
+    async fn restart(&mut self, index: usize) -> Result<(), StartError> {
+        let mut options = in_process_options(Path::new(""), index, self.disks.len());
+        options.resource_limits.log.segment_bytes = 1 << 16;
+        // So the log has the only copy of the last writes.
+        options.resource_limits.store.write_after = std::time::Duration::from_secs(3600);
+
+        let node = Node::start_at(Arc::new(self.disks[index].clone()), options, &self.transport).await?;
+        self.transport.join(node.clone());
+        self.nodes[index] = Some(node);
+        Ok(())
+    }
+
+    /// Leaves the disk as the end of the process would.
+    async fn kill(&mut self, index: usize) {
+        let node = self.nodes[index].take().unwrap();
+        self.transport.leave(node.identity().member);
+        self.disks[index] = self.disks[index].after_exit();
+        node.stop().await;
+    }
+
+    fn node(&self, index: usize) -> &Node {
+        self.nodes[index].as_ref().unwrap()
+    }
+
+    async fn leader(&self) -> usize {
+        let is_leader = |node: &Option<Node>| node.as_ref().is_some_and(|node| node.leadership().is_leader);
+        eventually!(self.nodes.iter().position(is_leader)).await
+    }
+
+    /// Changes a bit of [`PRECIOUS`] in the log of a stopped member.
+    fn damage(&self, index: usize) {
+        let log = &self.disks[index].log;
+        let name = log.list().unwrap().pop().unwrap();
+        let offset = log.bytes(&name).windows(PRECIOUS.len()).position(|bytes| bytes == PRECIOUS).unwrap();
+        log.flip(&name, offset);
+    }
+
+    fn accept_loss(&self, index: usize) -> Option<String> {
+        accept_loss_in(Arc::new(self.disks[index].root.clone()), Path::new("")).unwrap()
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_stops_when_it_has_a_write_whose_loss_the_others_have_accepted() {
+    let mut cluster = Cluster::start(3).await;
+    let holder = cluster.leader().await;
+    let (damaged, lagging) = ((holder + 1) % 3, (holder + 2) % 3);
+    cluster.node(lagging).linearize().await.unwrap();
+    cluster.kill(lagging).await;
+    cluster.node(holder).put(put("precious", PRECIOUS)).await.unwrap();
+    cluster.kill(damaged).await;
+
+    // This member has applied the write.
+    cluster.node(holder).store().flush().unwrap();
+    cluster.kill(holder).await;
+    cluster.damage(damaged);
+    cluster.restart(damaged).await.unwrap();
+    cluster.restart(lagging).await.unwrap();
+
+    let waits = |doubt: &String| doubt.contains("it waits for") && doubt.contains("pintle ctl accept-loss");
+    eventually!(cluster.node(damaged).doubt().filter(waits)).await;
+    assert_eq!(cluster.node(damaged).repairs(Part::Log), 1);
+    assert_eq!(cluster.accept_loss(lagging), None);
+    assert!(cluster.accept_loss(damaged).unwrap().contains("is damaged at byte"));
+
+    eventually!(cluster.node(lagging).put(put("later", "1")).await.is_ok()).await;
+    assert_eq!(count_keys(cluster.node(lagging), get("precious")).await, 0);
+
+    cluster.restart(holder).await.unwrap();
+    let why = failure(cluster.node(holder)).await;
+    assert!(why.contains("the other members have lost writes that this one has"), "{why}");
+    assert!(cluster.node(holder).is_excluded());
+    assert!(cluster.node(holder).range(&get("precious")).await.is_err());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_single_member_refuses_to_start_until_its_loss_is_accepted() {
+    let mut cluster = Cluster::start(1).await;
+    cluster.node(0).put(put("early", "1")).await.unwrap();
+    cluster.node(0).put(put("precious", PRECIOUS)).await.unwrap();
+    cluster.kill(0).await;
+    cluster.damage(0);
+    assert_eq!(cluster.accept_loss(0), None, "a loss can't be accepted in advance");
+
+    for _ in 0..2 {
+        let error = cluster.restart(0).await.unwrap_err();
+        assert!(error.is_permanent());
+        for words in ["log entr", "is damaged at byte", "snapshot restore", "pintle ctl accept-loss"] {
+            assert!(error.to_string().contains(words), "{words} is missing in: {error}");
+        }
+    }
+
+    cluster.accept_loss(0).unwrap();
+    cluster.restart(0).await.unwrap();
+    assert_eq!(count_keys(cluster.node(0), get("early")).await, 1);
+    assert_eq!(count_keys(cluster.node(0), get("precious")).await, 0);
+
+    // The acceptance does not cover a second loss.
+    cluster.node(0).put(put("precious", PRECIOUS)).await.unwrap();
+    cluster.kill(0).await;
+    cluster.damage(0);
+    assert!(matches!(cluster.restart(0).await, Err(StartError::LostEntries { .. })));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn members_that_all_have_an_incomplete_last_record_elect_a_leader() {
+    let mut cluster = Cluster::start(3).await;
+    cluster.node(0).put(put("early", "1")).await.unwrap();
+    cluster.node(0).put(put("torn", [PRECIOUS, &[b'x'; 2000]].concat())).await.unwrap();
+    for index in 0..3 {
+        cluster.node(index).linearize().await.unwrap();
+        eventually!(!cluster.disks[index].log.has_unsynced_bytes()).await;
+    }
+
+    for index in 0..3 {
+        cluster.kill(index).await;
+        let Disk { log, root, .. } = &cluster.disks[index];
+        let name = log.list().unwrap().pop().unwrap();
+        let start = log.bytes(&name).windows(PRECIOUS.len()).position(|bytes| bytes == PRECIOUS).unwrap();
+        log.damage(&name, |bytes| bytes[start..].fill(0));
+
+        // As an earlier release leaves it: without markers, a witness or a checksum.
+        let id = cluster.disks[index].member().unwrap();
+        let identity =
+            pintle_raftstore::node::MemberFile::open(&cluster.disks[index]).unwrap().identity().unwrap();
+        let json = format!(
+            r#"{{"format": 2, "cluster": "{:x}", "member": "{id:x}", "token": "{}", "log": true}}"#,
+            identity.cluster, identity.token
+        );
+        root.list().unwrap().iter().for_each(|name| root.delete(name));
+        root.create("member.json", 0).unwrap().write_at(json.as_bytes(), 0).unwrap();
+    }
+
+    for index in 0..3 {
+        cluster.restart(index).await.unwrap();
+        assert_eq!(cluster.node(index).repairs(Part::Log), 0, "an interrupted write is no damage");
+    }
+    for index in 0..3 {
+        eventually!(cluster.node(index).votes_freely()).await;
+    }
+    eventually!(cluster.node(0).put(put("later", "1")).await.is_ok()).await;
+    assert_eq!(count_keys(cluster.node(0), get("early")).await, 1);
+}
+
+/// A follower that is cut off, the vote of its leader, and the parts of a later snapshot of that leader.
+async fn follower_and_snapshot() -> (Cluster, Node, Vote, Vec<SnapshotPart>) {
+    let cluster = Cluster::start(3).await;
+    let leader = cluster.leader().await;
+    let follower = cluster.node((leader + 1) % 3).clone();
+    follower.linearize().await.unwrap();
+    for other in [leader, (leader + 2) % 3] {
+        cluster.transport.cut(follower.identity().member, cluster.node(other).identity().member);
+    }
+
+    let leader = cluster.node(leader);
+    let mut rng = pintle_testkit::random::Rng::new(1);
+    for number in 0..8 {
+        let value: Vec<u8> = (0..40_000).flat_map(|_| rng.below(u64::MAX).to_le_bytes()).collect();
+        leader.put(put(&format!("key-{number}"), value)).await.unwrap();
+    }
+    snapshot(leader).await;
+
+    let parts = leader.snapshot_for_peer(&FetchSnapshotRequest::default()).await.unwrap().collect().await;
+    let vote = Vote { term: leader.leadership().term, node: leader.identity().member, committed: true };
+    (cluster, follower, vote, parts)
+}
+
+/// Returns the offset of the next part, or `None` if the snapshot was installed.
+async fn install(follower: &Node, vote: Vote, parts: Vec<SnapshotPart>) -> Option<u64> {
+    let requests =
+        parts.into_iter().map(move |part| Ok(InstallSnapshotRequest { vote: Some(vote), part: Some(part) }));
+    let response = follower.install_snapshot_for_peer(stream::iter(requests).boxed()).await.unwrap();
+    response.vote.is_none().then_some(response.offset)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_damaged_part_of_a_snapshot_is_sent_again() {
+    let (_cluster, follower, vote, mut parts) = follower_and_snapshot().await;
+    let mut damaged = parts.clone();
+    damaged[2].crc32c ^= 1;
+    assert_eq!(install(&follower, vote, damaged).await, Some(parts[2].offset));
+
+    parts.remove(1);
+    assert_eq!(install(&follower, vote, parts).await, None);
+    eventually!(follower.revision() > 8).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_snapshot_replaces_a_shorter_log_with_a_later_term() {
+    let (_cluster, follower, vote, parts) = follower_and_snapshot().await;
+    let append = async |vote: Vote, previous: LogId| {
+        let entry = Entry { id: Some(LogId { term: vote.term, index: previous.index + 1 }), payload: None };
+        let entries = vec![entry.encode_to_vec().into()];
+        let request =
+            AppendRequest { vote: Some(vote), previous: Some(previous), entries, ..Default::default() };
+        follower.append_for_peer(stream::iter([Ok(request)]).boxed()).next().await.unwrap().unwrap();
+        assert_eq!(follower.introduce_for_peer().log.unwrap().last, entry.id);
+    };
+
+    // A leader that commits nothing, and its successor, which has more entries of the first term.
+    append(Vote { term: vote.term + 1, ..vote }, follower.introduce_for_peer().log.unwrap().last.unwrap())
+        .await;
+    let successor = Vote { term: vote.term + 2, ..vote };
+    let last_in_snapshot = parts[0].head.as_ref().unwrap().last.unwrap();
+
+    assert_eq!(install(&follower, successor, parts).await, None);
+    append(successor, last_in_snapshot).await;
+}
