@@ -432,6 +432,24 @@ groups:
           runbook_url: docs/operations/troubleshooting.md#stored-data-is-damaged
           description: The state database of {{ $labels.instance }} was damaged. Its disk may fail.
 
+      # A repair may restart the member, and its new Pod has a new series. So this alert uses the time of the repair.
+      - alert: PintleStorageRepaired
+        expr: time() - (pintle_storage_last_repair_timestamp_seconds{job="etcd"} > 0) < 86400
+        labels: {severity: warning}
+        annotations:
+          summary: A storage member has repaired a damaged file.
+          runbook_url: docs/operations/troubleshooting.md#stored-data-is-damaged
+          description: "{{ $labels.instance }} has repaired damaged data within the last day. Its disk may fail."
+
+      - alert: PintleStorageInDoubt
+        expr: pintle_storage_in_doubt{job="etcd"} == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A storage member may have lost log entries, and can't get them back.
+          runbook_url: docs/operations/troubleshooting.md#stored-data-is-damaged
+          description: "{{ $labels.instance }} does not vote freely. Its log says what it waits for."
+
       - alert: PintleStorageMemoryBudgetExhausted
         expr: |
           rate(pintle_memory_rejected_requests_total{job="etcd"}[5m])

@@ -21,6 +21,7 @@ mod log_streams;
 mod logging;
 mod options;
 mod preflight;
+mod restart;
 mod server;
 mod shutdown;
 mod span_export;
@@ -41,9 +42,11 @@ pub use dev::in_process::{InProcess, serve_in_process};
 /// Runs the command in the arguments of the process. `origin` is the result of `pintle_origin::origin!`.
 pub fn main(origin: [&'static str; 3]) -> ExitCode {
     version::set_origin(origin);
+    let begun = tokio::time::Instant::now();
 
     let outcome = cli::read(std::env::args_os()).and_then(run);
     log_output::flush();
+    restart::if_requested(begun);
 
     match outcome {
         Ok(()) => ExitCode::SUCCESS,

@@ -5,6 +5,7 @@ use crate::systemd;
 use pintle_apiserver::ShutdownSignals;
 use pintle_command::failure::Failure;
 use pintle_command::signals::Signals;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::task::JoinSet;
 
@@ -17,6 +18,13 @@ pub(crate) struct ShutdownListener {
 
 /// Exit status after a second signal, same as kube-apiserver.
 const SECOND_SIGNAL_STATUS: i32 = 1;
+
+static WAS_REQUESTED: AtomicBool = AtomicBool::new(false);
+
+/// Whether a signal or the parent process has asked this process to end.
+pub(crate) fn was_requested() -> bool {
+    WAS_REQUESTED.load(Ordering::SeqCst)
+}
 
 impl ShutdownListener {
     /// Starts to listen for signals. Requests are served for `delay` after the first one.
@@ -34,6 +42,7 @@ impl ShutdownListener {
                 () = signals.next() => tracing::info!("shutdown started; a second signal ends the process at once"),
                 () = child::parent_gone() => tracing::info!("shutdown started: the parent process has ended or closed its pipe"),
             }
+            WAS_REQUESTED.store(true, Ordering::SeqCst);
             systemd::stopping();
             tokens.announced.cancel();
 

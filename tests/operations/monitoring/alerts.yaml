@@ -44,6 +44,8 @@ tests:
       - {series: 'etcd_server_proposals_failed_total{job="etcd", instance="m"}', values: 1x30}
       - {series: 'pintle_storage_corrupt{job="etcd", instance="m", member="1"}', values: 0x30}
       - {series: 'pintle_storage_disks_set_aside_total{job="etcd", instance="m"}', values: 0x30}
+      - {series: 'pintle_storage_last_repair_timestamp_seconds{job="etcd", instance="m"}', values: 0x30}
+      - {series: 'pintle_storage_in_doubt{job="etcd", instance="m"}', values: 0x27 1x3}
       # A single burst is over, and clients may give up.
       - {series: 'apiserver_flowcontrol_rejected_requests_total{job="apiserver", flow_schema="service-accounts", reason="queue-full"}', values: 0x20 500x10}
       - {series: 'apiserver_flowcontrol_rejected_requests_total{job="apiserver", flow_schema="service-accounts", reason="cancelled"}', values: 0+60x30}
@@ -106,6 +108,8 @@ tests:
       - {series: 'etcd_server_proposals_failed_total{job="etcd", instance="m"}', values: 0+60x30}
       - {series: 'pintle_storage_corrupt{job="etcd", instance="m", member="1"}', values: 1x30}
       - {series: 'pintle_storage_disks_set_aside_total{job="etcd", instance="m"}', values: 0+1x30}
+      - {series: 'pintle_storage_last_repair_timestamp_seconds{job="etcd", instance="m"}', values: 0+60x30}
+      - {series: 'pintle_storage_in_doubt{job="etcd", instance="m"}', values: 1x30}
       - {series: 'apiserver_flowcontrol_rejected_requests_total{job="apiserver", flow_schema="service-accounts", reason="queue-full"}', values: 0+60x30}
       - {series: 'apiserver_flowcontrol_request_wait_duration_seconds_bucket{job="apiserver", priority_level="workload-low", le="1"}', values: 0x30}
       - {series: 'apiserver_flowcontrol_request_wait_duration_seconds_bucket{job="apiserver", priority_level="workload-low", le="5"}', values: 0+60x30}
@@ -168,6 +172,8 @@ tests:
           - {labels: '{alertname="PintleStorageWritesFail"}', value: 1}
           - {labels: '{alertname="PintleStorageCorrupt"}', value: 1}
           - {labels: '{alertname="PintleStorageStateRebuilt"}', value: 1}
+          - {labels: '{alertname="PintleStorageRepaired"}', value: 1}
+          - {labels: '{alertname="PintleStorageInDoubt"}', value: 1}
           - {labels: '{alertname="PintleStorageMemoryBudgetExhausted"}', value: 1}
           - {labels: '{alertname="PintleStorageMemoryNearLimit"}', value: 1}
 

@@ -58,6 +58,7 @@ async fn every_data_directory_is_guarded_against_etcd() {
 
     // The guard is not taken for data of etcd.
     fs::remove_file(path("first/member.json")).unwrap();
+    fs::remove_file(path("first/member.copy")).unwrap();
     let ended = Apiserver::run(&[&format!("--embedded-storage={}", text("first"))]).await;
     assert!(ended.stderr.contains("member.json can't be read"), "{ended:?}");
 }

@@ -8,5 +8,6 @@ mod memory;
 mod metrics;
 mod migration;
 mod profiles;
+mod repair;
 mod tls;
 mod upgrade;

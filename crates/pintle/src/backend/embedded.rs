@@ -104,6 +104,9 @@ impl EmbeddedNode {
     /// Waits until the member has failed.
     pub(super) async fn failure(&self) -> Failure {
         let reason = self.node.failure().await;
+        if reason.is_repaired_by_restart() {
+            crate::restart::request();
+        }
         let problem = format!("the embedded storage in {} has failed: {reason}", self.directory.display());
         Failure::with_help(problem, FAILED_HELP)
     }
@@ -172,6 +175,7 @@ fn options(config: &EmbeddedStorage) -> node::Options {
         members: BTreeMap::from([(NAME.to_owned(), vec![PEER_URL.to_owned()])]),
         existing: false,
         token: TOKEN.to_owned(),
+        is_disposable: false,
         timeouts: SINGLE_MEMBER,
         limits: Limits::default(),
         resource_limits: ResourceLimits {
@@ -222,6 +226,11 @@ fn tls(files: &ClientUrlTls) -> Result<ServerTls, Failure> {
 fn unusable(directory: &Path, error: &node::StartError) -> Failure {
     match error {
         node::StartError::DataDir(DataDirError::InUse(_)) => Failure::with_help(error, IN_USE_HELP),
+        // These name the choices themselves.
+        node::StartError::LostEntries { .. } | node::StartError::LostLog { .. } => Failure::Other(format!(
+            "the embedded storage in {} can't be opened: {error}",
+            directory.display()
+        )),
         _ => Failure::with_help(
             format!("the embedded storage in {} can't be opened: {error}", directory.display()),
             UNUSABLE_HELP,

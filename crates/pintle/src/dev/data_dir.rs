@@ -2,9 +2,9 @@
 
 use super::cluster::PLAN_FILE;
 use super::users::{USERS, User};
-use crate::storage::MEMBER_FILE;
 use pintle_command::failure::Failure;
 use pintle_command::pki::{make_directory, write_atomically};
+use pintle_raftstore::node::MEMBER_FILE;
 use std::fs::{File, OpenOptions, TryLockError};
 use std::path::{Path, PathBuf};
 

@@ -18,6 +18,7 @@ use crate::apiserver;
 use crate::flags::FlagValues;
 use crate::logging;
 use crate::options::{self, LogOptions, Options};
+use crate::restart;
 use crate::server;
 use crate::shutdown::ShutdownListener;
 use crate::umask;
@@ -174,7 +175,7 @@ pub(crate) fn run(args: &DevArgs) -> Result<(), Failure> {
     let prepared = Prepared::new(args)?;
     // For a cluster, too, because the flags are checked before anything is deleted.
     let (options, warnings) = prepared.options(&[])?;
-    if args.reset {
+    if args.reset && !restart::is_restarted() {
         prepared.directory.reset(args.cluster().is_some())?;
     }
 
@@ -282,7 +283,9 @@ impl Prepared<'_> {
         }
 
         grant_roles(&own).await?;
-        if let Err(error) = load::apply(&own, &self.manifests, Existing::Update).await {
+        if !restart::is_restarted()
+            && let Err(error) = load::apply(&own, &self.manifests, Existing::Update).await
+        {
             let help = format!("{LOAD_HELP}; --reset deletes the objects of earlier starts");
             return Err(Failure::with_help(error, &help));
         }

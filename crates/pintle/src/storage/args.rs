@@ -13,6 +13,7 @@ use pintle_command::go_syntax::{self, duration};
 use pintle_command::initial_cluster::{initial_members, listed_members};
 use pintle_raftstore::etcd_api;
 use pintle_raftstore::log;
+use pintle_raftstore::node::MEMBER_FILE;
 use pintle_raftstore::node::{Options, ResourceLimits};
 use pintle_raftstore::raft::RaftTimeouts;
 use pintle_storage::Limits;
@@ -24,9 +25,6 @@ use tracing::Level;
 
 /// Upper limit of --max-request-bytes.
 const REQUEST_MAX: usize = 16 << 20;
-
-/// File in the data directory with the member's identity; written at its first start.
-pub(crate) const MEMBER_FILE: &str = "member.json";
 
 /// Flags of `pintle storage`.
 #[derive(Clone, Debug, clap::Args)]
@@ -68,6 +66,10 @@ pub(crate) struct StorageArgs {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value = "true",
           default_missing_value = "true", action = ArgAction::Set, value_parser = switch)]
     pub(super) strict_reconfig_check: bool,
+    /// Declare the data disposable, as tests do: a new single member then starts without a delay. Writes are still synced
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value = "false",
+          default_missing_value = "true", action = ArgAction::Set, value_parser = switch)]
+    unsafe_no_fsync: bool,
     /// Heartbeat interval of the leader, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 100)]
     pub(super) heartbeat_interval: u64,
@@ -225,6 +227,7 @@ impl StorageArgs {
             members: self.members()?,
             existing: self.initial_cluster_state == "existing",
             token: self.initial_cluster_token.clone(),
+            is_disposable: self.unsafe_no_fsync,
             timeouts: RaftTimeouts {
                 heartbeat: Duration::from_millis(self.heartbeat_interval),
                 election: Duration::from_millis(self.election_timeout),

@@ -1,8 +1,8 @@
 //! Detection of etcd data directories: a member that started on one would serve an empty store beside the
 //! data.
 
-use super::args::MEMBER_FILE;
 use pintle_command::failure::Failure;
+use pintle_raftstore::node::{MEMBER_COPY, MEMBER_FILE};
 use std::path::Path;
 
 /// Paths that etcd creates in its data directory. The slash excludes the file `member/snap`, which is Pintle's guard.
@@ -14,7 +14,7 @@ const ETCD_PATHS: [&str; 4] = ["member/wal", "member/snap/", "wal", "snap/db"];
 /// [`Failure::Permanent`] with instructions for a migration.
 pub(crate) fn reject(directory: &Path) -> Result<(), Failure> {
     let Some(found) = ETCD_PATHS.iter().find(|path| directory.join(path).exists()) else { return Ok(()) };
-    if directory.join(MEMBER_FILE).exists() {
+    if [MEMBER_FILE, MEMBER_COPY].iter().any(|name| directory.join(name).exists()) {
         return Ok(());
     }
 

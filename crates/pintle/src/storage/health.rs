@@ -29,7 +29,7 @@ enum Check {
     DataCorruption,
     /// This member can read its own state.
     SerializableRead,
-    /// A majority confirms a read, and the disk is not stalled.
+    /// A majority confirms a read, the disk is not stalled, and no log entries are in doubt.
     LinearizableRead,
     /// This member votes.
     NonLearner,
@@ -111,12 +111,20 @@ impl Check {
             Check::NonLearner if node.is_learner() => Err("not supported for learner".to_owned()),
             Check::DataCorruption | Check::NonLearner => Ok(()),
             Check::SerializableRead => read(node, true).await.map_err(|error| error.to_string()),
-            Check::LinearizableRead => match node.disk_stall() {
-                Some(stall) => Err(stall.to_string()),
+            Check::LinearizableRead => match impairment(node) {
+                Some(impairment) => Err(impairment),
                 None => read(node, false).await.map_err(|error| error.to_string()),
             },
         }
     }
+}
+
+/// Why this member can't help to elect a leader. No other member should be stopped meanwhile.
+fn impairment(node: &Node) -> Option<String> {
+    if node.awaits_repair() {
+        return Some("this member has found damaged data, and restarts to repair it".to_owned());
+    }
+    node.disk_stall().map(|stall| stall.to_string()).or_else(|| node.doubt())
 }
 
 async fn read(node: &Node, serializable: bool) -> Result<(), NodeError> {
@@ -263,8 +271,8 @@ impl Health {
         }
 
         let is_serializable = parameters(query).any(|parameter| parameter == ("serializable", "true"));
-        if !is_serializable && let Some(stall) = self.node.disk_stall() {
-            return Some(stall.to_string());
+        if !is_serializable && let Some(impairment) = impairment(&self.node) {
+            return Some(impairment);
         }
         if !is_serializable && !self.node.has_leader() {
             return Some("RAFT NO LEADER".to_owned());

@@ -12,10 +12,11 @@ mod threads;
 mod tls;
 mod tracing_args;
 
-pub(crate) use args::{MEMBER_FILE, StorageArgs};
+pub(crate) use args::StorageArgs;
 
 use crate::child;
 use crate::logging;
+use crate::restart;
 use crate::shutdown::ShutdownListener;
 use crate::span_export::SpanExport;
 use crate::systemd;
@@ -24,7 +25,8 @@ use crate::umask;
 use pintle_command::failure::{Failure, failed};
 use pintle_flowcontrol::memory::{MemoryBudget, MemoryMonitor};
 use pintle_raftstore::etcd_api;
-use pintle_raftstore::node::{Node, StartError};
+use pintle_raftstore::node::{FatalError, Node, Options, StartError};
+use pintle_raftstore::raft::Transport;
 use pintle_raftstore::serve::{HostWhitelist, Listener, ServerTls, serve};
 use pintle_telemetry::ScrapeHook;
 use std::num::NonZero;
@@ -64,7 +66,11 @@ pub(crate) fn run(args: &StorageArgs) -> Result<(), Failure> {
 
     let served = threads::block_on(async {
         let shutdown = ShutdownListener::listen(Duration::ZERO)?;
-        Member::start(args).await?.until(shutdown.signals().begun).await
+        let stop = shutdown.signals().begun;
+        match Member::start(args, &stop).await? {
+            Some(member) => member.until(stop).await,
+            None => Ok(()),
+        }
     });
 
     if let Some(spans) = spans {
@@ -96,6 +102,10 @@ pub(crate) fn check(args: &StorageArgs) -> Result<(), Failure> {
 /// Time for other members to finish their requests at a shutdown: a few round trips.
 const PEER_DRAIN_MAX: Duration = Duration::from_secs(1);
 
+/// Pauses between the attempts of a start that needs other members. Each attempt reads all data.
+const START_PAUSE_MIN: Duration = Duration::from_millis(250);
+const START_PAUSE_MAX: Duration = Duration::from_secs(4);
+
 /// Running member with its listeners.
 struct Member {
     node: Node,
@@ -112,7 +122,8 @@ struct Member {
 }
 
 impl Member {
-    async fn start(args: &StorageArgs) -> Result<Member, Failure> {
+    /// Returns `None` if `stop` is cancelled while the member waits for others.
+    async fn start(args: &StorageArgs, stop: &CancellationToken) -> Result<Option<Member>, Failure> {
         etcd_data_dir::reject(&args.data_dir)?;
         let options = args.options()?;
         let retention = args.retention()?;
@@ -136,7 +147,7 @@ impl Member {
             metrics_listeners.push(metrics::bind(url).await?);
         }
 
-        let node = Node::start(options, &peer_transport).await.map_err(start_failure)?;
+        let Some(node) = start_node(&options, &peer_transport, stop).await? else { return Ok(None) };
         node.set_strict_reconfig_check(args.strict_reconfig_check).await;
         let mut member = Member {
             _exported: metrics::export(&node),
@@ -196,7 +207,7 @@ impl Member {
         // Not after the first election: the first member of a new cluster would wait for the others, and a script that
         // starts one machine after the other would never reach them.
         systemd::ready();
-        Ok(member)
+        Ok(Some(member))
     }
 
     /// Adds the HTTP pages of the client URLs to gRPC services.
@@ -207,12 +218,17 @@ impl Member {
         metrics::beside(services, self.node.clone())
     }
 
+    fn failure(&self, reason: &FatalError) -> Failure {
+        if reason.is_repaired_by_restart() {
+            restart::request();
+        }
+        if self.node.is_excluded() { permanent(reason) } else { failed(reason) }
+    }
+
     async fn until(mut self, stop: CancellationToken) -> Result<(), Failure> {
         let outcome = tokio::select! {
             () = stop.cancelled() => Ok(()),
-            reason = self.node.failure() => {
-                if self.node.is_excluded() { Err(permanent(reason)) } else { Err(failed(reason)) }
-            }
+            reason = self.node.failure() => Err(self.failure(&reason)),
             Some(ended) = self.clients.join_next() => ended.map_err(failed).and_then(|ended| ended),
             Some(ended) = self.peers.join_next() => ended.map_err(failed).and_then(|ended| ended),
             Some(ended) = self.serving.join_next() => ended.map_err(failed).and_then(|ended| ended),
@@ -237,6 +253,30 @@ impl Member {
 
         self.serving.shutdown().await;
         outcome
+    }
+}
+
+/// Starts the member. While its repair needs other members that do not respond, it tries again until `stop` is cancelled.
+async fn start_node(
+    options: &Options,
+    transport: &dyn Transport,
+    stop: &CancellationToken,
+) -> Result<Option<Node>, Failure> {
+    let mut pause = START_PAUSE_MIN;
+    loop {
+        match Node::start(options.clone(), transport).await {
+            Err(error) if error.awaits_other_members() => {
+                tracing::warn!(%error, "can't start yet; trying again")
+            }
+            started => return started.map(Some).map_err(start_failure),
+        }
+
+        // systemd would otherwise give up, and so would a script that starts one member after the other.
+        systemd::ready();
+        if stop.run_until_cancelled(tokio::time::sleep(pause)).await.is_none() {
+            return Ok(None);
+        }
+        pause = START_PAUSE_MAX.min(2 * pause);
     }
 }
 

@@ -146,6 +146,13 @@ Stop all API servers first. Nothing is deleted before everything is copied, and 
     /// Verify all files of a stopped member, and show whether it can start; read-only
     #[command(after_help = "Example:\n  pintle ctl check /var/lib/pintle")]
     Check(CheckArgs),
+    /// Let a member go on without the log entries that it has reported as lost
+    #[command(after_help = "\
+Example:
+  pintle ctl accept-loss /var/lib/pintle
+
+Acknowledged writes may be lost. Use it only when the member names this command, and no other member or backup has them.")]
+    AcceptLoss(AcceptLossArgs),
     /// Print the version of etcdctl that these commands are compatible with
     Version,
     /// Show when certificates expire, and renew those that `pintle dev` has made
@@ -367,6 +374,14 @@ pub(super) struct CheckArgs {
     /// Directory for a temporary copy of the state, which can't be opened read-only; needs as much free space
     #[arg(long, value_name = "DIR")]
     pub(super) scratch: Option<PathBuf>,
+}
+
+/// Flags of `accept-loss`.
+#[derive(Clone, Debug, Args)]
+pub(super) struct AcceptLossArgs {
+    /// Path to the data directory of the member, which may be running
+    #[arg(value_name = "DIR")]
+    pub(super) directory: PathBuf,
 }
 
 /// Flags of `certs`.

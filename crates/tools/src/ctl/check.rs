@@ -45,14 +45,19 @@ pub(super) fn run(args: &CheckArgs, format: Format) -> Result<(), Failure> {
         (ExpectedStart::Starts(_), false) => {
             Err(failed("some files are damaged; the member starts without them"))
         }
-        (_, false) => Err(failed("some files are damaged; the member can't start without intervention")),
+        (ExpectedStart::NeedsOthers(_), false) => {
+            Err(failed("some files are damaged; the member repairs itself if other members run"))
+        }
+        (ExpectedStart::Fails(_), false) => {
+            Err(failed("some files are damaged; the member can't start without intervention"))
+        }
     }
 }
 
 fn print(report: &CheckReport, format: Format) {
     let start = match &report.expected_start {
         ExpectedStart::Starts(how) => format!("starts: {how}"),
-        ExpectedStart::NeedsSnapshot(why) => format!("starts only with help: {why}"),
+        ExpectedStart::NeedsOthers(why) => format!("starts only with help: {why}"),
         ExpectedStart::Fails(why) => format!("does not start: {why}"),
     };
     let files: Vec<Finding<'_>> = report.files.iter().map(finding).collect();

@@ -72,7 +72,7 @@ pub(super) async fn hashkv(cluster: &Cluster, args: &HashkvArgs, format: Format)
     if let Some((first, other)) = differing {
         return Err(failed(format!(
             "{first} and {other} have different contents at the same revision\nhelp: save backups of both, find out which is \
-             correct, remove the other with `pintle ctl member remove` and add it again with an empty data directory"
+             correct, then stop the other, empty its data directory, and start it again"
         )));
     }
     if missing > 0 {

@@ -7,6 +7,7 @@
 //!
 //! Keys and values are bytes. Only `move_resources` knows which keys belong to a Kubernetes resource.
 
+mod accept_loss;
 mod alarm;
 mod archive;
 mod args;
@@ -83,6 +84,7 @@ fn dispatch(args: &CtlArgs, renew: RenewCertificates, telemetry: StartTelemetry)
         }
         // Commands on local files need no connection.
         CtlCommand::Check(args) => check::run(args, format),
+        CtlCommand::AcceptLoss(args) => accept_loss::run(args),
         CtlCommand::Certs(args) => certs::run(args, format, renew),
         CtlCommand::Revoke(args) => revoke::run(args),
         CtlCommand::Snapshot(SnapshotCommand::Status(args)) => snapshot::status(args, format),
@@ -129,6 +131,7 @@ async fn run_command(
         | CtlCommand::Archive(_)
         | CtlCommand::Snapshot(_)
         | CtlCommand::Check(_)
+        | CtlCommand::AcceptLoss(_)
         | CtlCommand::Certs(_)
         | CtlCommand::Revoke(_)
         | CtlCommand::Version => Ok(()),

@@ -134,7 +134,6 @@ const NO_EFFECT: &[(&str, FlagType, &[&str])] = &[
         FlagType::Bool,
         &["peer-skip-client-san-verification"],
     ),
-    ("writes are always synced to disk before they are acknowledged", FlagType::Bool, &["unsafe-no-fsync"]),
     ("a member waits for the cluster without a timeout", FlagType::Duration, &["wait-cluster-ready-timeout"]),
     ("it is only read from the command line or the environment", FlagType::Text, &["config-file"]),
     ("no feature gate of etcd is supported", FlagType::Text, &["feature-gates"]),
