@@ -1,4 +1,4 @@
-//! Random damage to the contents of a disk, and a check of its log.
+//! What a power loss leaves of a disk, and a check of its log.
 
 use crate::random::Random;
 use pintle_fakedisk::Disk;
@@ -8,32 +8,6 @@ use pintle_raftstore::files::Files;
 pub(crate) fn after_power_loss(disk: &Disk, random: &mut Random) -> Disk {
     let kept = random.below(5);
     disk.after_power_loss(|| random.below(4) < kept)
-}
-
-/// Flips a bit of the latest snapshot. Returns its name.
-pub(crate) fn damage_newest_snapshot(disk: &Disk, random: &mut Random) -> Option<String> {
-    let names = disk.snapshots.list().ok()?;
-    let newest = names.into_iter().filter(|name| name.ends_with(".snapshot")).max()?;
-    let size = disk.snapshots.bytes(&newest).len();
-
-    disk.snapshots.flip(&newest, random.index(size));
-    Some(newest)
-}
-
-/// Flips a bit of the state. Returns false if there is none.
-pub(crate) fn damage_state(disk: &Disk, random: &mut Random) -> bool {
-    let Some(state) = disk.volume.newest() else { return false };
-
-    let mut is_damaged = false;
-    state.damage(|map| {
-        let index = random.index(map.len());
-        if let Some(value) = map.values_mut().nth(index).filter(|value| !value.is_empty()) {
-            let at = random.index(value.len());
-            value[at] ^= 0x10;
-            is_damaged = true;
-        }
-    });
-    is_damaged
 }
 
 /// Size of a log record that exceeds `max` although it could have been split; `None` if there is no such record.

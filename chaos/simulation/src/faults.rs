@@ -11,7 +11,7 @@ mod disks;
 mod partitions;
 mod restore;
 
-use crate::disk_contents::{damage_newest_snapshot, damage_state};
+use crate::damage::Target;
 use crate::network::{Address, NetworkQuality};
 use crate::simulation::{PROGRESS_WITHIN, SECOND, Simulation};
 use data_loss::DataLoss;
@@ -49,7 +49,7 @@ enum Fault {
     NetworkQuality,
     /// Writes to the log fail, permanently or once.
     LogFails,
-    /// The disk of the log is not mounted when the member restarts.
+    /// The whole log is gone when the member restarts.
     LogMissing,
     /// One write of a snapshot fails.
     SnapshotsFail,
@@ -61,10 +61,8 @@ enum Fault {
     SlowDisk,
     /// They do not complete.
     HungDisk,
-    /// Power loss with a bit flip in the latest snapshot.
-    SnapshotDamaged,
-    /// Power loss with a bit flip in the state.
-    StateDamaged,
+    /// A file of a running or stopped member is damaged.
+    Damage,
     /// A member restarts with an empty disk and its original flags.
     Wipe,
     /// A member restarts with an old copy of its disk.
@@ -80,7 +78,7 @@ enum Fault {
 }
 
 /// Relative frequencies.
-const WEIGHTS: [(Fault, u64); 23] = [
+const WEIGHTS: [(Fault, u64); 22] = [
     (Fault::Kill, 8),
     (Fault::Power, 12),
     (Fault::Blackout, 4),
@@ -96,8 +94,7 @@ const WEIGHTS: [(Fault, u64); 23] = [
     (Fault::Full, 4),
     (Fault::SlowDisk, 5),
     (Fault::HungDisk, 7),
-    (Fault::SnapshotDamaged, 4),
-    (Fault::StateDamaged, 4),
+    (Fault::Damage, 28),
     (Fault::Wipe, 8),
     (Fault::OldDisk, 8),
     (Fault::Snapshot, 9),
@@ -124,6 +121,8 @@ pub(crate) struct ActiveFaults {
     pub(crate) crash_points: BTreeSet<CrashPoint>,
     /// The only machine that may lose stored data: a cluster of three can't always recover if two do.
     pub(crate) fragile: Option<Address>,
+    /// What was damaged on it, of the files that stand in for each other.
+    damaged: BTreeSet<Target>,
     pub(crate) data_loss: DataLoss,
     restores: u64,
 }
@@ -187,10 +186,7 @@ impl Simulation {
                 self.undo_within(2_500_000, Undo::NetworkQuality);
             }
             Fault::LogFails => self.fail_log(victim),
-            Fault::LogMissing => {
-                self.crash(victim, false);
-                return self.hosts[victim].disk.unmount_log();
-            }
+            Fault::LogMissing => return self.lose_log(victim),
             Fault::SnapshotsFail => self.hosts[victim].disk.snapshots.fail_once_after(self.random.below(12)),
             Fault::ReadsFail => self.fail_reads(victim),
             Fault::Full => {
@@ -199,18 +195,7 @@ impl Simulation {
             }
             Fault::SlowDisk => self.slow_down_disk(victim),
             Fault::HungDisk => self.hang_disk(victim),
-            Fault::SnapshotDamaged => {
-                if !self.cut_power_for_damage(victim) {
-                    return false;
-                }
-                return damage_newest_snapshot(&self.hosts[victim].disk, &mut self.random).is_some();
-            }
-            Fault::StateDamaged => {
-                if !self.cut_power_for_damage(victim) {
-                    return false;
-                }
-                return damage_state(&self.hosts[victim].disk, &mut self.random);
-            }
+            Fault::Damage => return self.damage_file(victim),
             Fault::Wipe => return self.wipe_member(victim),
             Fault::OldDisk => return self.revert_disk(victim),
             Fault::Snapshot => {

@@ -3,7 +3,7 @@
 mod crash_points;
 mod options;
 
-pub(crate) use options::{BATCH_BYTES, Flags};
+pub(crate) use options::{BATCH_BYTES, Flags, SCRUB_REST};
 
 use crate::disk_contents::after_power_loss;
 use crate::network::{Address, Network, NodeTransport, ReachableNode};
@@ -61,6 +61,14 @@ pub(crate) struct Host {
     pub(crate) running: Option<Running>,
     /// ID of its member, if that has lost data on this machine.
     pub(crate) lost_member: Option<u64>,
+    /// Whether its files were ever damaged, or replaced by older ones.
+    pub(crate) is_damaged: bool,
+    /// Whether a crash or a failed write may have left its log incomplete, and its member has not caught up since.
+    pub(crate) may_be_torn: bool,
+    /// Whether its member shares values with an API server, as embedded storage does.
+    pub(crate) shares_values: bool,
+    /// Whether its member was asked to stop.
+    pub(crate) is_stopping: bool,
     /// Time at which its stopped member is restarted.
     pub(crate) restart_at: Option<u64>,
     /// Time that its monotonic clock has yet to advance, in nanoseconds.
@@ -121,6 +129,10 @@ impl Host {
             timeouts: options::RAFT_TIMEOUTS,
             running: None,
             lost_member: None,
+            is_damaged: false,
+            may_be_torn: false,
+            shares_values: false,
+            is_stopping: false,
             restart_at: None,
             behind: 0,
         }
@@ -146,13 +158,16 @@ impl Host {
 
     /// Whether the member runs, may vote, and is not affected by a fault of this machine.
     pub(crate) fn is_healthy(&self) -> bool {
-        self.node().is_some() && !self.is_delayed() && self.disk.is_healthy()
+        self.node().is_some_and(|node| node.votes_freely() && !node.awaits_repair())
+            && !self.is_delayed()
+            && self.disk.is_healthy()
     }
 
     /// Starts the member. `scale` multiplies its limits.
     pub(crate) fn start(&mut self, net: &Network, seed: u64, scale: u64) {
         net.note(format_args!("{} starts", self.address));
-        let options = self.flags.options(self.address, self.timeouts, scale);
+        let mut options = self.flags.options(self.address, self.timeouts, scale);
+        options.resource_limits.store.shares_values = self.shares_values;
         let data_dir = Arc::new(self.disk.clone());
         let transport = NodeTransport { net: net.clone(), address: self.address };
         let results = Arc::new(Mutex::new(ProcessResults::default()));
@@ -168,11 +183,16 @@ impl Host {
                 let announced = node.clone();
                 Handle::current().spawn(async move { announce(&announced, &name).await });
                 let failure = node.failure().await;
+                if failure.is_repaired_by_restart() {
+                    node.resign().await;
+                    node.stop().await;
+                }
                 reported.lock().failed = Some(failure);
             }
         });
 
         self.restart_at = None;
+        self.is_stopping = false;
         self.behind = 0;
         self.running =
             Some(Running { runtime, node: None, must_stop_by: None, results, pause: None, crash: None });
@@ -228,7 +248,7 @@ impl Host {
         }
 
         let ProcessResults { started, failed } = std::mem::take(&mut *running.results.lock());
-        if let Some(failed) = failed {
+        if let Some(failed) = failed.filter(|_| !self.is_stopping) {
             return ProcessEvent::Ended(failed);
         }
 
@@ -247,6 +267,7 @@ impl Host {
     /// Kills the process. In a `power_loss`, data that was not synced may be lost.
     pub(crate) fn crash(&mut self, net: &Network, power_loss: Option<&mut Random>) {
         net.leave(self.address);
+        self.may_be_torn |= self.disk.log.has_unsynced_bytes() || self.disk.log.failures() > 0;
         self.disk = match power_loss {
             Some(random) => after_power_loss(&self.disk, random),
             None => self.disk.after_exit(),

@@ -19,6 +19,7 @@
 mod agreement;
 mod checks;
 mod clients;
+mod damage;
 mod disk_contents;
 mod faults;
 mod host;
@@ -32,8 +33,9 @@ mod simulation;
 mod trace;
 mod watchers;
 
+pub use damage::{Damage, Target};
 pub use host::is_repeatable;
 pub use kubernetes::{
     ApiSeed, Soak, SoakOutcome, is_api_repeatable, run_in_this_process, simulate_api, soak,
 };
-pub use simulation::{Outcome, simulate};
+pub use simulation::{Case, Layout, Outcome, Verdict, simulate, sweep_case};

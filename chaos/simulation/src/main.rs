@@ -3,6 +3,7 @@
 
 mod coverage;
 mod soak_command;
+mod sweep_command;
 
 use clap::Parser;
 use coverage::Coverage;
@@ -61,6 +62,9 @@ struct Args {
     #[arg(long, value_name = "HOURS", value_parser = soak_command::hours)]
     #[arg(conflicts_with_all = ["api_servers", "seeds", "threads", "keep_going", "trace"])]
     soak: Option<Duration>,
+    /// In place of random faults, run this many cases of damage to the files of a member, and print a table of the results
+    #[arg(long, value_name = "CASES", conflicts_with_all = ["api_servers", "seeds", "minutes", "keep_going", "soak"])]
+    damage: Option<u64>,
     /// Number of storage members in the soak test
     #[arg(long, default_value_t = 3, requires = "soak", value_parser = clap::value_parser!(u8).range(1..=5))]
     members: u8,
@@ -126,6 +130,10 @@ fn main() -> ExitCode {
     if args.logs {
         tracing_subscriber::fmt().with_max_level(tracing::Level::INFO).without_time().init();
     }
+    if let Some(cases) = args.damage {
+        return sweep_command::run(first, cases, args.threads, args.trace);
+    }
+
     let begun = now();
     println!("simulating from seed {first} on");
     if !is_repeatable() {

@@ -6,6 +6,7 @@
 //!   |-- processes  members that start and stop, and whether a fault explains it
 //!   |-- health     whether a majority is healthy and connected, and then acknowledges writes
 //!   |-- recovery   the cluster after the last fault
+//!   |-- sweep      one case of damage to the files of a member, in place of random faults
 //!   '-- workload   clients and watches, with their observations
 //! ```
 
@@ -13,12 +14,14 @@ mod health;
 mod processes;
 mod recovery;
 mod run;
+mod sweep;
 #[cfg(test)]
 mod tests;
 mod workload;
 
 pub(crate) use health::PROGRESS_WITHIN;
 pub use run::{Outcome, simulate};
+pub use sweep::{Case, Layout, Verdict, sweep_case};
 
 use crate::agreement::Agreement;
 use crate::faults::ActiveFaults;
@@ -67,6 +70,10 @@ pub(crate) struct Simulation {
     health: Health,
     /// IDs of members that have detected their removal.
     removed_members: BTreeSet<u64>,
+    /// Whether data may be lost on a majority, so that a member may refuse to start.
+    may_refuse: bool,
+    /// The messages of those members.
+    refusals: BTreeSet<String>,
 }
 
 impl Simulation {
@@ -87,6 +94,8 @@ impl Simulation {
             agreement: Agreement::default(),
             health: Health::default(),
             removed_members: BTreeSet::new(),
+            may_refuse: false,
+            refusals: BTreeSet::new(),
         }
     }
 

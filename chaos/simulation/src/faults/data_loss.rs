@@ -7,14 +7,15 @@
 //! - An old disk: the others have committed an entry without it. Otherwise it could elect a leader that lacks
 //!   an acknowledged write, and nobody could notice.
 //!
-//! The member either stops, and the operator replaces it, or it catches up from its old disk.
+//! The member recovers by itself. The operator replaces it only if its disk is empty, and its flags do not lead it to its
+//! cluster.
 
-use crate::host::MEMBERS;
+use crate::host::{Host, MEMBERS};
 use crate::network::Address;
 use crate::operator::Job;
 use crate::simulation::{HOSTS, SECOND, Simulation};
 use pintle_fakedisk::Disk;
-use pintle_raftstore::node::Node;
+use pintle_raftstore::node::{MemberFile, Node};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Interval at which disks are copied.
@@ -45,10 +46,10 @@ struct Loss {
 enum Stage {
     /// It is down until an entry after `last` is committed, and then gets its old disk.
     AwaitingCommit { last: u64, deadline: u64 },
-    /// It runs with its old disk, and has lost nothing once it has applied an entry after `last`.
-    Reverted { last: u64, deadline: u64 },
-    /// It runs with an empty disk.
-    Wiped { deadline: u64 },
+    /// It runs with its old disk, and has recovered once it has applied an entry after `last`.
+    Reverted { last: u64 },
+    /// It runs with an empty disk, and has recovered once it votes and has the entries that were `committed`.
+    Wiped { committed: u64, deadline: u64 },
     /// It is a founder with an empty disk, and is down until the others can reach it.
     FounderDown,
     /// It is a founder that runs with an empty disk.
@@ -77,7 +78,9 @@ impl Simulation {
         let victim = if self.random.one_in(4) { victim } else { founder.unwrap_or(victim) };
         let Some((address, member)) = self.choose_for_loss(victim) else { return false };
 
+        let committed = self.nodes().map(|node| node.progress().committed).max().unwrap_or_default();
         self.wipe(address);
+        self.hosts[address].is_damaged = true;
         self.hosts[address].lost_member = Some(member);
         let stage = if self.hosts[address].flags.is_founder() {
             self.count("FounderWiped");
@@ -86,7 +89,7 @@ impl Simulation {
         } else {
             let restart_at = self.net.now() + self.random.within(50_000, 1_200_000);
             self.hosts[address].restart_at = Some(restart_at);
-            Stage::Wiped { deadline: restart_at + REPLACE_TIMEOUT }
+            Stage::Wiped { committed, deadline: restart_at + REPLACE_TIMEOUT }
         };
         self.set_loss(Some(Loss { address, member, stage }));
         true
@@ -159,8 +162,15 @@ impl Simulation {
                 self.start(address);
                 self.set_loss(None);
             }
-            Stage::Reverted { last, .. } if node.is_some_and(|node| node.progress().applied > last) => {
+            Stage::Reverted { last } if node.is_some_and(|node| node.progress().applied > last) => {
                 self.count("OldDiskCaughtUp");
+                self.set_loss(None);
+            }
+            Stage::Wiped { committed, .. }
+                if node.is_some_and(|node| node.votes_freely() && node.progress().last >= committed) =>
+            {
+                self.count("EmptyDiskCaughtUp");
+                self.hosts[address].lost_member = None;
                 self.set_loss(None);
             }
             Stage::FounderDown if self.can_reach_founder() => {
@@ -174,15 +184,25 @@ impl Simulation {
                 let violation = format!("the cluster has split: node {address} leads with an empty disk");
                 self.violations.push(violation);
             }
-            Stage::Reverted { deadline, .. }
-            | Stage::Wiped { deadline }
-            | Stage::FounderWiped { deadline }
-                if now > deadline =>
-            {
+            Stage::Wiped { deadline, .. } if now > deadline && !self.has_usable_flags(address) => {
+                self.replace_if_lost(address);
+            }
+            Stage::FounderWiped { deadline } if now > deadline => {
                 self.replace_if_lost(address);
             }
             _ => {}
         }
+    }
+
+    /// Whether the flags of a machine name another member, and it has not taken the ID of another cluster from them. That
+    /// happens after a restore if no member responds during its start.
+    fn has_usable_flags(&self, address: Address) -> bool {
+        let Host { flags, disk, .. } = &self.hosts[address];
+        let cluster = |disk: &Disk| Some(MemberFile::open(disk).ok()?.identity()?.cluster);
+        let mut others =
+            flags.members.iter().filter(|other| **other != address).map(|other| &self.hosts[*other].disk);
+
+        others.any(|other| cluster(other).is_some_and(|other| cluster(disk).is_none_or(|own| own == other)))
     }
 
     /// Stops a member and has the operator replace it. Returns false if it has never lost data.
@@ -217,11 +237,11 @@ impl Simulation {
         if let Some(copy) = self.active.data_loss.copies.remove(&loss.member) {
             copy.set_full(false);
             self.hosts[loss.address].disk = copy;
-            self.hosts[loss.address].lost_member = Some(loss.member);
+            self.hosts[loss.address].is_damaged = true;
         }
         self.start(loss.address);
 
-        let stage = Stage::Reverted { last, deadline: self.net.now() + REPLACE_TIMEOUT };
+        let stage = Stage::Reverted { last };
         self.set_loss(Some(Loss { stage, ..loss }));
     }
 

@@ -1,10 +1,12 @@
 //! Faults of one machine's disks.
 
 use super::Undo;
+use crate::damage::{Damage, Target, damage};
 use crate::host::MEMBERS;
 use crate::network::Address;
 use crate::simulation::{SECOND, Simulation};
 use pintle_raftstore::executor::{Device, Speed};
+use pintle_raftstore::files::MemoryFiles;
 use std::time::Duration;
 
 const DEVICES: [Device; 3] = [Device::Log, Device::Snapshots, Device::State];
@@ -56,9 +58,36 @@ impl Simulation {
         }
     }
 
-    /// Cuts the power of a machine if its files may then be damaged: the other members must be a majority
-    /// without it, from which it can fetch a snapshot.
-    pub(super) fn cut_power_for_damage(&mut self, victim: Address) -> bool {
+    /// Damages a file, mostly after a crash.
+    pub(super) fn damage_file(&mut self, victim: Address) -> bool {
+        let victim = self.active.fragile.unwrap_or(victim);
+        let target = self.random.choose(&Target::ALL);
+        let kind = self.random.choose(&Damage::ALL);
+        if !self.begin_damage(victim, target) {
+            return false;
+        }
+
+        if !self.random.one_in(3) {
+            let power_loss = self.random.one_in(2);
+            self.crash(victim, power_loss);
+        }
+        let description = damage(&self.hosts[victim].disk, target, kind, &mut self.random);
+        self.net.note(format_args!("{victim} is damaged: {description:?}"));
+        description.is_some()
+    }
+
+    pub(super) fn lose_log(&mut self, victim: Address) -> bool {
+        if !self.begin_damage(victim, Target::Log) {
+            return false;
+        }
+
+        self.crash(victim, false);
+        self.hosts[victim].disk.log = MemoryFiles::new();
+        true
+    }
+
+    /// Whether a file of this machine may be damaged: the other members must be a majority without it.
+    fn begin_damage(&mut self, victim: Address, target: Target) -> bool {
         let sets = self.hosts[victim].node().map(|node| node.voter_sets()).unwrap_or_default();
         let is_redundant = !sets.is_empty() && sets.iter().all(|voters| voters.len() >= MEMBERS);
         let is_being_repaired =
@@ -68,8 +97,19 @@ impl Simulation {
             return false;
         }
 
+        // A lost record goes unnoticed if the writes of its marker and its witness are lost, too. And without both
+        // copies of its identity, a member that has begun alone knows nobody to ask.
+        let group = match target {
+            Target::LogEnd | Target::Log | Target::Witness => Some(Target::Log),
+            Target::MemberFile => Some(target),
+            Target::Snapshot | Target::StateIndex | Target::ValueFile => None,
+        };
+        if group.is_some_and(|group| !self.active.damaged.insert(group)) {
+            return false;
+        }
+
         self.active.fragile = Some(victim);
-        self.crash(victim, true);
+        self.hosts[victim].is_damaged = true;
         true
     }
 }

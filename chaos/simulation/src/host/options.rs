@@ -17,6 +17,9 @@ pub(super) const RAFT_TIMEOUTS: RaftTimeouts =
 /// Maximum size of a log record: so small that one command often needs several records.
 pub(crate) const BATCH_BYTES: usize = 1000;
 
+/// Time between two passes of the scrub, in microseconds.
+pub(crate) const SCRUB_REST: u64 = 400_000;
+
 /// Flags of a member.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Flags {
@@ -74,6 +77,7 @@ impl Flags {
             reserve_bytes: 1,
             quota_bytes: 0,
             corrupt_check_interval: Some(Duration::from_secs(10)),
+            scrub_rest: Duration::from_micros(SCRUB_REST * scale),
             lease_checkpoint_interval: Duration::from_millis(400),
             max_cluster_version: None,
         };
@@ -84,6 +88,7 @@ impl Flags {
             members: self.peer_urls(),
             existing: self.existing,
             token: self.token.clone(),
+            is_disposable: false,
             timeouts,
             limits: Limits::default(),
             resource_limits,

@@ -5,7 +5,7 @@ use crate::disk_contents::oversized_record;
 use crate::host::{BATCH_BYTES, Flags, Host, ProcessEvent};
 use crate::network::Address;
 use crate::operator::MachineChange;
-use pintle_raftstore::node::{FatalError, StartError};
+use pintle_raftstore::node::{FatalError, Node, StartError};
 use pintle_raftstore::{log, store};
 
 /// Timeout for a member to stop after its log has failed.
@@ -25,7 +25,8 @@ impl Simulation {
         }
 
         self.net.note(format_args!("{address} is killed, power loss: {power_loss}"));
-        if let Some(length) = oversized_record(&host.disk, BATCH_BYTES * self.scale as usize) {
+        let oversized = oversized_record(&host.disk, BATCH_BYTES * self.scale as usize);
+        if let Some(length) = oversized.filter(|_| !host.is_damaged) {
             self.violations.push(format!("node {address} wrote a log record of {length} bytes"));
         }
 
@@ -83,9 +84,7 @@ impl Simulation {
                 ProcessEvent::None => {}
                 ProcessEvent::Started => {
                     self.net.note(format_args!("{address} has started"));
-                    if !self.hosts[address].disk.has_all_mounted() {
-                        self.violations.push(format!("node {address} started without its log"));
-                    }
+                    self.check_doubt(address);
                 }
                 ProcessEvent::StartFailed(error) => self.handle_failed_start(address, &error),
                 ProcessEvent::Ended(reason) => self.handle_stop(address, &reason),
@@ -99,6 +98,18 @@ impl Simulation {
         }
     }
 
+    /// A member that has started may be in doubt only for a reason that the simulation knows.
+    fn check_doubt(&mut self, address: Address) {
+        let host = &mut self.hosts[address];
+        match host.node().and_then(Node::doubt) {
+            None => host.may_be_torn = false,
+            Some(_) if host.is_damaged || host.may_be_torn => self.count("Doubts"),
+            Some(doubt) => {
+                self.violations.push(format!("node {address} is in doubt without a reason: {doubt}"))
+            }
+        }
+    }
+
     fn handle_failed_start(&mut self, address: Address, error: &StartError) {
         self.net.note(format_args!("{address} failed to start: {error}"));
         self.count("FailedStarts");
@@ -106,25 +117,33 @@ impl Simulation {
             return;
         }
 
-        if !self.may_fail_to_start(address, error) {
+        let is_refusal = matches!(
+            error,
+            StartError::LostEntries { .. }
+                | StartError::LostLog { .. }
+                | StartError::NoSnapshot { .. }
+                | StartError::NoTerm { .. }
+        );
+        if self.may_refuse && is_refusal {
+            self.refusals.insert(error.to_string());
+        } else if !self.may_fail_to_start(address, error) {
             self.violations.push(format!("node {address} failed to start: {error}"));
         }
         self.crash(address, false);
     }
 
     /// Whether the error is a consequence of an injected fault.
-    fn may_fail_to_start(&mut self, address: Address, error: &StartError) -> bool {
-        let may_be_damaged = self.active.fragile == Some(address);
-        let Host { disk, flags, .. } = &mut self.hosts[address];
+    fn may_fail_to_start(&self, address: Address, error: &StartError) -> bool {
+        let Host { disk, flags, is_damaged, .. } = &self.hosts[address];
         match error {
-            // The log is mounted again for the next start.
-            StartError::LostLog { .. } => disk.mount_log(),
+            // The operator retires its machine.
+            StartError::Removed { member } => self.pending.lock().unwanted.contains(member),
             _ if disk.read_errors.failures() > 0 => !error.is_permanent(),
             StartError::Log(log::OpenError::Io { .. }) => disk.log.failures() > 0,
             StartError::Store(store::OpenError::Snapshot(_)) | StartError::DataDir(_) => {
-                disk.snapshots.failures() > 0
+                disk.snapshots.failures() > 0 || (*is_damaged && !disk.is_healthy())
             }
-            StartError::NoSnapshot { .. } => may_be_damaged,
+            _ if error.awaits_other_members() => *is_damaged,
             // The member will be added again, or the other members do not respond yet.
             StartError::NoResponse(_) | StartError::NotAdded(_) => flags.existing,
             // The log failed during the start.
@@ -149,7 +168,14 @@ impl Simulation {
             }
         }
 
-        if !self.hosts[address].disk.has_failed() {
+        let host = &self.hosts[address];
+        if host.is_damaged && reason.is_repaired_by_restart() {
+            self.count("RestartsForRepair");
+            self.crash(address, false);
+            return self.start(address);
+        }
+
+        if !host.disk.has_failed() {
             self.violations.push(format!("node {address} stopped by itself: {reason}"));
         }
         let power_loss = self.random.one_in(2);

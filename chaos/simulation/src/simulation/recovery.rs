@@ -88,6 +88,10 @@ impl Simulation {
             return false;
         }
 
+        if !self.nodes().all(|node| node.votes_freely() && !node.awaits_repair()) {
+            return false;
+        }
+
         let Some(first) = self.nodes().next() else { return false };
         let Some(leader) = first.leadership().leader else { return false };
         self.running().into_iter().all(|address| self.hosts[address].leader_in_contact() == Some(leader))
@@ -99,13 +103,14 @@ impl Simulation {
         let hosts = self.running().into_iter().map(|address| match self.hosts[address].node() {
             None => format!("{address} is starting"),
             Some(node) => format!(
-                "{address} ({:x}): {:x?}, voters {:x?}, {:?}, revision {}, leases {}",
+                "{address} ({:x}): {:x?}, voters {:x?}, {:?}, revision {}, leases {}, doubt {:?}",
                 node.identity().member,
                 node.leadership(),
                 node.voter_sets(),
                 node.progress(),
                 node.revision(),
-                node.store().leases().len()
+                node.store().leases().len(),
+                node.doubt()
             ),
         });
         format!("{:#?}; {:x?}", hosts.collect::<Vec<_>>(), self.pending.lock())

@@ -101,7 +101,7 @@ impl Simulation {
         }
     }
 
-    fn finish(mut self, outcome: Outcome) -> Outcome {
+    pub(super) fn finish(mut self, outcome: Outcome) -> Outcome {
         let (trace, events) = self.net.trace();
         let millis = self.net.now() / 1000;
 

@@ -1,0 +1,447 @@
+//! One case of the sweep over all kinds of damage: writes, damage, the most dangerous order of restarts, and a verdict.
+//!
+//! The verdict follows from one rule, and not from what the members say about themselves: if one intact copy of each
+//! committed entry exists, the cluster keeps it and repairs itself. Otherwise it stops and says what is lost.
+
+use super::{SECOND, Simulation};
+use crate::agreement::Agreement;
+use crate::damage::{Damage, Target, damage};
+use crate::host::{MEMBERS, SCRUB_REST};
+use crate::network::Address;
+use crate::panics;
+use crate::random::Random;
+use bytes::Bytes;
+use parking_lot::Mutex;
+use pintle_fakedisk::Disk;
+use pintle_raftstore::executor;
+use pintle_raftstore::files::Files;
+use pintle_raftstore::log::{self, FoundLog, WitnessLocation};
+use pintle_raftstore::node::{MemberFile, Part, accept_loss_in};
+use pintle_wire::etcdserverpb::{PutRequest, RangeRequest};
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+
+/// Time for the members to elect a leader that lacks a write, while the member that has it is down.
+const TEMPTATION: u64 = 3 * SECOND / 2;
+/// Time until the scrub has seen every place. A pass may just have gone past it.
+const SCRUB_TIME: u64 = 5 * SCRUB_REST / 2;
+/// Time after which a cluster that has not recovered counts as stopped.
+const RECOVERY_TIMEOUT: u64 = 8 * SECOND;
+/// Interval at which a condition is checked.
+const POLL_INTERVAL: u64 = SECOND / 50;
+
+/// Which members there are, and which of them are damaged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Layout {
+    /// One member of three is damaged.
+    OneOfThree,
+    /// The two members of three that have the last writes are damaged.
+    TwoOfThree,
+    /// The only member is damaged.
+    Single,
+    /// The same, and it shares its values with an API server.
+    Embedded,
+}
+
+/// When the damage happens.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Moment {
+    Running,
+    Stopped,
+    Killed,
+    /// After a power loss during a write.
+    PowerLoss,
+}
+
+/// How a case has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Verdict {
+    /// All writes are kept, no damage is left, and a repair or a doubt was reported.
+    Repaired,
+    /// The same without a report: the damage has hit nothing that is in use, or looks like an earlier state of a file.
+    Harmless,
+    /// Writes may be lost, and the members have stopped and said so.
+    Stopped,
+    /// The last writes are lost on all members that had them, in a way that a power loss before their acknowledgement
+    /// also explains. The cluster has started.
+    Undecidable,
+    /// Anything else.
+    Wrong,
+}
+
+/// A finished case.
+#[derive(Debug)]
+pub struct Case {
+    /// The members.
+    pub layout: Layout,
+    /// The kind of file.
+    pub target: Target,
+    /// The kind of damage.
+    pub damage: Damage,
+    /// The verdict.
+    pub verdict: Verdict,
+    /// What was wrong.
+    pub violations: Vec<String>,
+}
+
+struct Sweep {
+    simulation: Simulation,
+    layout: Layout,
+    /// The writes that were acknowledged.
+    acknowledged: Arc<Mutex<BTreeMap<Bytes, Bytes>>>,
+    keys: u64,
+}
+
+/// Runs the case with this seed. Consecutive seeds go through all kinds of files and of damage.
+pub fn sweep_case(seed: u64, prints_trace: bool) -> Case {
+    let mut random = Random::new(seed);
+    let _simulated = executor::simulate(random.number());
+    panics::capture();
+
+    let target = Target::ALL[(seed % 7) as usize];
+    let damage = Damage::ALL[(seed / 7 % 7) as usize];
+    let layouts =
+        [(Layout::OneOfThree, 7), (Layout::TwoOfThree, 1), (Layout::Single, 1), (Layout::Embedded, 1)];
+    let layout = random.choose_weighted(&layouts);
+
+    let simulation = Simulation::new(random, prints_trace);
+    let mut sweep = Sweep { simulation, layout, acknowledged: Arc::default(), keys: 0 };
+    let verdict = sweep.run(target, damage).unwrap_or_else(|violation| {
+        sweep.simulation.violations.push(format!("{violation}: {}", sweep.simulation.describe_nodes()));
+        Verdict::Wrong
+    });
+
+    let violations = sweep.simulation.finish(super::Outcome::default()).violations;
+    let verdict = if violations.is_empty() { verdict } else { Verdict::Wrong };
+    Case { layout, target, damage, verdict, violations }
+}
+
+impl Sweep {
+    fn run(&mut self, target: Target, kind: Damage) -> Result<Verdict, String> {
+        self.prepare(target)?;
+        let moment = self.simulation.random.choose(&[
+            Moment::Running,
+            Moment::Stopped,
+            Moment::Killed,
+            Moment::PowerLoss,
+        ]);
+        self.inflict(target, kind, moment)?;
+
+        if moment == Moment::Running {
+            self.run_for(SCRUB_TIME);
+        }
+        if self.await_recovery().is_err() {
+            return self.judge_stop();
+        }
+        self.write()?;
+
+        if let Some(key) = self.first_lost_key()? {
+            // Only these can leave the zeros that an interrupted write leaves, and only a crash interrupts one.
+            let looks_interrupted = matches!(target, Target::LogEnd | Target::Log)
+                && matches!(kind, Damage::ZeroedBlock | Damage::LostWrite | Damage::MisplacedWrite)
+                && matches!(moment, Moment::Killed | Moment::PowerLoss);
+            if self.layout == Layout::OneOfThree || !looks_interrupted {
+                return Err(format!("the acknowledged write of {key:?} is lost"));
+            }
+            return Ok(Verdict::Undecidable);
+        }
+
+        // A start reads only the header of a snapshot that it does not need.
+        if self.check_files().is_err() {
+            self.run_for(SCRUB_TIME + SECOND);
+            self.check_files()?;
+        }
+        self.simulation.check_members();
+
+        let has_repairs =
+            self.simulation.nodes().any(|node| Part::ALL.iter().any(|part| node.repairs(*part) > 0));
+        let was_reported = has_repairs || self.simulation.counts.contains_key("Doubts");
+        self.check_all_vote()?;
+        Ok(if was_reported { Verdict::Repaired } else { Verdict::Harmless })
+    }
+
+    /// Starts the cluster, and fills all its files.
+    fn prepare(&mut self, target: Target) -> Result<(), String> {
+        let simulation = &mut self.simulation;
+        let has_three = matches!(self.layout, Layout::OneOfThree | Layout::TwoOfThree);
+        simulation.hosts[0].shares_values = self.layout == Layout::Embedded;
+
+        // The flags of a member that has begun alone name no others.
+        let initial = if has_three && !simulation.random.one_in(8) { MEMBERS } else { 1 };
+        simulation.start_initial_members(initial);
+        if !has_three {
+            simulation.pending.lock().jobs.clear();
+        }
+        self.await_recovery()?;
+        self.wait_until("the cluster version does not rise", |simulation| {
+            simulation.nodes().all(|node| node.store().cluster_version() > 2)
+        })?;
+
+        for _ in 0..self.simulation.random.within(4, 16) {
+            self.write()?;
+        }
+        if target == Target::Snapshot || self.simulation.random.one_in(2) {
+            for up in
+                self.simulation.running().into_iter().filter_map(|address| self.simulation.net.up(address))
+            {
+                up.runtime.spawn(async move { up.node.snapshot_now().await });
+            }
+            self.run_for(SECOND / 20);
+        }
+        for _ in 0..self.simulation.random.within(1, 8) {
+            self.write()?;
+        }
+        self.run_for(3 * SECOND / 10);
+        Ok(())
+    }
+
+    /// Makes two members the only ones with the last writes, and damages one of them or both. Then the third member
+    /// returns before the second one does.
+    fn inflict(&mut self, target: Target, kind: Damage, moment: Moment) -> Result<(), String> {
+        let mut members = self.simulation.running();
+        let victim = members.remove(self.simulation.random.index(members.len()));
+        let holder = self.simulation.random.pick(&members).copied();
+        let lagging = members.iter().copied().find(|address| Some(*address) != holder);
+
+        if let Some(lagging) = lagging {
+            self.simulation.shut_down(lagging);
+        }
+        for _ in 0..self.simulation.random.within(1, 4) {
+            self.write()?;
+        }
+
+        if moment == Moment::PowerLoss {
+            self.begin_write();
+            let delay = self.simulation.random.below(8);
+            self.run_for(delay * SECOND / 1000);
+        }
+        self.stop(victim, moment)?;
+
+        let mut victims = vec![victim];
+        if let Some(holder) = holder {
+            // A member that is stopped has applied the last writes, and one that is killed may not have.
+            let holders_moment =
+                self.simulation.random.choose(&[Moment::Stopped, Moment::Killed, Moment::PowerLoss]);
+            let is_damaged = self.layout == Layout::TwoOfThree;
+            self.stop(holder, if is_damaged { moment } else { holders_moment })?;
+            victims.extend(is_damaged.then_some(holder));
+        }
+
+        for address in victims.iter().copied() {
+            let simulation = &mut self.simulation;
+            let description = damage(&simulation.hosts[address].disk, target, kind, &mut simulation.random);
+            simulation.net.note(format_args!("{address} is damaged while {moment:?}: {description:?}"));
+            simulation.hosts[address].is_damaged = true;
+
+            // The disk may also lose all of a sync: the record and its end marker. Then only the page cache knows.
+            let loses_sync =
+                (target, kind) == (Target::LogEnd, Damage::LostWrite) && moment != Moment::PowerLoss;
+            let log = &simulation.hosts[address].disk.log;
+            if let Some(newest) =
+                log.list().unwrap_or_default().pop().filter(|_| loses_sync && simulation.random.one_in(2))
+            {
+                log.lose_write(&newest, 0);
+            }
+        }
+        if self.layout != Layout::OneOfThree {
+            // A lost entry would be replaced by another one. The verdict deals with that.
+            self.simulation.agreement = Agreement::default();
+            self.simulation.may_refuse = true;
+        }
+
+        self.start_stopped(|address| Some(address) != holder);
+        if holder.is_some() {
+            self.run_for(TEMPTATION / 2);
+            self.begin_write();
+            self.run_for(TEMPTATION / 2);
+            self.start_stopped(|_| true);
+        }
+        Ok(())
+    }
+
+    fn stop(&mut self, address: Address, moment: Moment) -> Result<(), String> {
+        if moment == Moment::Running {
+            return Ok(());
+        }
+        if let Some(up) = self.simulation.net.up(address).filter(|_| moment == Moment::Stopped) {
+            self.simulation.hosts[address].is_stopping = true;
+            let stopping = up.runtime.spawn(async move { up.node.stop().await });
+            self.wait_until("a member does not stop", |_| stopping.is_finished())?;
+        }
+
+        self.simulation.crash(address, moment == Moment::PowerLoss);
+        self.simulation.hosts[address].restart_at = None;
+        Ok(())
+    }
+
+    fn start_stopped(&mut self, is_wanted: impl Fn(Address) -> bool) {
+        for address in (0..MEMBERS).filter(|address| is_wanted(*address)) {
+            let host = &self.simulation.hosts[address];
+            if host.running.is_none() && !host.flags.members.is_empty() {
+                self.simulation.start(address);
+            }
+        }
+    }
+
+    /// A cluster that does not recover must name its choices, and go on when an operator accepts the loss.
+    fn judge_stop(&mut self) -> Result<Verdict, String> {
+        if self.layout == Layout::OneOfThree {
+            return Err("the cluster has not repaired itself".to_owned());
+        }
+
+        let doubts = self.simulation.nodes().filter_map(|node| node.doubt());
+        let messages: Vec<String> = doubts.chain(self.simulation.refusals.iter().cloned()).collect();
+        if messages.is_empty()
+            || !messages.iter().all(|message| message.to_lowercase().contains("restore a backup"))
+        {
+            return Err(format!("the cluster has stopped without naming the choices: {messages:?}"));
+        }
+        if !messages.iter().all(|message| message.contains("pintle ctl accept-loss")) {
+            return Ok(Verdict::Stopped);
+        }
+
+        for host in self.simulation.hosts.iter().filter(|host| host.is_damaged) {
+            accept_loss_in(Arc::new(host.disk.root.clone()), Path::new(""))
+                .map_err(|error| error.to_string())?;
+        }
+        self.await_recovery().map_err(|_| "the cluster does not go on after its loss was accepted")?;
+        self.write()?;
+        self.simulation.check_members();
+        Ok(Verdict::Stopped)
+    }
+
+    /// The first acknowledged write that a member lacks. A member that returns something else is an error.
+    fn first_lost_key(&mut self) -> Result<Option<Bytes>, String> {
+        // A read may be the first to find the damage, which is then repaired.
+        if let Ok(lost) = self.compare_with_acknowledged() {
+            return Ok(lost);
+        }
+        self.run_for(SECOND);
+        self.await_recovery()?;
+        self.compare_with_acknowledged()
+    }
+
+    fn compare_with_acknowledged(&self) -> Result<Option<Bytes>, String> {
+        let mut lost = None;
+        for node in self.simulation.nodes() {
+            for (key, value) in &*self.acknowledged.lock() {
+                let request = RangeRequest { key: key.clone(), ..RangeRequest::default() };
+                let found = node
+                    .store()
+                    .range(&request)
+                    .map_err(|error| format!("{key:?} can't be read: {error}"))?;
+                match found.kvs.first() {
+                    Some(found) => assert_eq!(found.value, value, "{key:?} has another value"),
+                    None => drop(lost.get_or_insert(key.clone())),
+                }
+            }
+        }
+        Ok(lost)
+    }
+
+    fn check_files(&self) -> Result<(), String> {
+        let mut running = self.simulation.hosts.iter().filter(|host| host.running.is_some());
+        running.try_for_each(|host| check_files(&host.disk))
+    }
+
+    /// The other two members must be able to elect a leader.
+    fn check_all_vote(&mut self) -> Result<(), String> {
+        if let Some(leader) = self.simulation.leader().filter(|_| self.simulation.running().len() > 1) {
+            self.simulation.shut_down(leader);
+            self.wait_until("a member does not vote", |simulation| simulation.leader().is_some())?;
+        }
+        Ok(())
+    }
+
+    /// Writes a new key, and waits until all running members have applied that.
+    fn write(&mut self) -> Result<(), String> {
+        let deadline = self.simulation.net.now() + RECOVERY_TIMEOUT;
+        while self.simulation.net.now() < deadline {
+            self.wait_until("there is no leader", |simulation| simulation.leader().is_some())?;
+            let Some((key, writing)) = self.begin_write() else { continue };
+            while !writing.is_finished() && self.simulation.net.now() < deadline {
+                self.simulation.step();
+            }
+
+            if self.acknowledged.lock().contains_key(&key) {
+                let revision = self.simulation.nodes().map(|node| node.revision()).max();
+                while self.simulation.nodes().any(|node| Some(node.revision()) < revision) {
+                    self.simulation.step();
+                    if self.simulation.net.now() > deadline {
+                        return Err("a member does not apply a write".to_owned());
+                    }
+                }
+                return Ok(());
+            }
+        }
+        Err("no write is acknowledged".to_owned())
+    }
+
+    /// Sends a write to the leader, if there is one. Many values are large enough for a value file.
+    fn begin_write(&mut self) -> Option<(Bytes, tokio::task::JoinHandle<()>)> {
+        let up = self.simulation.net.up(self.simulation.leader()?)?;
+        let random = &mut self.simulation.random;
+        let words = random.choose(&[2, 40, 200, 300]);
+        let value: Bytes = (0..words).flat_map(|_| random.number().to_le_bytes()).collect();
+        self.keys += 1;
+        let key = Bytes::from(format!("/{}", self.keys));
+
+        let acknowledged = Arc::clone(&self.acknowledged);
+        let put = PutRequest { key: key.clone(), value, ..PutRequest::default() };
+        let writing = up.runtime.spawn(async move {
+            if up.node.put(put.clone()).await.is_ok() {
+                acknowledged.lock().insert(put.key, put.value);
+            }
+        });
+        Some((key, writing))
+    }
+
+    fn await_recovery(&mut self) -> Result<(), String> {
+        self.wait_until("the cluster does not recover", Simulation::is_settled)
+    }
+
+    fn wait_until(&mut self, failure: &str, is_done: impl Fn(&Simulation) -> bool) -> Result<(), String> {
+        let deadline = self.simulation.net.now() + RECOVERY_TIMEOUT;
+        while !is_done(&self.simulation) {
+            if self.simulation.net.now() > deadline || !self.simulation.violations.is_empty() {
+                return Err(failure.to_owned());
+            }
+            self.run_for(POLL_INTERVAL);
+        }
+        Ok(())
+    }
+
+    fn run_for(&mut self, time: u64) {
+        let end = self.simulation.net.now() + time;
+        while self.simulation.net.now() < end {
+            self.simulation.step();
+        }
+    }
+}
+
+/// Checks that the files which can't be rebuilt from others are intact, as a start would find them.
+fn check_files(disk: &Disk) -> Result<(), String> {
+    let disk = disk.after_exit();
+    let witness = WitnessLocation { directory: Arc::new(disk.root.clone()), is_expected: true };
+    let log = FoundLog::read(Arc::new(disk.log.clone()), Some(witness), log::Options::default());
+    let log = log.map_err(|error| error.to_string())?;
+    if !log.damage().is_empty() || log.has_lost_witness() {
+        return Err(format!("the log or its witness is still damaged: {:?}", log.damage()));
+    }
+
+    let member_file = MemberFile::open(&disk).map_err(|error| error.to_string())?;
+    if !member_file.damage().is_empty() {
+        return Err(format!("still damaged: {:?}", member_file.damage()));
+    }
+
+    let names = disk.snapshots.list().map_err(|error| error.to_string())?;
+    let snapshots: Vec<&String> = names.iter().filter(|name| name.ends_with(".snapshot")).collect();
+    if snapshots.is_empty() && log.runs().iter().any(|run| run.state().purged.is_some()) {
+        return Err("the log is purged, but there is no snapshot".to_owned());
+    }
+    for name in snapshots {
+        pintle_raftstore::snapshots::verify(&disk.snapshots, name).map_err(|error| error.to_string())?;
+    }
+    Ok(())
+}
