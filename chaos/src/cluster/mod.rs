@@ -146,16 +146,6 @@ impl Cluster {
         Ok(())
     }
 
-    /// Replaces a member by a new one with an empty data directory.
-    pub(crate) async fn replace(&mut self, index: usize) -> Result<(), Failure> {
-        let admin = self.admin();
-        admin.remove(index).await?;
-        self.lose_directory(index)?;
-        admin.add(index).await?;
-        self.members[index].bootstrap = Bootstrap::Added;
-        self.run(index)
-    }
-
     /// Removes all faults, starts stopped members, and waits until all members respond.
     pub(crate) async fn heal(&mut self) -> Result<(), Failure> {
         self.environment.network.heal()?;

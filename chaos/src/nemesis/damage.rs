@@ -1,24 +1,49 @@
-//! Faults of stored data: bit flips.
+//! Damage to the files of a member, as real disks cause it. The member must repair itself.
 
 use super::Nemesis;
-use crate::cluster::{Bootstrap, Cluster};
+use super::disks::within;
+use crate::cluster::Cluster;
 use crate::failure::Failure;
 use rand::Rng;
+use rand::seq::IndexedRandom;
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
 
-/// Timeout for a member to reject its data directory.
-pub(super) const EXIT_TIMEOUT: Duration = Duration::from_secs(30);
-/// Timeout until another member has a suitable snapshot.
-const FETCH_TIMEOUT: Duration = Duration::from_secs(90);
-/// Interval at which a starting member is polled, and at which its start is repeated.
-const START_POLL: Duration = Duration::from_millis(500);
+/// What a member logs for each repair.
+pub(super) const REPAIRING: &str = "repairing damaged data";
+/// Time for the scrub to find damage. It rests for 8 s for each mebibyte of files.
+const SCRUB_TIMEOUT: Duration = Duration::from_secs(30);
 /// Size of the header of a log record: length and checksum.
 const HEADER_BYTES: usize = 8;
+/// Size of a block that is zeroed or misplaced.
+const BLOCK_BYTES: u64 = 4096;
+/// The parts of a data directory, by the beginning of their paths.
+const PARTS: [&str; 6] = ["log/", "log.end", "snapshots/", "state/state-", "member.json", "member.copy"];
+
+/// What happens to a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Damage {
+    ChangedBit,
+    /// Also what a lost write leaves in a new block.
+    ZeroedBlock,
+    /// A block gets the content of another one.
+    MisplacedBlock,
+    CutFile,
+    MissingFile,
+}
+
+impl Damage {
+    const ALL: [Damage; 5] = [
+        Damage::ChangedBit,
+        Damage::ZeroedBlock,
+        Damage::MisplacedBlock,
+        Damage::CutFile,
+        Damage::MissingFile,
+    ];
+}
 
 impl Nemesis {
     /// Detected damage must cause the state to be rebuilt; undetected damage must not affect any response.
@@ -29,15 +54,11 @@ impl Nemesis {
         // Skip state that was moved aside earlier.
         let mut in_use = files(&state)?;
         in_use.retain(|(path, _)| !path.components().any(|part| part.as_os_str() == "damaged"));
-        if let Some((largest, size)) = in_use.into_iter().max_by_key(|(_, size)| *size) {
-            flip(&largest, self.random.random_range(0..size.max(1)))?;
+        if let Some((largest, _)) = in_use.into_iter().max_by_key(|(_, size)| *size) {
+            self.damage(&largest, Damage::ChangedBit)?;
         }
 
-        let length = cluster.members[index].process.log.length();
-        cluster.run(index)?;
-        cluster.heal().await?;
-
-        let log = cluster.members[index].process.log.since(length);
+        let log = restart(cluster, index).await?;
         self.note(if log.contains("set aside") { "state rebuilt" } else { "not detected" });
         Ok(())
     }
@@ -56,17 +77,13 @@ impl Nemesis {
         }
 
         let flipped = if cluster.len() > 2 && self.random.random_bool(0.4) { 2 } else { 1 };
-        for (path, size) in snapshots.iter().rev().take(flipped) {
-            flip(path, self.random.random_range(0..(*size).max(1)))?;
+        for (path, _) in snapshots.iter().rev().take(flipped) {
+            self.damage(path, Damage::ChangedBit)?;
         }
         // Without its state, the member needs a snapshot.
         std::fs::remove_dir_all(directory.join("state"))?;
 
-        let length = cluster.members[index].process.log.length();
-        self.start_with_snapshot(cluster, index).await?;
-        cluster.heal().await?;
-
-        let log = cluster.members[index].process.log.since(length);
+        let log = restart(cluster, index).await?;
         if !snapshots.is_empty() && !log.contains("a snapshot can't be used") {
             self.add_violation(format!("m{index} did not detect a bit flip in its latest snapshot"));
         }
@@ -81,7 +98,7 @@ impl Nemesis {
         Ok(())
     }
 
-    /// The member must fail to start and report the position of the damage. It is then replaced.
+    /// The member must notice a changed bit in any record but the last, and repair its log.
     pub(super) async fn flip_log(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         let index = self.kill_any(cluster).await?;
         let mut segments = files(&cluster.members[index].directory().join("log"))?;
@@ -93,54 +110,85 @@ impl Nemesis {
             records.extend(bodies.into_iter().map(|(offset, length)| (path, offset, length)));
         }
 
-        // Damage of the last record can't be distinguished from a write that was interrupted.
+        // The kill may have interrupted the last record.
         records.pop();
-        if records.is_empty() {
+        let Some((path, offset, length)) = records.choose(&mut self.random) else {
             self.note("the log was empty");
+            return cluster.heal().await;
+        };
+        let offset = offset + self.random.random_range(0..*length);
+        change(path, Damage::ChangedBit, offset, 0)?;
+
+        if !restart(cluster, index).await?.contains(REPAIRING) {
+            self.add_violation(format!("m{index} did not report the repair of its log"));
+        }
+        self.note("log repaired");
+        Ok(())
+    }
+
+    /// Any damage to any file of a member that was killed.
+    pub(super) async fn damage_stopped(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
+        let index = self.kill_any(cluster).await?;
+        let what = self.damage_any_file(&cluster.members[index].directory())?;
+
+        let is_repaired = restart(cluster, index).await?.contains(REPAIRING);
+        self.note(format!("{what}: {}", if is_repaired { "repaired" } else { "not noticed at the start" }));
+        Ok(())
+    }
+
+    /// Any damage to any file of a member that runs.
+    pub(super) async fn damage_running(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
+        cluster.heal().await?;
+        let index = self.any_member(cluster);
+        let length = cluster.members[index].process.log.length();
+
+        // Paused, so that the file is not removed in between.
+        cluster.set_paused(index, true)?;
+        let what = self.damage_any_file(&cluster.members[index].directory());
+        cluster.set_paused(index, false)?;
+
+        let what = what?;
+        let log = cluster.members[index].process.log.clone();
+        if within(SCRUB_TIMEOUT, async || log.since(length).contains(REPAIRING)).await {
+            self.note(format!("{what}: repaired"));
             return cluster.heal().await;
         }
 
-        let (path, offset, length) = records[self.random.random_range(0..records.len())];
-        flip(path, offset + self.random.random_range(0..length))?;
-        self.expect_failed_start(cluster, index, &["is damaged at byte"]).await?;
-
-        cluster.replace(index).await?;
-        self.note("rejected, member replaced");
-        cluster.heal().await
+        // A start verifies the log and the state, so that the next fault does not hit the second copy of an entry.
+        self.kill(cluster, index).await?;
+        let is_repaired = restart(cluster, index).await?.contains(REPAIRING);
+        self.note(format!("{what}: {}", if is_repaired { "repaired at a start" } else { "not noticed" }));
+        Ok(())
     }
 
-    /// Starts a member that may need the snapshot of another one, until there is one that is recent enough.
-    pub(super) async fn start_with_snapshot(
-        &mut self,
-        cluster: &mut Cluster,
-        index: usize,
-    ) -> Result<(), Failure> {
-        let deadline = Instant::now() + FETCH_TIMEOUT;
-        let log = cluster.members[index].process.log.clone();
-        let bootstrap = cluster.members[index].bootstrap;
-        let mut length = log.length();
-        cluster.run(index)?;
+    /// Returns the part and the kind of damage.
+    fn damage_any_file(&mut self, directory: &Path) -> io::Result<String> {
+        let part = PARTS[self.random.random_range(0..PARTS.len())];
+        let damage = Damage::ALL[self.random.random_range(0..Damage::ALL.len())];
 
-        while Instant::now() < deadline && !log.since(length).contains("serving clients") {
-            if !cluster.await_end(index, START_POLL).await? {
-                continue;
-            }
-            if !log.since(length).contains("hands out a snapshot") {
-                break;
-            }
+        let mut candidates = files(directory)?;
+        let is_in_part = |path: &Path| {
+            path.strip_prefix(directory).is_ok_and(|path| path.to_string_lossy().starts_with(part))
+        };
+        candidates.retain(|(path, size)| *size > 0 && is_in_part(path));
+        candidates.sort();
 
-            // The flags of a member that has begun alone name no others. As its error says, an operator adds them.
-            if bootstrap == Bootstrap::Alone {
-                cluster.members[index].bootstrap = Bootstrap::Together;
-            }
+        let Some((path, _)) = candidates.choose(&mut self.random) else {
+            return Ok(format!("{part} no such file"));
+        };
+        self.damage(path, damage)?;
+        Ok(format!("{part} {damage:?}"))
+    }
 
-            sleep(START_POLL).await;
-            length = log.length();
-            cluster.run(index)?;
-        }
+    /// Damages the part of a file that is in use. The rest of a segment is zeros.
+    fn damage(&mut self, path: &Path, damage: Damage) -> io::Result<()> {
+        let bytes = std::fs::read(path)?;
+        let is_segment = path.extension().is_some_and(|extension| extension == "log");
+        let records_end = record_bodies(&bytes).last().map(|(offset, length)| offset + length);
+        let used = records_end.filter(|_| is_segment).unwrap_or(bytes.len() as u64).max(1);
 
-        cluster.members[index].bootstrap = bootstrap;
-        Ok(())
+        let offset = self.random.random_range(0..used);
+        change(path, damage, offset, self.random.random_range(0..used))
     }
 
     /// Kills a member of a healthy cluster.
@@ -150,36 +198,14 @@ impl Nemesis {
         self.kill(cluster, index).await?;
         Ok(index)
     }
+}
 
-    /// Starts a member, which must end with one of these messages.
-    pub(super) async fn expect_failed_start(
-        &mut self,
-        cluster: &mut Cluster,
-        index: usize,
-        messages: &[&str],
-    ) -> Result<(), Failure> {
-        let length = cluster.members[index].process.log.length();
-        cluster.run(index)?;
-
-        let deadline = Instant::now() + EXIT_TIMEOUT;
-        loop {
-            if !cluster.await_end(index, EXIT_TIMEOUT).await? {
-                self.add_violation(format!("m{index} started, but must be rejected: {messages:?}"));
-                return cluster.kill(index).await;
-            }
-            if Instant::now() > deadline || !cluster.restart_if_unanswered(index).await? {
-                break;
-            }
-        }
-
-        let output = cluster.members[index].process.log.since(length);
-        if !messages.iter().any(|message| output.contains(message)) {
-            self.add_violation(format!(
-                "m{index} was rejected without one of the messages {messages:?}:\n{output}"
-            ));
-        }
-        Ok(())
-    }
+/// Starts a member, and waits until the cluster is healthy. Returns what the member has logged meanwhile.
+pub(super) async fn restart(cluster: &mut Cluster, index: usize) -> Result<String, Failure> {
+    let length = cluster.members[index].process.log.length();
+    cluster.run(index)?;
+    cluster.heal().await?;
+    Ok(cluster.members[index].process.log.since(length))
 }
 
 /// All files in a directory and its subdirectories, with their sizes.
@@ -212,12 +238,26 @@ fn record_bodies(segment: &[u8]) -> Vec<(u64, u64)> {
     bodies
 }
 
-/// Flips one bit of a file, and syncs it.
-fn flip(path: &Path, offset: u64) -> io::Result<()> {
+/// Damages a file at `offset`, and syncs it. A misplaced block is that at `source`.
+fn change(path: &Path, damage: Damage, offset: u64, source: u64) -> io::Result<()> {
     let file = File::options().read(true).write(true).open(path)?;
-    let mut byte = [0];
-    file.read_exact_at(&mut byte, offset)?;
-    file.write_all_at(&[byte[0] ^ 0x10], offset)?;
+    let size = file.metadata()?.len();
+    let block = |offset: u64| -> io::Result<(u64, Vec<u8>)> {
+        let start = offset - offset % BLOCK_BYTES;
+        let mut bytes = vec![0; BLOCK_BYTES.min(size - start) as usize];
+        file.read_exact_at(&mut bytes, start)?;
+        Ok((start, bytes))
+    };
+
+    let (start, mut bytes) = block(offset)?;
+    match damage {
+        Damage::MissingFile => return std::fs::remove_file(path),
+        Damage::CutFile => return file.set_len(offset).and_then(|()| file.sync_all()),
+        Damage::ChangedBit => bytes[(offset - start) as usize] ^= 0x10,
+        Damage::ZeroedBlock => bytes.fill(0),
+        Damage::MisplacedBlock => bytes.iter_mut().zip(block(source)?.1).for_each(|(old, new)| *old = new),
+    }
+    file.write_all_at(&bytes, start)?;
     file.sync_all()
 }
 

@@ -1,15 +1,18 @@
-//! A member loses its data directory, or gets an old copy of it. It has forgotten votes and acknowledged entries, so
-//! it must not rejoin with its old ID. It is then replaced.
+//! A member loses its data directory, or gets an old copy of it. It has forgotten votes and acknowledged entries, and
+//! must get them back from the others before it votes again.
 
 use super::Nemesis;
-use super::damage::EXIT_TIMEOUT;
+use super::damage::{REPAIRING, restart};
 use super::disks::{put, within};
 use crate::cluster::{Bootstrap, Cluster, HEAL_TIMEOUT};
 use crate::environment::tool;
 use crate::failure::Failure;
+use std::time::Duration;
 
-/// What a member logs about its loss.
-const REJECTED: &str = "can't come back under its old id";
+/// Timeout for a first member to notice its loss.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(30);
+/// What it logs then.
+const REJECTED: &str = "Add the other members to --initial-cluster";
 /// What a first member logs if the others have contacted it too late.
 const CONTESTED: &str = "it has probably lost its data directory";
 /// A first member waits 1.5 election timeouts for the others to contact it, and then serves an empty cluster. That
@@ -42,11 +45,38 @@ impl Nemesis {
 
         self.kill(cluster, index).await?;
         cluster.lose_directory(index)?;
-        cluster.members[index].process.next_variables = vec![LONG_ELECTION_TIMEOUT.to_owned()];
-        self.expect_failed_start(cluster, index, &[REJECTED, CONTESTED]).await?;
-        self.note("rejected, member replaced");
+        if cluster.members[index].bootstrap == Bootstrap::Alone {
+            self.expect_first_member_to_stop(cluster, index).await?;
+        }
 
-        self.replace_after_loss(cluster, index, reversions).await
+        if !restart(cluster, index).await?.contains("this member has lost its vote") {
+            self.add_violation(format!("m{index} did not notice that its data directory is empty"));
+        }
+        self.note("repaired");
+        self.statistics.explained_reversions += cluster.reversions().saturating_sub(reversions);
+        Ok(())
+    }
+
+    /// A member whose flags name no other one can't repair itself. As its error says, an operator adds them.
+    async fn expect_first_member_to_stop(
+        &mut self,
+        cluster: &mut Cluster,
+        index: usize,
+    ) -> Result<(), Failure> {
+        let length = cluster.members[index].process.log.length();
+        cluster.members[index].process.next_variables = vec![LONG_ELECTION_TIMEOUT.to_owned()];
+        cluster.run(index)?;
+
+        let has_ended = cluster.await_end(index, EXIT_TIMEOUT).await?;
+        let log = cluster.members[index].process.log.since(length);
+        if !has_ended || !(log.contains(REJECTED) || log.contains(CONTESTED)) {
+            self.add_violation(format!("m{index} did not stop with its empty data directory:\n{log}"));
+        }
+
+        cluster.kill(index).await?;
+        cluster.lose_directory(index)?;
+        cluster.members[index].bootstrap = Bootstrap::Together;
+        Ok(())
     }
 
     /// A follower starts with an earlier copy of its data directory.
@@ -73,30 +103,14 @@ impl Nemesis {
         self.kill(cluster, index).await?;
         std::fs::remove_dir_all(&directory)?;
         std::fs::rename(&copy, &directory)?;
-        cluster.run(index)?;
 
-        if cluster.await_end(index, EXIT_TIMEOUT).await? {
-            self.note("rejected, member replaced");
+        if restart(cluster, index).await?.contains(REPAIRING) {
+            self.note("repaired");
         } else if leadership.is_some() && leadership == admin.leadership().await {
             self.add_violation(format!("m{index} runs with an old copy of its data directory"));
         } else {
             self.note("not detected, because the leader has changed");
         }
-
-        self.kill(cluster, index).await?;
-        self.replace_after_loss(cluster, index, reversions).await
-    }
-
-    /// `reversions` is the number of losses that leaders had logged before the fault.
-    async fn replace_after_loss(
-        &mut self,
-        cluster: &mut Cluster,
-        index: usize,
-        reversions: usize,
-    ) -> Result<(), Failure> {
-        self.expect_progress_without_one(cluster).await;
-        cluster.replace(index).await?;
-        cluster.heal().await?;
 
         self.statistics.explained_reversions += cluster.reversions().saturating_sub(reversions);
         Ok(())

@@ -62,6 +62,10 @@ pub(crate) enum Fault {
     FlipSnapshot,
     /// Bit flip in the Raft log of a member.
     FlipLog,
+    /// A changed bit, a zeroed or misplaced block, or a cut or missing file, in any file of a member that was killed.
+    DamageStopped,
+    /// The same while the member runs.
+    DamageRunning,
     /// The data directory of a member is lost.
     LoseDirectory,
     /// The same for the first member of a cluster that has grown, which starts with its original flags.
@@ -79,7 +83,7 @@ pub(crate) enum Fault {
 }
 
 /// All kinds of faults, with their names and relative frequencies.
-pub(crate) const FAULTS: [(Fault, &str, u32); 35] = [
+pub(crate) const FAULTS: [(Fault, &str, u32); 37] = [
     (Fault::Kill, "kill", 32),
     (Fault::KillLeader, "kill-leader", 16),
     (Fault::KillAll, "kill-all", 12),
@@ -108,6 +112,8 @@ pub(crate) const FAULTS: [(Fault, &str, u32); 35] = [
     (Fault::FlipState, "flip-state", 3),
     (Fault::FlipSnapshot, "flip-snapshot", 2),
     (Fault::FlipLog, "flip-log", 2),
+    (Fault::DamageStopped, "damage-stopped", 4),
+    (Fault::DamageRunning, "damage-running", 4),
     (Fault::LoseDirectory, "lose-folder", 2),
     (Fault::WipeFirst, "wipe-first", 2),
     (Fault::OldDisk, "old-disk", 2),
@@ -158,7 +164,9 @@ impl Fault {
         match self {
             Fault::Kill | Fault::KillAll | Fault::Hold | Fault::FlipState | Fault::ShortWrite => true,
             Fault::CrashPoint | Fault::KillSnapshotting | Fault::FlipSnapshot => is_separate,
-            Fault::KillLeader | Fault::OldDisk => survives_one_loss,
+            Fault::KillLeader | Fault::OldDisk | Fault::DamageStopped | Fault::DamageRunning => {
+                survives_one_loss
+            }
             Fault::ClockJump => cluster.environment.faketime.is_some(),
             Fault::SlowDisk | Fault::HungDisk => cluster.environment.has_strace,
             Fault::ReadErrors => is_separate && cluster.environment.has_strace,

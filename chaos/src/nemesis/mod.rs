@@ -134,6 +134,8 @@ impl Nemesis {
             Fault::FlipState => self.flip_state(cluster).await,
             Fault::FlipSnapshot => self.flip_snapshot(cluster).await,
             Fault::FlipLog => self.flip_log(cluster).await,
+            Fault::DamageStopped => self.damage_stopped(cluster).await,
+            Fault::DamageRunning => self.damage_running(cluster).await,
             Fault::LoseDirectory => self.lose_directory(cluster).await,
             Fault::Replace => self.replace(cluster).await,
             Fault::Move => self.move_member(cluster).await,

@@ -88,7 +88,6 @@ impl Nemesis {
 
         // A read that has failed may still stop it.
         cluster.kill(index).await?;
-        self.start_with_snapshot(cluster, index).await?;
         cluster.heal().await
     }
 }
