@@ -17,6 +17,12 @@ use std::sync::Arc;
 
 const PRECIOUS: &[u8] = b"acknowledged-to-the-client";
 
+/// Eight bytes for each word, which can't be compressed.
+fn noise(words: usize) -> Vec<u8> {
+    let mut rng = pintle_testkit::random::Rng::new(1);
+    (0..words).flat_map(|_| rng.below(u64::MAX).to_le_bytes()).collect()
+}
+
 /// Members on disks in memory.
 struct Cluster {
     transport: InProcessTransport,
@@ -68,12 +74,24 @@ impl Cluster {
         eventually!(self.nodes.iter().position(is_leader)).await
     }
 
-    /// Changes a bit of [`PRECIOUS`] in the log of a stopped member.
-    fn damage(&self, index: usize) {
+    /// The newest segment of a member's log, and the offset of [`PRECIOUS`] in it.
+    fn find_precious(&self, index: usize) -> (String, usize) {
         let log = &self.disks[index].log;
         let name = log.list().unwrap().pop().unwrap();
         let offset = log.bytes(&name).windows(PRECIOUS.len()).position(|bytes| bytes == PRECIOUS).unwrap();
-        log.flip(&name, offset);
+        (name, offset)
+    }
+
+    /// Changes a bit of [`PRECIOUS`] in the log of a stopped member.
+    fn damage(&self, index: usize) {
+        let (name, offset) = self.find_precious(index);
+        self.disks[index].log.flip(&name, offset);
+    }
+
+    /// Fills the segment with zeros from [`PRECIOUS`] on, including its end marker.
+    fn tear(&self, index: usize) {
+        let (name, offset) = self.find_precious(index);
+        self.disks[index].log.damage(&name, |bytes| bytes[offset..].fill(0));
     }
 
     fn accept_loss(&self, index: usize) -> Option<String> {
@@ -144,6 +162,27 @@ async fn a_single_member_refuses_to_start_until_its_loss_is_accepted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_single_member_starts_without_one_incomplete_record_but_not_without_two() {
+    for later_writes in [0, 1] {
+        let mut cluster = Cluster::start(1).await;
+        cluster.node(0).put(put("early", "1")).await.unwrap();
+        cluster.node(0).put(put("torn", [PRECIOUS, &noise(500)].concat())).await.unwrap();
+        for _ in 0..later_writes {
+            cluster.node(0).put(put("later", "1")).await.unwrap();
+        }
+        cluster.kill(0).await;
+        cluster.tear(0);
+
+        if later_writes == 0 {
+            cluster.restart(0).await.unwrap();
+            assert_eq!(count_keys(cluster.node(0), get("early")).await, 1);
+        } else {
+            assert!(matches!(cluster.restart(0).await, Err(StartError::LostEntries { .. })));
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn members_that_all_have_an_incomplete_last_record_elect_a_leader() {
     let mut cluster = Cluster::start(3).await;
     cluster.node(0).put(put("early", "1")).await.unwrap();
@@ -155,10 +194,8 @@ async fn members_that_all_have_an_incomplete_last_record_elect_a_leader() {
 
     for index in 0..3 {
         cluster.kill(index).await;
-        let Disk { log, root, .. } = &cluster.disks[index];
-        let name = log.list().unwrap().pop().unwrap();
-        let start = log.bytes(&name).windows(PRECIOUS.len()).position(|bytes| bytes == PRECIOUS).unwrap();
-        log.damage(&name, |bytes| bytes[start..].fill(0));
+        cluster.tear(index);
+        let root = &cluster.disks[index].root;
 
         // As an earlier release leaves it: without markers, a witness or a checksum.
         let id = cluster.disks[index].member().unwrap();
@@ -194,9 +231,7 @@ async fn follower_and_snapshot() -> (Cluster, Node, Vote, Vec<SnapshotPart>) {
     }
 
     let leader = cluster.node(leader);
-    let mut rng = pintle_testkit::random::Rng::new(1);
-    for number in 0..8 {
-        let value: Vec<u8> = (0..40_000).flat_map(|_| rng.below(u64::MAX).to_le_bytes()).collect();
+    for (number, value) in noise(8 * 40_000).chunks(8 * 40_000).map(<[u8]>::to_vec).enumerate() {
         leader.put(put(&format!("key-{number}"), value)).await.unwrap();
     }
     snapshot(leader).await;

@@ -9,7 +9,8 @@
 //! | nothing, because it is lost | is intact, or lacks whole sectors | uncertain |
 //! | nothing, because it is lost | has all its sectors, or is cut off | damaged |
 //!
-//! In each case, a log that ends before its witness says is damaged.
+//! A log that ends before its witness says is damaged, with one exception: an uncertain last record stays uncertain,
+//! because a drive with a volatile cache can store the witness before that record.
 
 use super::format::FRAME;
 use super::index::SegmentFile;
@@ -139,8 +140,12 @@ pub(super) fn judge(found: &mut FoundLog) -> End {
             if !witness.is_closed && !is_marker_current {
                 end.written = None;
             }
-            end.synced = end.synced.max(witness.end.last);
-            reason = Some("records that were synced are missing");
+
+            let is_last_record = !witness.is_closed && (witness.segment, witness.last_record) == position;
+            if !(is_last_record && end.condition == EndCondition::Uncertain) {
+                end.synced = end.synced.max(witness.end.last);
+                reason = Some("records that were synced are missing");
+            }
         }
 
         if witness.segment > position.0 {

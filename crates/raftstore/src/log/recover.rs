@@ -59,7 +59,8 @@ impl FoundLog {
         // The last process may also have created or removed a segment, and ended before it synced the directory.
         files.sync().map_err(OpenError::io(DIRECTORY))?;
 
-        let current = Witness { segment: newest_number, end, is_closed: false, vote };
+        let current =
+            Witness { segment: newest_number, end, last_record: end.offset, is_closed: false, vote };
         let witness =
             WitnessFile::open(location.map(|location| location.directory), found_witness.is_some(), current);
         let witness = Arc::new(witness.map_err(OpenError::io(WITNESS_FILE))?);

@@ -145,7 +145,8 @@ impl Segments {
         backlog.note_sync();
 
         // From now on, a start notices if this segment is missing.
-        self.witness.save(|witness| (witness.segment, witness.end) = (number, end))?;
+        self.witness
+            .save(|witness| (witness.segment, witness.end, witness.last_record) = (number, end, at))?;
         backlog.note_sync();
 
         self.size.fetch_add(size, Ordering::Relaxed);

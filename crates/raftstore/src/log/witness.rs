@@ -2,7 +2,7 @@
 //! shows that the newest segment is missing or outdated, which the other segments can't.
 //!
 //! ```text
-//! log.end   crc32c u32 | segment u64 | offset u64 | last u64 | closed u8 | length u32, vote | zeros
+//! log.end   crc32c u32 | segment u64 | offset u64 | last u64 | last record u64 | closed u8 | length u32, vote | zeros
 //! ```
 //!
 //! It is synced before a vote is acknowledged, before a new segment gets entries, and when the log is opened and
@@ -28,6 +28,8 @@ pub(super) struct Witness {
     pub(super) segment: u64,
     /// The end of its durable records.
     pub(super) end: RecordsEnd,
+    /// Offset of the last record that was written since the log was opened or the segment was begun; otherwise the end.
+    pub(super) last_record: u64,
     /// Whether the log was closed there, so that nothing follows.
     pub(super) is_closed: bool,
     pub(super) vote: Option<Bytes>,
@@ -50,6 +52,7 @@ impl Witness {
         bytes.put_u64_le(self.segment);
         bytes.put_u64_le(self.end.offset);
         bytes.put_u64_le(self.end.last);
+        bytes.put_u64_le(self.last_record);
         bytes.put_u8(self.is_closed.into());
         bytes.put_u32_le(vote.len() as u32);
         bytes.put_slice(vote);
@@ -69,10 +72,11 @@ impl Witness {
 
         let segment = content.get_u64_le();
         let end = RecordsEnd { offset: content.get_u64_le(), last: content.get_u64_le() };
+        let last_record = content.get_u64_le();
         let is_closed = content.get_u8() != 0;
         let length = content.get_u32_le() as usize;
         let vote = content.get(..length).filter(|vote| !vote.is_empty()).map(Bytes::copy_from_slice);
-        Some(Witness { segment, end, is_closed, vote })
+        Some(Witness { segment, end, last_record, is_closed, vote })
     }
 }
 
@@ -137,6 +141,7 @@ impl WitnessFile {
     /// its marker, the page cache still has this.
     pub(super) fn note_end(&self, end: RecordsEnd) -> io::Result<()> {
         let mut state = self.state.lock();
+        state.current.last_record = state.current.end.offset;
         state.current.end = end;
         state.write()
     }

@@ -8,7 +8,8 @@
 //! - All voters have said where their logs end. A majority has written each committed entry, so one of them still has
 //!   it, unless damage has hit a majority. This is how a cluster recovers from a power loss of all its members.
 //!
-//! Otherwise it waits, and says for what. Only an operator can decide to go on without the entries.
+//! Otherwise it waits, and says for what. Only an operator can decide to go on without the entries. The member then
+//! still waits for those that another running voter has.
 
 use super::identity::token_hash;
 use super::member_file::MemberFile;
@@ -30,8 +31,7 @@ const REPORT_EVERY: Duration = Duration::from_secs(60);
 /// Ends the doubt of this member as soon as that is safe.
 pub(super) async fn resolve(inner: Arc<Inner>) {
     tokio::select! {
-        () = inner.catch_up() => tracing::info!("this member has all committed entries, and votes freely again"),
-        () = inner.wait_for_accepted_loss() => tracing::warn!("an operator has accepted the loss; this member votes again"),
+        () = inner.catch_up() => tracing::info!("this member has caught up, and votes freely again"),
         () = inner.ask_leader() => {}
         () = inner.ask_all_voters() => {}
     }
@@ -128,14 +128,25 @@ impl Inner {
     async fn ask_all_voters(&self) {
         let mut reported: Option<(String, Instant)> = None;
         let begun = Instant::now();
+        let mut is_accepted = false;
 
         loop {
+            if !is_accepted && self.is_loss_accepted().await {
+                tracing::warn!("an operator has accepted the loss of the entries that no running voter has");
+                is_accepted = true;
+                // Other members in doubt no longer count this one as damaged.
+                self.consensus
+                    .set_doubt(self.consensus.doubt().map(|doubt| Doubt { is_damage: false, ..doubt }));
+            }
+
             let mut survey = Survey::take(&*self.peers, &self.identity, self.all_known_members()).await;
             survey.logs.insert(self.identity.member, self.log_status());
 
-            let reason = match self.judge(&survey) {
+            let last = if is_accepted { Ok(survey.last_entry()) } else { self.judge(&survey) };
+            let reason = match last {
                 Ok(last) => {
                     if let Some(doubt) = self.consensus.doubt().filter(|doubt| doubt.through > last)
+                        && !is_accepted
                         && !self.consensus.has_leader_contact()
                     {
                         tracing::warn!(
@@ -195,18 +206,16 @@ impl Inner {
         Ok(last)
     }
 
-    async fn wait_for_accepted_loss(&self) {
+    async fn is_loss_accepted(&self) -> bool {
         let loss = self.member_file.contents().loss.unwrap_or_default();
-        loop {
-            let (directory, loss) = (self.data_dir.files(), loss.clone());
-            match executor::blocking(move || MemberFile::is_accepted(&*directory, &loss)).await {
-                Ok(Ok(true)) => return,
-                Ok(Err(error)) => {
-                    tracing::warn!(%error, "can't find out whether an operator has accepted the loss")
-                }
-                Ok(Ok(false)) | Err(_) => {}
+        let directory = self.data_dir.files();
+        match executor::blocking(move || MemberFile::is_accepted(&*directory, &loss)).await {
+            Ok(Ok(is_accepted)) => is_accepted,
+            Ok(Err(error)) => {
+                tracing::warn!(%error, "can't find out whether an operator has accepted the loss");
+                false
             }
-            sleep(self.timeouts.election).await;
+            Err(_) => false,
         }
     }
 }
