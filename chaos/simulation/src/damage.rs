@@ -152,7 +152,7 @@ fn damage_index(disk: &Disk, index: &MemoryDisk, damage: Damage, random: &mut Ra
 }
 
 /// The positions of the records of a segment, each of which begins with its length and its checksum.
-fn records(segment: &[u8]) -> Vec<std::ops::Range<usize>> {
+pub(crate) fn records(segment: &[u8]) -> Vec<std::ops::Range<usize>> {
     let mut records = Vec::new();
     let mut start = 0;
     while let Some(length) = segment[start..].first_chunk().map(|bytes| u32::from_le_bytes(*bytes) as usize)

@@ -5,7 +5,7 @@
 
 use super::{SECOND, Simulation};
 use crate::agreement::Agreement;
-use crate::damage::{Damage, Target, damage};
+use crate::damage::{Damage, Target, damage, records};
 use crate::host::{MEMBERS, SCRUB_REST};
 use crate::network::Address;
 use crate::panics;
@@ -426,7 +426,15 @@ fn check_files(disk: &Disk) -> Result<(), String> {
     let witness = WitnessLocation { directory: Arc::new(disk.root.clone()), is_expected: true };
     let log = FoundLog::read(Arc::new(disk.log.clone()), Some(witness), log::Options::default());
     let log = log.map_err(|error| error.to_string())?;
-    if !log.damage().is_empty() || log.has_lost_witness() {
+    // The scrub leaves out the unused space of a segment. The next start replaces a segment in which that can't be read.
+    let is_unused = |damage: &log::Damage| {
+        let name = damage.file().replace("log/", "");
+        let is_readable = disk.log.open(&name).is_ok_and(|file| file.read_at(&mut [0], 0).is_ok());
+        log.has_read_errors()
+            && is_readable
+            && records(&disk.log.bytes(&name)).last().is_some_and(|last| last.end as u64 <= damage.offset)
+    };
+    if !log.damage().iter().all(is_unused) || log.has_lost_witness() {
         return Err(format!("the log or its witness is still damaged: {:?}", log.damage()));
     }
 
