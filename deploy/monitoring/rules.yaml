@@ -434,7 +434,7 @@ groups:
 
       # A repair may restart the member, and its new Pod has a new series. So this alert uses the time of the repair.
       - alert: PintleStorageRepaired
-        expr: time() - (pintle_storage_last_repair_timestamp_seconds{job="etcd"} > 0) < 86400
+        expr: time() - pintle_storage_last_repair_timestamp_seconds{job="etcd"} < 86400
         labels: {severity: warning}
         annotations:
           summary: A storage member has repaired a damaged file.

@@ -44,8 +44,8 @@ tests:
       - {series: 'etcd_server_proposals_failed_total{job="etcd", instance="m"}', values: 1x30}
       - {series: 'pintle_storage_corrupt{job="etcd", instance="m", member="1"}', values: 0x30}
       - {series: 'pintle_storage_disks_set_aside_total{job="etcd", instance="m"}', values: 0x30}
-      - {series: 'pintle_storage_last_repair_timestamp_seconds{job="etcd", instance="m"}', values: 0x30}
-      - {series: 'pintle_storage_in_doubt{job="etcd", instance="m"}', values: 0x27 1x3}
+      - {series: 'pintle_storage_last_repair_timestamp_seconds{job="etcd", instance="m"}', values: -90000x30}
+      - {series: 'pintle_storage_in_doubt{job="etcd", instance="m"}', values: 0x20 1x3 0x5}
       # A single burst is over, and clients may give up.
       - {series: 'apiserver_flowcontrol_rejected_requests_total{job="apiserver", flow_schema="service-accounts", reason="queue-full"}', values: 0x20 500x10}
       - {series: 'apiserver_flowcontrol_rejected_requests_total{job="apiserver", flow_schema="service-accounts", reason="cancelled"}', values: 0+60x30}
@@ -136,6 +136,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="PintleStorageDiskFull"}', value: 1}
           - {labels: '{alertname="PintleStorageCorrupt"}', value: 1}
+          - {labels: '{alertname="PintleStorageRepaired"}', value: 1}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 30m
         exp_samples:
