@@ -6,7 +6,8 @@
 //! ```
 //!
 //! It is synced before a vote is acknowledged, before a new segment gets entries, and when the log is opened and
-//! closed. After each record it is updated without a sync. So the log never ends before its witness says, unless it is damaged.
+//! closed. After each record it is updated without a sync. So a log that ends before its witness says is damaged,
+//! unless a volatile cache has lost a part of its last record.
 
 use super::marker::RecordsEnd;
 use crate::files::{File, Files, is_disk_full, read_small_file};

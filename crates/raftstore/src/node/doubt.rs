@@ -129,6 +129,7 @@ impl Inner {
         let mut reported: Option<(String, Instant)> = None;
         let begun = Instant::now();
         let mut is_accepted = false;
+        let mut all_responded = begun;
 
         loop {
             if !is_accepted && self.is_loss_accepted().await {
@@ -142,11 +143,28 @@ impl Inner {
             let mut survey = Survey::take(&*self.peers, &self.identity, self.all_known_members()).await;
             survey.logs.insert(self.identity.member, self.log_status());
 
-            let last = if is_accepted { Ok(survey.last_entry()) } else { self.judge(&survey) };
-            let reason = match last {
+            let has_all = survey.missing(&survey.voters()).is_empty();
+            if has_all {
+                all_responded = Instant::now();
+            }
+            // A voter that is only starting may still have the entries.
+            let gives_up = is_accepted && (has_all || all_responded.elapsed() > 3 * self.timeouts.election);
+
+            let reason = match self.judge(&survey) {
+                _ if gives_up => {
+                    let last = survey.last_entry();
+                    self.lower_doubt(last);
+                    if last <= self.consensus.log_position().last {
+                        return std::future::pending().await;
+                    }
+                    format!(
+                        "its loss is accepted, but another voter has the entries up to {}. If that voter does not \
+                         become the leader, accept its loss too, or stop it",
+                        last.index
+                    )
+                }
                 Ok(last) => {
                     if let Some(doubt) = self.consensus.doubt().filter(|doubt| doubt.through > last)
-                        && !is_accepted
                         && !self.consensus.has_leader_contact()
                     {
                         tracing::warn!(

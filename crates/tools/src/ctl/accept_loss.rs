@@ -13,7 +13,7 @@ pub(super) fn run(args: &AcceptLossArgs) -> Result<(), Failure> {
     };
 
     outln!("Accepted the loss of {loss}.");
-    outln!("A running member goes on within a few seconds; a stopped one does at its next start.");
+    outln!("A running member notices this within a few seconds; a stopped one does at its next start.");
     outln!(
         "Then restart all API servers and their controllers: revisions that they have seen may be used again."
     );
