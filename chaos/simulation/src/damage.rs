@@ -110,7 +110,9 @@ pub(crate) fn damage(disk: &Disk, target: Target, damage: Damage, random: &mut R
             let start = offset / size * size;
             files.damage(name, |bytes| bytes.iter_mut().skip(start).take(size).for_each(|byte| *byte = 0));
         }
-        Damage::LostWrite => drop(files.lose_write(name, write_age)?),
+        Damage::LostWrite => {
+            files.lose_write(name, write_age)?;
+        }
         Damage::MisplacedWrite => {
             let written = files.lose_write(name, write_age)?;
             let start = random.index(bytes.len());
@@ -135,9 +137,12 @@ fn damage_index(disk: &Disk, index: &MemoryDisk, damage: Damage, random: &mut Ra
     match damage {
         Damage::MissingFile => disk.volume.remove_newest().ok()?,
         Damage::ReadError => index.make_unreadable(key.clone()),
-        Damage::LostWrite => index.damage(|map| drop(map.remove(&key))),
-        Damage::CutFile => index.damage(|map| drop(map.split_off(&key))),
-        Damage::MisplacedWrite => index.damage(|map| drop(map.insert(key.clone(), map[&other_key].clone()))),
+        Damage::LostWrite => index.damage(|map| map.retain(|other, _| *other != key)),
+        Damage::CutFile => index.damage(|map| map.retain(|other, _| *other < key)),
+        Damage::MisplacedWrite => index.damage(|map| {
+            let misplaced = map[&other_key].clone();
+            map.insert(key.clone(), misplaced);
+        }),
         Damage::ChangedBit | Damage::ZeroedBlock => index.damage(|map| {
             let Some(value) = map.get_mut(&key) else { return };
             let offset = random.index(value.len());

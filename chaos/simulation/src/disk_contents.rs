@@ -1,5 +1,6 @@
 //! What a power loss leaves of a disk, and a check of its log.
 
+use crate::damage::records;
 use crate::random::Random;
 use pintle_fakedisk::Disk;
 use pintle_raftstore::files::Files;
@@ -18,7 +19,7 @@ pub(crate) fn oversized_record(disk: &Disk, max: usize) -> Option<usize> {
 
 /// Same as [`oversized_record`], for one segment. The format of records is `length | checksum | kind |
 /// operations`.
-fn oversized_record_in(mut segment: &[u8], max: usize) -> Option<usize> {
+fn oversized_record_in(segment: &[u8], max: usize) -> Option<usize> {
     /// Header, kind, index and checksum of an entry, and small operations that may follow it.
     const OVERHEAD: usize = 128;
     let u32_at = |bytes: &[u8], at: usize| {
@@ -26,9 +27,8 @@ fn oversized_record_in(mut segment: &[u8], max: usize) -> Option<usize> {
         usize::try_from(u32::from_le_bytes(bytes)).ok()
     };
 
-    loop {
-        let length = u32_at(segment, 0).filter(|length| *length > 0)?;
-        let (record, rest) = segment.split_at_checked(8 + length)?;
+    for position in records(segment) {
+        let record = &segment[position];
         let first_entry = match record.get(8..10) {
             Some([2, 1]) => u32_at(record, 22),
             // A compressed group, which is longer than a record only if it has a single entry.
@@ -40,6 +40,6 @@ fn oversized_record_in(mut segment: &[u8], max: usize) -> Option<usize> {
         if record.len() > max.max(first_entry) + OVERHEAD {
             return Some(record.len());
         }
-        segment = rest;
     }
+    None
 }

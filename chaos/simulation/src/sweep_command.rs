@@ -37,7 +37,11 @@ pub(crate) fn run(first: u64, cases: u64, threads: u64, prints_trace: bool) -> E
             *counts.lock().entry((layout, target, damage)).or_default().entry(verdict).or_default() += 1;
         }
     };
-    thread::scope(|scope| (0..threads.max(1)).for_each(|_| drop(scope.spawn(work))));
+    thread::scope(|scope| {
+        for _ in 0..threads.max(1) {
+            scope.spawn(work);
+        }
+    });
 
     let counts = counts.into_inner();
     print(&counts);

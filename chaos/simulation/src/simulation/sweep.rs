@@ -223,9 +223,12 @@ impl Sweep {
             // A member that is stopped has applied the last writes, and one that is killed may not have.
             let holders_moment =
                 self.simulation.random.choose(&[Moment::Stopped, Moment::Killed, Moment::PowerLoss]);
-            let is_damaged = self.layout == Layout::TwoOfThree;
-            self.stop(holder, if is_damaged { moment } else { holders_moment })?;
-            victims.extend(is_damaged.then_some(holder));
+            if self.layout == Layout::TwoOfThree {
+                self.stop(holder, moment)?;
+                victims.push(holder);
+            } else {
+                self.stop(holder, holders_moment)?;
+            }
         }
 
         for address in victims.iter().copied() {
@@ -238,8 +241,9 @@ impl Sweep {
             let loses_sync =
                 (target, kind) == (Target::LogEnd, Damage::LostWrite) && moment != Moment::PowerLoss;
             let log = &simulation.hosts[address].disk.log;
-            if let Some(newest) =
-                log.list().unwrap_or_default().pop().filter(|_| loses_sync && simulation.random.one_in(2))
+            if loses_sync
+                && let Some(newest) = log.list().unwrap_or_default().pop()
+                && simulation.random.one_in(2)
             {
                 log.lose_write(&newest, 0);
             }
@@ -333,7 +337,7 @@ impl Sweep {
                     .map_err(|error| format!("{key:?} can't be read: {error}"))?;
                 match found.kvs.first() {
                     Some(found) => assert_eq!(found.value, value, "{key:?} has another value"),
-                    None => drop(lost.get_or_insert(key.clone())),
+                    None => lost = lost.or_else(|| Some(key.clone())),
                 }
             }
         }
