@@ -246,7 +246,7 @@ async fn install(follower: &Node, vote: Vote, parts: Vec<SnapshotPart>) -> Optio
     let requests =
         parts.into_iter().map(move |part| Ok(InstallSnapshotRequest { vote: Some(vote), part: Some(part) }));
     let response = follower.install_snapshot_for_peer(stream::iter(requests).boxed()).await.unwrap();
-    response.vote.is_none().then_some(response.offset)
+    if response.vote.is_some() { None } else { Some(response.offset) }
 }
 
 #[tokio::test(flavor = "multi_thread")]

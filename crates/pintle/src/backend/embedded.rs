@@ -224,17 +224,12 @@ fn tls(files: &ClientUrlTls) -> Result<ServerTls, Failure> {
 }
 
 fn unusable(directory: &Path, error: &node::StartError) -> Failure {
+    let problem = format!("the embedded storage in {} can't be opened: {error}", directory.display());
     match error {
         node::StartError::DataDir(DataDirError::InUse(_)) => Failure::with_help(error, IN_USE_HELP),
         // These name the choices themselves.
-        node::StartError::LostEntries { .. } | node::StartError::LostLog { .. } => Failure::Other(format!(
-            "the embedded storage in {} can't be opened: {error}",
-            directory.display()
-        )),
-        _ => Failure::with_help(
-            format!("the embedded storage in {} can't be opened: {error}", directory.display()),
-            UNUSABLE_HELP,
-        ),
+        node::StartError::LostEntries { .. } | node::StartError::LostLog { .. } => Failure::Other(problem),
+        _ => Failure::with_help(problem, UNUSABLE_HELP),
     }
 }
 

@@ -199,8 +199,10 @@ fn judge_newest_segment(found: &FoundLog) -> (End, Option<&'static str>) {
 
     if written.offset == tail.end || (tail.is_sealed && written.offset < tail.end) {
         let end = End { written: Some(written.last), synced: written.last, ..intact };
-        let is_missing = found.damage.is_empty() && last.unwrap_or_default() < written.last;
-        return (end, is_missing.then_some("the entries of older segments are missing"));
+        if found.damage.is_empty() && last.unwrap_or_default() < written.last {
+            return (end, Some("the entries of older segments are missing"));
+        }
+        return (end, None);
     }
     if written.offset < tail.end {
         // The last record has reached the disk without its marker. No further one was begun before both had.

@@ -103,7 +103,10 @@ impl Scrubber {
             }
         }
 
+        if verified == 0 {
+            return Ok(None);
+        }
         let next = ScrubPosition { segment, offset: start + verified };
-        Ok((verified > 0).then_some(Scrubbed::Intact(verified, next)))
+        Ok(Some(Scrubbed::Intact(verified, next)))
     }
 }

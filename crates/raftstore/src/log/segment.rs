@@ -145,8 +145,11 @@ impl Segments {
         backlog.note_sync();
 
         // From now on, a start notices if this segment is missing.
-        self.witness
-            .save(|witness| (witness.segment, witness.end, witness.last_record) = (number, end, at))?;
+        self.witness.save(|witness| {
+            witness.segment = number;
+            witness.end = end;
+            witness.last_record = at;
+        })?;
         backlog.note_sync();
 
         self.size.fetch_add(size, Ordering::Relaxed);

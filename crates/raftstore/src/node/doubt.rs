@@ -12,7 +12,6 @@
 //! still waits for those that another running voter has.
 
 use super::identity::token_hash;
-use super::member_file::MemberFile;
 use super::survey::Survey;
 use super::{Inner, Node};
 use crate::executor;
@@ -38,9 +37,8 @@ pub(super) async fn resolve(inner: Arc<Inner>) {
 
     inner.consensus.set_doubt(None);
     loop {
-        let recording = Arc::clone(&inner);
-        match executor::blocking(move || recording.member_file.end_doubt(&*recording.data_dir.files())).await
-        {
+        let member_file = Arc::clone(&inner.member_file);
+        match executor::blocking(move || member_file.end_doubt()).await {
             Ok(Ok(())) | Err(_) => return,
             Ok(Err(error)) => {
                 tracing::warn!(%error, "can't record that this member has caught up; trying again")
@@ -150,33 +148,19 @@ impl Inner {
             // A voter that is only starting may still have the entries.
             let gives_up = is_accepted && (has_all || all_responded.elapsed() > 3 * self.timeouts.election);
 
-            let reason = match self.judge(&survey) {
-                _ if gives_up => {
-                    let last = survey.last_entry();
-                    self.lower_doubt(last);
-                    if last <= self.consensus.log_position().last {
-                        return std::future::pending().await;
-                    }
-                    format!(
-                        "its loss is accepted, but another voter has the entries up to {}. If that voter does not \
-                         become the leader, accept its loss too, or stop it",
-                        last.index
-                    )
+            let reason = if gives_up {
+                let last = survey.last_entry();
+                self.lower_doubt(last);
+                if last <= self.consensus.log_position().last {
+                    return std::future::pending().await;
                 }
-                Ok(last) => {
-                    if let Some(doubt) = self.consensus.doubt().filter(|doubt| doubt.through > last)
-                        && !self.consensus.has_leader_contact()
-                    {
-                        tracing::warn!(
-                            missing = doubt.describe(last),
-                            "no voter has these entries, so they count as never committed. That is wrong only if disks \
-                             have lost completed writes on a majority"
-                        );
-                    }
-                    self.lower_doubt(last);
-                    "it gets the committed entries from the other members".to_owned()
-                }
-                Err(reason) => reason,
+                format!(
+                    "its loss is accepted, but another voter has the entries up to {}. If that voter does not \
+                     become the leader, accept its loss too, or stop it",
+                    last.index
+                )
+            } else {
+                self.lower_doubt_if_safe(&survey)
             };
 
             // After a power loss the others need a moment to start, which is not worth a warning.
@@ -191,6 +175,26 @@ impl Inner {
             *self.doubt_reason.lock() = reason;
             sleep(self.timeouts.election / 2).await;
         }
+    }
+
+    /// Gives up the entries that the survey shows to be uncommitted. Returns what this member waits for.
+    fn lower_doubt_if_safe(&self, survey: &Survey) -> String {
+        let last = match self.judge(survey) {
+            Ok(last) => last,
+            Err(reason) => return reason,
+        };
+
+        if let Some(doubt) = self.consensus.doubt().filter(|doubt| doubt.through > last)
+            && !self.consensus.has_leader_contact()
+        {
+            tracing::warn!(
+                missing = doubt.describe(last),
+                "no voter has these entries, so they count as never committed. That is wrong only if disks have lost \
+                 completed writes on a majority"
+            );
+        }
+        self.lower_doubt(last);
+        "it gets the committed entries from the other members".to_owned()
     }
 
     /// Returns an entry after which nothing was committed. The error says why that is unknown, and names the choices.
@@ -226,8 +230,8 @@ impl Inner {
 
     async fn is_loss_accepted(&self) -> bool {
         let loss = self.member_file.contents().loss.unwrap_or_default();
-        let directory = self.data_dir.files();
-        match executor::blocking(move || MemberFile::is_accepted(&*directory, &loss)).await {
+        let member_file = Arc::clone(&self.member_file);
+        match executor::blocking(move || member_file.is_accepted(&loss)).await {
             Ok(Ok(is_accepted)) => is_accepted,
             Ok(Err(error)) => {
                 tracing::warn!(%error, "can't find out whether an operator has accepted the loss");

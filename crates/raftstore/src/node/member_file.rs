@@ -176,7 +176,7 @@ fn checksum(fields: &Value) -> u32 {
 /// The two files of a data directory.
 #[derive(Debug)]
 pub struct MemberFile {
-    directory: Arc<dyn Files>,
+    pub(super) directory: Arc<dyn Files>,
     /// Path of `member.json`, for messages.
     path: PathBuf,
     /// The durable content. It has no identity in a new directory.
@@ -197,9 +197,8 @@ impl MemberFile {
     pub fn read(directory: Arc<dyn Files>, data_dir: &std::path::Path) -> Result<MemberFile, DataDirError> {
         let path = data_dir.join(MEMBER_FILE);
         let read = |name| {
-            let text = read_small_file(&*directory, name);
-            let text = text.map_err(|source| DataDirError::Io { path: data_dir.join(name), source })?;
-            Ok(text.map_err(|error| describe(&error)).and_then(|text| MemberJson::decode(&text)))
+            read_one(&*directory, name)
+                .map_err(|source| DataDirError::Io { path: data_dir.join(name), source })
         };
 
         let (contents, damage) = match (read(MEMBER_FILE)?, read(MEMBER_COPY)?) {
@@ -299,14 +298,12 @@ impl MemberFile {
         let contents = self.contents();
 
         for name in [MEMBER_FILE, MEMBER_COPY] {
-            let text = read_small_file(&*self.directory, name).map_err(|source| self.io(source))?;
-            let reason =
-                match text.map_err(|error| describe(&error)).and_then(|text| MemberJson::decode(&text)) {
-                    // A change that has failed may have reached one of them.
-                    Ok((found, true)) if found.sequence >= contents.sequence => continue,
-                    Ok(_) => "it is outdated".to_owned(),
-                    Err(reason) => reason,
-                };
+            let reason = match read_one(&*self.directory, name).map_err(|source| self.io(source))? {
+                // A change that has failed may have reached one of them.
+                Ok((found, true)) if found.sequence >= contents.sequence => continue,
+                Ok(_) => "it is outdated".to_owned(),
+                Err(reason) => reason,
+            };
 
             self.write(contents)?;
             return Ok(Some(format!("{name}: {reason}")));
@@ -339,8 +336,13 @@ impl MemberFile {
     }
 }
 
-fn describe(error: &io::Error) -> String {
-    if error.kind() == io::ErrorKind::NotFound { "it is missing".to_owned() } else { error.to_string() }
+/// Reads one of the two files, as [`MemberJson::decode`] does. The inner error says what is damaged.
+fn read_one(directory: &dyn Files, name: &str) -> io::Result<Result<(MemberJson, bool), String>> {
+    Ok(match read_small_file(directory, name)? {
+        Ok(text) => MemberJson::decode(&text),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Err("it is missing".to_owned()),
+        Err(error) => Err(error.to_string()),
+    })
 }
 
 #[cfg(test)]

@@ -135,7 +135,13 @@ struct Inner {
 impl Inner {
     /// Makes the member stop, unless it does for another reason already.
     fn fail(&self, error: FatalError) {
-        self.fatal_error.send_if_modified(|first| first.is_none() && first.replace(error).is_none());
+        self.fatal_error.send_if_modified(|reported| {
+            if reported.is_some() {
+                return false;
+            }
+            *reported = Some(error);
+            true
+        });
     }
 
     fn follows_leader(&self) -> bool {

@@ -58,9 +58,11 @@ enum Opened {
 pub(super) async fn open(
     data_dir: &Arc<dyn DataDir>,
     member_file: &Arc<MemberFile>,
-    (identity, knows_term): (&Identity, bool),
+    identity: &Identity,
+    knows_term: bool,
     options: &Options,
-    (transport, peers): (&dyn Transport, &dyn Peers),
+    transport: &dyn Transport,
+    peers: &dyn Peers,
 ) -> Result<(Log, Arc<Store>), StartError> {
     let mut storage = Storage {
         logs: data_dir.log_files()?,
@@ -126,13 +128,14 @@ impl Storage {
         }
 
         let salvage = raft::salvage(&found, store.applied()).map_err(inconsistent)?;
-        if is_sole_member(&contents, &store, self.has_others_in_flags) {
+        let is_sole = is_sole_member(&contents, &store, self.has_others_in_flags);
+        if is_sole {
             self.check_nothing_is_lost(&found, &salvage)?;
         } else if found.may_have_lost_vote() && !self.knows_term {
             return Ok(Opened::NeedsTerm);
         }
 
-        let mut log = self.open_log(found, &salvage, &store, compression)?;
+        let mut log = self.open_log(found, &salvage, &store, is_sole, compression)?;
         if let Some(applied) = store.applied() {
             raft::drop_conflicting_entries(&mut log, applied).map_err(inconsistent)?;
         }
@@ -217,7 +220,7 @@ impl Storage {
         };
 
         let path = self.data_dir.path();
-        let is_accepted = MemberFile::is_accepted(&*self.data_dir.files(), &loss);
+        let is_accepted = self.member_file.is_accepted(&loss);
         if is_accepted.map_err(|source| DataDirError::Io { path: path.clone(), source })? {
             tracing::warn!(loss, "an operator has accepted the loss; starting without these entries");
             return Ok(());
@@ -238,6 +241,7 @@ impl Storage {
         mut found: FoundLog,
         salvage: &Salvage,
         store: &Store,
+        is_sole: bool,
         compression: Compression,
     ) -> Result<Log, StartError> {
         let contents = self.member_file.contents();
@@ -248,7 +252,6 @@ impl Storage {
         let term_min = doubt.map_or(salvage.last.term, |doubt| doubt.through.term);
         let vote = raft::latest_vote(&found, self.member, term_min).map_err(inconsistent)?;
 
-        let is_sole = is_sole_member(&contents, store, self.has_others_in_flags);
         let doubt = doubt.filter(|_| !is_sole);
         // A sole member that has lost everything initializes its cluster again, which a vote would prevent.
         let has_lost_all =
@@ -291,7 +294,7 @@ impl Storage {
             log.save_vote(vote, Box::new(drop));
         }
         if doubt.is_none()
-            && let Err(error) = self.member_file.end_doubt(&*self.data_dir.files())
+            && let Err(error) = self.member_file.end_doubt()
         {
             // A member with a full disk has to start.
             tracing::warn!(%error, "can't record that no entries are in doubt; the next start tries again");
@@ -369,8 +372,11 @@ async fn record_log(member_file: &MemberFile, log: &mut Log) -> Result<(), Start
 
     // Only after the first segment is durable. Otherwise a crash in between would look like a lost log.
     let has_witness = log.scrubber().has_witness();
-    if let Err(error) = member_file.change(|contents| (contents.log, contents.witness) = (true, has_witness))
-    {
+    let recorded = member_file.change(|contents| {
+        contents.log = true;
+        contents.witness = has_witness;
+    });
+    if let Err(error) = recorded {
         // A member with a full disk has to start. The next start tries again.
         tracing::warn!(%error, "can't record that this member has a log; a lost log may go unnoticed");
     }

@@ -66,16 +66,20 @@ impl MemberFile {
     }
 
     /// Whether an operator has accepted the loss that is described as `loss`. Blocks.
-    pub(super) fn is_accepted(directory: &dyn Files, loss: &str) -> io::Result<bool> {
-        Ok(read_small_file(directory, ACCEPTED_LOSS_FILE)?.is_ok_and(|accepted| accepted == loss.as_bytes()))
+    pub(super) fn is_accepted(&self, loss: &str) -> io::Result<bool> {
+        let accepted = read_small_file(&*self.directory, ACCEPTED_LOSS_FILE)?;
+        Ok(accepted.is_ok_and(|accepted| accepted == loss.as_bytes()))
     }
 
     /// Records that the member has no doubt and reports no loss. Blocks.
-    pub(super) fn end_doubt(&self, directory: &dyn Files) -> Result<(), DataDirError> {
-        self.change(|contents| (contents.doubt, contents.loss) = (None, None))?;
+    pub(super) fn end_doubt(&self) -> Result<(), DataDirError> {
+        self.change(|contents| {
+            contents.doubt = None;
+            contents.loss = None;
+        })?;
 
         // Only now: a crash in between must not ask the operator again.
-        let removed = remove_if_exists(directory, ACCEPTED_LOSS_FILE);
+        let removed = remove_if_exists(&*self.directory, ACCEPTED_LOSS_FILE);
         removed.map_err(|source| DataDirError::Io { path: ACCEPTED_LOSS_FILE.into(), source })
     }
 }

@@ -84,7 +84,9 @@ impl Pass {
             }
         }
 
-        self.inner.counters.scrubs.fetch_add(is_complete.into(), Ordering::Relaxed);
+        if is_complete {
+            self.inner.counters.scrubs.fetch_add(1, Ordering::Relaxed);
+        }
         None
     }
 

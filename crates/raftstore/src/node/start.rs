@@ -298,7 +298,7 @@ impl Node {
 
         let peers = transport.peers(identity.cluster, identity.member);
         let (log, store) =
-            recovery::open(&data_dir, &member_file, (&identity, knows_term), &options, (transport, &*peers))
+            recovery::open(&data_dir, &member_file, &identity, knows_term, &options, transport, &*peers)
                 .await?;
 
         // Long enough for a founder to hear from a cluster that it has been in before: a leader sends heartbeats, and

@@ -2,8 +2,8 @@
 //! learn of such a conflict without its one-time permission, `allow_next_revert`.
 //!
 //! The permission is given only if the entries never counted for a commit, or the member knows of its loss and does not
-//! vote freely. Any other member could help to elect a leader that lacks acknowledged writes. It is told of its loss, and
-//! restarts to recover from it.
+//! vote freely. Any other member could help to elect a leader that lacks acknowledged writes. The leader reports the loss to it, and
+//! it restarts to recover from it.
 
 use super::types::LogId;
 use parking_lot::Mutex;

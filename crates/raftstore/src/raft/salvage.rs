@@ -161,8 +161,12 @@ fn doubt(found: &FoundLog, last: EntryId) -> io::Result<Option<Doubt>> {
 
     let end = found.end();
     let through = EntryId { term, index: end.written.unwrap_or(u64::MAX) };
+    if through <= last {
+        return Ok(None);
+    }
+
     let is_damage = end.condition == EndCondition::Damaged || end.synced > last.index;
-    Ok((through > last).then_some(Doubt { through, is_damage }))
+    Ok(Some(Doubt { through, is_damage }))
 }
 
 /// Term and index of the entry at `index`; `None` if the run does not have it.

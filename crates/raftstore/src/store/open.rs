@@ -86,9 +86,10 @@ fn from_disk(
     let mut is_first = true;
     loop {
         let opened = options.volume.open();
-        if std::mem::take(&mut is_first) && matches!(opened, Ok(None)) {
+        if is_first && matches!(opened, Ok(None)) {
             counters.disks_missing.fetch_add(1, Ordering::Relaxed);
         }
+        is_first = false;
 
         let loaded = match opened {
             Ok(None) => return Ok(None),
@@ -108,7 +109,9 @@ fn from_disk(
                     "can't open the state database; it is kept, and a new one is built from a snapshot and the log"
                 );
                 damaged.push(format!("the state database: {error}"));
-                counters.disks_missing.fetch_add(error.is_read().into(), Ordering::Relaxed);
+                if error.is_read() {
+                    counters.disks_missing.fetch_add(1, Ordering::Relaxed);
+                }
                 return Ok(None);
             }
             Err(unusable) => {

@@ -262,7 +262,8 @@ impl FoundState {
 
     /// What a start would do with this state and this log.
     fn expected_start_with(&self, log: &mut FoundLog, member: &MemberJson) -> io::Result<ExpectedStart> {
-        let ExpectedStart::Starts(state) = self.expected_start() else { return Ok(self.expected_start()) };
+        let with_state = self.expected_start();
+        let ExpectedStart::Starts(state) = with_state else { return Ok(with_state) };
         let applied = self.state.flatten().max(self.snapshots.first().map(|(_, last)| *last));
         if applied.is_some() {
             log.expect_segments();
