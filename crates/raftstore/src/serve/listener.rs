@@ -2,7 +2,6 @@
 
 use super::request_filter::HostWhitelist;
 use pintle_flowcontrol::memory::MemoryBudget;
-use socket2::SockRef;
 use std::io;
 use std::net::SocketAddr;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
@@ -139,11 +138,10 @@ impl Socket {
     pub(super) fn listen(self) -> io::Result<Listening> {
         Ok(match self {
             Socket::Tcp(socket) => {
-                let listener = socket.listen(BACKLOG)?;
-                // Accepted connections inherit it, so that their TIME_WAIT does not block the port for the next
-                // process.
-                SockRef::from(&listener).set_reuse_address(true)?;
-                Listening::Tcp(listener)
+                // Connections inherit this option, so that their TIME_WAIT does not block the port for the next
+                // process. It must be set first, because a waiting peer may connect as soon as the socket listens.
+                socket.set_reuseaddr(true)?;
+                Listening::Tcp(socket.listen(BACKLOG)?)
             }
             Socket::Unix(file, socket) => Listening::Unix(file, socket),
         })
