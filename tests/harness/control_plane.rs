@@ -240,6 +240,17 @@ impl ControlPlane {
         self.connect(address, "pki/ca.crt", client).await
     }
 
+    /// Flags with which `pintle ctl` reaches the storage.
+    pub fn storage_client_flags(&self) -> [String; 4] {
+        let file = |flag: &str, name: &str| format!("--{flag}={}", self.path(name).display());
+        [
+            format!("--endpoints=https://{}", self.storage_client),
+            file("cacert", "pki/etcd/ca.crt"),
+            file("cert", "pki/etcd/healthcheck-client.crt"),
+            file("key", "pki/etcd/healthcheck-client.key"),
+        ]
+    }
+
     /// Like `connect_to_apiserver`, to the client port of the storage.
     ///
     /// # Errors

@@ -1,6 +1,7 @@
 //! Errors of the archive. None contains a key, a credential or a stored value.
 
 use crate::manifest::Moment;
+use crate::refusal::Refusal;
 use std::io;
 use std::path::PathBuf;
 
@@ -29,8 +30,14 @@ pub enum Error {
          instance, set AWS_METADATA_ENDPOINT"
     )]
     NoCredentials,
+    /// The URL of the S3 server lacks its scheme.
+    #[error("{0} must be a URL that begins with https:// or http://")]
+    InvalidEndpoint(String),
+    /// A variable of S3 has a value that no request can carry.
+    #[error("{0} has a space, or a character that is not printable ASCII\nhelp: set the variable again")]
+    InvalidVariable(String),
     /// The directory of the archive can't be used.
-    #[error("{}: {source}", path.display())]
+    #[error("the directory of the archive, {}, can't be used: {source}", path.display())]
     Directory {
         /// Its path.
         path: PathBuf,
@@ -50,9 +57,12 @@ pub enum Error {
     Tls(String),
     /// A request to the bucket failed.
     #[error(transparent)]
-    Bucket(#[from] object_store::Error),
+    Bucket(object_store::Error),
+    /// A request fails because of a setting.
+    #[error(transparent)]
+    Refused(Refusal),
     /// A request to storage failed.
-    #[error("storage request failed: {0}")]
+    #[error("a request to the storage of --endpoints failed: {0}")]
     Storage(#[from] pintle_storage::Error),
     /// Compression, a thread or the caller's visitor failed.
     #[error(transparent)]
@@ -82,6 +92,9 @@ pub enum Error {
         /// The last earlier moment whose files are intact.
         last: Option<Moment>,
     },
+    /// The archive had segments, but none can be read.
+    #[error("{0}, and no other segment is intact\nhelp: put the files back, or give the archive a new URL")]
+    NoIntactSegment(Damage),
     /// The archive has no segment.
     #[error("the archive is empty\nhelp: check its URL, and the log of `pintle ctl archive run`")]
     Empty,
@@ -91,6 +104,15 @@ pub enum Error {
     /// Several timelines have the revision. They are one per line.
     #[error("several timelines have this revision:\n{0}\nhelp: choose one with --timeline")]
     Ambiguous(String),
+    /// The clock of the archiver has shown the time more than once, or has skipped it. These moments are near it.
+    #[error("the time is ambiguous, because the clock of the archiver has jumped\n{}", candidates(.0))]
+    AmbiguousTime(Vec<Moment>),
+    /// The archiver of another storage cluster is still writing.
+    #[error(
+        "the archiver of another storage cluster is writing to this archive\nhelp: give each cluster its own URL; \
+         if this cluster replaces the other one, stop that archiver first"
+    )]
+    InUse,
     /// Another archiver has continued the archive in a way that this one can't follow.
     #[error("another archiver was faster; if this repeats, check that both have the same storage cluster")]
     Conflict,
@@ -102,7 +124,14 @@ pub enum Error {
 impl Error {
     /// Whether another attempt fails, too, until the configuration or the program changes.
     pub(crate) fn is_permanent(&self) -> bool {
-        matches!(self, Error::NoConditionalPut | Error::WrongKey(_) | Error::UnknownFormat { .. })
+        matches!(
+            self,
+            Error::NoConditionalPut
+                | Error::WrongKey(_)
+                | Error::UnknownFormat { .. }
+                | Error::NoIntactSegment(_)
+                | Error::InUse
+        )
     }
 }
 
@@ -115,4 +144,10 @@ impl Damage {
 fn restorable(last: Option<&Moment>) -> String {
     let Some(last) = last else { return "no earlier moment can be restored".to_owned() };
     format!("help: the last moment before it that can be restored is {last}; use {}", last.flags())
+}
+
+fn candidates(moments: &[Moment]) -> String {
+    let lines =
+        moments.iter().map(|moment| format!("\n  {}   (labelled {})", moment.flags(), moment.position.time));
+    format!("help: name a revision instead, such as one of these:{}", lines.collect::<String>())
 }

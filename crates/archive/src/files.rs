@@ -1,26 +1,31 @@
 //! The files of an archive. Each is created once, if it does not exist yet, and never changed.
 //!
 //! ```text
-//! segments/BLOCK/SEQUENCE          one chain for all timelines; the creator of the next number continues it
-//! indexes/BLOCK                    keys in the segments of a complete block; only a shortcut
-//! snapshots/SEQUENCE-UUID/PART     all keys at the end of that segment; valid once a manifest names it
-//! snapshots/SEQUENCE-UUID/index    keys in these parts
+//! segments/BLOCK/SEQUENCE            one chain for all timelines; the creator of the next number continues it
+//! summaries/LEVEL/NUMBER             keys in 16, 256, 4,096 or 65,536 segments; only a shortcut
+//! snapshots/SEQUENCE-UUID/PART       all keys at the end of that segment; valid once a manifest names it
+//! snapshots/SEQUENCE-UUID/summary-N  keys in 16 of these parts
+//! heartbeats/UUID                    shows that an archiver runs, while its storage is down
+//! indexes/BLOCK                      the shortcut of release 0.2.0; it is no longer read, and retention deletes it
 //! ```
 //! Blocks keep listings short: the newest segment is found without listing all others.
 
-use crate::bucket;
+use crate::bucket::{self, Bucket};
 use crate::error::{Damage, Error, Result};
-use crate::format::{Compressed, Head, Index, Record, Segment};
+use crate::format::{Compressed, Record, Segment};
 use crate::keys::{File, Keys};
+use crate::summary::{Node, Summary};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt, TryStreamExt};
+use object_store::GetOptions;
 use object_store::path::Path;
-use object_store::{GetOptions, ObjectStore, PutMode, PutPayload};
+use parking_lot::RwLock;
 use std::sync::Arc;
 use std::{fmt, io};
 
 pub(crate) const SEGMENTS: &str = "segments";
 pub(crate) const INDEXES: &str = "indexes";
+pub(crate) const HEARTBEATS: &str = "heartbeats";
 pub(crate) const SNAPSHOTS: &str = "snapshots";
 /// Number of segments in a block. It is part of the format.
 pub(crate) const BLOCK: u64 = 128;
@@ -32,18 +37,9 @@ const READ_AHEAD: usize = 16;
 /// An archive and its keys. Cheap to clone.
 #[derive(Clone)]
 pub struct Archive {
-    store: Arc<dyn ObjectStore>,
-    keys: Arc<Keys>,
+    bucket: Arc<Bucket>,
+    keys: Arc<RwLock<Arc<Keys>>>,
     pub(crate) read_ahead: usize,
-}
-
-/// The newest segment that can be read.
-pub(crate) struct Tip {
-    pub(crate) head: Head,
-    /// Number of the next segment.
-    pub(crate) next: u64,
-    /// Set if the segment after `head` exists, but is damaged.
-    pub(crate) damage: Option<Damage>,
 }
 
 pub(crate) fn block_directory(block: u64) -> String {
@@ -62,8 +58,21 @@ pub(crate) fn part_name(snapshot: &str, part: u64) -> String {
     format!("{SNAPSHOTS}/{snapshot}/{part:06}")
 }
 
-pub(crate) fn snapshot_index_name(snapshot: &str) -> String {
-    format!("{SNAPSHOTS}/{snapshot}/index")
+pub(crate) fn summary_directory(level: u32) -> String {
+    format!("summaries/{level}")
+}
+
+pub(crate) fn summary_name(node: Node) -> String {
+    format!("{}/{:012}", summary_directory(node.level), node.number)
+}
+
+pub(crate) fn snapshot_summary_name(snapshot: &str, group: u64) -> String {
+    format!("{SNAPSHOTS}/{snapshot}/summary-{group}")
+}
+
+/// The number of the segment with which the name of a snapshot begins.
+pub(crate) fn snapshot_sequence(snapshot: &str) -> Option<u64> {
+    snapshot.split_once('-')?.0.parse().ok()
 }
 
 impl Archive {
@@ -73,7 +82,7 @@ impl Archive {
     /// # Errors
     /// If the URL is invalid, the directory is missing, or S3 lacks credentials.
     pub fn open(url: &str, keys: Keys) -> Result<Archive> {
-        Ok(Archive::of_store(bucket::open(url, false)?, keys))
+        Ok(Archive::new(bucket::open(url, false)?, keys))
     }
 
     /// Like [`open`](Self::open), but creates a missing directory.
@@ -81,16 +90,35 @@ impl Archive {
     /// # Errors
     /// Those of [`open`](Self::open).
     pub fn open_or_create(url: &str, keys: Keys) -> Result<Archive> {
-        Ok(Archive::of_store(bucket::open(url, true)?, keys))
+        Ok(Archive::new(bucket::open(url, true)?, keys))
     }
 
-    pub(crate) fn of_store(store: Arc<dyn ObjectStore>, keys: Keys) -> Archive {
-        Archive { store, keys: Arc::new(keys), read_ahead: READ_AHEAD }
+    pub(crate) fn new(bucket: Bucket, keys: Keys) -> Archive {
+        Archive {
+            bucket: Arc::new(bucket),
+            keys: Arc::new(RwLock::new(Arc::new(keys))),
+            read_ahead: READ_AHEAD,
+        }
+    }
+
+    pub(crate) fn keys(&self) -> Arc<Keys> {
+        Arc::clone(&self.keys.read())
+    }
+
+    /// Reads the file of keys again. Returns whether its keys have changed. After an error, the former keys stay.
+    pub(crate) async fn reload_keys(&self) -> Result<bool> {
+        let former = self.keys();
+        let Some(path) = former.path.clone() else { return Ok(false) };
+        let keys = blocking(move || Keys::read(&path)).await?;
+
+        let has_changed = keys.ids() != former.ids();
+        *self.keys.write() = Arc::new(keys);
+        Ok(has_changed)
     }
 
     pub(crate) async fn check_conditional_put(&self) -> Result<()> {
-        self.put_if_absent(CONDITION_CHECK, b"1".to_vec()).await?;
-        if self.put_if_absent(CONDITION_CHECK, b"2".to_vec()).await? {
+        self.bucket.put_if_absent(CONDITION_CHECK, b"1".to_vec()).await?;
+        if self.bucket.put_if_absent(CONDITION_CHECK, b"2".to_vec()).await? {
             return Err(Error::NoConditionalPut);
         }
         Ok(())
@@ -102,19 +130,21 @@ impl Archive {
         name: String,
         encode: impl FnOnce() -> io::Result<Vec<u8>> + Send + 'static,
     ) -> Result<Created> {
-        let keys = Arc::clone(&self.keys);
+        let keys = self.keys();
+        let key_id = keys.ids().swap_remove(0);
         let own_name = name.clone();
         let (id, file) = blocking(move || Ok(keys.encrypt(&own_name, encode()?))).await?;
 
         let size = file.len() as u64;
-        let is_new = self.put_if_absent(&name, file).await?;
-        Ok(Created { id, size, is_new })
+        let is_new = self.bucket.put_if_absent(&name, file).await?;
+        Ok(Created { id, key_id, size, is_new })
     }
 
-    async fn put_if_absent(&self, name: &str, file: Vec<u8>) -> Result<bool> {
-        match self.store.put_opts(&Path::from(name), PutPayload::from(file), PutMode::Create.into()).await {
+    /// It sends a GET, because the response to a HEAD has no body that explains an error.
+    pub(crate) async fn exists(&self, name: &str) -> Result<bool> {
+        match self.bucket.store.get_opts(&Path::from(name), GetOptions::default()).await {
             Ok(_) => Ok(true),
-            Err(object_store::Error::AlreadyExists { .. }) => Ok(false),
+            Err(object_store::Error::NotFound { .. }) => Ok(false),
             Err(error) => Err(error.into()),
         }
     }
@@ -126,13 +156,13 @@ impl Archive {
         decode: fn(&str, File) -> Option<T>,
     ) -> Result<Option<T>> {
         let path = Path::from(name.as_str());
-        let bytes = match self.store.get_opts(&path, GetOptions::default()).await {
+        let bytes = match self.bucket.store.get_opts(&path, GetOptions::default()).await {
             Ok(response) => response.bytes().await?,
             Err(object_store::Error::NotFound { .. }) => return Ok(None),
             Err(error) => return Err(error.into()),
         };
 
-        let keys = Arc::clone(&self.keys);
+        let keys = self.keys();
         blocking(move || {
             let decoded = decode(&name, keys.decrypt(&name, &bytes)?);
             Ok(Some(decoded.ok_or_else(|| Damage::new(&name, "is malformed"))?))
@@ -184,37 +214,18 @@ impl Archive {
         self.read_all(parts.map(move |part| part_name(&snapshot, part)), decode_part)
     }
 
-    /// Reads indexes. One that is missing or damaged is empty, so that its files are read instead.
-    pub(crate) fn indexes(&self, names: Vec<String>) -> BoxStream<'static, Result<Index>> {
-        let or_empty = |index: Result<Index>| match index {
-            Err(Error::Damaged(_)) => Ok(Index::default()),
+    /// `None` if the summary is missing or can't be read, so that its children are read instead.
+    pub(crate) async fn summary(&self, name: String) -> Result<Option<Summary>> {
+        match self.read(name, |_, file| Summary::decode(&file.content)).await {
+            Err(Error::Damaged(_) | Error::WrongKey(_)) => Ok(None),
             other => other,
-        };
-        self.read_all(names.into_iter(), decode_index).map(or_empty).boxed()
-    }
-
-    /// `None` if the archive is empty.
-    pub(crate) async fn tip(&self) -> Result<Option<Tip>> {
-        let mut next: u64 = 0;
-        let mut damage = None;
-
-        for block in self.numbers(SEGMENTS).await?.into_iter().rev() {
-            for sequence in self.numbers(&block_directory(block)).await?.into_iter().rev() {
-                next = next.max(sequence.saturating_add(1));
-                match self.segment(sequence).await {
-                    Ok(segment) => return Ok(Some(Tip { head: segment.head, next, damage })),
-                    Err(Error::Damaged(found)) => damage = Some(found),
-                    Err(error) => return Err(error),
-                }
-            }
         }
-        damage.map_or(Ok(None), |damage| Err(damage.into()))
     }
 
     /// Names of the files and directories in a directory.
     pub(crate) async fn names(&self, directory: &str) -> Result<Vec<String>> {
         let directory = Path::from(directory);
-        let listed = self.store.list_with_delimiter(Some(&directory)).await?;
+        let listed = self.bucket.store.list_with_delimiter(Some(&directory)).await?;
 
         let files = listed.objects.iter().map(|object| &object.location);
         Ok(files.chain(&listed.common_prefixes).filter_map(Path::filename).map(str::to_owned).collect())
@@ -231,7 +242,7 @@ impl Archive {
     /// Another archiver may delete the same files.
     pub(crate) async fn delete(&self, names: Vec<String>) -> Result<()> {
         let paths: Vec<object_store::Result<Path>> = names.into_iter().map(Path::from).map(Ok).collect();
-        let mut deletions = self.store.delete_stream(stream::iter(paths).boxed());
+        let mut deletions = self.bucket.store.delete_stream(stream::iter(paths).boxed());
         loop {
             match deletions.try_next().await {
                 Ok(None) => return Ok(()),
@@ -251,13 +262,14 @@ impl Archive {
 
 impl fmt::Debug for Archive {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Archive({})", self.store)
+        write!(f, "Archive({})", self.bucket.store)
     }
 }
 
 /// Outcome of a conditional creation.
 pub(crate) struct Created {
     pub(crate) id: String,
+    pub(crate) key_id: String,
     pub(crate) size: u64,
     /// False if the name was taken, possibly by an earlier attempt of the same request.
     pub(crate) is_new: bool,
@@ -265,10 +277,6 @@ pub(crate) struct Created {
 
 fn decode_part(name: &str, file: File) -> Option<Compressed> {
     Some(Compressed { file: name.to_owned(), bytes: file.content })
-}
-
-fn decode_index(_: &str, file: File) -> Option<Index> {
-    Index::decode(file.content)
 }
 
 /// Decompresses records on another thread.

@@ -3,10 +3,9 @@
 //! ```text
 //! segment   [zstd of the manifest in JSON] | [key hashes] | zstd of records
 //! part      zstd of records                                 of a snapshot
-//! index     number u64 | [key hashes] | ...                 of segments or parts
 //! record    revision | create revision | version | lease | TTL | time | earliest (8 bytes each) | [key] | [value]
 //! ```
-//! Key hashes are CRC-32C. With them, the history of a key needs only the files that have it.
+//! Key hashes are CRC-32C. With them, a search for a key decompresses only the segments that have it.
 
 use crate::error::Damage;
 use crate::keys::File;
@@ -15,8 +14,9 @@ use crate::time::Timestamp;
 use bytes::{Buf, BufMut, Bytes};
 use pintle_encryption::KeyName;
 use pintle_storage::{Event, KeyValue, LeaseId};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io::{self, Read};
+use tokio::time::Instant;
 
 /// Size of records at which a segment or a part is complete. One response of storage may exceed it.
 pub(crate) const BATCH_BYTES: usize = 8 << 20;
@@ -141,46 +141,22 @@ pub(crate) fn add_key_names(records: &[Record], names: &mut BTreeSet<KeyName>) {
     }
 }
 
-/// Hashes of the keys in one file.
+pub(crate) fn key_hash(key: &[u8]) -> u32 {
+    crc32c::crc32c(key)
+}
+
+/// Hashes of the keys in one segment, in ascending order.
 pub(crate) struct KeyHashes(Vec<u8>);
 
 impl KeyHashes {
-    pub(crate) fn of(records: &[Record]) -> KeyHashes {
-        let hashes: BTreeSet<u32> = records.iter().map(|record| crc32c::crc32c(&record.key)).collect();
+    fn of(records: &[Record]) -> KeyHashes {
+        let hashes: BTreeSet<u32> = records.iter().map(|record| key_hash(&record.key)).collect();
         KeyHashes(hashes.into_iter().flat_map(u32::to_le_bytes).collect())
     }
 
     pub(crate) fn may_have(&self, key: &[u8]) -> bool {
-        self.0.as_chunks::<4>().0.contains(&crc32c::crc32c(key).to_le_bytes())
-    }
-}
-
-/// Hashes of the keys in segments or parts, by their numbers.
-#[derive(Default)]
-pub(crate) struct Index(pub(crate) BTreeMap<u64, KeyHashes>);
-
-impl Index {
-    /// Also true for a file that it does not list.
-    pub(crate) fn may_have(&self, number: u64, key: &[u8]) -> bool {
-        self.0.get(&number).is_none_or(|hashes| hashes.may_have(key))
-    }
-
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut content = Vec::new();
-        for (number, hashes) in &self.0 {
-            content.put_u64_le(*number);
-            put_section(&mut content, &hashes.0);
-        }
-        content
-    }
-
-    pub(crate) fn decode(mut content: Bytes) -> Option<Index> {
-        let mut index = Index::default();
-        while !content.is_empty() {
-            let number = content.try_get_u64_le().ok()?;
-            index.0.insert(number, KeyHashes(take_section(&mut content)?.to_vec()));
-        }
-        Some(index)
+        let hashes = self.0.as_chunks::<4>().0;
+        hashes.binary_search_by_key(&key_hash(key), |hash| u32::from_le_bytes(*hash)).is_ok()
     }
 }
 
@@ -191,6 +167,10 @@ pub(crate) struct Head {
     pub(crate) id: String,
     /// Size of its file in bytes.
     pub(crate) size: u64,
+    /// ID of the key that has encrypted its file.
+    pub(crate) key_id: String,
+    /// When this process wrote or read it.
+    pub(crate) seen: Instant,
 }
 
 impl Head {
@@ -201,8 +181,12 @@ impl Head {
 
     /// Manifest of the next segment, before its own changes.
     pub(crate) fn successor(&self) -> Manifest {
-        let segment_bytes = self.manifest.segment_bytes + self.size;
-        Manifest { previous: self.id.clone(), segment_bytes, ..self.manifest.clone() }
+        let mut manifest = self.manifest.clone();
+        manifest.previous.clone_from(&self.id);
+        manifest.segment_bytes += self.size;
+        manifest.uptime += self.seen.elapsed();
+        manifest.note_file_key(&self.key_id, self.last());
+        manifest
     }
 }
 
@@ -216,14 +200,14 @@ pub(crate) struct Segment {
 impl Segment {
     pub(crate) fn encode(manifest: &Manifest, records: &[Record]) -> io::Result<Vec<u8>> {
         let mut content = Vec::new();
-        put_section(&mut content, &zstd::bulk::compress(&serde_json::to_vec(manifest)?, LEVEL)?);
+        put_section(&mut content, &compress_bytes(&serde_json::to_vec(manifest)?)?);
         put_section(&mut content, &KeyHashes::of(records).0);
         content.extend_from_slice(&compress(records)?);
         Ok(content)
     }
 
     pub(crate) fn decode(name: &str, file: File) -> Option<Segment> {
-        let File { id, size, mut content } = file;
+        let File { id, key_id, size, mut content } = file;
         let manifest: Manifest = serde_json::from_slice(&decompress(&take_section(&mut content)?)?).ok()?;
         if !manifest.is_valid() {
             return None;
@@ -231,7 +215,8 @@ impl Segment {
 
         let hashes = KeyHashes(take_section(&mut content)?.to_vec());
         let records = Compressed { file: name.to_owned(), bytes: content };
-        Some(Segment { head: Head { manifest, id, size }, hashes, records })
+        let head = Head { manifest, id, size, key_id, seen: Instant::now() };
+        Some(Segment { head, hashes, records })
     }
 }
 
@@ -259,22 +244,26 @@ pub(crate) fn compress(records: &[Record]) -> io::Result<Vec<u8>> {
     for record in records {
         record.encode(&mut plain);
     }
-    zstd::bulk::compress(&plain, LEVEL)
+    compress_bytes(&plain)
 }
 
-fn decompress(compressed: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn compress_bytes(plain: &[u8]) -> io::Result<Vec<u8>> {
+    zstd::bulk::compress(plain, LEVEL)
+}
+
+pub(crate) fn decompress(compressed: &[u8]) -> Option<Vec<u8>> {
     let decoder = zstd::stream::read::Decoder::with_buffer(compressed).ok()?;
     let mut plain = Vec::new();
     Read::take(decoder, FILE_BYTES_MAX as u64).read_to_end(&mut plain).ok()?;
     if plain.len() < FILE_BYTES_MAX { Some(plain) } else { None }
 }
 
-fn put_section(into: &mut Vec<u8>, section: &[u8]) {
+pub(crate) fn put_section(into: &mut Vec<u8>, section: &[u8]) {
     into.put_u32_le(u32::try_from(section.len()).expect("responses of storage are far below 4 GiB"));
     into.extend_from_slice(section);
 }
 
-fn take_section(from: &mut Bytes) -> Option<Bytes> {
+pub(crate) fn take_section(from: &mut Bytes) -> Option<Bytes> {
     let length = usize::try_from(from.try_get_u32_le().ok()?).ok()?;
     if length <= from.len() { Some(from.split_to(length)) } else { None }
 }

@@ -12,7 +12,7 @@ use aws_lc_rs::hmac;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::{Buf, Bytes};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 const MAGIC: &[u8] = b"PINTLEAR";
 /// Version of all files. Raise it for each change that an earlier release must not ignore.
@@ -23,12 +23,18 @@ const SALT_BYTES: usize = 32;
 const PREAMBLE_BYTES: usize = MAGIC.len() + 4 + KEY_ID_BYTES + SALT_BYTES + 4;
 
 /// Keys of an archive. The first encrypts new files, and all decrypt.
-pub struct Keys(Vec<hmac::Key>);
+pub struct Keys {
+    keys: Vec<hmac::Key>,
+    /// The file that has them.
+    pub(crate) path: Option<PathBuf>,
+}
 
 /// Decrypted file.
 pub(crate) struct File {
     /// Its salt, which no other file has.
     pub(crate) id: String,
+    /// ID of the key that has decrypted it.
+    pub(crate) key_id: String,
     /// Size in the bucket, in bytes.
     pub(crate) size: u64,
     pub(crate) content: Bytes,
@@ -47,21 +53,28 @@ impl Keys {
     pub fn read(path: &Path) -> Result<Keys> {
         let unusable = |reason: String| Error::KeyFile { path: path.to_owned(), reason };
         let text = std::fs::read_to_string(path).map_err(|error| unusable(error.to_string()))?;
-        Keys::parse(&text).ok_or_else(|| unusable("expected keys of 32 bytes in base64".to_owned()))
+        let keys =
+            Keys::parse(&text).ok_or_else(|| unusable("expected keys of 32 bytes in base64".to_owned()))?;
+        Ok(Keys { path: Some(path.to_owned()), ..keys })
+    }
+
+    /// IDs of the keys, in their order. An ID reveals nothing of its key.
+    pub(crate) fn ids(&self) -> Vec<String> {
+        self.keys.iter().map(|key| STANDARD.encode(key_id(key))).collect()
     }
 
     pub(crate) fn parse(text: &str) -> Option<Keys> {
         let mut keys = Vec::new();
-        for line in text.split_whitespace() {
+        for line in text.trim_start_matches('\u{feff}').split_whitespace() {
             let secret = STANDARD.decode(line).ok().filter(|secret| secret.len() == KEY_BYTES)?;
             keys.push(hmac::Key::new(hmac::HMAC_SHA256, &secret));
         }
-        if keys.is_empty() { None } else { Some(Keys(keys)) }
+        if keys.is_empty() { None } else { Some(Keys { keys, path: None }) }
     }
 
     /// Returns the ID and the bytes of a new file.
     pub(crate) fn encrypt(&self, name: &str, mut content: Vec<u8>) -> (String, Vec<u8>) {
-        let key = &self.0[0];
+        let key = &self.keys[0];
         let salt = random::<SALT_BYTES>();
         let mut file = [MAGIC, &FORMAT.to_le_bytes()[..], &key_id(key)[..], &salt[..]].concat();
         let checksum = crc32c::crc32c(&file);
@@ -91,7 +104,7 @@ impl Keys {
         }
 
         let (id, salt) = fields.split_at(KEY_ID_BYTES);
-        let key = self.0.iter().find(|key| key_id(key) == id);
+        let key = self.keys.iter().find(|key| key_id(key) == id);
         let key = key.ok_or_else(|| Error::WrongKey(name.to_owned()))?;
 
         let mut content = encrypted.to_vec();
@@ -100,7 +113,8 @@ impl Keys {
         let length = opened.map_err(|_| Damage::new(name, "is damaged"))?.len();
         content.truncate(length);
 
-        Ok(File { id: STANDARD.encode(salt), size: file.len() as u64, content: content.into() })
+        let key_id = STANDARD.encode(id);
+        Ok(File { id: STANDARD.encode(salt), key_id, size: file.len() as u64, content: content.into() })
     }
 }
 
@@ -134,7 +148,7 @@ mod tests {
         let old = Keys::generate();
         let new = Keys::generate();
         let (_, file) = Keys::parse(&old).unwrap().encrypt("a", b"secret".to_vec());
-        let both = Keys::parse(&format!("{new}{old}")).unwrap();
+        let both = Keys::parse(&format!("\u{feff}{new}{old}")).unwrap();
 
         assert_eq!(both.decrypt("a", &file).unwrap().content, "secret");
         assert!(matches!(both.decrypt("b", &file), Err(Error::Damaged(_))));

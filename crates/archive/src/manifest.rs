@@ -8,9 +8,12 @@ use pintle_encryption::KeyName;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
+use std::time::Duration;
 
 /// Most encryption keys that a manifest lists. Their names come from stored values.
 pub(crate) const KEY_NAMES_MAX: usize = 256;
+/// Most jumps of the clock that a span lists. Further ones extend the last.
+const CLOCK_JUMPS_MAX: usize = 64;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Manifest {
@@ -27,6 +30,24 @@ pub(crate) struct Manifest {
     pub(crate) spans: Vec<Span>,
     pub(crate) witness: Option<Witness>,
     pub(crate) keys: Vec<KeyUse>,
+    /// The keys that have encrypted the earlier files.
+    #[serde(default)]
+    pub(crate) file_keys: Vec<FileKeyUse>,
+    /// How long archivers have run for this archive, by their monotonic clocks. Unlike the wall clock it never
+    /// jumps, so it proves that a file is old. Release 0.2.0 does not keep it, and so resets it to zero.
+    #[serde(default)]
+    pub(crate) uptime: Duration,
+    /// Time between two segments of the archiver that wrote this one; `None` for release 0.2.0.
+    #[serde(default)]
+    pub(crate) interval: Option<Duration>,
+}
+
+/// A key of the archive that files need.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct FileKeyUse {
+    pub(crate) id: String,
+    /// The newest segment that it has encrypted.
+    pub(crate) last: Position,
 }
 
 /// Revisions without a gap. Between two spans of one timeline, revisions are missing.
@@ -40,10 +61,32 @@ pub struct Span {
     pub complete_until: Timestamp,
     /// ID of the storage cluster.
     pub cluster: u64,
+    /// Where the clock that labels its revisions has jumped, oldest first.
+    #[serde(default)]
+    pub clock_jumps: Vec<ClockJump>,
     /// Sequence number of the segment that began it.
     pub(crate) began: u64,
     /// Oldest first, and at least one.
     pub(crate) snapshots: Vec<Snapshot>,
+}
+
+/// A jump of the archiver's clock between two segments. The archive can't know which of the two times was right.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct ClockJump {
+    /// End of the last segment before the jump.
+    pub last: Position,
+    /// [`Span::complete_until`] of that segment.
+    pub(crate) complete_until: Timestamp,
+    /// The same revision, with the time after the jump.
+    pub resumed: Position,
+}
+
+/// The segments of a span between two jumps of the clock. Their times rise with their revisions.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Era {
+    pub(crate) first: Position,
+    pub(crate) last: Position,
+    pub(crate) complete_until: Timestamp,
 }
 
 /// A revision in a span.
@@ -79,6 +122,12 @@ pub(crate) struct Snapshot {
     pub(crate) bytes: u64,
     /// [`Manifest::segment_bytes`] when it was taken.
     pub(crate) segment_bytes: u64,
+    /// [`Manifest::uptime`] when it was taken.
+    #[serde(default)]
+    pub(crate) uptime: Duration,
+    /// Whether [`Manifest::file_keys`] has all keys from this snapshot on.
+    #[serde(default)]
+    pub(crate) has_recorded_keys: bool,
 }
 
 /// The last archived put. Restored storage may keep its cluster ID and grow past the archive, but lacks this value.
@@ -109,7 +158,43 @@ impl Span {
 
     /// The latest time whose state it has.
     pub fn end(&self) -> Timestamp {
-        self.complete_until.max(self.last.time)
+        self.whole().end()
+    }
+
+    /// All its segments, for a search by revision.
+    pub(crate) fn whole(&self) -> Era {
+        Era { first: self.first(), last: self.last, complete_until: self.complete_until }
+    }
+
+    pub(crate) fn eras(&self) -> Vec<Era> {
+        let mut eras = Vec::new();
+        let mut first = self.first();
+        for jump in &self.clock_jumps {
+            // Retention may have dropped the segments before the jump.
+            if first.sequence <= jump.last.sequence {
+                eras.push(Era { first, last: jump.last, complete_until: jump.complete_until });
+            }
+            first = jump.resumed;
+        }
+
+        eras.push(Era { first, ..self.whole() });
+        eras
+    }
+
+    /// Records that the clock has jumped to `time` after the last segment.
+    pub(crate) fn note_clock_jump(&mut self, time: Timestamp) {
+        let resumed = Position { time, ..self.last };
+        match self.clock_jumps.get_mut(CLOCK_JUMPS_MAX - 1) {
+            Some(last) => last.resumed = resumed,
+            None => self.clock_jumps.push(ClockJump {
+                last: self.last,
+                complete_until: self.complete_until,
+                resumed,
+            }),
+        }
+
+        self.last = resumed;
+        self.complete_until = Timestamp::default();
     }
 
     /// Number of its snapshots.
@@ -123,6 +208,34 @@ impl Span {
 
     pub(crate) fn moment(&self, position: Position) -> Moment {
         Moment { timeline: self.timeline, position, uncertain_since: None }
+    }
+}
+
+impl Era {
+    pub(crate) fn end(self) -> Timestamp {
+        self.complete_until.max(self.last.time)
+    }
+}
+
+impl ClockJump {
+    fn before(&self) -> Timestamp {
+        self.complete_until.max(self.last.time)
+    }
+
+    pub(crate) fn goes_back(&self) -> bool {
+        self.resumed.time < self.before()
+    }
+
+    /// Whether the clock has jumped forward over this time.
+    pub(crate) fn skips(&self, time: Timestamp) -> bool {
+        self.before() < time && time < self.resumed.time
+    }
+}
+
+impl fmt::Display for ClockJump {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the clock of the archiver jumped from {} to {} ", self.before(), self.resumed.time)?;
+        write!(f, "after revision {}", self.last.revision)
     }
 }
 
@@ -168,6 +281,11 @@ impl Manifest {
         self.spans[0].first().sequence
     }
 
+    /// Whether a segment belongs to a span.
+    pub(crate) fn needs(&self, sequence: u64) -> bool {
+        self.spans.iter().any(|span| (span.first().sequence..=span.last.sequence).contains(&sequence))
+    }
+
     /// All snapshots, oldest first.
     pub(crate) fn snapshots(&self) -> Vec<&Snapshot> {
         self.spans.iter().flat_map(|span| &span.snapshots).collect()
@@ -193,12 +311,20 @@ impl Manifest {
         }
     }
 
+    /// Records that a key of the archive has encrypted the segment that ends at `last`.
+    pub(crate) fn note_file_key(&mut self, id: &str, last: Position) {
+        self.file_keys.retain(|used| used.id != id);
+        self.file_keys.push(FileKeyUse { id: id.to_owned(), last });
+    }
+
     /// Forgets all before the snapshot at this segment.
     pub(crate) fn drop_before(&mut self, sequence: u64) {
         for span in &mut self.spans {
             span.snapshots.retain(|snapshot| snapshot.at.sequence >= sequence);
+            span.clock_jumps.retain(|jump| jump.resumed.sequence >= sequence);
         }
         self.spans.retain(|span| !span.snapshots.is_empty());
         self.keys.retain(|used| used.last.sequence >= sequence);
+        self.file_keys.retain(|used| used.last.sequence >= sequence);
     }
 }

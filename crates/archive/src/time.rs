@@ -24,14 +24,52 @@ pub enum TimeError {
 /// Forms of a date and time, after a `T` between them has become a space.
 const DATE_TIMES: [&str; 2] = ["%Y-%m-%d %H:%M:%S%.f", "%Y-%m-%d %H:%M"];
 const TIMES: [&str; 2] = ["%H:%M:%S%.f", "%H:%M"];
+/// Forms that `date` prints in common locales, after the name of the zone has become an offset.
+const DATE_OUTPUTS: [&str; 5] = [
+    "%a %b %e %H:%M:%S %#z %Y",
+    "%a %b %e %I:%M:%S %p %#z %Y",
+    "%a %e %b %H:%M:%S %#z %Y",
+    "%a %e %b %Y %I:%M:%S %p %#z",
+    "%a, %e %b %Y %H:%M:%S %#z",
+];
+/// Names of zones that stand for one offset only. Others, such as CST, IST and PST, are used in several countries.
+const ZONES: [(&str, &str); 14] = [
+    ("UTC", "+0000"),
+    ("GMT", "+0000"),
+    ("WET", "+0000"),
+    ("WEST", "+0100"),
+    ("CET", "+0100"),
+    ("CEST", "+0200"),
+    ("EET", "+0200"),
+    ("EEST", "+0300"),
+    ("JST", "+0900"),
+    ("EDT", "-0400"),
+    ("EST", "-0500"),
+    ("MDT", "-0600"),
+    ("MST", "-0700"),
+    ("PDT", "-0700"),
+];
+/// Units of an age in words, and their seconds.
+const UNITS: [(&[&str], u64); 5] = [
+    (&["s", "sec", "secs", "second", "seconds"], 1),
+    (&["m", "min", "mins", "minute", "minutes"], 60),
+    (&["h", "hour", "hours"], 3600),
+    (&["d", "day", "days"], 86_400),
+    (&["week", "weeks"], 604_800),
+];
 
 impl Timestamp {
     /// The current time.
     pub fn now() -> Timestamp {
-        Timestamp(millis(Sources.since_epoch()))
+        Timestamp::after_epoch(Sources.since_epoch())
     }
 
-    /// Parses RFC 3339, a local date and time, a local time of today, or a duration followed by `ago`.
+    pub(crate) fn after_epoch(duration: Duration) -> Timestamp {
+        Timestamp(millis(duration))
+    }
+
+    /// Parses RFC 3339, a local date and time, a local time of today, the output of `date` or of Go, Unix seconds,
+    /// or a duration followed by `ago`.
     ///
     /// # Errors
     /// [`TimeError`].
@@ -69,9 +107,20 @@ fn parse_in(text: &str, zone: &impl TimeZone, now: Timestamp) -> Result<Timestam
         return parse_age(age.trim()).map(|age| now.minus(age)).ok_or(TimeError::Syntax);
     }
 
-    let text = text.replace("UTC", "Z").replacen('T', " ", 1);
-    for form in DATE_TIMES {
-        if let Ok(time) = DateTime::parse_from_str(&text, &format!("{form} %#z")) {
+    if let Some(time) = parse_unix(text) {
+        return Ok(time);
+    }
+
+    // Otherwise `26-12-29` would be a day of the year 26.
+    let leading_digits = text.chars().take_while(char::is_ascii_digit).count();
+    if text[leading_digits..].starts_with('-') && leading_digits != 4 {
+        return Err(TimeError::Syntax);
+    }
+
+    let text = normalized(text);
+    let with_offset = DATE_TIMES.map(|form| format!("{form} %#z"));
+    for form in with_offset.iter().map(String::as_str).chain(DATE_OUTPUTS) {
+        if let Ok(time) = DateTime::parse_from_str(&text, form) {
             return Ok(Timestamp(time.timestamp_millis()));
         }
     }
@@ -87,11 +136,60 @@ fn parse_in(text: &str, zone: &impl TimeZone, now: Timestamp) -> Result<Timestam
     }
 }
 
-/// A duration in Go's syntax, or a number of days.
+/// The text in upper case, with a space in place of the `T` after a date, and with one offset for its zone.
+fn normalized(text: &str) -> String {
+    const DATE_LENGTH: usize = "2026-12-28".len();
+
+    let mut text = text.to_uppercase();
+    if text.starts_with(|first: char| first.is_ascii_digit())
+        && text.get(DATE_LENGTH..=DATE_LENGTH) == Some("T")
+    {
+        text.replace_range(DATE_LENGTH..=DATE_LENGTH, " ");
+    }
+    if let Some(time) = text.strip_suffix("UTC") {
+        text = format!("{time} UTC");
+    }
+
+    let mut words = Vec::new();
+    let full_offset;
+    for word in text.split_whitespace() {
+        // After the offset, Go prints the name of the zone and the monotonic clock.
+        if word.starts_with(['+', '-']) {
+            // `+03` becomes `+0300`, or the parser would take the minutes from the year that follows.
+            full_offset = format!("{word:0<5}");
+            words.push(full_offset.as_str());
+            let rest = text.rsplit(' ').next().filter(|last| last.len() == 4 && last.parse::<u16>().is_ok());
+            words.extend(rest);
+            break;
+        }
+        words.push(ZONES.iter().find(|(name, _)| *name == word).map_or(word, |(_, offset)| offset));
+    }
+    words.join(" ")
+}
+
+/// Unix time in seconds, with an optional `@` and fraction, or in milliseconds. A number before the year 2020 is more
+/// likely a revision: each restore adds a billion.
+fn parse_unix(text: &str) -> Option<Timestamp> {
+    let text = text.strip_prefix('@').unwrap_or(text);
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+    if !whole.chars().chain(fraction.chars()).all(|digit| digit.is_ascii_digit()) {
+        return None;
+    }
+
+    let millis = match whole.len() {
+        10 => format!("{whole}{fraction:0<3.3}").parse().ok(),
+        13 => whole.parse().ok(),
+        _ => None,
+    };
+    millis.filter(|millis| *millis >= 1_600_000_000_000).map(Timestamp)
+}
+
+/// A duration in Go's syntax, or a number with a unit: `2d`, `10 minutes`.
 fn parse_age(text: &str) -> Option<Duration> {
-    if let Some(days) = text.strip_suffix('d') {
-        let days: u32 = days.parse().ok()?;
-        return Some(Duration::from_secs(u64::from(days) * 86_400));
+    let (number, unit) = text.split_at(text.chars().take_while(char::is_ascii_digit).count());
+    if let Some((_, seconds)) = UNITS.iter().find(|(names, _)| names.contains(&unit.trim())) {
+        let number: u32 = number.parse().ok()?;
+        return Some(Duration::from_secs(u64::from(number) * seconds));
     }
 
     let nanos = pintle_meta::time::Duration::parse(text).ok()?.nanos();
@@ -119,11 +217,34 @@ mod tests {
             ("2026-12-28T04:00:07", 7000),
             ("04:01", 60_000),
             ("10m ago", 0),
+            ("10 minutes ago", 0),
+            ("2026-12-28t03:00:00z", 0),
+            ("2026-12-28 04:00:00.5 +0100 CET m=+0.01", 500),
+            ("2026-12-28 03:00:00 +0000 UTC", 0),
+            ("2026-12-28 04:00 CET", 0),
+            ("Mon Dec 28 03:00:00 UTC 2026", 0),
+            ("Mon Dec 28 06:00:00 +03 2026", 0),
+            ("Mon Dec 28 04:00:00 AM CET 2026", 0),
+            ("Mon, 28 Dec 2026 04:00:00 +0100", 0),
+            ("1798426800", 0),
+            ("@1798426800.25", 250),
+            ("1798426800007", 7),
             ("1d ago", 600_000 - 86_400_000),
         ] {
             assert_eq!(parse_in(text, &zone, now), Ok(Timestamp(THREE + after_three)), "{text}");
         }
-        for text in ["", "ago", "10m", "-10m ago", "2026-12-28", "2026-02-30 03:00", "2026-12-28 03:00 CET"] {
+        for text in [
+            "",
+            "ago",
+            "10m",
+            "-10m ago",
+            "2026-12-28",
+            "2026-02-30 03:00",
+            "2026-12-28 03:00 CST",
+            "26-12-28 03:00",
+            "8812",
+            "1000000123",
+        ] {
             assert_eq!(parse_in(text, &zone, now), Err(TimeError::Syntax), "{text}");
         }
     }

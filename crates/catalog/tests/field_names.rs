@@ -44,6 +44,9 @@ const OTHER_NAMES: &[&str] = &[
     "v",
     // The configuration of ImagePolicyWebhook.
     "defaultAllow",
+    // Kubeconfig files.
+    "client-certificate",
+    "client-certificate-data",
     // An HTTP header.
     "audit-id",
     // Paths of URLs.

@@ -12,6 +12,7 @@ use parking_lot::{Mutex, RwLock};
 use pintle_config::{Config, EncryptionConfig};
 use pintle_meta::GroupResource;
 use pintle_storage::{ClusterIndex, Storage};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::Notify;
@@ -40,6 +41,17 @@ impl Encryption {
     /// If the file is missing or invalid.
     pub async fn start(config: &Config) -> Result<Arc<Encryption>, ConfigError> {
         Encryption::load(&config.encryption, &config.storage_prefix, &config.membership.server_id()).await
+    }
+
+    /// Encryption for a command that only decrypts, with the configuration file of the API servers if they have one.
+    ///
+    /// # Errors
+    /// If the file is missing or invalid.
+    pub async fn for_reading(
+        file: Option<PathBuf>,
+        storage_prefix: &str,
+    ) -> Result<Arc<Encryption>, ConfigError> {
+        Encryption::load(&EncryptionConfig { file, automatic_reload: false }, storage_prefix, "").await
     }
 
     /// Encryption without a configuration file, for the keys below `storage_prefix`.

@@ -137,6 +137,7 @@ fn user(leaf: &Certificate, reads_uid: bool) -> Result<Option<Arc<User>>, Invali
         uid,
         groups: subject.organizations.clone(),
         extra: vec![("authentication.kubernetes.io/credential-id".to_owned(), vec![credential_id])],
+        impersonator: None,
     };
     Ok(Some(Arc::new(user.with_authenticated_group())))
 }

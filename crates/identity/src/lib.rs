@@ -11,6 +11,8 @@ pub use client_certificate::ClientCertificate;
 pub use last_token::{LastToken, TokenHash};
 pub use user_info::user_info;
 
+use std::sync::Arc;
+
 /// Group of all authenticated users.
 pub const AUTHENTICATED: &str = "system:authenticated";
 /// Group of anonymous users.
@@ -52,9 +54,44 @@ pub struct User {
     pub groups: Vec<String>,
     /// Further attributes that the authenticator knows.
     pub extra: Vec<(String, Vec<String>)>,
+    /// The authenticated user, if the request impersonates this one.
+    pub impersonator: Option<Arc<Impersonator>>,
+}
+
+/// A client that acts as another user.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Impersonator {
+    /// The client, as authorizers see it.
+    pub user: User,
+    /// Set for constrained impersonation.
+    pub constraint: Option<Constraint>,
+}
+
+/// The limit of a client that may act as a user for some actions only.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Constraint {
+    /// A prefix such as `impersonate-on:user-info:`. An action needs the client's right to its verb with this prefix.
+    pub verb_prefix: &'static str,
+    /// The user as the headers have named it.
+    pub requested: User,
 }
 
 impl User {
+    /// Whether the client may act as this user for some actions only.
+    pub fn is_constrained(&self) -> bool {
+        self.impersonator.as_ref().is_some_and(|client| client.constraint.is_some())
+    }
+
+    /// The same user with all of its own rights, for the checks that kube-apiserver makes in that way.
+    pub fn unconstrained(self: &Arc<Self>) -> Arc<User> {
+        let Some(client) = self.impersonator.as_ref().filter(|client| client.constraint.is_some()) else {
+            return Arc::clone(self);
+        };
+
+        let impersonator = Impersonator { user: client.user.clone(), constraint: None };
+        Arc::new(User { impersonator: Some(Arc::new(impersonator)), ..User::clone(self) })
+    }
+
     /// Whether the user is in `group`.
     pub fn is_in(&self, group: &str) -> bool {
         self.groups.iter().any(|have| have == group)

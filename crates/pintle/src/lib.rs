@@ -5,7 +5,7 @@
 //!     \-> apiserver <-- flags, options ----+--> server --> backend
 //!     \-> storage
 //!     \-> preflight
-//!     \-> ctl, encryption, history, top, trace, undelete    in `pintle-tools`
+//!     \-> ctl, encryption, history, revert, top, trace, undelete    in `pintle-tools`
 //! ```
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 
@@ -34,7 +34,7 @@ mod version;
 use cli::CliCommand;
 use pintle_command::failure::Failure;
 use pintle_command::terminal;
-use pintle_tools::{ctl, encryption, history, top, trace, undelete};
+use pintle_tools::{ctl, encryption, history, revert, top, trace, undelete};
 use std::process::ExitCode;
 
 pub use dev::in_process::{InProcess, serve_in_process};
@@ -72,6 +72,7 @@ fn run(command: CliCommand) -> Result<(), Failure> {
         CliCommand::Top(args) => top::run(&args),
         CliCommand::History(args) => history::run(&args),
         CliCommand::Undelete(args) => undelete::run(&args),
+        CliCommand::Revert(args) => revert::run(&args),
         CliCommand::Child(command) => {
             child::watch_parent();
             run(*command)

@@ -2,47 +2,132 @@
 
 use pintle_archive::Timestamp;
 use serde::{Deserialize, Serialize};
+use std::fmt;
 
-/// Changes of an object, or a page of those in a namespace.
+/// A moment in history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum When {
+    /// The state at this time.
+    Time(Timestamp),
+    /// The state that has this revision, and no later one.
+    Revision(u64),
+}
+
+/// As people type it.
+impl fmt::Display for When {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            When::Time(time) => time.fmt(f),
+            When::Revision(revision) => write!(f, "revision={revision}"),
+        }
+    }
+}
+
+/// Changes of an object, or a page of those in a namespace or in the cluster.
 #[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
 pub struct ChangesReport {
     /// Oldest first.
     pub changes: Vec<ObjectChange>,
     /// What the report may lack, as sentences.
     pub notes: Vec<String>,
+    /// Whether a note names a time or a resource that history lacks.
+    pub is_incomplete: bool,
     /// `continue` for the next page.
     pub next: Option<String>,
 }
 
 /// One write of an object.
-#[derive(Debug, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
 pub struct ObjectChange {
     /// Revision of the write.
     pub revision: u64,
     /// It was committed at or before this time.
     pub time: Timestamp,
-    /// Whether that was at most a few seconds before.
+    /// The state at this time does not have it yet, if `is_time_exact` is set.
+    pub just_before: Timestamp,
+    /// Whether it was committed at most a few seconds before `time`.
     pub is_time_exact: bool,
+    /// Empty for a cluster-scoped object.
+    pub namespace: String,
     /// Resource and name: `deployments.apps/web`.
     pub object: String,
+    /// Whether its resource is that of a CRD.
+    pub is_custom: bool,
     /// What it did.
     pub action: ChangeAction,
+    /// Who has sent the request; `None` if that is unknown.
+    pub author: Option<Author>,
+    /// Whether the control plane or a kubelet has made it.
+    pub is_by_controller: bool,
     /// Field managers that it has recorded. Clients choose these names.
     pub managers: Vec<String>,
     /// Lines of YAML that begin with `+`, `-` or a space.
     pub diff: Vec<String>,
     /// Why it has no diff.
     pub problem: Option<String>,
+    /// On request, the object before it, in JSON. Controllers' creations and updates have none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub before: Option<String>,
+    /// The same for the object after it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub after: Option<String>,
+}
+
+impl ObjectChange {
+    /// Namespace, resource and name of its object.
+    pub fn key(&self) -> (&str, &str) {
+        (&self.namespace, &self.object)
+    }
+
+    /// Whether it begins or completes a deletion.
+    pub fn is_removal(&self) -> bool {
+        matches!(self.action, ChangeAction::Terminating | ChangeAction::Deleted)
+    }
+
+    /// Whether neither a user nor a field manager of the control plane is known.
+    pub fn may_be_by_anybody(&self) -> bool {
+        self.author.is_none() && !self.is_by_controller
+    }
+}
+
+/// The user of a write.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Author {
+    /// The user as whom the request has acted.
+    pub user: String,
+    /// The authenticated user, if that one has impersonated `user`.
+    pub impersonator: Option<String>,
+    /// ID of the request in the audit log; empty for a write of the API server itself.
+    #[serde(rename = "auditID")]
+    pub audit_id: String,
+}
+
+impl Author {
+    /// Whether this is the user or the impersonator.
+    pub fn is(&self, name: &str) -> bool {
+        self.user == name || self.impersonator.as_deref() == Some(name)
+    }
+}
+
+impl fmt::Display for Author {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.impersonator {
+            Some(impersonator) => write!(f, "{impersonator} as {}", self.user),
+            None => f.write_str(&self.user),
+        }
+    }
 }
 
 /// Effect of a write.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ChangeAction {
     /// It created the object.
     Created,
     /// It updated the object.
+    #[default]
     Changed,
     /// It set the `deletionTimestamp`.
     Terminating,
@@ -54,18 +139,21 @@ pub enum ChangeAction {
 
 /// A page of the objects that are needed to undo a deletion.
 #[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
 pub struct DeletedReport {
     /// Revision at which they are read.
     pub revision: u64,
     /// It was committed at or before this time.
     pub time: Timestamp,
     /// The first page begins with the named object. Then follow those in a Namespace, or those of a CRD; for any
-    /// other object, those in its namespace that have an owner.
+    /// other object, those in its namespace that have an owner, and Endpoints.
     pub objects: Vec<DeletedObject>,
     /// Objects that can't be read, each with the reason.
     pub unreadable: Vec<String>,
     /// What the report may lack, as sentences.
     pub notes: Vec<String>,
+    /// Whether a note names a time or a resource that history lacks.
+    pub is_incomplete: bool,
     /// `continue` for the next page.
     pub next: Option<String>,
 }
@@ -78,6 +166,7 @@ pub struct DeletedObject {
     pub plural: String,
     /// Whether its resource is that of a CRD.
     pub is_custom: bool,
-    /// The object. A custom one has the version in which it was stored.
+    /// The object. A custom one has the version in which it was stored, unless the server has converted it because
+    /// that version is no longer served.
     pub json: String,
 }

@@ -39,6 +39,7 @@ impl ClientTrust {
         client_ca: Option<PathBuf>,
         proxy_ca: Option<PathBuf>,
         crl: Option<PathBuf>,
+        crl_copy: Option<PathBuf>,
     ) -> Result<ClientTrust, TlsError> {
         let bundles: Vec<PathBuf> = client_ca.iter().chain(&proxy_ca).cloned().collect();
         if let Some(path) = &crl
@@ -58,7 +59,7 @@ impl ClientTrust {
         let trust = ClientTrust {
             clients: client_ca.map(load_bundle).transpose()?,
             proxies: proxy_ca.map(load_bundle).transpose()?,
-            crl: crl.map(|path| CrlFile::load(path, bundles)).transpose()?,
+            crl: crl.map(|path| CrlFile::load(path, crl_copy, bundles)).transpose()?,
             last: Mutex::default(),
             connections: Mutex::default(),
         };

@@ -96,6 +96,17 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
         self.last()
     }
 
+    /// Parses the last valid texts again, because something else that the parser uses has changed.
+    pub(crate) async fn parse_again(&self) {
+        let _permit = self.reading.acquire().await.expect("the semaphore is never closed");
+        let contents = self.state.lock().contents.clone();
+        let value = (self.parse)(&contents).expect("these texts were parsed before");
+
+        let mut state = self.state.lock();
+        state.value = Arc::new(value);
+        state.generation += 1;
+    }
+
     /// Reads the files, and parses them if they have changed. No lock is held meanwhile.
     fn reload(&self) {
         let loaded = read(&self.sources).and_then(|contents| {

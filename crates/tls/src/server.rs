@@ -40,6 +40,8 @@ pub struct ServerFiles {
     pub proxy_ca: Option<PathBuf>,
     /// File with revocation lists of these CAs and their intermediates. Requires `client_ca` or `proxy_ca`.
     pub crl: Option<PathBuf>,
+    /// File in which the server keeps the newest lists of `crl`, so that an older one readmits nobody after a restart.
+    pub crl_copy: Option<PathBuf>,
     /// Whether clients must have a certificate. Requires `client_ca`.
     pub require_client: bool,
     /// Client certificates to accept. Requires `client_ca`.
@@ -82,6 +84,7 @@ impl ServerTls {
             client_ca,
             proxy_ca,
             crl,
+            crl_copy,
             require_client,
             allowed,
             client_auth,
@@ -107,7 +110,7 @@ impl ServerTls {
 
         let key_pair = load_pair(certificate, key)?;
         let named = named.into_iter().map(load_named).collect::<Result<Vec<_>, _>>()?;
-        let trust = ClientTrust::load(client_ca, proxy_ca, crl)?;
+        let trust = ClientTrust::load(client_ca, proxy_ca, crl, crl_copy)?;
 
         let files = LoadedFiles {
             key_pair: key_pair.last(),
@@ -170,6 +173,19 @@ impl ServerTls {
         self.0.trust.crl.is_some()
     }
 
+    /// The newest revocation list of each CA, for a server that keeps their copy elsewhere than in a file.
+    pub fn newest_revocation_lists(&self) -> Option<Vec<u8>> {
+        Some(self.0.trust.crl.as_ref()?.revoked.last().newest.clone())
+    }
+
+    /// Adds such a copy. Its lists are in force unless the file has newer ones.
+    pub async fn recall_revocation_lists(&self, copy: &[u8]) {
+        if let Some(crl) = &self.0.trust.crl {
+            crl.recall(copy).await;
+            self.reload().await;
+        }
+    }
+
     /// Registers a connection with the certificates of its handshake, so that their revocation closes it.
     pub fn track(&self, chain: &[CertificateDer<'_>]) -> TrackedClient {
         self.0.trust.track(chain, self.0.options.client_auth)
@@ -178,9 +194,19 @@ impl ServerTls {
     /// Reloads changed files, and never returns. New connections reload them too. This serves the open ones, whose
     /// client certificates may have been revoked, or be signed by a CA that was removed.
     pub async fn watch_files(self) {
+        let mut has_failed = false;
         loop {
             if let Some(crl) = &self.0.trust.crl {
                 crl.observe();
+
+                // A disk that hangs must not keep a new list from closing connections.
+                let written = tokio::time::timeout(RELOAD_INTERVAL, crl.write_copy()).await;
+                if let Ok(Err(error)) = &written
+                    && !has_failed
+                {
+                    tracing::warn!(%error, "writing the copy of the revocation lists failed; trying again");
+                }
+                has_failed = !matches!(written, Ok(Ok(())));
             }
             tokio::time::sleep(RELOAD_INTERVAL).await;
             self.reload().await;

@@ -4,9 +4,11 @@ use crate::api_client::{ApiClient, ApiError};
 use crate::manifests::Manifest;
 use http::Request;
 use http::header::ACCEPT;
+use pintle_catalog::catalog;
 use pintle_command::terminal::printable;
 use pintle_meta::value::parse;
 use pintle_meta::{GroupResource, Object, Value};
+use pintle_schema::resource::Scope;
 
 const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 
@@ -49,6 +51,24 @@ impl Discovery {
             }
         }
         Ok(discovery)
+    }
+
+    /// The built-in resources, for a command that has no server to ask.
+    pub(crate) fn built_in() -> Discovery {
+        let stored =
+            catalog().resources().iter().filter_map(|resource| Some((resource, resource.storage.as_ref()?)));
+        let resources = stored.map(|(resource, storage)| ApiResource {
+            group: resource.group.to_string(),
+            api_version: format!("{}/{}", resource.group, storage.kind.version)
+                .trim_start_matches('/')
+                .to_owned(),
+            kind: resource.names.kind.to_string(),
+            plural: resource.names.plural.to_string(),
+            singular: resource.names.singular.to_string(),
+            short_names: resource.names.short_names.iter().map(ToString::to_string).collect(),
+            is_namespaced: resource.scope == Scope::Namespaced,
+        });
+        Discovery { resources: resources.collect(), unavailable: Vec::new() }
     }
 
     fn add(&mut self, group: &Value) {

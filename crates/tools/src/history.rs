@@ -1,28 +1,39 @@
-//! `pintle history`: prints the changes of an object or in a namespace. The API server makes the diffs.
+//! `pintle history`: prints the changes of an object, in a namespace or in the cluster, or an object as it was.
 
 use crate::api_client::{ApiError, segment};
-use crate::history_client::{HistoryClient, NamespaceArgs, add_notes, collection_path, get, parse_time};
-use clap::Args;
+use crate::history_client::{
+    HistoryClient, Needs, Notes, Parameters, SourceArgs, at, collection_path, get, parse_when, since,
+};
+use clap::{Args, ValueEnum};
 use console::style;
 use http::StatusCode;
 use pintle_archive::Timestamp;
 use pintle_command::failure::{Failure, failed};
 use pintle_command::runtime;
-use pintle_command::terminal::{self, diff_line, printable};
-use pintle_reports::history::{ChangeAction, ChangesReport, ObjectChange};
+use pintle_command::terminal::{self, columns, diff_line, printable, printable_json};
+use pintle_meta::value::{parse, to_pretty_json};
+use pintle_reports::history::{ChangeAction, ChangesReport, DeletedReport, ObjectChange, When};
+use pintle_schema::yaml;
+use serde::Serialize;
+use std::collections::{BTreeMap, BTreeSet};
 use tokio::runtime::Builder;
 
 /// After the help text.
 pub const EXAMPLES: &str = "\
 Examples:
   pintle history -n shop
-  pintle history -n shop --since 2h
+  pintle history -A --since 2h --no-controllers
+  pintle history -A --since 03:00 --user system:serviceaccount:ci:deploy
   pintle history deploy/web -n shop
-  pintle history secret/db -n shop --show-secrets
+  pintle history deploy/web -n shop --at 03:00 -o yaml
+  pintle history -A --archive s3://backups/prod
 
 Without an object, it lists the changes in the namespace, except those of Leases
-and Events. `pintle undelete` brings deleted objects back.
+and Events. `pintle undelete` and `pintle revert` undo them.
 You need the verb get on the non-resource URL /debug/history.";
+
+/// Most namespaces that the summary names for one user.
+const NAMESPACES_SHOWN: usize = 8;
 
 /// Arguments of `pintle history`.
 #[derive(Debug, Args)]
@@ -30,10 +41,23 @@ pub struct HistoryArgs {
     /// Object, such as deploy/web; it may be deleted
     #[arg(value_name = "RESOURCE/NAME", num_args = 1..=2)]
     object: Vec<String>,
-    /// Start of the changes in a namespace: 2h, 03:00, '2026-12-28 03:00' or RFC 3339
-    #[arg(long, value_name = "TIME", default_value = "15m", value_parser = parse_time)]
+    /// List the changes of the whole cluster
+    #[arg(short = 'A', long, conflicts_with_all = ["object", "namespace"])]
+    all_namespaces: bool,
+    /// Start of the list: 2h, 03:00, '2026-12-28 03:00', RFC 3339, or revision=8812
+    #[arg(long, value_name = "TIME", default_value = "15m", value_parser = parse_when)]
     #[arg(conflicts_with = "object")]
-    since: Timestamp,
+    since: When,
+    /// Print the object as it was at this time or revision
+    #[arg(long, value_name = "TIME", value_parser = parse_when, requires = "object")]
+    #[arg(conflicts_with_all = ["user", "limit"])]
+    at: Option<When>,
+    /// Show only the changes of this user, or of a client that has impersonated others under this name
+    #[arg(long, value_name = "NAME")]
+    user: Option<String>,
+    /// Leave out the changes of the control plane and of kubelets
+    #[arg(long)]
+    no_controllers: bool,
     /// Number of an object's last versions to read, up to 1000 [default: 100]
     #[arg(long, value_name = "COUNT", requires = "object")]
     limit: Option<u32>,
@@ -43,54 +67,209 @@ pub struct HistoryArgs {
     /// Show the values, annotations and labels of Secrets
     #[arg(long)]
     show_secrets: bool,
+    /// Format of the output [default: text, and yaml for --at]
+    #[arg(short, long, value_name = "FORMAT")]
+    output: Option<Format>,
     #[command(flatten)]
-    cluster: NamespaceArgs,
+    source: SourceArgs,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Format {
+    Json,
+    Yaml,
 }
 
 /// Prints the changes, oldest first, and then what may be missing.
 ///
 /// # Errors
-/// If the server does not return them, or if there are none and the object or namespace does not exist.
+/// If history can't be read, or if it has no change and the object or namespace does not exist.
 pub fn run(args: &HistoryArgs) -> Result<(), Failure> {
     runtime::block_on(&mut Builder::new_current_thread(), run_command(args))
 }
 
 async fn run_command(args: &HistoryArgs) -> Result<(), Failure> {
-    let client = HistoryClient::connect(&args.cluster).await?;
-    let mut parameters = if args.object.is_empty() {
-        vec![("namespace", client.namespace.clone()), ("since", args.since.0.to_string())]
+    let mut notes = Notes::default();
+    let client = HistoryClient::connect(&args.source, Needs::OnlyHistory, &mut notes).await?;
+
+    let mut parameters = if args.all_namespaces {
+        vec![("allNamespaces", "true".to_owned()), since(args.since)]
+    } else if args.object.is_empty() {
+        vec![("namespace", client.namespace.clone()), since(args.since)]
     } else {
-        client.object(&args.object)?
+        client.object(&args.object)?.parameters()
     };
-    parameters.extend(args.limit.map(|limit| ("limit", limit.to_string())));
-    parameters.push(("status", args.status.to_string()));
     parameters.push(("secrets", args.show_secrets.to_string()));
 
-    let mut count = 0;
-    let mut notes = Vec::new();
+    match args.at {
+        Some(when) => print_object(&client, args, parameters, when).await,
+        None => print_changes(&client, args, parameters, notes).await,
+    }
+}
+
+async fn print_object(
+    client: &HistoryClient,
+    args: &HistoryArgs,
+    mut parameters: Parameters,
+    when: When,
+) -> Result<(), Failure> {
+    parameters.extend([("view", "object".to_owned()), at(when)]);
+    let report: DeletedReport = client.page(&parameters, None).await?;
+    let object =
+        report.objects.first().ok_or_else(|| failed("the response of /debug/history has no object"))?;
+
+    eprintln!("The object at revision {}, {}:", report.revision, report.time);
+    print_document(object.json.as_bytes(), args.output.unwrap_or(Format::Yaml))
+}
+
+fn print_document(json: &[u8], format: Format) -> Result<(), Failure> {
+    let document = parse(json).map_err(failed)?;
+    match format {
+        Format::Json => {
+            terminal::print(&(printable_json(&String::from_utf8_lossy(&to_pretty_json(&document))) + "\n"))
+        }
+        Format::Yaml => terminal::print(&String::from_utf8_lossy(&yaml::emit(&document))),
+    }
+}
+
+/// The output in JSON or YAML.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Listing {
+    changes: Vec<ObjectChange>,
+    notes: Vec<String>,
+    is_incomplete: bool,
+}
+
+async fn print_changes(
+    client: &HistoryClient,
+    args: &HistoryArgs,
+    mut parameters: Parameters,
+    mut notes: Notes,
+) -> Result<(), Failure> {
+    parameters.extend(args.limit.map(|limit| ("limit", limit.to_string())));
+    parameters.extend(args.user.clone().map(|user| ("user", user)));
+    parameters.push(("status", args.status.to_string()));
+
+    let mut totals = Totals::default();
+    let mut changes = Vec::new();
     let mut next = None;
     loop {
-        let page: ChangesReport = client.page(&parameters, next).await?;
-        let text: String = page.changes.iter().map(change_text).collect();
-        if !terminal::output(text.as_bytes())? {
-            return Ok(());
+        let mut page: ChangesReport = client.page(&parameters, next).await?;
+        // A server of release 0.2.0 ignores the parameter.
+        let is_by_user =
+            |change: &ObjectChange, user: &str| change.author.as_ref().is_some_and(|author| author.is(user));
+        page.changes.retain(|change| args.user.as_ref().is_none_or(|user| is_by_user(change, user)));
+        page.changes.retain(|change| !(args.no_controllers && change.is_by_controller));
+        page.changes.iter().for_each(|change| totals.add(change));
+        notes.add(page.notes, page.is_incomplete);
+
+        if args.output.is_some() {
+            changes.extend(page.changes);
+        } else {
+            let text: String =
+                page.changes.iter().map(|change| change_text(change, args.all_namespaces)).collect();
+            if !terminal::output(text.as_bytes())? {
+                return Ok(());
+            }
         }
 
-        count += page.changes.len();
-        add_notes(&mut notes, page.notes);
         next = page.next;
         if next.is_none() {
             break;
         }
     }
 
-    notes.insert(0, summary(args, &parameters, count));
-    terminal::print(&(notes.join("\n") + "\n"))?;
+    if let Some(format) = args.output {
+        let listing = Listing { changes, notes: notes.sentences, is_incomplete: notes.is_incomplete };
+        print_document(&serde_json::to_vec(&listing).map_err(failed)?, format)?;
+    } else {
+        let mut lines = if args.object.is_empty() { totals.table() } else { Vec::new() };
+        lines.push(summary(args, &parameters, totals.changes));
+        lines.extend(notes.lines());
+        terminal::print(&(lines.join("\n") + "\n"))?;
+    }
 
-    if count == 0 {
-        check_name(&client, args).await?;
+    if totals.changes == 0 && !args.all_namespaces && args.user.is_none() && !args.no_controllers {
+        check_name(client, args).await?;
     }
     Ok(())
+}
+
+/// What each user has done.
+#[derive(Default)]
+struct Totals {
+    changes: usize,
+    by_user: BTreeMap<String, UserTotals>,
+}
+
+#[derive(Default)]
+struct UserTotals {
+    first: Timestamp,
+    created: usize,
+    changed: usize,
+    /// An object with a finalizer is first marked, and later deleted.
+    deleted: BTreeSet<(String, String)>,
+    namespaces: BTreeSet<String>,
+}
+
+impl Totals {
+    fn add(&mut self, change: &ObjectChange) {
+        self.changes += 1;
+        if change.is_by_controller {
+            return;
+        }
+
+        let user = match &change.author {
+            Some(author) => author.to_string(),
+            None if change.managers.is_empty() => "unknown".to_owned(),
+            None => format!("unknown, field manager {}", change.managers.join(", ")),
+        };
+        let totals = self
+            .by_user
+            .entry(user)
+            .or_insert(UserTotals { first: change.just_before, ..UserTotals::default() });
+        match change.action {
+            ChangeAction::Created => totals.created += 1,
+            ChangeAction::Changed | ChangeAction::Existed => totals.changed += 1,
+            ChangeAction::Terminating | ChangeAction::Deleted => {
+                totals.deleted.insert((change.namespace.clone(), change.object.clone()));
+            }
+        }
+        let namespace = change.object.strip_prefix("namespaces/").unwrap_or(&change.namespace);
+        if !namespace.is_empty() {
+            totals.namespaces.insert(namespace.to_owned());
+        }
+    }
+
+    fn table(&self) -> Vec<String> {
+        if self.by_user.is_empty() {
+            return Vec::new();
+        }
+
+        let mut rows = vec![
+            ["USER", "SINCE", "CREATED", "CHANGED", "DELETED", "NAMESPACES"].map(str::to_owned).to_vec(),
+        ];
+        for (user, totals) in &self.by_user {
+            let mut namespaces: Vec<String> =
+                totals.namespaces.iter().take(NAMESPACES_SHOWN).cloned().collect();
+            if totals.namespaces.len() > NAMESPACES_SHOWN {
+                namespaces.push(format!("and {} more", totals.namespaces.len() - NAMESPACES_SHOWN));
+            }
+
+            let counts =
+                [totals.created, totals.changed, totals.deleted.len()].map(|count| count.to_string());
+            rows.push(
+                [
+                    &[printable(user), totals.first.to_string()][..],
+                    &counts,
+                    &[printable(&namespaces.join(", "))],
+                ]
+                .concat(),
+            );
+        }
+        [vec![String::new()], columns(&rows), vec![String::new()]].concat()
+    }
 }
 
 /// Fails if the object or namespace is known not to exist, so that a mistyped name does not pass for a quiet one.
@@ -98,13 +277,13 @@ async fn check_name(client: &HistoryClient, args: &HistoryArgs) -> Result<(), Fa
     let object = args.object.join("/");
     let (resource, name) = object.split_once('/').unwrap_or(("namespaces", client.namespace.as_str()));
     // A note of the server names a resource that it does not have.
-    let Ok(resource) = client.discovery.named(resource) else { return Ok(()) };
+    let (Some(api), Ok(resource)) = (&client.api, client.discovery.named(resource)) else { return Ok(()) };
 
     let namespace = if resource.is_namespaced { client.namespace.as_str() } else { "" };
     let collection = collection_path(&resource.api_version, namespace, &resource.plural).map_err(failed)?;
     let path = format!("{collection}/{}", segment(name).map_err(failed)?);
 
-    match get(client, &path).await {
+    match get(api, &path).await {
         Ok(Some(_)) | Err(ApiError::Status { code: StatusCode::FORBIDDEN, .. }) => Ok(()),
         Ok(None) if object.is_empty() => Err(Failure::with_help(
             format!("the namespace {name:?} does not exist, and history has nothing of it in that time"),
@@ -118,7 +297,7 @@ async fn check_name(client: &HistoryClient, args: &HistoryArgs) -> Result<(), Fa
     }
 }
 
-fn change_text(change: &ObjectChange) -> String {
+fn change_text(change: &ObjectChange, names_namespace: bool) -> String {
     let action = match change.action {
         ChangeAction::Created => "created",
         ChangeAction::Changed => "changed",
@@ -126,14 +305,24 @@ fn change_text(change: &ObjectChange) -> String {
         ChangeAction::Deleted => "deleted",
         ChangeAction::Existed => "existed",
     };
-    let before = if change.is_time_exact { "" } else { "before " };
-    let by = if change.managers.is_empty() {
-        String::new()
-    } else {
-        format!(" by {}", change.managers.join(", "))
+    // A time that is pasted into --since, --at or --to-time must select the state before the change.
+    let has_exact_time = change.is_time_exact && change.just_before != Timestamp::default();
+    let time = match (has_exact_time, change.is_time_exact) {
+        (true, _) => change.just_before.to_string(),
+        (false, true) => change.time.to_string(),
+        (false, false) => format!("before {}", change.time),
     };
-    let title =
-        format!("{before}{}  {} {action}{by} (revision {})", change.time, change.object, change.revision);
+
+    let mut title = format!("{time}  {}", change.object);
+    if names_namespace && !change.namespace.is_empty() {
+        title += &format!(" -n {}", change.namespace);
+    }
+    title += &format!(" {action}");
+    if !change.managers.is_empty() {
+        title += &format!(" by {}", change.managers.join(", "));
+    }
+    let user = change.author.as_ref().map_or_else(|| "unknown".to_owned(), ToString::to_string);
+    title += &format!(" (revision {}), user {user}", change.revision);
 
     let mut lines = vec![style(printable(&title)).bold().to_string()];
     lines.extend(change.problem.iter().map(|problem| format!("    no diff: {}", printable(problem))));
@@ -155,7 +344,8 @@ fn summary(args: &HistoryArgs, parameters: &[(&str, String)], count: usize) -> S
         format!("of {}", args.object.join("/"))
     };
     let noun = if count == 1 { "change" } else { "changes" };
+    let by = args.user.as_ref().map(|user| format!(" by the user {user}")).unwrap_or_default();
     let status = if args.status { "" } else { ", without those of the status" };
 
-    printable(&format!("The available history has {count} {noun} {subject}{place}{status}."))
+    printable(&format!("The available history has {count} {noun}{by} {subject}{place}{status}."))
 }

@@ -1,41 +1,60 @@
-//! Requests to `/debug/history` and for live objects, for `pintle history` and `pintle undelete`.
+//! Reads history for `pintle history`, `undelete` and `revert`: from an API server, or with `--archive` directly.
 
 use crate::api_client::{ApiClient, ApiError, InvalidSegment, KubeconfigArgs, segment};
+use crate::archive_key::ArchiveKeyArgs;
 use crate::discovery::Discovery;
 use clap::Args;
 use http::StatusCode;
 use indicatif::ProgressBar;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use pintle_archive::{TimeError, Timestamp};
+use pintle_archive::{Archive, TimeError, Timestamp};
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::{printable, progress_bar};
-use pintle_meta::Value;
+use pintle_encryption::Encryption;
+use pintle_history::ArchivedHistory;
 use pintle_meta::value::parse;
+use pintle_meta::{KubernetesVersion, Object, Value};
+use pintle_reports::history::{DeletedReport, When};
 use serde::de::DeserializeOwned;
+use std::path::PathBuf;
 use std::time::Duration;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 /// Requests for one page while the server is busy.
 const ATTEMPTS_MAX: usize = 15;
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// Longest wait for an archiver to write the current revision of the cluster.
+const CATCH_UP_MAX: Duration = Duration::from_secs(15);
 const SPINNER_INTERVAL: Duration = Duration::from_millis(200);
 /// What stays readable in the audit log.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
+const ARCHIVE_HEADING: &str = "Read an archive directly, as with kube-apiserver";
 
-/// Flags that choose the cluster and the namespace.
+/// Flags that choose the cluster, the namespace, and where history is read.
 #[derive(Debug, Args)]
-pub(crate) struct NamespaceArgs {
+pub(crate) struct SourceArgs {
     /// Namespace; that of the context if not set
     #[arg(short, long, value_name = "NAME")]
-    namespace: Option<String>,
+    pub(crate) namespace: Option<String>,
     #[command(flatten)]
     kubeconfig: KubeconfigArgs,
+    /// Directory of the cluster's archive, or s3://BUCKET/PREFIX with the variables AWS_*
+    #[arg(long, value_name = "URL", help_heading = ARCHIVE_HEADING)]
+    archive: Option<String>,
+    /// The file of that name of the API servers, if they encrypt at rest
+    #[arg(long, value_name = "FILE", requires = "archive", help_heading = ARCHIVE_HEADING)]
+    encryption_provider_config: Option<PathBuf>,
+    /// The flag of that name of the API servers
+    #[arg(long, value_name = "PREFIX", default_value = "/registry", help_heading = ARCHIVE_HEADING)]
+    etcd_prefix: String,
+    #[command(flatten, next_help_heading = ARCHIVE_HEADING)]
+    key: ArchiveKeyArgs,
 }
 
-/// Why a text is no time of history.
+/// Why a text is no moment of history.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum InvalidTime {
-    #[error(transparent)]
+    #[error("{0}, or a revision such as revision=8812")]
     Unreadable(#[from] TimeError),
     #[error("{0} is in the future; add the date, or use a duration such as 2h")]
     Future(Timestamp),
@@ -44,22 +63,147 @@ pub(crate) enum InvalidTime {
 /// Parameters of a request.
 pub(crate) type Parameters = Vec<(&'static str, String)>;
 
+/// What history may lack, as sentences.
+#[derive(Default)]
+pub(crate) struct Notes {
+    pub(crate) sentences: Vec<String>,
+    /// Whether one of them names a time or a resource that is missing.
+    pub(crate) is_incomplete: bool,
+}
+
+impl Notes {
+    /// Adds the notes of a page, without those that earlier pages had.
+    pub(crate) fn add(&mut self, sentences: impl IntoIterator<Item = String>, is_incomplete: bool) {
+        self.is_incomplete |= is_incomplete;
+        for sentence in sentences {
+            if !self.sentences.contains(&sentence) {
+                self.sentences.push(sentence);
+            }
+        }
+    }
+
+    pub(crate) fn lines(&self) -> impl Iterator<Item = String> {
+        self.sentences.iter().map(|sentence| format!("note: {}", printable(sentence)))
+    }
+}
+
+/// Whether a command can work with an archive alone.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Needs {
+    Cluster,
+    OnlyHistory,
+}
+
 pub(crate) struct HistoryClient {
-    pub(crate) api: ApiClient,
+    /// `None` only for [`Needs::OnlyHistory`] with an archive.
+    pub(crate) api: Option<ApiClient>,
+    archive: Option<ArchivedHistory>,
     pub(crate) discovery: Discovery,
     pub(crate) namespace: String,
+    /// Whether the server can store the status of a custom object with its create.
+    pub(crate) is_pintle: bool,
 }
 
 impl HistoryClient {
-    pub(crate) async fn connect(args: &NamespaceArgs) -> Result<HistoryClient, Failure> {
-        let api = ApiClient::new(&args.kubeconfig).map_err(failed)?;
-        let discovery = Discovery::read(&api).await.map_err(with_help)?;
-        let namespace = args.namespace.as_deref().unwrap_or(api.namespace()).to_owned();
-        Ok(HistoryClient { api, discovery, namespace })
+    pub(crate) async fn connect(
+        args: &SourceArgs,
+        needs: Needs,
+        notes: &mut Notes,
+    ) -> Result<HistoryClient, Failure> {
+        let (api, discovery) = match connect_to_cluster(args).await {
+            Ok((api, discovery)) => (Some(api), discovery),
+            Err(failure) if needs == Needs::OnlyHistory && args.archive.is_some() => {
+                let problem = failure.to_string();
+                let problem = problem.lines().next().unwrap_or_default();
+                notes.add(
+                    [format!(
+                        "The cluster was not asked, so the archive may lack its last changes: {problem}"
+                    )],
+                    true,
+                );
+                (None, Discovery::built_in())
+            }
+            Err(failure) => return Err(failure),
+        };
+
+        let of_context = api.as_ref().map_or("default", ApiClient::namespace);
+        let namespace = args.namespace.as_deref().unwrap_or(of_context).to_owned();
+        let mut client = HistoryClient { api, archive: None, discovery, namespace, is_pintle: true };
+        if let Some(url) = &args.archive {
+            client.open_archive(url, args).await?;
+            client.check_archive(notes).await?;
+
+            let damage = client.archive.as_ref().and_then(ArchivedHistory::damaged_end);
+            notes.add(damage.map(|damage| format!("The last changes are lost: {damage}.")), damage.is_some());
+        }
+        Ok(client)
+    }
+
+    async fn open_archive(&mut self, url: &str, args: &SourceArgs) -> Result<(), Failure> {
+        let mut version = KubernetesVersion::DEFAULT;
+        if let Some(api) = &self.api {
+            let reported = get(api, "/version").await.map_err(with_help)?.unwrap_or_default();
+            let minor = reported.text_at(&["minor"]).trim_end_matches('+').parse::<u8>();
+            let (oldest, newest) = (KubernetesVersion::OLDEST.minor(), KubernetesVersion::NEWEST.minor());
+            version = minor.map_or(version, |minor| KubernetesVersion::new(minor.clamp(oldest, newest)));
+            self.is_pintle = reported.text_at(&["gitVersion"]).ends_with("+pintle");
+        }
+
+        let prefix = format!("/{}/", args.etcd_prefix.trim_matches('/')).replace("//", "/");
+        let encryption = Encryption::for_reading(args.encryption_provider_config.clone(), &prefix).await;
+        let archive = Archive::open(url, args.key.keys()?).map_err(failed)?;
+        let history = ArchivedHistory::open(archive, prefix, encryption.map_err(failed)?, version).await;
+        self.archive = Some(history.map_err(failed)?);
+        Ok(())
+    }
+
+    /// Makes sure that the archive is that of this cluster, and waits until it has the current revision.
+    async fn check_archive(&mut self, notes: &mut Notes) -> Result<(), Failure> {
+        let Some(api) = &self.api else { return Ok(()) };
+        let list = match get(api, "/api/v1/namespaces?fieldSelector=metadata.name%3Dkube-system").await {
+            Err(ApiError::Status { code: StatusCode::FORBIDDEN, .. }) => {
+                let note = "You may not list namespaces, so it is unknown whether the archive is current, and that of \
+                            this cluster.";
+                notes.add([note.to_owned()], true);
+                return Ok(());
+            }
+            other => other.map_err(with_help)?.unwrap_or_default(),
+        };
+
+        let live_uid = list.items_at(&["items"]).first().map(Object::uid);
+        let revision: u64 = list.resource_version().parse().unwrap_or_default();
+        let deadline = Instant::now() + CATCH_UP_MAX;
+        let archive = self.archive.as_mut().expect("the archive was just opened");
+        while archive.last_revision() < revision && Instant::now() < deadline {
+            sleep(RETRY_INTERVAL / 2).await;
+            archive.refresh().await.map_err(|status| failed(status.message))?;
+        }
+
+        let last = archive.last_revision();
+        if last < revision {
+            let note = format!(
+                "The archive ends at revision {last}, and the cluster is at {revision}. Is its archiver running?"
+            );
+            notes.add([note], true);
+        }
+
+        let help = "check --archive, --etcd-prefix and the context of the kubeconfig";
+        let parameters = [("view", "object"), ("resource", "namespaces"), ("name", "kube-system")];
+        let archived =
+            self.page::<DeletedReport>(&parameters.map(|(name, value)| (name, value.to_owned())), None).await;
+        let archived = archived.map_err(|failure| Failure::with_help(failure, help))?;
+        let archived = archived.objects.first().and_then(|object| parse(object.json.as_bytes()).ok());
+        if archived.as_ref().map(Object::uid) != live_uid {
+            return Err(Failure::with_help(
+                "the archive is that of another cluster: kube-system has another UID",
+                help,
+            ));
+        }
+        Ok(())
     }
 
     /// The parameters for the arguments `RESOURCE/NAME` or `RESOURCE NAME`.
-    pub(crate) fn object(&self, words: &[String]) -> Result<Parameters, Failure> {
+    pub(crate) fn object(&self, words: &[String]) -> Result<NamedObject, Failure> {
         let text = words.join("/");
         let Some((resource, name)) = text.split_once('/') else {
             return Err(Failure::with_help(format!("{text:?} has no name"), "name one object: deploy/web"));
@@ -76,7 +220,7 @@ impl HistoryClient {
         };
 
         let namespace = if is_namespaced { self.namespace.clone() } else { String::new() };
-        Ok(vec![("resource", resource), ("namespace", namespace), ("name", name.to_owned())])
+        Ok(NamedObject { resource, namespace, name: name.to_owned() })
     }
 
     /// The first page of a report, or the one that `next` names.
@@ -89,19 +233,17 @@ impl HistoryClient {
         let pairs = parameters.iter().chain(&continued);
         let pairs: Vec<String> =
             pairs.map(|(name, value)| format!("{name}={}", utf8_percent_encode(value, ESCAPED))).collect();
-        let path = format!("/debug/history?{}", pairs.join("&"));
+        let query = pairs.join("&");
 
         let _spinner = spinner();
-        let mut response = self.api.get(&path).await;
-        for _ in 1..ATTEMPTS_MAX {
-            if !matches!(response, Err(ApiError::Status { code: StatusCode::TOO_MANY_REQUESTS, .. })) {
-                break;
+        let body = match (&self.archive, &self.api) {
+            (Some(archive), _) => {
+                archive.report(&query).await.map_err(|status| failed(printable(&status.message)))?.into()
             }
-            sleep(RETRY_INTERVAL).await;
-            response = self.api.get(&path).await;
-        }
+            (None, Some(api)) => get_page(api, &query).await.map_err(with_help)?,
+            (None, None) => unreachable!("without an archive, connecting needs a cluster"),
+        };
 
-        let body = response.map_err(with_help)?;
         // The error may quote the value of a Secret.
         serde_json::from_slice(&body).map_err(|_| {
             Failure::with_help("the response of /debug/history is invalid", "use the release of the server")
@@ -109,22 +251,70 @@ impl HistoryClient {
     }
 }
 
-/// Reads a past time, or a duration before now.
-pub(crate) fn parse_time(text: &str) -> Result<Timestamp, InvalidTime> {
+/// An object as history names it.
+pub(crate) struct NamedObject {
+    /// Such as `deployments.apps`.
+    pub(crate) resource: String,
+    /// Empty for a cluster-scoped object.
+    pub(crate) namespace: String,
+    pub(crate) name: String,
+}
+
+impl NamedObject {
+    pub(crate) fn parameters(&self) -> Parameters {
+        vec![
+            ("resource", self.resource.clone()),
+            ("namespace", self.namespace.clone()),
+            ("name", self.name.clone()),
+        ]
+    }
+}
+
+async fn connect_to_cluster(args: &SourceArgs) -> Result<(ApiClient, Discovery), Failure> {
+    let api = ApiClient::new(&args.kubeconfig).map_err(failed)?;
+    let discovery = Discovery::read(&api).await.map_err(with_help)?;
+    Ok((api, discovery))
+}
+
+async fn get_page(api: &ApiClient, query: &str) -> Result<bytes::Bytes, ApiError> {
+    let path = format!("/debug/history?{query}");
+    let mut response = api.get(&path).await;
+    for _ in 1..ATTEMPTS_MAX {
+        if !matches!(response, Err(ApiError::Status { code: StatusCode::TOO_MANY_REQUESTS, .. })) {
+            break;
+        }
+        sleep(RETRY_INTERVAL).await;
+        response = api.get(&path).await;
+    }
+    response
+}
+
+/// Reads a past time, a duration before now, or `revision=N`.
+pub(crate) fn parse_when(text: &str) -> Result<When, InvalidTime> {
+    if let Some(revision) = text.strip_prefix("revision=").and_then(|number| number.parse().ok()) {
+        return Ok(When::Revision(revision));
+    }
+
     let as_age = |error: TimeError| Timestamp::parse(&format!("{text} ago")).map_err(|_| error);
     let time = Timestamp::parse(text).or_else(as_age)?;
 
     // Somebody who types 23:00 after midnight must not be told that nothing has changed.
-    if time > Timestamp::now() { Err(InvalidTime::Future(time)) } else { Ok(time) }
+    if time > Timestamp::now() { Err(InvalidTime::Future(time)) } else { Ok(When::Time(time)) }
 }
 
-/// Adds the notes of a page to those of the pages before.
-pub(crate) fn add_notes(notes: &mut Vec<String>, of_page: Vec<String>) {
-    for note in of_page {
-        let line = format!("note: {}", printable(&note));
-        if !notes.contains(&line) {
-            notes.push(line);
-        }
+/// The parameter `since` for a moment.
+pub(crate) fn since(when: When) -> (&'static str, String) {
+    match when {
+        When::Time(time) => ("since", time.0.to_string()),
+        When::Revision(revision) => ("sinceRevision", revision.to_string()),
+    }
+}
+
+/// The parameter `at` for a moment.
+pub(crate) fn at(when: When) -> (&'static str, String) {
+    match when {
+        When::Time(time) => ("at", time.0.to_string()),
+        When::Revision(revision) => ("atRevision", revision.to_string()),
     }
 }
 
@@ -146,9 +336,9 @@ pub(crate) fn collection_path(
 }
 
 /// `None` if the object does not exist.
-pub(crate) async fn get(client: &HistoryClient, path: &str) -> Result<Option<Value>, ApiError> {
-    match client.api.get(path).await {
-        Ok(body) => parse(&body).map(Some).map_err(|error| client.api.failed(error)),
+pub(crate) async fn get(api: &ApiClient, path: &str) -> Result<Option<Value>, ApiError> {
+    match api.get(path).await {
+        Ok(body) => parse(&body).map(Some).map_err(|error| api.failed(error)),
         Err(ApiError::Status { code: StatusCode::NOT_FOUND, .. }) => Ok(None),
         Err(error) => Err(error),
     }
@@ -169,10 +359,12 @@ fn with_help(error: ApiError) -> Failure {
             StatusCode::FORBIDDEN => {
                 "you need the verb get on the non-resource URL /debug/history, and on the object"
             }
-            StatusCode::NOT_FOUND => "name a Pintle API server of this release with --server",
+            StatusCode::NOT_FOUND => {
+                "this server keeps no history; name the archive of its etcd with --archive"
+            }
             StatusCode::GONE => "check the name and --namespace; `pintle history` lists recent deletions",
             StatusCode::BAD_REQUEST => "correct the arguments",
-            _ => "try again; `pintle ctl archive verify` checks the archive",
+            _ => "try again; the log of the API server and `pintle ctl archive verify` tell more",
         },
     };
     Failure::with_help(error, help)
@@ -183,8 +375,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_past_times_are_accepted() {
-        assert!(parse_time("2h").is_ok());
-        assert!(matches!(parse_time("9999-01-01T00:00:00Z"), Err(InvalidTime::Future(_))));
+    fn only_past_times_and_revisions_are_accepted() {
+        assert!(parse_when("2h").is_ok());
+        assert_eq!(parse_when("revision=7").unwrap(), When::Revision(7));
+        assert!(matches!(parse_when("9999-01-01T00:00:00Z"), Err(InvalidTime::Future(_))));
     }
 }

@@ -28,8 +28,6 @@ const VALIDITY_MIN: i64 = 86_400;
 /// Revocation list of one CA.
 #[derive(Clone, Debug)]
 pub struct RevocationList {
-    /// Issuer in DER.
-    pub issuer_der: Vec<u8>,
     /// CRL number; `None` if there is none, or if it has more than 63 bits.
     pub number: Option<i64>,
     /// Time of issue, as Unix time in seconds.
@@ -38,7 +36,8 @@ pub struct RevocationList {
     pub next_update: Option<i64>,
     /// Revoked certificates.
     pub entries: Vec<RevocationEntry>,
-    pub(crate) der: Vec<u8>,
+    /// The whole list in DER.
+    pub der: Vec<u8>,
     /// Common name of the issuer, for errors.
     pub(crate) issuer_name: String,
     /// Signed part of the list (TBSCertList).
@@ -70,7 +69,7 @@ impl RevocationList {
         fields.enter_optional(INTEGER).ok_or(MALFORMED)?;
         fields.enter(SEQUENCE).ok_or(MALFORMED)?;
 
-        let (issuer_der, issuer) = take_name(&mut fields)?;
+        let (_, issuer) = take_name(&mut fields)?;
         let this_update = parse_time(&mut fields)?;
         let has_next_update = fields.has(UTC_TIME) || fields.has(GENERALIZED_TIME);
         let next_update = if has_next_update { Some(parse_time(&mut fields)?) } else { None };
@@ -88,7 +87,6 @@ impl RevocationList {
         }
 
         Ok(RevocationList {
-            issuer_der,
             number: number.and_then(|mut extension| extension.value.integer(INTEGER)),
             this_update,
             next_update,
@@ -134,9 +132,16 @@ impl RevocationList {
     }
 
     /// Whether `issuer` has signed the list. It does not need the key usage `cRLSign`.
+    ///
+    /// The names are not compared. Programs such as cfssl encode the name of the CA again, with other string types
+    /// and without the attributes that they don't know.
     pub(crate) fn is_issued_by(&self, issuer: &Certificate) -> bool {
-        self.issuer_der == issuer.subject_der
-            && issuer.key.verify(self.algorithm, &self.signed, &self.signature).is_ok()
+        issuer.key.verify(self.algorithm, &self.signed, &self.signature).is_ok()
+    }
+
+    /// A number that is higher for a newer list of the same CA.
+    pub fn version(&self) -> i64 {
+        self.number.unwrap_or(self.this_update)
     }
 }
 
@@ -216,6 +221,7 @@ impl RevocationFile {
         }
 
         // Each block has four groups of dashes. Others are what is left of a damaged one.
+        let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
         let blocks = pem::file_blocks(bytes);
         let text = String::from_utf8_lossy(bytes);
         if text.matches("-----").count() != 4 * blocks.len() {
@@ -252,16 +258,8 @@ impl RevocationFile {
     /// # Errors
     /// For the first list that is not.
     pub fn verify(&self, trusted: &[Certificate]) -> Result<(), Error> {
-        let mut issuers: Vec<&Certificate> = trusted.iter().collect();
-        let mut others: Vec<&Certificate> = self.certificates.iter().collect();
-        while let Some(at) =
-            others.iter().position(|other| issuers.iter().any(|issuer| other.is_issued_by(issuer)))
-        {
-            issuers.push(others.swap_remove(at));
-        }
-
         for list in &self.lists {
-            if !issuers.iter().any(|issuer| list.is_issued_by(issuer)) {
+            if self.issuers_of(list, trusted).is_empty() {
                 let name = &list.issuer_name;
                 let problem = format!(
                     "the revocation list of {name:?} is damaged, or not signed by a trusted CA; if that is \
@@ -273,8 +271,28 @@ impl RevocationFile {
         Ok(())
     }
 
-    /// Adds serial numbers to the list of `issuer`, and signs it with the next CRL number. Returns whether
-    /// that was needed: not if the list has them all and has not expired at `now`, a Unix time in seconds.
+    /// The CAs that have signed a list, among `trusted` and those of this file that lead to one of them. A CA whose
+    /// certificate was issued again can occur several times.
+    pub fn issuers_of<'a>(
+        &'a self,
+        list: &RevocationList,
+        trusted: &'a [Certificate],
+    ) -> Vec<&'a Certificate> {
+        let mut issuers: Vec<&Certificate> = trusted.iter().collect();
+        let mut others: Vec<&Certificate> = self.certificates.iter().collect();
+        while let Some(at) =
+            others.iter().position(|other| issuers.iter().any(|issuer| other.is_issued_by(issuer)))
+        {
+            issuers.push(others.swap_remove(at));
+        }
+
+        issuers.retain(|issuer| list.is_issued_by(issuer));
+        issuers
+    }
+
+    /// Adds serial numbers to the list of `issuer`, or with `is_undo` removes them, and signs it with the next CRL
+    /// number. Returns whether that was needed: not if the list stays as it is, and has not expired at `now`, a
+    /// Unix time in seconds.
     ///
     /// # Errors
     /// If the list can't be signed.
@@ -283,6 +301,7 @@ impl RevocationFile {
         issuer: &Certificate,
         key: &PrivateKey,
         serial_numbers: &[Vec<u8>],
+        is_undo: bool,
         now: i64,
     ) -> Result<bool, Error> {
         let own: Vec<&RevocationList> = self.lists.iter().filter(|list| list.is_issued_by(issuer)).collect();
@@ -293,7 +312,9 @@ impl RevocationFile {
         let count = entries.len();
         for serial_number in serial_numbers {
             let entry = RevocationEntry::new(serial_number, now)?;
-            if listed.insert(entry.serial_number.clone()) {
+            if is_undo {
+                entries.retain(|kept| kept.serial_number != entry.serial_number);
+            } else if listed.insert(entry.serial_number.clone()) {
                 entries.push(entry);
             }
         }
@@ -303,7 +324,8 @@ impl RevocationFile {
             return Ok(false);
         }
 
-        let number = own.iter().filter_map(|list| list.number).max().unwrap_or_default().saturating_add(1);
+        // A list without a number has its time as its version, and the next one must be newer than that.
+        let number = own.iter().map(|list| list.version()).max().unwrap_or_default().saturating_add(1);
         let next = RevocationList::sign(issuer, key, number, &entries, now)?;
         self.lists.retain(|list| !list.is_issued_by(issuer));
         self.lists.push(next);

@@ -6,6 +6,7 @@ mod authorization_webhook;
 mod certificates;
 mod external_signer;
 mod front_proxy;
+mod history;
 mod jwt;
 mod known_faults;
 mod nodes;

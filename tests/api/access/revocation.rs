@@ -1,11 +1,14 @@
 //! `--client-crl-file`, with lists of `pintle ctl revoke` and of openssl.
 
+use pintle_meta::base64;
+use pintle_storage::{KeyRange, RangeRequest, Storage};
 use pintle_testkit::eventually;
 use pintle_testkit::pki::replace_file;
-use pintle_tests::member::ctl;
+use pintle_tests::member::{ctl, start_single};
 use pintle_tests::{
     Apiserver, Directory, JsonLines, MEMORY, Protocol, issue, issue_clients, program, request, revoke,
 };
+use serde_json::json;
 use std::fs::read_to_string;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -120,6 +123,55 @@ async fn damaged_or_older_file_admits_nobody_again() {
 }
 
 #[tokio::test]
+async fn older_file_readmits_nobody_after_a_restart_but_an_undo_does() {
+    let pki = clients().await;
+    let path = pki.path().join("crl.pem");
+    let older = read_to_string(&path).unwrap();
+    let user = json!({"client-certificate-data": base64::encode(&std::fs::read(pki.path().join("alice.crt")).unwrap())});
+    let leaked = pki.write("leaked.conf", &json!({"users": [{"name": "a", "user": user}]}).to_string());
+    let (crl, issuer) = (pki.flag("--crl", "crl.pem"), pki.flag("--issuer", "ca.crt"));
+    let output = ctl(&["revoke", &crl, &issuer, leaked.to_str().unwrap()]).await.assert_success();
+    assert!(output.contains(r#"Revoked: "alice" in the groups ["system:masters"]"#), "{output}");
+    let newer = read_to_string(&path).unwrap();
+
+    let (plan, _member) = start_single(&pki).await;
+    let flags = [
+        plan.etcd_servers(),
+        pki.flag("--client-ca-file", "ca.crt"),
+        pki.flag("--client-crl-file", "crl.pem"),
+    ];
+    let start = async || Apiserver::ready(&flags.each_ref().map(String::as_str)).await;
+    let server = start().await;
+    let stored = RangeRequest::new(KeyRange::prefix("/registry/pintle-revocations/"));
+    eventually!(!plan.storage().range(stored.clone()).await.unwrap().kvs.is_empty()).await;
+    server.kill();
+
+    replace_file(&path, &older);
+    let server = start().await;
+    assert_eq!([status(&server, &pki, "alice").await, status(&server, &pki, "bob").await], [401, 200]);
+    server.kill();
+
+    replace_file(&path, &newer);
+    ctl(&["revoke", "--undo", &crl, &issuer, leaked.to_str().unwrap()]).await.assert_success();
+    assert_eq!(status(&start().await, &pki, "alice").await, 200);
+}
+
+/// cfssl encodes the name of the CA again, and Windows puts a byte order mark in front.
+#[tokio::test]
+async fn list_with_another_encoding_of_the_issuer_is_in_force() {
+    let pki = Directory::new();
+    shell(&pki, OPENSSL_PKI).await.assert_success();
+    let script = r"sed 's/^.req.$/&\nstring_mask=nombstr/' conf >printable
+        openssl req -config printable -x509 -key ca.key -subj /O=system:masters/CN=ca -out printable.crt
+        printf '\357\273\277' >crl.pem
+        openssl ca -config conf -cert printable.crt -keyfile ca.key -gencrl >>crl.pem";
+    shell(&pki, script).await.assert_success();
+
+    let server = start(&pki, &[]).await;
+    assert_eq!([status(&server, &pki, "alice").await, status(&server, &pki, "bob").await], [401, 200]);
+}
+
+#[tokio::test]
 async fn unusable_file_stops_the_start_and_is_not_replaced() {
     let pki = clients().await;
     let path = pki.path().join("crl.pem");
@@ -162,7 +214,7 @@ async fn concurrent_commands_lose_no_entry() {
     let issuer = pki.flag("--issuer", "ca.crt");
     let add = async |serial: &str| ctl(&["revoke", &crl, &issuer, "--serial", serial]).await.assert_success();
 
-    futures_util::future::join_all([add("0"), add("1"), add("80"), add("a:bc")]).await;
+    futures_util::future::join_all([add("0"), add("1"), add("0x80"), add("a:bc")]).await;
     let output = add("000ABC").await;
     assert!(output.contains("unchanged: CRL number 5, revoked certificates: 4"), "{output}");
 }

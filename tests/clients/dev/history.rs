@@ -1,8 +1,8 @@
-//! `pintle history` and `pintle undelete` with `pintle dev` as it comes: with its controllers and its archive.
+//! `pintle history`, `undelete` and `revert` with `pintle dev` as it comes: with its controllers and its archive.
 
 use pintle_meta::{Object, Value};
 use pintle_tests::program::{self, ProgramOutput};
-use pintle_tests::{Cluster, Directory, Server, pintle};
+use pintle_tests::{Cluster, Directory, Server, pintle, request};
 use serde_json::{Value as Json, json};
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,6 +30,13 @@ async fn run_as(dev: &Dev, kubeconfig: &str, line: &str) -> ProgramOutput {
 async fn run(dev: &Dev, line: &str) -> String {
     let output = run_as(dev, "kubeconfig", line).await.assert_success();
     output.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// The same for a command that must fail, because an object is not as it was.
+async fn run_with_difference(dev: &Dev, line: &str) -> String {
+    let output = run_as(dev, "kubeconfig", line).await;
+    output.assert_failure("can't be brought back as they were");
+    output.stdout.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[track_caller]
@@ -65,6 +72,9 @@ async fn changes_are_shown_and_deletions_are_undone() {
     object_comes_back_with_its_dependents(&mut dev).await;
     crd_comes_back_with_its_objects(&mut dev).await;
     recreated_namespace_is_filled_only_with_consent(&mut dev).await;
+    changes_of_one_user_are_reverted(&mut dev).await;
+    revert_destroys_nothing_that_is_older(&mut dev).await;
+    undone_template_gets_no_replica_set(&mut dev).await;
     both_commands_have_only_the_rights_of_the_caller(&mut dev).await;
 }
 
@@ -134,22 +144,23 @@ async fn namespace_comes_back(dev: &mut Dev) {
     assert_has(&run(dev, "undelete job/import -n shop").await, &["its namespace is deleted"]);
 
     let plan = run(dev, "undelete namespace/shop").await;
-    assert_has(&plan, &["create Namespace shop", "create Widget shop/big create Secret shop/db"]);
+    assert_has(&plan, &["create Namespace shop", "create Secret shop/db create Widget shop/big"]);
     assert_has(&plan, &["--rebind-volumes binds its retained volume disk"]);
     assert_eq!(dev.status("GET", SHOP, "").await, 404);
 
-    let created = run(dev, "undelete namespace/shop --apply --rebind-volumes").await;
-    assert_has(&created, &["created Job shop/import", "created Service shop/web with a new ClusterIP"]);
+    let created = run_with_difference(dev, "undelete namespace/shop --apply --rebind-volumes").await;
+    assert_has(&created, &["created Job shop/import", "differs Service shop/web with a new ClusterIP"]);
     let widget = assert_widget_owns_secret(dev).await;
     assert!(widget.meta_list("managedFields").iter().any(|entry| entry.text_at(&["manager"]) == "tuner"));
-    assert_eq!((widget["size"].as_int(), widget.get("status")), (Some(2), None));
+    assert_eq!((widget["size"].as_int(), widget.text_at(&["status", "phase"])), (Some(2), "Polished"));
 
     let claim = dev.ok("GET", &format!("{SHOP}/persistentvolumeclaims/data"), "").await;
     let volume = dev.ok("GET", &format!("{VOLUMES}/disk"), "").await;
     assert_eq!(volume.text_at(&["spec", "claimRef", "uid"]), claim.uid());
 
     let changed = dev.ok("PATCH", &format!("{WIDGETS}/big"), &json!({"size": 3})).await;
-    assert_has(&run(dev, "undelete namespace/shop --apply --rebind-volumes").await, &["Created 0 of"]);
+    let again = run_with_difference(dev, "undelete namespace/shop --apply --rebind-volumes").await;
+    assert_has(&again, &["Created 0 of", "differs Widget shop/big it is not as it was: size: 2 -> 3"]);
     assert_eq!(dev.ok("GET", &format!("{WIDGETS}/big"), "").await, changed);
 }
 
@@ -176,7 +187,9 @@ async fn crd_comes_back_with_its_objects(dev: &mut Dev) {
     delete(dev, &format!("{CRDS}/widgets.example.com")).await;
     assert_has(&run(dev, "history widgets.example.com/big -n shop").await, &["big deleted", "- size: 3"]);
 
-    assert_has(&run(dev, "undelete crd/widgets.example.com --apply").await, &["Created 2 of 2"]);
+    until_gone(dev, &format!("{SHOP}/secrets/db")).await;
+    assert_has(&run(dev, "undelete crd/widgets.example.com --apply").await, &["Created 3 of 3"]);
+    assert_widget_owns_secret(dev).await;
     assert_eq!(dev.ok("GET", &format!("{WIDGETS}/big"), "").await["size"].as_int(), Some(3));
 }
 
@@ -194,6 +207,124 @@ async fn recreated_namespace_is_filled_only_with_consent(dev: &mut Dev) {
 
     let filled = run(dev, "undelete namespace/lab --apply --into-recreated-namespace").await;
     assert_has(&filled, &["exists Namespace lab", "created Secret lab/db"]);
+}
+
+async fn send_as(dev: &mut Dev, user: &str, method: &str, path: &str, body: &Json) {
+    let content_type = if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
+    let headers =
+        [("content-type", content_type), ("impersonate-user", user), ("impersonate-group", "system:masters")];
+    let reply = dev.client.send(request(method, path, &headers, body.to_string())).await.unwrap();
+    assert!(reply.status < 300, "{}", reply.text());
+}
+
+async fn changes_of_one_user_are_reverted(dev: &mut Dev) {
+    let maps = ["shop", "lab"].map(|namespace| format!("/api/v1/namespaces/{namespace}/configmaps"));
+    let [edited, deleted] = maps.clone().map(|maps| format!("{maps}/settings"));
+    let mut since = String::new();
+    for maps in &maps {
+        let created = dev
+            .ok("POST", maps, &json!({"metadata": {"name": "settings"}, "data": {"a": "1", "b": "1"}}))
+            .await;
+        since = format!("revision={}", created.resource_version());
+    }
+
+    send_as(dev, "deploy", "PATCH", &edited, &json!({"data": {"a": "2", "b": "2"}})).await;
+    send_as(dev, "deploy", "PATCH", &format!("{SHOP}/secrets/db"), &json!({"data": {"key": "bmV3"}})).await;
+    send_as(dev, "deploy", "DELETE", &deleted, &json!({})).await;
+    send_as(dev, "deploy", "POST", &maps[0], &json!({"metadata": {"name": "new"}})).await;
+    send_as(dev, "alice", "PATCH", &edited, &json!({"data": {"b": "3"}})).await;
+
+    let listed = run(dev, &format!("history -A --since {since} --user deploy")).await;
+    assert_has(&listed, &["configmaps/settings -n lab deleted (revision", "as deploy", "1 2 1 lab, shop"]);
+    assert_has(&run(dev, &format!("history cm/settings -n lab --at {since}")).await, &[r#"data: a: "1""#]);
+    let listed: Json =
+        serde_json::from_str(&run(dev, &format!("history -A --since {since} --user alice -o json")).await)
+            .unwrap();
+    assert_eq!(listed["changes"][0]["author"]["user"], "alice");
+
+    let mistyped = run_as(dev, "kubeconfig", &format!("revert --user delpoy --since {since}")).await;
+    mistyped.assert_failure("history has no such change");
+    let of_several =
+        run_as(dev, "kubeconfig", &format!("revert namespace/shop --since {since} --apply")).await;
+    of_several.assert_failure("several users have made these changes");
+
+    let line = format!("revert --user deploy --since {since}");
+    let plan = run(dev, &line).await;
+    assert_has(
+        &plan,
+        &[r#"data.a: "2" -> "1""#, "update Secret shop/db data.key", "keep ConfigMap shop/new"],
+    );
+    assert!(!plan.contains(PASSWORD), "{plan}");
+
+    for _ in 0..2 {
+        let reverted = run_with_difference(dev, &format!("{line} --apply --delete-created")).await;
+        assert_has(
+            &reverted,
+            &["differs ConfigMap shop/settings data.b stays, because somebody else has changed it since"],
+        );
+        assert_eq!(reverted.matches("differs").count(), 1, "{reverted}");
+
+        for (path, values) in [(&edited, ["1", "3"]), (&deleted, ["1", "1"])] {
+            let object = dev.ok("GET", path, "").await;
+            assert_eq!(["a", "b"].map(|key| object.text_at(&["data", key])), values);
+        }
+        assert_eq!(dev.status("GET", &format!("{}/new", maps[0]), "").await, 404);
+        assert_widget_owns_secret(dev).await;
+    }
+}
+
+/// The garbage collector would delete the older object together with its new owner. A replaced Service can't get its
+/// former address by an update.
+async fn revert_destroys_nothing_that_is_older(dev: &mut Dev) {
+    let [maps, services] =
+        ["configmaps", "services"].map(|plural| format!("/api/v1/namespaces/lab/{plural}"));
+    let [older, web] = [format!("{maps}/older"), format!("{services}/web")];
+    dev.ok("POST", &maps, &json!({"metadata": {"name": "older"}})).await;
+    let since = dev.ok("POST", &services, &service("10.0.0.71")).await.resource_version().to_owned();
+
+    send_as(dev, "ci", "POST", &maps, &json!({"metadata": {"name": "owner"}})).await;
+    let uid = dev.ok("GET", &format!("{maps}/owner"), "").await.uid().to_owned();
+    let owner = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": uid});
+    send_as(dev, "ci", "PATCH", &older, &json!({"metadata": {"ownerReferences": [owner]}})).await;
+
+    let mut replacement = service("10.0.0.72");
+    replacement["spec"]["ports"] = json!([{"port": 81}]);
+    send_as(dev, "ci", "DELETE", &web, &json!({})).await;
+    send_as(dev, "ci", "POST", &services, &replacement).await;
+
+    let line = format!("revert --user ci --since revision={since} --apply --delete-created");
+    let reverted = run_with_difference(dev, &line).await;
+    assert_has(
+        &reverted,
+        &["lab/owner it is new, but data or older objects may go with it", "keeps its new ClusterIP"],
+    );
+
+    dev.ok("GET", &older, "").await;
+    let service = dev.ok("GET", &web, "").await;
+    assert_eq!(service.items_at(&["spec", "ports"])[0]["port"].as_int(), Some(80));
+}
+
+async fn undone_template_gets_no_replica_set(dev: &mut Dev) {
+    const APPS: &str = "/apis/apps/v1/namespaces/lab";
+    let workload = |name: &str, image: &str| {
+        let pod = json!({"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "a", "image": image}]}});
+        json!({"metadata": {"name": name}, "spec": {"selector": {"matchLabels": {"a": "b"}}, "template": pod}})
+    };
+    let created = dev.ok("POST", &format!("{APPS}/deployments"), &workload("api", "good")).await;
+    let deployment = format!("{APPS}/deployments/api");
+
+    send_as(dev, "intruder", "PATCH", &deployment, &workload("api", "bad")).await;
+    let mut set = workload("api-bad", "bad");
+    set["metadata"]["ownerReferences"] = json!([
+        {"apiVersion": "apps/v1", "kind": "Deployment", "name": "api", "uid": created.uid(), "controller": true}
+    ]);
+    let controller = "system:serviceaccount:kube-system:deployment-controller";
+    send_as(dev, controller, "POST", &format!("{APPS}/replicasets"), &set).await;
+    send_as(dev, "intruder", "DELETE", &deployment, &json!({})).await;
+    until_gone(dev, &format!("{APPS}/replicasets/api-bad")).await;
+
+    let line = format!("revert --user intruder --since revision={} --apply", created.resource_version());
+    assert_has(&run(dev, &line).await, &["created Deployment lab/api", "skip ReplicaSet lab/api-bad"]);
 }
 
 async fn both_commands_have_only_the_rights_of_the_caller(dev: &mut Dev) {

@@ -1,4 +1,5 @@
-//! Archivers, leaders and the S3 server are killed under load, and no revision is lost or changed.
+//! Archivers, leaders and the S3 server are killed under load. The clock of one archiver jumps, the key is changed, and
+//! a second cluster is given the same URL. No revision is lost or changed.
 
 use super::s3::S3Server;
 use crate::support::start_members;
@@ -6,6 +7,7 @@ use futures_util::{StreamExt, stream};
 use pintle_storage::etcd::Etcd;
 use pintle_storage::{KeyRange, LeaseId, Op, RangeRequest, Revision, Storage, Txn};
 use pintle_testkit::eventually;
+use pintle_testkit::pki::replace_file;
 use pintle_testkit::random::Rng;
 use pintle_tests::Directory;
 use pintle_tests::member::Plan;
@@ -28,9 +30,10 @@ async fn restores_equal_storage_after_archivers_leaders_and_the_bucket_were_kill
     let mut members = start_members(&plan, &directory).await;
     let storage = plan.storage();
 
+    let Some((with_fake_clock, clock)) = archive.with_fake_clock(&directory) else { return };
     let start_archiver = |index: usize| {
         let log = directory.path().join(format!("archiver-{index}.log"));
-        archive.start(&plan.clients, &["--snapshot-interval=2s"], log)
+        [&with_fake_clock, &archive][index].start(&plan.clients, &["--snapshot-interval=2s"], log)
     };
     let mut archivers = [start_archiver(0), start_archiver(1)];
     archive.until(1).await;
@@ -51,6 +54,18 @@ async fn restores_equal_storage_after_archivers_leaders_and_the_bucket_were_kill
         advance(&storage).await;
         members[leader] = plan.start(leader, &directory.path().join(Plan::name(leader)));
     }
+
+    archive.change_key().await;
+    archive.assert_rejects_second_cluster().await;
+
+    // S3 refuses the requests of a machine whose clock is more than 15 minutes off.
+    archivers[1].kill();
+    for (jumps, offset) in [(1, "+10m\n"), (2, "-10m\n"), (3, "+0\n")] {
+        replace_file(&clock, offset);
+        archive.until_status_has("the clock of the archiver jumped", jumps).await;
+        archive.until(advance(&storage).await).await;
+    }
+    archivers[1] = start_archiver(1);
 
     // Writes go on without the bucket, and then without any archiver.
     s3.kill();

@@ -2,6 +2,7 @@
 
 mod faults;
 mod history;
+mod operators;
 mod released;
 mod restores;
 mod s3;

@@ -11,7 +11,7 @@ use crate::StartError;
 use bytes::Bytes;
 use pintle_catalog::custom::{self, CrdSource};
 use pintle_catalog::storage_keys::placement_keys::{FENCES, RECORDS};
-use pintle_catalog::storage_keys::{MASTER_LEASES, PEER_LEASES, RANGES};
+use pintle_catalog::storage_keys::{AUTHORS, MASTER_LEASES, PEER_LEASES, RANGES, REVOCATIONS};
 use pintle_catalog::{catalog, server_resource};
 use pintle_config::Config;
 use pintle_encryption::Encryption;
@@ -24,9 +24,10 @@ use pintle_schema::{Resource, decode};
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// Keys that API servers keep for themselves: their addresses, allocated node ports and ClusterIPs, and the
-/// placements of custom resources.
-const SERVER_PREFIXES: [&str; 5] = [MASTER_LEASES, PEER_LEASES, RANGES, RECORDS, FENCES];
+/// Keys that API servers keep for themselves: their addresses, allocated node ports and ClusterIPs, the
+/// placements of custom resources, the users of writes, and revocation lists.
+const SERVER_PREFIXES: [&str; 7] =
+    [MASTER_LEASES, PEER_LEASES, RANGES, RECORDS, FENCES, AUTHORS, REVOCATIONS];
 
 /// Revision of decoded objects, and generation of custom resources. Any positive one will do.
 const REVISION: u64 = 1;

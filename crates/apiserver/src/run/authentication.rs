@@ -107,7 +107,13 @@ fn anonymous(
 /// Upstream: server.AuthorizeClientBearerToken
 fn loopback_user() -> User {
     let groups = vec![MASTERS.to_owned()];
-    User { name: API_SERVER_USER.to_owned(), uid: Sources.uuid(), groups, extra: Vec::new() }
+    User {
+        name: API_SERVER_USER.to_owned(),
+        uid: Sources.uuid(),
+        groups,
+        extra: Vec::new(),
+        impersonator: None,
+    }
 }
 
 fn issuer_of_flags(config: &OidcConfig, own_issuers: &[String]) -> Result<JwtIssuer, OidcError> {

@@ -243,6 +243,9 @@ async fn start_and_serve(
     spawn(left_behind::warn(Arc::clone(&server)).boxed());
 
     spawn(tls.clone().watch_files().boxed());
+    if tls.has_crl() {
+        spawn(background::revocations::run(Arc::clone(&server), tls.clone()).boxed());
+    }
     if let Some(file) = authorizers.file {
         spawn(background::authorization_config::run(Arc::clone(&server), file, authorizers.factory).boxed());
     }
@@ -265,7 +268,16 @@ async fn start_and_serve(
         sources: server.sources,
         phases: phases.clone(),
     };
-    let serving = source.serve(tls, options, RequestHandler(Arc::clone(&server)));
+    let serving = async {
+        if tls.has_crl() {
+            let loaded =
+                stopping.begun.run_until_cancelled(background::revocations::load(&server, &tls)).await;
+            if loaded.is_none() {
+                return;
+            }
+        }
+        source.serve(tls, options, RequestHandler(Arc::clone(&server))).await;
+    };
     let reporting_ready = async {
         tokio::select! {
             () = wait_started(&server) => ready(address),
@@ -295,6 +307,7 @@ async fn finish(server: &Server, tasks: &TaskTracker, halt: &CancellationToken) 
     tasks.wait().await;
 
     // Last, because all requests have ended now.
+    background::history::finish(server).await;
     server.access.audit.shutdown().await;
 }
 

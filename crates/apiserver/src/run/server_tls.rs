@@ -30,6 +30,8 @@ pub(super) fn server_tls(
         client_ca: files.client_ca.clone(),
         proxy_ca: proxy_ca.map(Path::to_owned),
         crl: files.client_crl.clone(),
+        // An API server has no disk of its own, and keeps the copy in storage.
+        crl_copy: None,
         // A client with an unknown certificate may still authenticate with a token.
         client_auth: ClientAuth::Request,
         ..ServerFiles::default()

@@ -3,13 +3,16 @@
 //! It deletes only below the first segment of a stored manifest. That number never decreases, so an archiver with an
 //! old manifest deletes too little, never too much.
 
+use super::summarize::Summarized;
 use super::{Archiver, measure};
-use crate::error::{Error, Result};
-use crate::files::{BLOCK, INDEXES, SEGMENTS, SNAPSHOTS, block_directory, block_index_name, segment_name};
-use crate::format::Index;
+use crate::error::Result;
+use crate::files::{
+    BLOCK, INDEXES, SEGMENTS, SNAPSHOTS, block_directory, block_index_name, segment_name, snapshot_sequence,
+    summary_directory, summary_name,
+};
 use crate::manifest::Manifest;
+use crate::summary::{LEVELS, Node};
 use crate::time::Timestamp;
-use futures_util::StreamExt;
 use pintle_retry::Backoff;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -22,10 +25,9 @@ const SNAPSHOT_REVISIONS: u64 = 1_000_000;
 struct Done {
     /// The first segment at the last deletion.
     pruned: u64,
-    /// All blocks below this one have an index.
-    indexed: u64,
-    /// The newest segment that was found damaged.
-    damaged: u64,
+    summarized: Summarized,
+    /// Whether the log has said that the file of keys lacks a needed one.
+    has_reported_key: bool,
 }
 
 impl Archiver {
@@ -40,10 +42,11 @@ impl Archiver {
 
             // A bucket that forbids deletions must still get snapshots, and a full one needs the deletions.
             let pruned = self.prune(&manifest, &mut done).await;
-            let indexed = self.index(&manifest, &mut done).await;
-            let proposed = self.snapshot_if_due(&manifest, done.damaged).await;
+            let summarized = self.summarize(&manifest, &mut done.summarized).await;
+            let proposed = self.snapshot_if_due(&manifest, done.summarized.lost).await;
+            self.report_missing_key(&manifest, &mut done);
 
-            match proposed.and(indexed).and(pruned) {
+            match proposed.and(summarized).and(pruned) {
                 Ok(()) => backoff.reset(),
                 Err(error) => {
                     measure::failure();
@@ -62,14 +65,22 @@ impl Archiver {
         if is_outdated { None } else { Some(manifest) }
     }
 
-    async fn snapshot_if_due(&self, manifest: &Manifest, damaged: u64) -> Result<()> {
+    async fn snapshot_if_due(&self, manifest: &Manifest, lost: u64) -> Result<()> {
         let span = manifest.span();
         let last = span.last_snapshot();
         let segment_bytes = manifest.segment_bytes.saturating_sub(last.segment_bytes);
-        let is_due = Timestamp::now().since(last.taken) >= self.settings.snapshot_interval
+
+        // The wall clock also counts the time without an archiver, and the uptime goes on if the wall clock was wrong.
+        let age = Timestamp::now().since(last.taken).max(manifest.uptime.saturating_sub(last.uptime));
+        // After a change of the key, the newest state must not depend on the former key for long.
+        let current_key = self.archive.keys().ids().swap_remove(0);
+        let mut former_keys = manifest.file_keys.iter().filter(|used| used.id != current_key);
+
+        let is_due = age >= self.settings.snapshot_interval
+            || former_keys.any(|used| used.last.sequence >= last.at.sequence)
             || span.last.revision - last.at.revision >= SNAPSHOT_REVISIONS
             || self.settings.max_bytes.is_some_and(|max| segment_bytes >= max / 4)
-            || damaged > last.at.sequence;
+            || lost > last.at.sequence;
         if !is_due || span.last.sequence == last.at.sequence {
             return Ok(());
         }
@@ -81,6 +92,22 @@ impl Archiver {
         Ok(())
     }
 
+    fn report_missing_key(&self, manifest: &Manifest, done: &mut Done) {
+        let ids = self.archive.keys().ids();
+        let missing = manifest.file_keys.iter().find(|used| !ids.contains(&used.id));
+
+        if let Some(used) = missing {
+            measure::failure();
+            if !done.has_reported_key {
+                tracing::error!(
+                    until = %used.last.time,
+                    "--archive-key-file lacks a key that older files of the archive need; add it as the last line"
+                );
+            }
+        }
+        done.has_reported_key = missing.is_some();
+    }
+
     async fn prune(&self, manifest: &Manifest, done: &mut Done) -> Result<()> {
         let first = manifest.first_sequence();
         if first == done.pruned {
@@ -89,8 +116,7 @@ impl Archiver {
 
         // Also those that were never completed, or lost against another archiver's.
         for name in self.archive.names(SNAPSHOTS).await? {
-            let sequence = name.split_once('-').and_then(|(sequence, _)| sequence.parse::<u64>().ok());
-            if sequence.is_some_and(|sequence| sequence < first) {
+            if snapshot_sequence(&name).is_some_and(|sequence| sequence < first) {
                 self.archive.delete_snapshot(&name).await?;
             }
         }
@@ -104,50 +130,18 @@ impl Archiver {
             self.archive.delete(sequences.into_iter().map(segment_name).collect()).await?;
         }
 
+        for level in 1..=LEVELS {
+            let numbers = self.archive.numbers(&summary_directory(level)).await?;
+            let nodes = numbers.into_iter().map(|number| Node { level, number });
+            let dropped = nodes.filter(|node| *node.sequences().end() < first);
+            self.archive.delete(dropped.map(summary_name).collect()).await?;
+        }
+
         let mut blocks = self.archive.numbers(INDEXES).await?;
         blocks.retain(|block| *block < first / BLOCK);
         self.archive.delete(blocks.into_iter().map(block_index_name).collect()).await?;
 
         done.pruned = first;
-        Ok(())
-    }
-
-    /// Writes the missing indexes of complete blocks. That reads each segment back once, and so finds lost ones.
-    async fn index(&self, manifest: &Manifest, done: &mut Done) -> Result<()> {
-        let first = manifest.first_sequence();
-        let blocks = done.indexed.max(first / BLOCK)..manifest.span().last.sequence / BLOCK;
-        if blocks.is_empty() {
-            return Ok(());
-        }
-
-        let existing = self.archive.numbers(INDEXES).await?;
-        for block in blocks {
-            if existing.binary_search(&block).is_err() {
-                self.index_block(block, first, done).await?;
-            }
-            done.indexed = block + 1;
-        }
-        Ok(())
-    }
-
-    async fn index_block(&self, block: u64, first: u64, done: &mut Done) -> Result<()> {
-        let sequences = first.max(block * BLOCK)..(block + 1) * BLOCK;
-        let mut segments = self.archive.segments(sequences.clone());
-        let mut index = Index::default();
-
-        for sequence in sequences {
-            match segments.next().await.transpose() {
-                Ok(segment) => index.0.extend(segment.map(|segment| (sequence, segment.hashes))),
-                Err(error @ (Error::Damaged(_) | Error::WrongKey(_))) => {
-                    measure::failure();
-                    tracing::error!(%error, "a segment of the archive is lost; taking a new snapshot");
-                    done.damaged = sequence;
-                }
-                Err(error) => return Err(error),
-            }
-        }
-
-        self.archive.create(block_index_name(block), move || Ok(index.encode())).await?;
         Ok(())
     }
 }

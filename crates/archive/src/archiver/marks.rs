@@ -3,7 +3,9 @@
 
 use super::Archiver;
 use crate::error::Result;
+use crate::files::HEARTBEATS;
 use crate::time::Timestamp;
+use pintle_sources::Sources;
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use tokio::time::sleep;
@@ -11,7 +13,7 @@ use tokio::time::sleep;
 /// Most marks in memory: an hour with the default interval, far more than storage keeps of its history.
 const MARKS_MAX: usize = 4096;
 
-/// A revision that linearizable reads have returned.
+/// A revision that linearizable reads have returned. Its times are [steady](super::clock::Clock::steady).
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Mark {
     pub(super) revision: u64,
@@ -63,10 +65,34 @@ impl Archiver {
         }
     }
 
+    /// While storage is down there are no segments, and the archiver of another cluster would take the archive for
+    /// abandoned. So an archiver that has worked creates an empty file every few intervals.
+    pub(super) async fn send_heartbeats(&self) -> Infallible {
+        let period = self.settings.interval * 3;
+        loop {
+            sleep(period).await;
+            let last_mark = self.marks.lock().0.back().map(|mark| mark.current);
+            let is_storage_down = last_mark.is_some_and(|time| self.clock.steady().since(time) > period);
+
+            if is_storage_down
+                && self.handover.lock().newest > 0
+                && let Err(error) = self.replace_heartbeats().await
+            {
+                tracing::debug!(%error, "writing a heartbeat into the archive failed");
+            }
+        }
+    }
+
+    async fn replace_heartbeats(&self) -> Result<()> {
+        let earlier = self.archive.names(HEARTBEATS).await?;
+        self.archive.create(format!("{HEARTBEATS}/{}", Sources.uuid()), || Ok(Vec::new())).await?;
+        self.archive.delete(earlier.iter().map(|name| format!("{HEARTBEATS}/{name}")).collect()).await
+    }
+
     pub(super) async fn mark(&self) -> Result<Mark> {
-        let current = Timestamp::now();
+        let current = self.clock.steady();
         let revision = self.storage.revision().await?.get();
-        let mark = Mark { revision, committed: Timestamp::now(), current };
+        let mark = Mark { revision, committed: self.clock.steady(), current };
 
         self.marks.lock().add(mark);
         Ok(mark)

@@ -3,14 +3,22 @@
 //! While it runs, the client of storage notices a restore itself (`Storage::replaced`). The same checks are made here
 //! against the manifest, for a restore while no archiver ran.
 
+use super::session::IDLE_INTERVALS;
 use super::{Archiver, measure};
 use crate::error::{Error, Result};
-use crate::files::{Tip, segment_name};
+use crate::files::{HEARTBEATS, segment_name};
 use crate::format::{Head, Record, Segment};
 use crate::manifest::{Manifest, Position, Span};
+use crate::tip::{Evidence, Tip};
 use pintle_sources::Sources;
 use pintle_storage::{Error as StorageError, KeyRange, RangeRequest, Revision};
-use tokio::time::sleep;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// Time that another archiver may need to upload a segment.
+const UPLOAD_TIME: Duration = Duration::from_secs(2);
+/// The default interval of release 0.2.0, whose segments don't name theirs.
+const FORMER_INTERVAL: Duration = Duration::from_secs(2);
 
 enum Continuity {
     Continues,
@@ -24,8 +32,17 @@ impl Archiver {
     /// Returns the segment to continue. `skipped_after` is a revision whose successor a watch has not delivered.
     pub(super) async fn resume(&self, skipped_after: Option<u64>) -> Result<Head> {
         self.archive.check_conditional_put().await?;
-        let tip = self.archive.tip().await?;
+        let tip = self.archive.tip(Evidence::All).await?;
         let cluster = self.storage.status().await?.cluster;
+
+        let newest = self.handover.lock().newest;
+        if tip.as_ref().map_or(1, |tip| tip.next) <= newest {
+            measure::failure();
+            tracing::error!(
+                newest,
+                "the newest segments of the archive are lost; continuing after the others"
+            );
+        }
 
         let Some(Tip { head, next, damage }) = tip else {
             let manifest = Manifest { archive: Sources.uuid(), ..Manifest::default() };
@@ -34,7 +51,13 @@ impl Archiver {
         let Span { timeline, last, .. } = *head.manifest.span();
         let is_intact = damage.is_none() && skipped_after != Some(last.revision);
 
-        match self.compare(&head.manifest, cluster).await? {
+        let continuity = self.compare(&head.manifest, cluster).await?;
+        // Two clusters can have the same ID, and after a compaction nothing tells them apart.
+        if !matches!(continuity, Continuity::Continues) {
+            self.check_abandoned(&head, next, cluster).await?;
+        }
+
+        match continuity {
             Continuity::Continues if is_intact => Ok(head),
             Continuity::Continues | Continuity::Compacted => {
                 let head = self.begin_span(head.successor(), next, timeline, cluster).await?;
@@ -47,17 +70,57 @@ impl Archiver {
                 Ok(head)
             }
             Continuity::Diverged => {
-                // The archivers of two running clusters would take turns with new timelines.
-                sleep(self.settings.interval * 2).await;
-                if self.archive.segment_if_exists(next).await?.is_some() {
-                    return Err(Error::Conflict);
-                }
-
                 let head = self.begin_span(head.successor(), next, timeline + 1, cluster).await?;
                 tracing::warn!("storage was restored or replaced; the archive has a new timeline");
                 Ok(head)
             }
         }
+    }
+
+    /// Fails if the archiver of another cluster is still writing, such as when a restore drill was given the URL of
+    /// production. An archiver without changes writes only every few intervals, so this waits twice as long.
+    async fn check_abandoned(&self, head: &Head, next: u64, cluster: u64) -> Result<()> {
+        if self.handover.lock().own_segment == head.id {
+            return Ok(());
+        }
+
+        let interval = head.manifest.interval.unwrap_or(FORMER_INTERVAL.max(self.settings.interval));
+        let wait = interval * IDLE_INTERVALS * 2 + UPLOAD_TIME;
+        tracing::warn!(
+            ?wait,
+            "storage does not continue the archive; waiting to see whether another archiver does"
+        );
+
+        // An archiver whose storage is lost still uploads the changes that it has received. So one sign of life proves
+        // nothing, but a second one does.
+        let Some(next) = self.wait_for_sign_of_life(next, wait).await? else { return Ok(()) };
+        if self.wait_for_sign_of_life(next, wait).await?.is_none() {
+            return Err(Error::Conflict);
+        }
+
+        // It may be a second archiver of this storage.
+        let newest = self.archive.tip(Evidence::Nearby).await?.ok_or(Error::Conflict)?;
+        match self.compare(&newest.head.manifest, cluster).await? {
+            Continuity::Continues => Err(Error::Conflict),
+            Continuity::Compacted | Continuity::Diverged => Err(Error::InUse),
+        }
+    }
+
+    /// Waits for the segment `next`, or for a heartbeat. Returns the number of the segment to wait for after that.
+    async fn wait_for_sign_of_life(&self, next: u64, wait: Duration) -> Result<Option<u64>> {
+        let heartbeats = self.archive.names(HEARTBEATS).await?;
+        let deadline = Instant::now() + wait;
+
+        while Instant::now() < deadline {
+            sleep(self.settings.interval.min(UPLOAD_TIME)).await;
+            if self.archive.exists(&segment_name(next)).await? {
+                return Ok(Some(next + 1));
+            }
+            if self.archive.names(HEARTBEATS).await?.iter().any(|name| !heartbeats.contains(name)) {
+                return Ok(Some(next));
+            }
+        }
+        Ok(None)
     }
 
     async fn compare(&self, manifest: &Manifest, cluster: u64) -> Result<Continuity> {
@@ -95,12 +158,20 @@ impl Archiver {
         cluster: u64,
     ) -> Result<Head> {
         let mark = self.mark().await?;
-        let last = Position { revision: mark.revision, time: mark.committed, sequence };
+        let offset = self.clock.offset();
+        let last = Position { revision: mark.revision, time: offset.label(mark.committed), sequence };
         let proposal = self.propose_snapshot(&manifest, last).await?;
 
-        let complete_until = mark.current;
-        let snapshots = Vec::new();
-        manifest.spans.push(Span { timeline, last, complete_until, cluster, began: sequence, snapshots });
+        manifest.spans.push(Span {
+            timeline,
+            last,
+            complete_until: offset.label(mark.current),
+            cluster,
+            clock_jumps: Vec::new(),
+            began: sequence,
+            snapshots: Vec::new(),
+        });
+        self.handover.lock().offset = offset;
         manifest.witness = proposal.witness.clone();
         proposal.apply(&mut manifest);
 
@@ -112,7 +183,9 @@ impl Archiver {
     pub(super) async fn commit(&self, mut manifest: Manifest, records: Vec<Record>) -> Result<Option<Head>> {
         let last = manifest.span().last;
         manifest.highest_revision = manifest.highest_revision.max(last.revision);
+        manifest.interval = Some(self.settings.interval);
 
+        let seen = Instant::now();
         let encoded = manifest.clone();
         let encode = move || Segment::encode(&encoded, &records);
         let created = self.archive.create(segment_name(last.sequence), encode).await?;
@@ -121,7 +194,10 @@ impl Archiver {
         }
 
         measure::observe(&manifest);
-        self.handover.lock().written = Some(manifest.clone());
-        Ok(Some(Head { manifest, id: created.id, size: created.size }))
+        let mut handover = self.handover.lock();
+        handover.written = Some(manifest.clone());
+        handover.newest = last.sequence;
+        handover.own_segment.clone_from(&created.id);
+        Ok(Some(Head { manifest, id: created.id, size: created.size, key_id: created.key_id, seen }))
     }
 }

@@ -3,12 +3,12 @@
 //! Of two archivers, the one that creates the next segment wins. The other reads that segment, drops the changes in
 //! it, and writes only when the winner has stopped.
 
+use super::clock::{JUMP_MIN, Offset};
 use super::snapshot::Proposal;
 use super::{Archiver, leases, measure};
 use crate::error::{Error, Result};
 use crate::format::{BATCH_BYTES, Head, Record, add_key_names};
-use crate::manifest::{Manifest, Position, Witness};
-use crate::time::Timestamp;
+use crate::manifest::{Manifest, Span, Witness};
 use futures_util::StreamExt;
 use pintle_retry::Backoff;
 use pintle_storage::{Error as StorageError, KeyRange, Revision, WatchRequest, WatchStream, WatchUpdate};
@@ -20,7 +20,7 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 /// Longest wait for storage before a segment. Received changes must reach the bucket, above all if storage is lost.
 const STORAGE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Number of intervals after which a segment without changes records that there were none.
-const IDLE_INTERVALS: u32 = 5;
+pub(super) const IDLE_INTERVALS: u32 = 5;
 /// Attempts to create a segment while another archiver takes its number.
 const ATTEMPTS_MAX: usize = 5;
 
@@ -31,7 +31,7 @@ pub(super) struct Session<'a> {
     head: Head,
     /// Last revision of the watch.
     received: u64,
-    /// Whole revisions after the head, with their times of receipt.
+    /// Whole revisions after the head, with the steady times of their receipt.
     pending: Vec<Record>,
     pending_bytes: usize,
 }
@@ -88,7 +88,7 @@ impl<'a> Session<'a> {
         while self.received < revision && self.pending_bytes < BATCH_BYTES {
             let update = self.watch.next().await.unwrap_or(Err(StorageError::LeaderLost))?;
             let WatchUpdate::Events(events) = update else { continue };
-            let now = Timestamp::now();
+            let now = self.archiver.clock.steady();
 
             for event in events {
                 let record = Record::of_event(event, now)?;
@@ -112,17 +112,23 @@ impl<'a> Session<'a> {
         for _ in 0..ATTEMPTS_MAX {
             let is_standby = self.follow_others().await?;
             let proposal = self.proposal();
+            let offset = self.archiver.clock.offset();
             let is_due = match urgency {
-                Urgency::Regular => !is_standby && self.has_news(IDLE_INTERVALS),
-                Urgency::Now => self.has_news(0),
+                Urgency::Regular => !is_standby && self.has_news(offset, IDLE_INTERVALS),
+                Urgency::Now => self.has_news(offset, 0),
             };
             if !is_due && proposal.is_none() {
                 return Ok(());
             }
 
-            self.complete_pending().await;
-            let manifest = self.next_manifest(proposal.as_deref());
-            if let Some(head) = self.archiver.commit(manifest, self.pending.clone()).await? {
+            self.add_ttls().await;
+            let has_jumped = self.has_clock_jumped(offset);
+            let (manifest, records) = self.next_segment(offset, proposal.as_deref());
+            if let Some(head) = self.archiver.commit(manifest, records).await? {
+                if has_jumped && let Some(jump) = head.manifest.span().clock_jumps.last() {
+                    tracing::warn!("{jump}; a restore to a time near that needs a revision instead");
+                }
+                self.archiver.handover.lock().offset = offset;
                 self.advance(head);
                 return Ok(());
             }
@@ -142,6 +148,11 @@ impl<'a> Session<'a> {
             }
             measure::observe(&segment.head.manifest);
             self.advance(segment.head);
+
+            // The clock of the other archiver has labelled it, so an earlier jump of this one does not matter.
+            let mut handover = self.archiver.handover.lock();
+            handover.offset = self.archiver.clock.offset();
+            handover.newest = self.head.last().sequence;
         }
         Ok(self.head.last().sequence > known)
     }
@@ -160,43 +171,64 @@ impl<'a> Session<'a> {
         handover.proposal.clone()
     }
 
-    fn has_news(&self, idle_intervals: u32) -> bool {
+    fn has_news(&self, offset: Offset, idle_intervals: u32) -> bool {
         let span = self.head.manifest.span();
         let complete_until = self.archiver.marks.lock().complete_until(span.last.revision);
-        let idle = complete_until.unwrap_or_default().since(span.complete_until);
-        !self.pending.is_empty() || idle > self.archiver.settings.interval * idle_intervals
+        let idle = complete_until.map(|time| offset.label(time).since(span.complete_until));
+
+        let is_idle_for_long = idle > Some(self.archiver.settings.interval * idle_intervals);
+        !self.pending.is_empty() || is_idle_for_long || self.has_clock_jumped(offset)
     }
 
-    /// Adds the TTLs of leases, and narrows the times by the marks.
-    async fn complete_pending(&mut self) {
-        let archiver = self.archiver;
-        let added = timeout(STORAGE_TIMEOUT, leases::add_ttls(&*archiver.storage, &mut self.pending)).await;
+    /// Whether this clock has jumped since the last segment, or is behind the clock that has labelled it.
+    fn has_clock_jumped(&self, offset: Offset) -> bool {
+        let now = offset.label(self.archiver.clock.steady());
+        let is_behind = self.head.manifest.span().end().since(now) > JUMP_MIN;
+        is_behind || offset.has_jumped_from(self.archiver.handover.lock().offset)
+    }
+
+    async fn add_ttls(&mut self) {
+        let storage = &*self.archiver.storage;
+        let added = timeout(STORAGE_TIMEOUT, leases::add_ttls(storage, &mut self.pending)).await;
         if !matches!(added, Ok(Ok(()))) {
             tracing::warn!("reading TTLs for the archive failed; a restore gives these leases a short one");
         }
-
-        let marks = archiver.marks.lock();
-        let complete_until = self.head.manifest.span().complete_until;
-        for record in &mut self.pending {
-            record.time = record.time.min(marks.committed(record.revision).unwrap_or(record.time));
-            let earliest = marks.complete_until(record.revision - 1).unwrap_or_default();
-            record.earliest = earliest.max(complete_until).min(record.time);
-        }
     }
 
-    fn next_manifest(&self, proposal: Option<&Proposal>) -> Manifest {
-        let mut last = Position { sequence: self.head.last().sequence + 1, ..self.head.last() };
-        if let Some(record) = self.pending.last() {
-            last.revision = record.revision;
-            last.time = record.time;
+    /// The pending records with wall clock times, which the marks narrow. It moves the end of `span` behind them.
+    fn labelled_records(&self, span: &mut Span, offset: Offset) -> Vec<Record> {
+        let marks = self.archiver.marks.lock();
+        let committed = |record: &Record| {
+            let marked = marks.committed(record.revision).unwrap_or(record.time);
+            offset.label(record.time.min(marked))
+        };
+        let complete_until = |revision: u64| marks.complete_until(revision).map(|time| offset.label(time));
+
+        if self.has_clock_jumped(offset) {
+            let now = offset.label(self.archiver.clock.steady());
+            span.note_clock_jump(self.pending.first().map_or(now, committed));
         }
 
-        let mut manifest = self.head.successor();
-        let span = manifest.span_mut();
-        span.last = last;
-        if let Some(time) = self.archiver.marks.lock().complete_until(last.revision) {
-            span.complete_until = time;
+        let mut records = self.pending.clone();
+        for record in &mut records {
+            // A step back that is too small to be a jump must not break the order of the labels.
+            record.time = committed(record).max(span.last.time);
+            let earliest = complete_until(record.revision - 1).unwrap_or_default();
+            record.earliest = earliest.max(span.complete_until).min(record.time);
+
+            span.last.revision = record.revision;
+            span.last.time = record.time;
         }
+
+        span.last.sequence += 1;
+        span.complete_until = span.complete_until.max(complete_until(span.last.revision).unwrap_or_default());
+        records
+    }
+
+    fn next_segment(&self, offset: Offset, proposal: Option<&Proposal>) -> (Manifest, Vec<Record>) {
+        let mut manifest = self.head.successor();
+        let records = self.labelled_records(manifest.span_mut(), offset);
+        let last = manifest.span().last;
 
         if let Some(put) = self.pending.iter().rfind(|record| !record.is_deletion()) {
             manifest.witness = Some(Witness::of(put, put.revision));
@@ -209,6 +241,6 @@ impl<'a> Session<'a> {
         if let Some(proposal) = proposal {
             proposal.apply(&mut manifest);
         }
-        manifest
+        (manifest, records)
     }
 }

@@ -5,9 +5,10 @@
 
 use super::{Archiver, Settings, leases, measure};
 use crate::error::{Error, Result};
-use crate::files::{part_name, snapshot_index_name};
-use crate::format::{BATCH_BYTES, Index, KeyHashes, Record, add_key_names, compress};
+use crate::files::{part_name, snapshot_summary_name};
+use crate::format::{BATCH_BYTES, Record, add_key_names, compress};
 use crate::manifest::{Manifest, Position, Snapshot, Witness};
+use crate::summary::{FAN_OUT, SummaryBuilder};
 use crate::time::Timestamp;
 use futures_util::TryStreamExt;
 use pintle_encryption::KeyName;
@@ -53,6 +54,8 @@ impl Archiver {
             parts: 0,
             bytes: 0,
             segment_bytes: manifest.segment_bytes,
+            uptime: manifest.uptime,
+            has_recorded_keys: true,
         };
         let after = manifest.spans.last().map(|span| span.last_snapshot().name.clone());
         let mut proposal = Proposal { snapshot, after, keys: BTreeSet::new(), witness: None, keep_from: 0 };
@@ -99,7 +102,7 @@ impl Archiver {
             None => read_pages(&*self.storage, request),
         };
 
-        let mut index = Index::default();
+        let mut summary = SummaryBuilder::default();
         let mut records = Vec::new();
         let mut bytes = 0;
         while let Some(batch) = batches.try_next().await? {
@@ -109,27 +112,36 @@ impl Archiver {
                 records.push(record);
 
                 if bytes >= BATCH_BYTES {
-                    self.upload_part(proposal, &mut index, std::mem::take(&mut records)).await?;
+                    self.upload_part(proposal, &mut summary, std::mem::take(&mut records)).await?;
                     bytes = 0;
                 }
             }
         }
-        self.upload_part(proposal, &mut index, records).await?;
+        self.upload_part(proposal, &mut summary, records).await?;
+        self.upload_summary(&proposal.snapshot, summary).await
+    }
 
-        self.archive.create(snapshot_index_name(&proposal.snapshot.name), move || Ok(index.encode())).await?;
+    /// Uploads the summary of the group that has the last part.
+    async fn upload_summary(&self, snapshot: &Snapshot, summary: SummaryBuilder) -> Result<()> {
+        let name = snapshot_summary_name(&snapshot.name, (snapshot.parts - 1) / FAN_OUT);
+        self.archive.create(name, move || summary.encode()).await?;
         Ok(())
     }
 
     async fn upload_part(
         &self,
         proposal: &mut Proposal,
-        index: &mut Index,
+        summary: &mut SummaryBuilder,
         mut records: Vec<Record>,
     ) -> Result<()> {
         let Proposal { snapshot, keys, witness, .. } = proposal;
         leases::add_ttls(&*self.storage, &mut records).await?;
         add_key_names(&records, keys);
-        index.0.insert(snapshot.parts, KeyHashes::of(&records));
+
+        if snapshot.parts > 0 && snapshot.parts.is_multiple_of(FAN_OUT) {
+            self.upload_summary(snapshot, std::mem::take(summary)).await?;
+        }
+        summary.add_records(snapshot.parts, &records);
 
         if let Some(newest) = records.iter().max_by_key(|record| record.revision)
             && witness.as_ref().is_none_or(|witness| witness.mod_revision < newest.revision)
@@ -150,8 +162,10 @@ fn oldest_needed(manifest: &Manifest, new: &Snapshot, settings: &Settings) -> Op
     let mut snapshots = manifest.snapshots();
     snapshots.push(new);
 
-    let horizon = new.taken.minus(settings.retention);
-    let mut oldest = snapshots.iter().rposition(|snapshot| snapshot.taken <= horizon).unwrap_or(0);
+    // Either clock alone could be wrong, and keeping files for too long does less harm than deleting them early.
+    let age =
+        |snapshot: &Snapshot| new.taken.since(snapshot.taken).min(new.uptime.saturating_sub(snapshot.uptime));
+    let mut oldest = snapshots.iter().rposition(|snapshot| age(snapshot) >= settings.retention).unwrap_or(0);
 
     // The last quarter is for the segments until the next snapshot.
     let size_max = settings.max_bytes.map_or(u64::MAX, |max| max / 4 * 3);

@@ -1,22 +1,50 @@
 //! Changes of keys within one span.
 
-use super::{Reader, Target, has_prefix};
+use super::search::{Order, Search};
+use super::{Reader, Target, selected_records};
 use crate::error::Result;
-use crate::files::{BLOCK, block_index_name, records, snapshot_index_name};
+use crate::files::records;
 use crate::format::Record;
-use crate::manifest::{Snapshot, Span};
-use crate::time::Timestamp;
+use crate::manifest::{Position, Span};
+use crate::summary::Selection;
+use bytes::Bytes;
 use futures_util::TryStreamExt;
-use std::ops::{ControlFlow, RangeInclusive};
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
 
-/// Number of indexes that are read before their segments, so that a limit saves reading the older ones.
-const INDEXES_AT_ONCE: usize = 64;
 /// Size in bytes from which no further versions of a key are read.
 const VERSIONS_BYTES_MAX: usize = 16 << 20;
 
 /// Whether [`Reader::versions`] stops after these: there are `limit` of them, or they have 16 MiB.
 pub fn is_at_limit(versions: &[Record], limit: usize) -> bool {
     versions.len() >= limit || versions.iter().map(Record::size).sum::<usize>() >= VERSIONS_BYTES_MAX
+}
+
+/// Which changes [`Reader::changes`] reads, and for how long.
+#[derive(Clone, Copy)]
+#[expect(missing_debug_implementations, reason = "it has a function")]
+pub struct Scan<'a> {
+    /// The keys.
+    pub selection: Selection<'a>,
+    /// It begins after this revision.
+    pub after: u64,
+    /// It ends with this revision.
+    pub last: u64,
+    /// Number of segments that are fetched at once.
+    pub read_ahead: usize,
+    /// Gets the end of each segment that was read, and says whether the scan pauses there.
+    pub pauses: &'a (dyn Fn(Position) -> bool + Sync),
+}
+
+/// Why [`Reader::changes`] has returned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ScanEnd {
+    /// It has visited all changes.
+    Complete,
+    /// It has visited the changes up to this revision, and paused.
+    Paused(u64),
+    /// The visitor has ended it.
+    Stopped,
 }
 
 impl Reader {
@@ -26,18 +54,18 @@ impl Reader {
     /// # Errors
     /// [`Error::Damaged`](crate::Error::Damaged) if a file that may have the key can't be read.
     pub async fn versions(&self, span: &Span, key: &[u8], limit: usize) -> Result<Vec<Record>> {
+        let keys = BTreeSet::from([Bytes::copy_from_slice(key)]);
+        let selection = Selection::Keys(&keys);
         let sequences = span.first().sequence + 1..=span.last.sequence;
-        let blocks: Vec<u64> = (sequences.start() / BLOCK..=sequences.end() / BLOCK).rev().collect();
+        let mut search = Search::new(self, selection, sequences, Order::NewestFirst);
         let mut versions = Vec::new();
 
-        for blocks in blocks.chunks(INDEXES_AT_ONCE) {
-            let candidates = self.segments_with(key, blocks, &sequences).await?;
+        while let Some(candidates) = search.next(self.archive.read_ahead).await? {
             let mut segments = self.segments(candidates.into_iter());
-
             while let Some(segment) = segments.try_next().await? {
-                if segment.hashes.may_have(key) {
-                    versions.extend(of_key(&records(segment.records).await?, key));
-                }
+                let found = selected_records(segment, selection).await?;
+                versions.extend(found.iter().rev().map(Record::detached));
+
                 if is_at_limit(&versions, limit) {
                     versions.truncate(limit);
                     return Ok(versions);
@@ -45,82 +73,57 @@ impl Reader {
             }
         }
 
-        versions.extend(self.version_in(&span.snapshots[0], key).await?);
+        // If the oldest change creates the key, the first snapshot can't have it.
+        if versions.last().is_none_or(|oldest| oldest.version != 1) {
+            let snapshot = &span.snapshots[0];
+            let candidates = self.parts_with(snapshot, selection).await?;
+
+            let mut parts = self.archive.parts(&snapshot.name, candidates.into_iter());
+            while let Some(part) = parts.try_next().await? {
+                let records = records(part).await?;
+                versions.extend(records.iter().find(|record| record.key == key).map(Record::detached));
+            }
+        }
         versions.truncate(limit);
         Ok(versions)
     }
 
-    /// Passes the changes below one of the prefixes to `visit`, oldest first: those of a span of this reader whose
-    /// time is after `since`, up to `until`. Keep a record only [detached](Record::detached).
+    /// Passes selected changes in a span of this reader to `visit`, oldest first. Keep a record only
+    /// [detached](Record::detached).
     ///
     /// # Errors
-    /// [`Error::Damaged`](crate::Error::Damaged) if a segment of that time can't be read.
+    /// [`Error::Damaged`](crate::Error::Damaged) if a segment that may have one of them can't be read.
     pub async fn changes(
         &self,
         span: &Span,
-        prefixes: &[&[u8]],
-        since: Timestamp,
-        until: Timestamp,
+        scan: Scan<'_>,
         visit: &mut (dyn FnMut(Record) -> ControlFlow<()> + Send),
-    ) -> Result<()> {
-        if until < span.first().time || since >= span.last.time {
-            return Ok(());
+    ) -> Result<ScanEnd> {
+        let before = self.last_segment_within(span, span.whole(), Target::Revision(scan.after)).await?;
+        let mut newest = span.last.sequence;
+        if scan.last < span.last.revision {
+            newest =
+                self.last_segment_within(span, span.whole(), Target::Revision(scan.last)).await?.sequence + 1;
         }
 
-        let before = self.last_segment_within(span, Target::Time(since)).await?;
-        let mut segments = self.segments(before.sequence + 1..=span.last.sequence);
-
-        while let Some(segment) = segments.try_next().await? {
-            for change in records(segment.records).await? {
-                if change.time > until {
-                    return Ok(());
+        let mut search = Search::new(self, scan.selection, before.sequence + 1..=newest, Order::OldestFirst);
+        while let Some(candidates) = search.next(scan.read_ahead).await? {
+            let mut segments = self.segments(candidates.into_iter());
+            while let Some(segment) = segments.try_next().await? {
+                let end = segment.head.last();
+                for change in selected_records(segment, scan.selection).await? {
+                    let is_wanted = change.revision > scan.after && change.revision <= scan.last;
+                    if is_wanted && visit(change).is_break() {
+                        return Ok(ScanEnd::Stopped);
+                    }
                 }
-                if change.time > since && has_prefix(&change.key, prefixes) && visit(change).is_break() {
-                    return Ok(());
-                }
-            }
-        }
-        Ok(())
-    }
 
-    /// Those of `sequences` in these blocks that may have the key, descending like the blocks.
-    async fn segments_with(
-        &self,
-        key: &[u8],
-        blocks: &[u64],
-        sequences: &RangeInclusive<u64>,
-    ) -> Result<Vec<u64>> {
-        let names = blocks.iter().copied().map(block_index_name).collect();
-        let mut indexes = self.archive.indexes(names);
-        let mut candidates = Vec::new();
-
-        for block in blocks {
-            let index = indexes.try_next().await?.unwrap_or_default();
-            for sequence in (block * BLOCK..(block + 1) * BLOCK).rev() {
-                if sequences.contains(&sequence) && index.may_have(sequence, key) {
-                    candidates.push(sequence);
+                // A pause without progress would repeat for ever.
+                if end.revision > scan.after && end.revision < scan.last && (scan.pauses)(end) {
+                    return Ok(ScanEnd::Paused(end.revision));
                 }
             }
         }
-        Ok(candidates)
+        Ok(ScanEnd::Complete)
     }
-
-    async fn version_in(&self, snapshot: &Snapshot, key: &[u8]) -> Result<Option<Record>> {
-        let mut indexes = self.archive.indexes(vec![snapshot_index_name(&snapshot.name)]);
-        let index = indexes.try_next().await?.unwrap_or_default();
-        let candidates: Vec<u64> = (0..snapshot.parts).filter(|part| index.may_have(*part, key)).collect();
-
-        let mut parts = self.archive.parts(&snapshot.name, candidates.into_iter());
-        while let Some(part) = parts.try_next().await? {
-            if let Some(version) = of_key(&records(part).await?, key).pop() {
-                return Ok(Some(version));
-            }
-        }
-        Ok(None)
-    }
-}
-
-/// Newest first.
-fn of_key(records: &[Record], key: &[u8]) -> Vec<Record> {
-    records.iter().rev().filter(|record| record.key == key).map(Record::detached).collect()
 }

@@ -5,29 +5,49 @@
 
 mod history;
 mod locate;
+mod search;
 mod state;
-mod values;
 mod verify;
 
-pub use history::is_at_limit;
+pub use history::{Scan, ScanEnd, is_at_limit};
 pub use locate::Target;
 
 use crate::error::{Damage, Error, Result};
-use crate::files::Archive;
-use crate::format::Segment;
-use crate::manifest::{KeyUse, Manifest, Span};
+use crate::files::{Archive, records};
+use crate::format::{Record, Segment};
+use crate::manifest::{KeyUse, Manifest, Position, Span};
+use crate::summary::Selection;
+use crate::tip::Evidence;
 use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
+use parking_lot::Mutex;
+use search::SummaryCache;
+use std::fmt;
 
 /// Called with the finished and the total number of files.
 pub type Progress<'a> = &'a mut (dyn FnMut(u64, u64) + Send);
 
 /// Content of an archive at one time. Retention may delete its oldest files meanwhile, which then count as missing.
-#[derive(Debug)]
 pub struct Reader {
     archive: Archive,
     manifest: Manifest,
     damaged_end: Option<Damage>,
+    summaries: Mutex<SummaryCache>,
+}
+
+impl fmt::Debug for Reader {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Reader").field("manifest", &self.manifest).finish_non_exhaustive()
+    }
+}
+
+/// A key that is in the file of keys, or that the archive needs.
+#[derive(Clone, Debug)]
+pub struct ArchiveKey {
+    /// Its position in the file of keys, from 1; `None` if the file lacks it.
+    pub line: Option<usize>,
+    /// End of the newest segment that it has encrypted; `None` if no file needs it.
+    pub needed_until: Option<Position>,
 }
 
 impl Archive {
@@ -36,8 +56,25 @@ impl Archive {
     /// # Errors
     /// [`Error::Empty`], [`Error::WrongKey`], or an error of the bucket.
     pub async fn reader(&self) -> Result<Reader> {
-        let tip = self.tip().await?.ok_or(Error::Empty)?;
-        Ok(Reader { archive: self.clone(), manifest: tip.head.manifest, damaged_end: tip.damage })
+        self.reader_with(Evidence::All).await
+    }
+
+    /// Like [`reader`](Self::reader), with a number of requests that does not grow with the archive. It may overlook
+    /// that the newest segments are lost.
+    ///
+    /// # Errors
+    /// Those of [`reader`](Self::reader).
+    pub async fn quick_reader(&self) -> Result<Reader> {
+        self.reader_with(Evidence::Nearby).await
+    }
+
+    async fn reader_with(&self, evidence: Evidence) -> Result<Reader> {
+        let tip = self.tip(evidence).await?.ok_or(Error::Empty)?;
+        let last = tip.head.last();
+        let mut manifest = tip.head.manifest;
+        manifest.note_file_key(&tip.head.key_id, last);
+
+        Ok(Reader { archive: self.clone(), manifest, damaged_end: tip.damage, summaries: Mutex::default() })
     }
 }
 
@@ -47,7 +84,7 @@ impl Reader {
         &self.manifest.spans
     }
 
-    /// Set if the newest segments are damaged. The last span then ends before them.
+    /// Set if the newest segments are damaged or missing. The last span then ends before them.
     pub fn damaged_end(&self) -> Option<&Damage> {
         self.damaged_end.as_ref()
     }
@@ -55,6 +92,29 @@ impl Reader {
     /// Keys of encryption at rest that archived values need.
     pub fn encryption_keys(&self) -> &[KeyUse] {
         &self.manifest.keys
+    }
+
+    /// The keys in the file of keys, and then those that the archive needs and the file lacks. It is `None` while
+    /// the archive has files of release 0.2.0, which did not record its keys.
+    pub fn archive_keys(&self) -> Option<Vec<ArchiveKey>> {
+        let oldest = &self.spans()[0].snapshots[0];
+        if !oldest.has_recorded_keys {
+            return None;
+        }
+
+        let ids = self.archive.keys().ids();
+        let used = &self.manifest.file_keys;
+        let present = ids.iter().zip(1..).map(|(id, line)| ArchiveKey {
+            line: Some(line),
+            needed_until: used.iter().find(|key| key.id == *id).map(|key| key.last),
+        });
+
+        let lacking = used.iter().filter(|key| !ids.contains(&key.id));
+        Some(
+            present
+                .chain(lacking.map(|key| ArchiveKey { line: None, needed_until: Some(key.last) }))
+                .collect(),
+        )
     }
 
     /// The highest revision of all timelines.
@@ -89,7 +149,15 @@ fn check_archive(segment: Segment, archive: &str) -> Result<Segment> {
     Ok(segment)
 }
 
-/// An empty prefix matches all keys.
-fn has_prefix(key: &[u8], prefixes: &[&[u8]]) -> bool {
-    prefixes.iter().any(|prefix| key.starts_with(prefix))
+/// The selected records of a segment, oldest first.
+async fn selected_records(segment: Segment, selection: Selection<'_>) -> Result<Vec<Record>> {
+    if let Selection::Keys(keys) = selection
+        && !keys.iter().any(|key| segment.hashes.may_have(key))
+    {
+        return Ok(Vec::new());
+    }
+
+    let mut records = records(segment.records).await?;
+    records.retain(|record| selection.contains(&record.key));
+    Ok(records)
 }

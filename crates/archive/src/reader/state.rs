@@ -1,20 +1,25 @@
 //! The state at a moment. Segments are read backwards down to a snapshot, so the first record of a key is its last
 //! version, and no value has to be kept.
 
+use super::search::{Order, Search};
 use super::verify::check_link;
-use super::{Progress, Reader, has_prefix};
+use super::{Progress, Reader};
 use crate::error::{Damage, Error, Result};
 use crate::files::records;
 use crate::format::{Head, Record};
 use crate::manifest::{Moment, Position, Snapshot};
+use crate::summary::Selection;
 use aws_lc_rs::digest::{SHA256, digest};
 use futures_util::TryStreamExt;
 use std::collections::HashSet;
 use std::io;
 
+/// Number of segments that a restore takes from its search at once. It reads all, so nothing is fetched in vain.
+const ALL_AT_ONCE: usize = 4096;
+
 /// One pass from a moment back to a snapshot.
 struct Merge<'a> {
-    prefixes: &'a [&'a [u8]],
+    selection: Selection<'a>,
     revision: u64,
     visit: &'a mut (dyn FnMut(Record) -> io::Result<()> + Send),
     /// Hashes of the keys whose last version is known.
@@ -27,7 +32,7 @@ struct Merge<'a> {
 impl Merge<'_> {
     fn add(&mut self, records: Vec<Record>) -> io::Result<()> {
         for record in records.into_iter().rev() {
-            if record.revision > self.revision || !has_prefix(&record.key, self.prefixes) {
+            if record.revision > self.revision || !self.selection.contains(&record.key) {
                 continue;
             }
 
@@ -42,30 +47,38 @@ impl Merge<'_> {
         (self.progress)(self.files_read, self.files);
         Ok(())
     }
+
+    /// Whether no older file can add anything.
+    fn is_complete(&self) -> bool {
+        matches!(self.selection, Selection::Keys(keys) if keys.len() == self.seen.len())
+    }
 }
 
 impl Reader {
-    /// Passes each key below one of the prefixes that existed at a moment of this reader to `visit`, once and in no
+    /// Passes each selected key that existed at a moment of this reader to `visit`, once and in no
     /// order. Keep a record only [detached](Record::detached). Memory grows by a hash for each matching key that
     /// exists, or was changed since the snapshot before the moment.
     ///
     /// Returns the damage of snapshots in whose place an earlier one was used.
     ///
     /// # Errors
-    /// [`Error::Unrestorable`], an error of the bucket, or that of `visit`. The visited keys are incomplete then.
+    /// [`Error::Unrestorable`] or [`Error::Damaged`], an error of the bucket, or that of `visit`. The visited keys are incomplete then.
     pub async fn state(
         &self,
         moment: &Moment,
-        prefixes: &[&[u8]],
+        selection: Selection<'_>,
         visit: &mut (dyn FnMut(Record) -> io::Result<()> + Send),
         progress: Progress<'_>,
     ) -> Result<Vec<Damage>> {
         let Position { revision, sequence, .. } = moment.position;
         let seen = HashSet::new();
-        let mut merge = Merge { prefixes, revision, visit, seen, progress, files_read: 0, files: 0 };
+        let mut merge = Merge { selection, revision, visit, seen, progress, files_read: 0, files: 0 };
 
         match self.merge(&mut merge, moment.position).await {
-            Err(Error::Damaged(damage)) => Err(self.unrestorable(damage, sequence).await),
+            // Finding the last intact moment reads a whole snapshot, which only a restore can afford.
+            Err(Error::Damaged(damage)) if matches!(selection, Selection::All) => {
+                Err(self.unrestorable(damage, sequence).await)
+            }
             other => other,
         }
     }
@@ -100,21 +113,37 @@ impl Reader {
     }
 
     async fn merge_segments(&self, merge: &mut Merge<'_>, oldest: u64, newest: u64) -> Result<()> {
-        let mut segments = self.segments((oldest..=newest).rev());
+        let mut search = Search::new(self, merge.selection, oldest..=newest, Order::NewestFirst);
+        let count =
+            if matches!(merge.selection, Selection::All) { ALL_AT_ONCE } else { self.archive.read_ahead };
         let mut later: Option<Head> = None;
 
-        while let Some(segment) = segments.try_next().await? {
-            if let Some(later) = &later {
-                check_link(&segment.head, later)?;
+        while let Some(candidates) = search.next(count).await? {
+            let mut segments = self.segments(candidates.into_iter());
+            while let Some(segment) = segments.try_next().await? {
+                if let Some(later) = &later
+                    && later.last().sequence == segment.head.last().sequence + 1
+                {
+                    check_link(&segment.head, later)?;
+                }
+
+                merge.add(records(segment.records).await?)?;
+                if merge.is_complete() {
+                    return Ok(());
+                }
+                later = Some(segment.head);
             }
-            merge.add(records(segment.records).await?)?;
-            later = Some(segment.head);
         }
         Ok(())
     }
 
     async fn merge_snapshot(&self, merge: &mut Merge<'_>, snapshot: &Snapshot) -> Result<()> {
-        let mut parts = self.archive.parts(&snapshot.name, 0..snapshot.parts);
+        if merge.is_complete() {
+            return Ok(());
+        }
+
+        let candidates = self.parts_with(snapshot, merge.selection).await?;
+        let mut parts = self.archive.parts(&snapshot.name, candidates.into_iter());
         while let Some(part) = parts.try_next().await? {
             merge.add(records(part).await?)?;
         }

@@ -82,7 +82,7 @@ impl FrontProxy {
         let groups = self.group_headers.iter().flat_map(|name| headers.get_all(name));
         let groups = groups.filter(|group| !group.is_empty()).map(text).collect();
 
-        Some(User { name, uid, groups, extra: self.extra(headers) })
+        Some(User { name, uid, groups, extra: self.extra(headers), impersonator: None })
     }
 
     /// Extra attributes, sorted by key.

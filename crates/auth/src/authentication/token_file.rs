@@ -96,7 +96,7 @@ fn read(bytes: &[u8], path: &Path) -> Result<HashMap<Vec<u8>, User>, Problem> {
         }
 
         let groups = columns.get(3).map(|column| groups(column)).unwrap_or_default();
-        let user = User { name: text(name), uid: text(uid), groups, extra: Vec::new() };
+        let user = User { name: text(name), uid: text(uid), groups, extra: Vec::new(), impersonator: None };
         let replaced = tokens.insert(token.clone(), user);
         if replaced.is_some() {
             tracing::warn!(

@@ -213,6 +213,7 @@ fn read_user(status: &Fields<'_>) -> Result<User, ReviewError> {
             Some(extra) => extra.lists()?,
             None => Vec::new(),
         },
+        impersonator: None,
     })
 }
 
@@ -301,6 +302,7 @@ mod tests {
             uid: "7".to_owned(),
             groups: texts(&["a"]),
             extra: vec![("k".to_owned(), texts(&["v"]))],
+            impersonator: None,
         };
         let expected =
             ReviewStatus { is_authenticated: true, user, audiences: texts(&["x"]), error: String::new() };

@@ -62,8 +62,23 @@ impl Authorization {
         self.0.store(Arc::new(authorizers));
     }
 
-    /// Decision of all authorizers.
+    /// Decision of all authorizers. Under constrained impersonation, the action also needs the right of the client
+    /// to do it as that user. Otherwise a request that it may send could reveal or do what it may not.
     pub async fn evaluate(&self, attributes: &Attributes<'_>) -> Evaluation {
+        if let Some((client, verb)) = constraint(attributes) {
+            let of_client = Attributes { user: client, verb: &verb, ..attributes.clone() };
+            // Boxed, so that other requests don't reserve memory for it.
+            let evaluation = Box::pin(self.evaluate_for_user(&of_client)).await;
+            if evaluation.decision != Decision::Allow
+                && !impersonation::has_legacy_right(self, attributes).await
+            {
+                return Evaluation { reason: of_client.forbidden(&evaluation.reason).message, ..evaluation };
+            }
+        }
+        self.evaluate_for_user(attributes).await
+    }
+
+    async fn evaluate_for_user(&self, attributes: &Attributes<'_>) -> Evaluation {
         if attributes.user.is_in(MASTERS) {
             return Evaluation::allow("");
         }
@@ -82,6 +97,15 @@ impl Authorization {
     /// Whether an action is allowed by what the authorizers know now. Unlike [`evaluate`](Self::evaluate), a
     /// denial causes no read of storage, so a right that was just granted may be missed.
     pub async fn allows_now(&self, attributes: &Attributes<'_>) -> bool {
+        if let Some((client, verb)) = constraint(attributes)
+            && !self.allows_user_now(&Attributes { user: client, verb: &verb, ..attributes.clone() }).await
+        {
+            return false;
+        }
+        self.allows_user_now(attributes).await
+    }
+
+    async fn allows_user_now(&self, attributes: &Attributes<'_>) -> bool {
         if attributes.user.is_in(MASTERS) {
             return true;
         }
@@ -145,6 +169,15 @@ impl Authorization {
         };
         Ok(Some(attributes.forbidden(&reason)))
     }
+}
+
+/// The client that impersonates the user under a constraint, and the verb that it needs for this action.
+fn constraint<'a>(attributes: &Attributes<'a>) -> Option<(&'a User, String)> {
+    let impersonator = attributes.user.impersonator.as_ref()?;
+    Some((
+        &impersonator.user,
+        format!("{}{}", impersonator.constraint.as_ref()?.verb_prefix, attributes.verb),
+    ))
 }
 
 /// The first opinion of the authorizers that have caught up with storage.
@@ -220,7 +253,8 @@ pub async fn authorize(authorization: &Authorization, request: Acting) -> Result
     let attributes = Attributes::of_request(&user, &received.info);
 
     let begun = Instant::now();
-    let evaluation = authorization.evaluate(&attributes).await;
+    // Impersonation has checked the constraint for the request itself.
+    let evaluation = authorization.evaluate_for_user(&attributes).await;
     record_authorization(metric_result(&evaluation), begun.elapsed());
     authorization.trace(received.stages.tracer(), "authorization", &attributes, &evaluation);
 

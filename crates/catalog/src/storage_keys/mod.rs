@@ -10,6 +10,10 @@ pub use overrides::{OverriddenResource, SERVER_KEY_PREFIXES, SplitRbacError, ass
 
 /// Bitmaps of allocated node ports and ClusterIPs.
 pub const RANGES: &str = "ranges";
+/// Users of the last writes, for history. kube-apiserver has no such keys, and ignores them.
+pub const AUTHORS: &str = "pintle-authors";
+/// The newest certificate revocation lists that an API server has loaded. kube-apiserver ignores them, too.
+pub const REVOCATIONS: &str = "pintle-revocations";
 /// Addresses of API servers for the Service `kubernetes`.
 pub const MASTER_LEASES: &str = "masterleases";
 /// Addresses of API servers for each other.

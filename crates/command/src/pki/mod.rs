@@ -16,7 +16,7 @@ pub use authority::{Authority, CertificateFiles, Renewal, key_pair};
 pub use certificate_spec::CertificateSpec;
 pub use file::{create_private, make_directory, write_atomically};
 pub use inspect::{CertificateInfo, certificates};
-pub use revoke::{Revocation, RevocationSummary, revoke};
+pub use revoke::{CertificateSource, Revocation, RevocationSummary, Revoked, revoke};
 
 use crate::clock;
 use crate::failure::Failure;

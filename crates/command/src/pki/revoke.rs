@@ -2,11 +2,15 @@
 
 use super::file;
 use crate::failure::{Failure, failed};
-use pintle_x509::{Certificate, CertificateFile, PrivateKey, RevocationFile};
+use pintle_x509::{Certificate, CertificateFile, PrivateKey, RevocationFile, Subject};
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use time::OffsetDateTime;
+
+const CERTIFICATE_HELP: &str = "name a PEM file with a certificate";
+const KUBECONFIG_HELP: &str = "nothing was revoked; pass the CA of that user. If the file has users of several \
+                               clusters, `kubectl config view --minify --flatten --context NAME` writes one of them";
 
 /// Certificates to revoke, and the files for it.
 #[derive(Debug)]
@@ -15,14 +19,36 @@ pub struct Revocation<'a> {
     pub crl: &'a Path,
     /// Whether that file may be missing.
     pub may_create: bool,
+    /// Whether the certificates are taken off the list instead.
+    pub is_undo: bool,
     /// Certificate of the CA. The file may have those of other CAs, too.
     pub issuer: &'a Path,
     /// Private key of the CA.
     pub issuer_key: &'a Path,
-    /// PEM files. The first certificate of each is revoked.
-    pub certificates: &'a [PathBuf],
+    /// The first certificate of each is revoked.
+    pub certificates: Vec<CertificateSource>,
     /// Serial numbers of further certificates, big-endian.
     pub serial_numbers: Vec<Vec<u8>>,
+}
+
+/// Certificates in PEM, or one in DER, and where they come from.
+#[derive(Debug)]
+pub struct CertificateSource {
+    /// The file that the user has named.
+    pub path: PathBuf,
+    /// If that file is a kubeconfig, the name of the user in it.
+    pub user: Option<String>,
+    /// The certificates.
+    pub content: Vec<u8>,
+}
+
+/// A certificate that a command has named.
+#[derive(Debug)]
+pub struct Revoked {
+    /// Big-endian.
+    pub serial_number: Vec<u8>,
+    /// `None` if only the serial number is known.
+    pub subject: Option<Subject>,
 }
 
 /// State of a file with revocation lists, as the metrics of a server show it.
@@ -34,6 +60,8 @@ pub struct RevocationSummary {
     pub number: i64,
     /// Number of revoked certificates.
     pub revoked: usize,
+    /// The certificates of this command.
+    pub named: Vec<Revoked>,
 }
 
 /// Revokes certificates at `now`.
@@ -41,12 +69,18 @@ pub struct RevocationSummary {
 /// # Errors
 /// If a file is missing or damaged, or the CA has not signed a certificate. Nothing is changed then.
 pub fn revoke(revocation: Revocation<'_>, now: OffsetDateTime) -> Result<RevocationSummary, Failure> {
-    let authorities = certificates(revocation.issuer)?;
+    let path = revocation.issuer;
+    let content = fs::read(path).map_err(|error| Failure::file(path, &error, CERTIFICATE_HELP))?;
+    let authorities = certificates(path, &content)?;
     let (issuer, key) = find_issuer(&authorities, revocation.issuer_key)?;
-    let mut serial_numbers = revocation.serial_numbers;
-    for path in revocation.certificates {
-        serial_numbers.push(serial_number(path, issuer)?);
+
+    let by_number = revocation.serial_numbers.into_iter();
+    let mut named: Vec<Revoked> =
+        by_number.map(|serial_number| Revoked { serial_number, subject: None }).collect();
+    for source in &revocation.certificates {
+        named.push(issued_certificate(source, issuer)?);
     }
+    let serial_numbers: Vec<Vec<u8>> = named.iter().map(|revoked| revoked.serial_number.clone()).collect();
 
     // A link stays a link. The lock of the directory keeps a concurrent command from dropping these entries.
     let path = fs::canonicalize(revocation.crl).unwrap_or_else(|_| Path::new(".").join(revocation.crl));
@@ -73,7 +107,9 @@ pub fn revoke(revocation: Revocation<'_>, now: OffsetDateTime) -> Result<Revocat
     }
     crl.verify(&crl.certificates).map_err(|error| damaged(revocation.crl, &error))?;
 
-    let is_changed = crl.revoke(issuer, &key, &serial_numbers, now.unix_timestamp()).map_err(failed)?;
+    let is_changed = crl
+        .revoke(issuer, &key, &serial_numbers, revocation.is_undo, now.unix_timestamp())
+        .map_err(failed)?;
     if is_changed {
         file::write(&path, &crl.encode(), file::PUBLIC)?;
         directory.sync_all().map_err(unusable)?;
@@ -83,6 +119,7 @@ pub fn revoke(revocation: Revocation<'_>, now: OffsetDateTime) -> Result<Revocat
         is_changed,
         number: crl.lists.iter().filter_map(|list| list.number).fold(0, i64::saturating_add),
         revoked: crl.lists.iter().map(|list| list.entries.len()).sum(),
+        named,
     })
 }
 
@@ -102,8 +139,9 @@ fn find_issuer<'a>(
     found.ok_or_else(|| invalid(path, &"the key belongs to no certificate of --issuer", help))
 }
 
-fn serial_number(path: &Path, issuer: &Certificate) -> Result<Vec<u8>, Failure> {
-    let certificate = certificates(path)?.swap_remove(0);
+fn issued_certificate(source: &CertificateSource, issuer: &Certificate) -> Result<Revoked, Failure> {
+    let path = &source.path;
+    let certificate = certificates(path, &source.content)?.swap_remove(0);
     if certificate.der == issuer.der {
         return Err(invalid(
             path,
@@ -113,16 +151,22 @@ fn serial_number(path: &Path, issuer: &Certificate) -> Result<Vec<u8>, Failure> 
     }
     if !certificate.is_issued_by(issuer) {
         let help = "pass the CA that has signed it; `pintle ctl certs FILE` shows its name";
-        return Err(invalid(path, &"the certificate is not signed by --issuer", help));
+        let of_user = source.user.as_ref().map(|user| format!(" of the user {user:?}")).unwrap_or_default();
+        let help = if source.user.is_some() { KUBECONFIG_HELP } else { help };
+        return Err(invalid(path, &format!("the certificate{of_user} is not signed by --issuer"), help));
     }
-    Ok(certificate.serial_number)
+    Ok(Revoked { serial_number: certificate.serial_number, subject: Some(certificate.subject) })
 }
 
-/// Certificates of a PEM file; never empty.
-fn certificates(path: &Path) -> Result<Vec<Certificate>, Failure> {
-    let help = "name a PEM file with a certificate";
-    let text = fs::read(path).map_err(|error| Failure::file(path, &error, help))?;
-    let file = CertificateFile::chain(&text).map_err(|error| invalid(path, &error, help))?;
+/// Certificates of a file; never empty.
+fn certificates(path: &Path, content: &[u8]) -> Result<Vec<Certificate>, Failure> {
+    if let Ok(certificate) = Certificate::parse_tolerantly(content) {
+        return Ok(vec![certificate]);
+    }
+
+    let help = CERTIFICATE_HELP;
+    let text = content.strip_prefix("\u{feff}".as_bytes()).unwrap_or(content);
+    let file = CertificateFile::chain(text).map_err(|error| invalid(path, &error, help))?;
 
     // Otherwise the next certificate of a chain, an intermediate CA, would be revoked.
     if file.skipped > 0 {

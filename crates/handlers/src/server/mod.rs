@@ -59,7 +59,7 @@ pub struct Server {
 /// Release and repair of ClusterIPs and node ports.
 #[derive(Default)]
 pub struct Allocations {
-    /// Tasks that release allocations that writes did not need. The server waits for them before it stops.
+    /// Tasks that release allocations that writes did not need, and writes whose requests have ended. The server waits for them before it stops.
     pub releases: TaskTracker,
     /// Notified when a ClusterIP or node port may have leaked, so that the next repair runs earlier.
     pub possible_leak: Notify,

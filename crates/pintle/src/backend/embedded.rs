@@ -72,7 +72,7 @@ impl EmbeddedNode {
     /// # Errors
     /// If the directory is locked or unusable, or an address can't be listened on.
     pub(super) async fn open(config: &EmbeddedStorage) -> Result<EmbeddedNode, Failure> {
-        let tls = config.tls.as_ref().map(tls).transpose()?;
+        let tls = config.tls.as_ref().map(|files| tls(files, &config.directory)).transpose()?;
         etcd_data_dir::reject(&config.directory)?;
         make_directory(&config.directory, DIRECTORY_HELP)?;
 
@@ -210,13 +210,14 @@ fn socket(directory: &Path) -> Option<String> {
     Some(format!("unix://{text}"))
 }
 
-fn tls(files: &ClientUrlTls) -> Result<ServerTls, Failure> {
+fn tls(files: &ClientUrlTls, directory: &Path) -> Result<ServerTls, Failure> {
     let ClientUrlTls { certificate, key, trusted_ca, crl } = files.clone();
     let files = TlsFiles {
         certificate,
         key,
         client_ca: Some(trusted_ca),
         crl,
+        crl_copy: Some(directory.join(crate::storage::tls::CLIENT_CRL_COPY)),
         require_client: true,
         ..TlsFiles::default()
     };

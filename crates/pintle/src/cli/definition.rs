@@ -12,6 +12,7 @@ use console::Term;
 use pintle_tools::ctl::{self, CtlArgs};
 use pintle_tools::encryption::{self, EncryptionArgs};
 use pintle_tools::history::{self, HistoryArgs};
+use pintle_tools::revert::{self, RevertArgs};
 use pintle_tools::top::{self, TopArgs};
 use pintle_tools::trace::{self, TraceArgs};
 use pintle_tools::undelete::{self, UndeleteArgs};
@@ -47,7 +48,7 @@ pub(super) fn command(flags: &FlagTable) -> Command {
         .subcommands(subcommands(flags))
 }
 
-fn subcommands(flags: &FlagTable) -> [Command; 12] {
+fn subcommands(flags: &FlagTable) -> [Command; 13] {
     [
         subcommand::<DevArgs>("dev")
             .about("Run a development server with generated certificates and kubeconfig")
@@ -77,13 +78,14 @@ fn subcommands(flags: &FlagTable) -> [Command; 12] {
             .about("Show which clients load the API servers, and which objects fill their storage")
             .after_help(top::EXAMPLES),
         subcommand::<HistoryArgs>("history")
-            .about(
-                "Show the changes of an object or in a namespace, with their times, field managers and diffs",
-            )
+            .about("Show who has changed what and when, in one object, a namespace or the whole cluster")
             .after_help(history::EXAMPLES),
         subcommand::<UndeleteArgs>("undelete")
             .about("Bring back a deleted namespace, CRD or other object; prints a plan first")
             .after_help(undelete::EXAMPLES),
+        subcommand::<RevertArgs>("revert")
+            .about("Undo the edits and deletions of an object, a namespace or a user; prints a plan first")
+            .after_help(revert::EXAMPLES),
         subcommand::<CompletionArgs>("completion")
             .about("Print a script that completes commands and flags in bash, zsh or fish")
             .alias("completions")

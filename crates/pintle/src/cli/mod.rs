@@ -21,6 +21,7 @@ use pintle_raftstore::node::ETCD_VERSION;
 use pintle_tools::ctl::{self, CtlArgs};
 use pintle_tools::encryption::EncryptionArgs;
 use pintle_tools::history::HistoryArgs;
+use pintle_tools::revert::RevertArgs;
 use pintle_tools::top::TopArgs;
 use pintle_tools::trace::TraceArgs;
 use pintle_tools::undelete::UndeleteArgs;
@@ -52,6 +53,8 @@ pub(crate) enum CliCommand {
     History(HistoryArgs),
     /// `pintle undelete`.
     Undelete(UndeleteArgs),
+    /// `pintle revert`.
+    Revert(RevertArgs),
     /// A command in a child process of `pintle dev`.
     Child(Box<CliCommand>),
 }
@@ -142,6 +145,7 @@ fn of_matches(
         Some(("top", matches)) => CliCommand::Top(args(matches)?),
         Some(("history", matches)) => CliCommand::History(args(matches)?),
         Some(("undelete", matches)) => CliCommand::Undelete(args(matches)?),
+        Some(("revert", matches)) => CliCommand::Revert(args(matches)?),
         Some(("completion", matches)) => {
             CliCommand::Print(completion::script(&args(matches)?, definition::command(flags)))
         }

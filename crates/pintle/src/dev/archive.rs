@@ -1,7 +1,7 @@
 //! The archive of `pintle dev`: a day of history, in bounded space.
 
 use super::Prepared;
-use pintle_archive::{Archive, Keys, Settings};
+use pintle_archive::{Archive, Error, Keys, Settings};
 use pintle_command::failure::{Failure, failed};
 use pintle_command::pki::write_atomically;
 use pintle_storage::Storage;
@@ -38,7 +38,11 @@ impl Prepared<'_> {
 /// Archives until `stop`. A failure is only logged, because the server works without its archive.
 pub(super) async fn run(archive: Option<Archive>, storage: Arc<dyn Storage>, stop: CancellationToken) {
     let Some(archive) = archive else { return };
-    if let Err(error) = pintle_archive::run(archive, storage, SETTINGS, stop).await {
-        tracing::error!(%error, "the archive can't be continued; --reset deletes it with all objects");
+    match pintle_archive::run(archive, storage, SETTINGS, stop).await {
+        Ok(()) => {}
+        Err(error @ Error::Refused(_)) => tracing::error!(%error, "the archive is off until the next start"),
+        Err(error) => {
+            tracing::error!(%error, "the archive can't be continued; --reset deletes it with all objects")
+        }
     }
 }

@@ -9,7 +9,7 @@ pub(crate) mod health;
 pub(crate) mod metrics;
 mod profiles;
 mod threads;
-mod tls;
+pub(crate) mod tls;
 mod tracing_args;
 
 pub(crate) use args::StorageArgs;

@@ -7,12 +7,16 @@ use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_raftstore::serve::{AllowedClients, ServerTls, TlsFiles, TlsProtocol, TlsVersions};
 use std::path::PathBuf;
 
+/// Files in the data directory with the newest revocation lists that the member has loaded.
+pub(crate) const CLIENT_CRL_COPY: &str = "newest-client-lists.crl";
+const PEER_CRL_COPY: &str = "newest-peer-lists.crl";
+
 impl StorageArgs {
     /// TLS of the client URLs.
     pub(super) fn client_tls(&self, protocol: &TlsProtocol) -> Result<Option<ServerTls>, Failure> {
         let allowed = allowed_clients(&self.client_cert_allowed_cn, &self.client_cert_allowed_hostname);
         let ca = &self.trusted_ca_file;
-        let crl = &self.client_crl_file;
+        let crl = (&self.client_crl_file, self.data_dir.join(CLIENT_CRL_COPY));
         server(&self.cert_file, &self.key_file, ca, crl, self.client_cert_auth, allowed, protocol)
     }
 
@@ -20,7 +24,7 @@ impl StorageArgs {
     pub(super) fn peer_tls(&self, protocol: &TlsProtocol) -> Result<Option<ServerTls>, Failure> {
         let allowed = allowed_clients(&self.peer_cert_allowed_cn, &self.peer_cert_allowed_hostname);
         let ca = &self.peer_trusted_ca_file;
-        let crl = &self.peer_crl_file;
+        let crl = (&self.peer_crl_file, self.data_dir.join(PEER_CRL_COPY));
         server(
             &self.peer_cert_file,
             &self.peer_key_file,
@@ -106,7 +110,7 @@ fn server(
     certificate: &Option<PathBuf>,
     key: &Option<PathBuf>,
     client_ca: &Option<PathBuf>,
-    crl: &Option<PathBuf>,
+    (crl, crl_copy): (&Option<PathBuf>, PathBuf),
     require_client: bool,
     allowed: AllowedClients,
     protocol: &TlsProtocol,
@@ -118,8 +122,17 @@ fn server(
             let key = key.clone();
             let client_ca = client_ca.clone();
             let crl = crl.clone();
-            let files =
-                TlsFiles { certificate, key, client_ca, crl, require_client, allowed, ..TlsFiles::default() };
+            let crl_copy = Some(crl_copy);
+            let files = TlsFiles {
+                certificate,
+                key,
+                client_ca,
+                crl,
+                crl_copy,
+                require_client,
+                allowed,
+                ..TlsFiles::default()
+            };
             ServerTls::load_with(files, protocol.clone()).map(Some).map_err(failed)
         }
         _ => Err(failed("a certificate and its private key must be set together")),

@@ -16,6 +16,14 @@ use std::collections::{BTreeMap, HashSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
+/// First bytes of packed files, with the format and the command that unpacks it. k3s and RKE2 zip their snapshots.
+const PACKED: [(&[u8], &str, &str); 4] = [
+    (b"PK\x03\x04", "zip", "unzip"),
+    (b"\x1f\x8b", "gzip", "gunzip"),
+    (b"\x28\xb5\x2f\xfd", "zstd", "unzstd"),
+    (b"\xfd7zXZ", "xz", "unxz"),
+];
+
 /// The size of a backup without its hash is a multiple of this.
 const BLOCK: u64 = 512;
 /// Bytes hashed at once.
@@ -46,7 +54,14 @@ impl BackupFile {
         let mut magic = [0; MAGIC.len()];
         match file.read_at(&mut magic, 0) {
             Ok(()) if magic == *MAGIC => {}
-            Ok(()) => return BackupFile::open_etcd(path, file, file_size, progress),
+            Ok(()) => {
+                if let Some(&(_, format, command)) =
+                    PACKED.iter().find(|(start, ..)| magic.starts_with(start))
+                {
+                    return Err(BackupError::Packed { path: path.to_owned(), format, command });
+                }
+                return BackupFile::open_etcd(path, file, file_size, progress);
+            }
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
                 return Err(BackupError::NotABackup(path.to_owned()));
             }

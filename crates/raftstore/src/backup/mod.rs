@@ -65,6 +65,16 @@ pub enum BackupError {
         .0.display()
     )]
     NotABackup(PathBuf),
+    /// The file may be a backup that is packed.
+    #[error("{path} is a {format} file\nhelp: unpack it with `{command}`, and name the file that it contains", path = path.display())]
+    Packed {
+        /// Path of the file.
+        path: PathBuf,
+        /// Name of its format.
+        format: &'static str,
+        /// Command that unpacks it.
+        command: &'static str,
+    },
     /// The file is damaged.
     #[error("{path} is damaged: {reason}; nothing was restored, take another backup", path = path.display())]
     Damaged {

@@ -60,6 +60,7 @@ pub(super) fn user(issuer: &JwtIssuer, claims: &Value) -> Result<User, UserError
         groups: groups(issuer, claims)?,
         uid: uid(issuer, claims)?,
         extra: extra(issuer, claims)?,
+        impersonator: None,
     };
 
     for (claim, expected) in &issuer.required_claims {
@@ -258,6 +259,7 @@ mod tests {
             groups: vec!["a".to_owned(), "b".to_owned()],
             uid: "7".to_owned(),
             extra: vec![("a.b/c".to_owned(), vec!["d".to_owned()])],
+            impersonator: None,
         };
         assert_eq!(read("me", json!({"groups": ["a", "", "b"], "c": "d", "exp": 61})), Ok(expected));
 

@@ -49,6 +49,7 @@ fn user(namespace: &str, name: &str, uid: &str, extra: &Extra<'_>) -> User {
         uid: uid.to_owned(),
         groups: service_account::groups(namespace),
         extra: extra.attributes(),
+        impersonator: None,
     }
 }
 

@@ -16,6 +16,7 @@ pub use mode::associated_node;
 use super::{Attributes, Authorization};
 use crate::authentication::Authenticated;
 use crate::authentication::trace::describe_user;
+use futures_util::future::BoxFuture;
 use http::{HeaderMap, HeaderValue};
 use mode::{MODES, Mode};
 use parking_lot::Mutex;
@@ -132,6 +133,21 @@ async fn try_modes(
     Err(status)
 }
 
+/// Whether the client that acts as a user under a constraint may also act as that user without one. A client can have
+/// both rights, and then the mode of its request depends only on the one before.
+pub(super) fn has_legacy_right<'a>(
+    authorization: &'a Authorization,
+    attributes: &'a Attributes<'a>,
+) -> BoxFuture<'a, bool> {
+    Box::pin(async move {
+        let Some(client) = &attributes.user.impersonator else { return false };
+        let Some(constraint) = &client.constraint else { return false };
+
+        let request = Attributes { user: &client.user, ..attributes.clone() };
+        matches!(Mode::Legacy.impersonate(authorization, &request, &constraint.requested).await, Ok(Some(_)))
+    })
+}
+
 /// Records the outcome in the trace of the request.
 fn trace(received: &Received, wanted: &User, outcome: Result<&User, &Status>) {
     let tracer = received.stages.tracer();
@@ -181,6 +197,7 @@ pub fn wanted_user(headers: &HeaderMap) -> Result<Option<User>, Status> {
         uid: first("impersonate-uid"),
         groups: headers.get_all("impersonate-group").iter().map(text).collect(),
         extra: extra.into_iter().collect(),
+        impersonator: None,
     };
 
     if !user.name.is_empty() {

@@ -5,10 +5,12 @@
 
 use crate::authorization::{Attributes, Authorization};
 use pintle_identity::{
-    ANONYMOUS, AUTHENTICATED, MASTERS, NODE_PREFIX, NODES, UNAUTHENTICATED, User, service_account,
+    ANONYMOUS, AUTHENTICATED, Constraint, Impersonator, MASTERS, NODE_PREFIX, NODES, UNAUTHENTICATED, User,
+    service_account,
 };
 use pintle_meta::field::go_quote;
 use pintle_meta::{Status, names};
+use std::sync::Arc;
 
 /// Extra attribute of a pod's token with the node of the pod.
 const NODE_NAME: &str = "authentication.kubernetes.io/node-name";
@@ -66,7 +68,12 @@ impl Mode {
             is_constrained: self != Mode::Legacy,
             any_node: self == Mode::AssociatedNode,
         };
-        rights.acting_as(wanted).await.map(Some)
+        let user = rights.acting_as(wanted).await?;
+
+        let constraint =
+            self.verb_prefix().map(|verb_prefix| Constraint { verb_prefix, requested: wanted.clone() });
+        let impersonator = Impersonator { user: client, constraint };
+        Ok(Some(User { impersonator: Some(Arc::new(impersonator)), ..user }))
     }
 
     fn applies(self, client: &User, wanted: &User) -> bool {

@@ -46,7 +46,7 @@ pub(super) fn spec(attributes: &Attributes<'_>, version: &str) -> Value {
         spec.insert("nonResourceAttributes", non_empty(&path).collect::<Map>());
     }
 
-    let User { name, uid, groups, extra } = attributes.user;
+    let User { name, uid, groups, extra, impersonator: _ } = attributes.user;
     if !name.is_empty() {
         spec.insert("user", name.as_str());
     }
@@ -221,6 +221,7 @@ mod tests {
             uid: "7".into(),
             groups: vec!["a".into()],
             extra: vec![("z".into(), vec!["1".into()]), ("b".into(), vec!["2".into()])],
+            impersonator: None,
         };
         let info = RequestInfo {
             is_resource: true,

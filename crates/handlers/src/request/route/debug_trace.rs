@@ -3,10 +3,11 @@
 //! Without a query it lists the last ones, and makes the server sample further requests. `?id=` or
 //! `?auditID=` returns one with its steps, as far as the viewer may read the objects that they quote.
 
-use super::{diff, hidden_names, only_get};
+use super::{hidden_names, only_get};
 use crate::server::Server;
 use pintle_auth::{Attributes, Authorization, Authorized, Decision};
 use pintle_context::{Change, FinishedTrace, ObjectRef, RecordedStep, Sensitivity, Trace};
+use pintle_history::diff;
 use pintle_identity::User;
 use pintle_meta::value::to_json;
 use pintle_meta::{Map, Reason, Status, Value};
@@ -76,7 +77,7 @@ fn json(document: &Value) -> Response {
 
 /// A request without its steps.
 async fn summary(server: &Server, viewer: &User, finished: &FinishedTrace) -> Map {
-    let path = if finished.trace.user == viewer.name {
+    let path = if finished.trace.user == viewer.name && !viewer.is_constrained() {
         finished.path.clone()
     } else {
         hidden_names::in_path(&server.access.authorization, viewer, &finished.path).await
@@ -201,7 +202,7 @@ impl<'a> Viewer<'a> {
 
         let mut hidden_name = None;
         if let Some(target) = &trace.target
-            && trace.user != user.name
+            && (trace.user != user.name || user.is_constrained())
             && !hidden_names::may_see(authorization, user, target).await
         {
             hidden_name = Some(target.name.as_str());

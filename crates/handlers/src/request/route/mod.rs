@@ -10,7 +10,6 @@ mod debug_flow_control;
 mod debug_pprof;
 mod debug_trace;
 mod debug_webhooks;
-mod diff;
 mod discovery;
 mod front_proxy;
 mod health;

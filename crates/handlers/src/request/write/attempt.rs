@@ -22,7 +22,7 @@ use super::stages::commit::{self, CommitOptions, CommitOutcome};
 use super::stages::live::{self, LiveObject, Refreshed};
 use super::stages::mutating_admission::{self, Mutated};
 use super::stages::validating_admission::{self, Admitted};
-use super::stages::{escalation, field_manager, metadata, prepare, validate};
+use super::stages::{escalation, field_manager, initial_status, metadata, prepare, validate};
 use pintle_auth::Attributes;
 use pintle_catalog::UngatedChange;
 use pintle_context::check_object_name;
@@ -296,6 +296,7 @@ async fn commit_create(
     allocation: &mut Allocation,
     options: CommitOptions,
 ) -> Result<CommitOutcome<LiveObject>, Status> {
+    let status = initial_status::requested(ctx, &mutated.document);
     let prepared = trace::preparation(ctx, mutated, |mutated| prepare::create(ctx, mutated));
     yield_to_cohort().await;
 
@@ -306,7 +307,10 @@ async fn commit_create(
     if matches!(base, Base::CreateOnUpdate) {
         Box::pin(authorize_create(ctx)).await?;
     }
-    let admitted = validating_admission::create(ctx, valid, options.dry_run).await?;
+    let mut admitted = validating_admission::create(ctx, valid, options.dry_run).await?;
+    if let Some(status) = status {
+        Box::pin(initial_status::add(ctx, &mut admitted, status, options.dry_run)).await?;
+    }
 
     // Upstream checks it in storage, which a dry run does not reach.
     let version = ResourceVersion::parse(admitted.object.resource_version());
@@ -379,7 +383,7 @@ async fn finish_deletion(
 
 /// Creating with an update or an apply needs permission to create, too.
 async fn authorize_create(ctx: &WriteContext) -> Result<(), Status> {
-    let attributes = Attributes { verb: "create", ..Attributes::of_request(&ctx.user, &ctx.info) };
+    let attributes = Attributes { verb: "create", ..Attributes::of_request(&ctx.caller, &ctx.info) };
     ctx.server.access.authorization.check_traced(&attributes, ctx.tracer()).await
 }
 

@@ -53,11 +53,11 @@ struct RunArgs {
     /// Time between two segments; changes of this long are lost with the cluster
     #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = interval)]
     interval: Duration,
-    /// Longest time between two snapshots
-    #[arg(long, value_name = "DURATION", default_value = "6h", value_parser = duration)]
+    /// Longest time between two snapshots; with 0, one is taken only after a million revisions
+    #[arg(long, value_name = "DURATION", default_value = "6h", value_parser = limit)]
     snapshot_interval: Duration,
-    /// How far back a restore can go; older files are deleted after each snapshot
-    #[arg(long, value_name = "DURATION", default_value = "168h", value_parser = duration)]
+    /// How far back a restore can go; older files are deleted after each snapshot; 0 keeps all
+    #[arg(long, value_name = "DURATION", default_value = "168h", value_parser = limit)]
     retention: Duration,
     /// Approximate size for which --retention is shortened; no limit if not set
     #[arg(long, value_name = "BYTES", value_parser = clap::value_parser!(u64).range(1_000_000..))]
@@ -73,6 +73,11 @@ fn interval(text: &str) -> Result<Duration, String> {
         return Err("expected a duration from 10ms to 1h".to_owned());
     }
     Ok(interval)
+}
+
+/// As in etcd's flags, 0 turns a limit off.
+fn limit(text: &str) -> Result<Duration, String> {
+    duration(text).map(|limit| if limit.is_zero() { Duration::MAX } else { limit })
 }
 
 pub(super) async fn run(

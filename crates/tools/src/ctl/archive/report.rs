@@ -1,7 +1,7 @@
 //! Output of `archive status` and `archive verify`.
 
 use crate::ctl::print::{Format, Table, bytes, json, outln};
-use pintle_archive::{Reader, Span, Timestamp};
+use pintle_archive::{ArchiveKey, Reader, Span, Timestamp};
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::{printable, progress_bar};
 use serde::Serialize;
@@ -35,8 +35,13 @@ pub(super) fn status(reader: &Reader, format: Format) -> Result<(), Failure> {
         print_status(reader, format);
     }
 
+    let lacks_key = reader.archive_keys().iter().flatten().any(|key| key.line.is_none());
     match reader.damaged_end() {
         Some(damage) => Err(Failure::with_help(damage, "`pintle ctl archive verify` checks all files")),
+        None if lacks_key => Err(Failure::with_help(
+            "older files of the archive need a key that --archive-key-file lacks",
+            "add that key as the last line",
+        )),
         None => Ok(()),
     }
 }
@@ -75,12 +80,36 @@ fn print_status(reader: &Reader, format: Format) {
         let reason = if earlier.timeline == later.timeline { "Gap" } else { "Storage was replaced" };
         outln!("{reason}: nothing between {} and {} can be restored", earlier.end(), later.first().time);
     }
+    for jump in spans.iter().flat_map(|span| &span.clock_jumps) {
+        outln!("Warning: {jump}");
+    }
+    match reader.archive_keys() {
+        // With a single key, there is nothing to decide.
+        Some(keys) if keys.len() == 1 => {}
+        Some(keys) => keys.iter().for_each(|key| outln!("{}", key_text(key))),
+        None => {
+            outln!("Files of release 0.2.0 don't record their keys. Remove no key until this line is gone.")
+        }
+    }
     for used in reader.encryption_keys() {
         outln!("Values up to revision {} need {}", used.last.revision, printable(&used.key.to_string()));
     }
     if let Some(last) = spans.last() {
         let lag = Timestamp::now().since(last.complete_until).as_secs();
         outln!("Size: {}. Changes of the last {lag} s may be missing.", bytes(reader.size()));
+    }
+}
+
+fn key_text(key: &ArchiveKey) -> String {
+    match (key.line, key.needed_until) {
+        (Some(line), Some(last)) => format!("Key {line} is needed for files up to {}.", last.time),
+        (Some(1), None) => {
+            "Key 1 has encrypted no file yet; the archivers may have another file of keys.".to_owned()
+        }
+        (Some(line), None) => format!("Key {line} is not needed by any file."),
+        (None, last) => {
+            format!("A key is missing for files up to {}.", last.map(|last| last.time).unwrap_or_default())
+        }
     }
 }
 

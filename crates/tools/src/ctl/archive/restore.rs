@@ -6,7 +6,7 @@ use crate::archive_key::ArchiveKeyArgs;
 use crate::ctl::interrupt;
 use crate::ctl::progress::{self, Progress};
 use crate::ctl::scratch_dir::ScratchDir;
-use pintle_archive::{Moment, Reader, Target, Timestamp};
+use pintle_archive::{Moment, Reader, Selection, Span, Target, Timestamp};
 use pintle_command::failure::{Failure, failed};
 use pintle_command::terminal::progress_bar;
 use pintle_raftstore::backup::{self, BackupBuilder, RestoreOptions, Restored};
@@ -73,6 +73,7 @@ fn restore(
     let runtime = Handle::current();
     let reader = runtime.block_on(args.key.reader(url))?;
     let moment = runtime.block_on(reader.locate(args.target(), args.timeline)).map_err(failed)?;
+    check_choice(&reader, &moment, args)?;
     runtime.block_on(write_backup(&reader, &moment, &options.backup))?;
 
     // Clients have seen the revisions after the target, too, and those of other timelines.
@@ -82,6 +83,42 @@ fn restore(
     }
     let restored = backup::restore(&options, &mut progress::of_stages()).map_err(failed)?;
     Ok((restored, moment))
+}
+
+/// Warns of what the user may not know about the chosen moment, and refuses one that is probably a mistake.
+fn check_choice(reader: &Reader, moment: &Moment, args: &FromArchiveArgs) -> Result<(), Failure> {
+    let (own, others): (Vec<&Span>, Vec<&Span>) =
+        reader.spans().iter().partition(|span| span.timeline == moment.timeline);
+
+    if args.to_time.is_some() {
+        for jump in own.iter().flat_map(|span| &span.clock_jumps) {
+            eprintln!("warning: {jump}; if the clock was wrong at the requested time, so is this state");
+        }
+    }
+    if args.target() != Target::Latest {
+        return Ok(());
+    }
+
+    if args.timeline.is_none() && !others.is_empty() {
+        // A restore raises the revision. If it went back, storage has started empty, or is another cluster.
+        let spans: String = reader.spans().iter().map(|span| format!("\n  {span}")).collect();
+        if others.iter().any(|span| span.last.revision > moment.position.revision) {
+            let problem = format!(
+                "the newest timeline has fewer revisions than an earlier one, and may be empty:{spans}"
+            );
+            return Err(Failure::with_help(problem, "choose one with --timeline"));
+        }
+        eprintln!("warning: this is the newest of several timelines; --timeline chooses another one:{spans}");
+    }
+
+    if let Some(span) = own.last() {
+        let age = Timestamp::now().since(span.end()).as_secs();
+        eprintln!(
+            "note: the timeline ends at {}, {age} s ago; if storage ran longer, those changes are lost",
+            span.end()
+        );
+    }
+    Ok(())
 }
 
 async fn write_backup(reader: &Reader, moment: &Moment, path: &Path) -> Result<(), Failure> {
@@ -97,9 +134,8 @@ async fn write_backup(reader: &Reader, moment: &Moment, path: &Path) -> Result<(
         bar.set_length(total);
         bar.set_position(done);
     };
-    let all_keys: [&[u8]; 1] = [b""];
     let skipped =
-        reader.state(moment, &all_keys, &mut add, &mut show).await.map_err(|error| match error {
+        reader.state(moment, Selection::All, &mut add, &mut show).await.map_err(|error| match error {
             pintle_archive::Error::Io(error) => unwritable(error),
             error => failed(error),
         })?;

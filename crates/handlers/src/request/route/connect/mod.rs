@@ -89,6 +89,7 @@ impl Connect {
         let kind = self.endpoint.document_kind();
         let schema = catalog().kind(kind).ok_or_else(|| Status::internal(format!("{kind} is not known")))?;
 
+        let user = self.user.unconstrained();
         let attributes = Attributes {
             operation: Operation::Connect,
             gates: self.server.config.feature_gates,
@@ -97,7 +98,7 @@ impl Connect {
             schema,
             namespace: &self.info.namespace,
             name: &self.info.name,
-            user: &self.user,
+            user: &user,
             version: &self.info.version,
             is_dry_run: false,
             is_loopback: false,

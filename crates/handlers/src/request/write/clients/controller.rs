@@ -254,7 +254,8 @@ impl ControllerClient<'_> {
         let mut ctx = WriteContext::loopback(self.server, endpoint, object)?;
         let head = Arc::make_mut(&mut ctx.head);
         head.headers.insert(http::header::USER_AGENT, HeaderValue::from_static(MANAGER));
-        Ok(WriteContext { user: Arc::new(user(self.name)), origin: Origin::Controller, ..ctx })
+        let user = Arc::new(user(self.name));
+        Ok(WriteContext { caller: Arc::clone(&user), user, origin: Origin::Controller, ..ctx })
     }
 }
 

@@ -35,11 +35,13 @@ const MANAGER: &str = "kube-apiserver";
 /// User of the server's own writes.
 ///
 /// Upstream: server.AuthorizeClientBearerToken
-static USER: LazyLock<User> = LazyLock::new(|| User {
-    name: SERVER.to_owned(),
-    uid: Sources.uuid(),
-    groups: vec![AUTHENTICATED.to_owned(), MASTERS.to_owned()],
-    ..User::default()
+static USER: LazyLock<Arc<User>> = LazyLock::new(|| {
+    Arc::new(User {
+        name: SERVER.to_owned(),
+        uid: Sources.uuid(),
+        groups: vec![AUTHENTICATED.to_owned(), MASTERS.to_owned()],
+        ..User::default()
+    })
 });
 
 tokio::task_local! {
@@ -220,7 +222,9 @@ impl WriteContext {
             head: Arc::new(head),
             deadline: Some(Instant::now() + server.config.request_timeout),
             name: object.name().into(),
-            user: Arc::new(USER.clone()),
+            user: Arc::clone(&USER),
+            caller: Arc::clone(&USER),
+            audit_id: String::new(),
             origin: if skips_webhooks { Origin::Loopback } else { Origin::Controller },
             is_urgent: false,
             listed_key: None,

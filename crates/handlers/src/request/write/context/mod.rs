@@ -42,7 +42,13 @@ pub(crate) struct WriteContext {
     pub(super) name: Str,
     /// Storage key of an object from a list. kube-apiserver accepts a few names that are not UTF-8.
     pub(super) listed_key: Option<Bytes>,
+    /// The user for admission, and for checks that only qualify this write, such as `escalate`. As in kube-apiserver,
+    /// a constraint of impersonation does not apply to them.
     pub(super) user: Arc<User>,
+    /// The user with that constraint, for the checks that let the request do more than its verb says.
+    pub(super) caller: Arc<User>,
+    /// Empty for a write of the server.
+    pub(super) audit_id: String,
     pub(super) origin: Origin,
     /// Whether it has overtaken the requests of heavier flows. Then it does not wait for their writes either.
     pub(super) is_urgent: bool,
@@ -84,7 +90,9 @@ pub(super) fn begin(
         view: endpoint.storage_prefix().map(|prefix| server.storage.cache.resource(prefix)),
         namespace: if endpoint.is_namespaced() { received.info.namespace.clone() } else { Str::new() },
         name: received.info.name.clone(),
-        user: request.user,
+        user: request.user.unconstrained(),
+        caller: request.user,
+        audit_id: received.audit_id,
         origin: Origin::Client,
         is_urgent: received.usage.flow.get().is_some_and(|flow| server.flows.cpu.overtakes(&flow.cpu)),
         listed_key: None,

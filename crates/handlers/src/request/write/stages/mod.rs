@@ -10,6 +10,7 @@ pub(super) mod commit;
 pub(super) mod decode;
 pub(super) mod escalation;
 pub(super) mod field_manager;
+pub(super) mod initial_status;
 pub(super) mod live;
 pub(super) mod metadata;
 pub(super) mod mutating_admission;

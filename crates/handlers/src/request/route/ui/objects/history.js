@@ -47,9 +47,14 @@ function historyItem(change) {
   const time = `${change.isTimeExact ? "" : "before "}${date.toLocaleDateString()} ${formatClock(date)}`;
   const managers = change.managers.length > 0 ? ` by ${printable(change.managers.join(", "))}` : "";
   const facts = element("span", { className: "quiet" }, ` · ${time} · revision ${change.revision}`);
-  const title = element("p", {}, element("b", {}, change.action), managers, facts);
+  const title = element("p", {}, element("b", {}, change.action), managers, ` · user ${historyUser(change)}`, facts);
 
   return element("li", {}, title, change.problem, ...change.diff.map(historyLine));
+}
+
+function historyUser({ author }) {
+  if (!author) return "unknown";
+  return printable(author.impersonator ? `${author.impersonator} as ${author.user}` : author.user);
 }
 
 function historyLine(line) {

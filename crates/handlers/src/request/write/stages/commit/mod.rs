@@ -4,16 +4,18 @@
 //! An error of a commit means that nothing was stored. Each failure after which the object is or may be
 //! stored is [`CommitOutcome::Unconfirmed`].
 
+pub(crate) mod author;
 mod custom;
 mod quota;
 mod stored;
 
-pub(crate) use stored::{Stored, to_stored};
+pub(crate) use stored::{Stored, as_read_back, to_stored};
 
 use super::allocator::{self, Allocation, Outcome};
 use super::live::{self, LiveObject, Refreshed};
 use super::validating_admission::{AdmissionPermit, Admitted};
 use crate::request::write::context::{WriteContext, trace};
+use author::Author;
 use bytes::Bytes;
 use pintle_admission::{EncodedQuota, QuotaReservation};
 use pintle_flowcontrol::cpu::yield_to_cohort;
@@ -102,7 +104,7 @@ pub(crate) async fn update(
     if options.dry_run {
         return Ok(CommitOutcome::Done(stored.into_live(ctx, live.revision).await?));
     }
-    put(ctx, Some(live.revision), name, stored, allocation, options).await
+    put(ctx, Some(live), name, stored, allocation, options).await
 }
 
 /// Outcome of a write that changes nothing: the live object, unless storage has a newer one.
@@ -121,7 +123,7 @@ pub(crate) async fn skip(
 /// Reserves quota, stores the object, and returns it as the client sees it.
 async fn put(
     ctx: &WriteContext,
-    expected: Option<Revision>,
+    live: Option<&LiveObject>,
     name: &str,
     mut stored: Stored,
     allocation: &mut Allocation,
@@ -134,7 +136,11 @@ async fn put(
     yield_to_cohort().await;
 
     let charge = stored.charge.take();
-    let mut put = Put { ctx, name, key: ctx.key(name), expected, stored: &mut stored, allocation, options };
+    let expected = live.map(|live| live.revision);
+    let author =
+        live.map_or_else(|| Author::of_write(ctx), |live| Author::of_update(ctx, &live.object, &stored));
+    let mut put =
+        Put { ctx, name, key: ctx.key(name), expected, author, stored: &mut stored, allocation, options };
     let outcome = match &charge {
         None => put.store(None).await,
         Some(charge) if charge.quotas().cluster() == ctx.view().cluster() => match charge.reserve().await {
@@ -171,6 +177,7 @@ struct Put<'a> {
     key: Bytes,
     /// Revision that the object must still have; `None` if it must not exist.
     expected: Option<Revision>,
+    author: Author,
     stored: &'a mut Stored,
     allocation: &'a mut Allocation,
     options: CommitOptions,
@@ -252,7 +259,7 @@ impl Put<'_> {
     /// Sends `txn` with the write of the object.
     async fn send(&mut self, txn: &Txn) -> StorageResult<TxnResponse> {
         let span = if self.expected.is_none() { "Create etcd3" } else { "GuaranteedUpdate etcd3" };
-        let request = put_bytes(self.ctx, txn, &self.key, self.stored.bytes.clone());
+        let request = put_bytes(self.ctx, txn, &self.key, self.stored.bytes.clone(), self.author);
         run(self.ctx, span, &self.key, self.allocation, request).await
     }
 
@@ -284,11 +291,17 @@ impl Put<'_> {
 }
 
 /// Runs `txn` with a write of this value. If objects of the resource expire, it gets a storage lease.
-async fn put_bytes(ctx: &WriteContext, txn: &Txn, key: &Bytes, value: Bytes) -> StorageResult<TxnResponse> {
+async fn put_bytes(
+    ctx: &WriteContext,
+    txn: &Txn,
+    key: &Bytes,
+    value: Bytes,
+    author: Author,
+) -> StorageResult<TxnResponse> {
     let storage = ctx.view().storage();
     let put = |value, lease| {
         let put = Op::Put { key: key.clone(), value, lease };
-        storage.txn(txn.clone().then(put).otherwise(Op::get(key.clone())))
+        author::txn(ctx, txn.clone().then(put).otherwise(Op::get(key.clone())), author)
     };
     if !ctx.endpoint.resource.flags.expires {
         return put(value, None).await;
@@ -358,7 +371,7 @@ pub(crate) async fn delete(
 
     // Nothing is allocated, but an unknown outcome may leak what the object has.
     let mut allocation = Allocation::of(ctx, &live.object);
-    let request = ctx.view().storage().txn(txn);
+    let request = author::txn(ctx, txn, Author::of_write(ctx));
     let response = match run(ctx, "Delete etcd3", &key, &mut allocation, request).await {
         Ok(response) => response,
         Err(error) => return storage_failure(&error),

@@ -15,7 +15,7 @@ use pintle_storage::Revision;
 /// Object in its storage version, encoded.
 #[derive(Clone, Debug)]
 pub(crate) struct Stored {
-    object: Value,
+    pub(super) object: Value,
     pub(super) bytes: Bytes,
     /// The bytes that it replaces.
     before: Option<Bytes>,
@@ -127,7 +127,7 @@ impl Stored {
 /// Prunes a custom object, or sets the defaults of a built-in one. kube-apiserver does so when it reads the
 /// object back, so validating admission sees neither for what mutating admission and preparation have
 /// changed.
-fn as_read_back(ctx: &WriteContext, mut object: Value) -> Result<Value, Status> {
+pub(crate) fn as_read_back(ctx: &WriteContext, mut object: Value) -> Result<Value, Status> {
     let version = ctx.endpoint.version();
     if version.schema.is_open() {
         return decode::stored(object, &version.schema).map_err(|error| Status::internal(error.to_string()));

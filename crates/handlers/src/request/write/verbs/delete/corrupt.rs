@@ -6,6 +6,7 @@
 use super::options::{DeleteOptions, ignore_read_errors_error};
 use crate::request::respond;
 use crate::request::write::context::WriteContext;
+use crate::request::write::stages::commit::author::{self, Author};
 use crate::request::write::stages::{live, metadata};
 use pintle_auth::{Attributes, Decision, Evaluation};
 use pintle_catalog::UngatedChange;
@@ -113,7 +114,7 @@ async fn may_fail_by_an_outage(ctx: &WriteContext, kv: &KeyValue) -> Result<bool
 
 /// Upstream: handlers.authorizeUnsafeDelete
 async fn authorize(ctx: &WriteContext) -> Result<(), Status> {
-    let attributes = Attributes { verb: VERB, ..Attributes::of_request(&ctx.user, &ctx.info) };
+    let attributes = Attributes { verb: VERB, ..Attributes::of_request(&ctx.caller, &ctx.info) };
     let why = match ctx.server.access.authorization.evaluate(&attributes).await {
         Evaluation { decision: Decision::Allow, .. } => return Ok(()),
         Evaluation { error: Some(error), .. } => {
@@ -128,7 +129,7 @@ async fn remove(ctx: &WriteContext, revision: Revision) -> Result<(), Status> {
     let key = ctx.key(&ctx.name);
     let txn = Txn::new().when(Compare::unchanged(key.clone(), revision)).then(Op::delete(key.clone()));
 
-    let response = ctx.stages.run("storage", ctx.view().storage().txn(txn)).await;
+    let response = ctx.stages.run("storage", author::txn(ctx, txn, Author::of_write(ctx))).await;
     let response = response.map_err(|error| storage_status(&error))?;
     if !response.succeeded {
         let why = "the object has changed; please try again";

@@ -34,6 +34,7 @@ fn user_of(spec: &Value) -> User {
         uid: spec.text_at(&["uid"]).to_owned(),
         groups: texts(&spec["groups"]),
         extra: extra.map(|(key, values)| (key.to_string(), texts(values))).collect(),
+        impersonator: None,
     }
 }
 

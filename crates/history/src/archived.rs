@@ -1,0 +1,105 @@
+//! History for a command that reads an archive itself. The holder of the archive's key can read everything, so there
+//! is no authorization.
+
+use crate::objects::Objects;
+use crate::request::{Host, report};
+use crate::source::{Source, archive_failure};
+use crate::viewer::Action;
+use pintle_archive::{Archive, Damage, Reader};
+use pintle_catalog::feature_gates::default_gates;
+use pintle_catalog::{catalog, server_resource};
+use pintle_context::Query;
+use pintle_encryption::Encryption;
+use pintle_meta::{EffectiveVersion, KubernetesVersion, Status, Str, Value};
+use pintle_resources::ResourceEndpoint;
+use pintle_storage::ClusterIndex;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// The history in an archive, as it was when it was last [refreshed](Self::refresh).
+#[expect(missing_debug_implementations, reason = "it has the keys of encryption at rest")]
+pub struct ArchivedHistory {
+    archive: Archive,
+    reader: Arc<Reader>,
+    storage_prefix: String,
+    encryption: Arc<Encryption>,
+    built_in: HashMap<Str, ResourceEndpoint>,
+}
+
+impl ArchivedHistory {
+    /// Reads the newest manifest. Built-in objects are decoded as a server of `version` would decode them.
+    ///
+    /// # Errors
+    /// If the archive can't be read.
+    pub async fn open(
+        archive: Archive,
+        storage_prefix: String,
+        encryption: Arc<Encryption>,
+        version: KubernetesVersion,
+    ) -> pintle_archive::Result<ArchivedHistory> {
+        let gates = default_gates(EffectiveVersion::of(version));
+        let mut built_in = HashMap::new();
+        for resource in catalog().resources() {
+            let resource = server_resource(resource, gates);
+            let Some(storage) = &resource.storage else { continue };
+
+            let prefix = storage.prefix.clone();
+            let stored = resource.versions.iter().position(|version| version.kind == storage.kind);
+            built_in.entry(prefix).or_insert(ResourceEndpoint::new(Arc::new(resource), stored.unwrap_or(0)));
+        }
+
+        let reader = Arc::new(archive.reader().await?);
+        Ok(ArchivedHistory { archive, reader, storage_prefix, encryption, built_in })
+    }
+
+    /// Reads the newest manifest again.
+    ///
+    /// # Errors
+    /// If the archive can't be read.
+    pub async fn refresh(&mut self) -> Result<(), Status> {
+        self.reader = Arc::new(self.archive.quick_reader().await.map_err(archive_failure)?);
+        Ok(())
+    }
+
+    /// Set if the newest segments are damaged or missing.
+    pub fn damaged_end(&self) -> Option<&Damage> {
+        self.reader.damaged_end()
+    }
+
+    /// The last archived revision.
+    pub fn last_revision(&self) -> u64 {
+        self.reader.spans().last().map_or(0, |span| span.last.revision)
+    }
+
+    /// The document that `/debug/history` would return for this query.
+    ///
+    /// # Errors
+    /// Those that an API server would return.
+    pub async fn report(&self, query: &str) -> Result<Vec<u8>, Status> {
+        let objects = Objects::without_crds(&self.storage_prefix, &self.encryption, self.built_in.clone());
+        report(self, objects, &Query::parse(query)).await
+    }
+}
+
+#[async_trait::async_trait]
+impl Host for ArchivedHistory {
+    fn cluster_of(&self, _prefix: &str, _is_served: bool) -> ClusterIndex {
+        ClusterIndex::MAIN
+    }
+
+    async fn open(&self, _: ClusterIndex) -> Result<Source<'_>, Status> {
+        Ok(Source::of_archive(&self.storage_prefix, Arc::clone(&self.reader)))
+    }
+
+    async fn first_allowed(&self, _: Action<'_>, _: ClusterIndex) -> Result<Option<u64>, Status> {
+        Ok(Some(0))
+    }
+
+    fn reserve(&self, _bytes: usize) -> Result<(), Status> {
+        Ok(())
+    }
+
+    async fn in_served_version(&self, _: &ResourceEndpoint, object: Value) -> Value {
+        object
+    }
+}

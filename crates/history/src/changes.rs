@@ -1,0 +1,279 @@
+//! The changes of one object, and those in a namespace or in the whole cluster.
+
+use crate::describe::{Detail, describe};
+use crate::objects::{Location, NAMESPACES, not_stored};
+use crate::request::{HistoryRequest, PAGE_BYTES};
+use crate::source::{Ambiguity, Source};
+use crate::viewer::{Listed, NO_SECRETS};
+use bytes::Bytes;
+use pintle_archive::{Record, ScanEnd, Selection, is_at_limit};
+use pintle_meta::Status;
+use pintle_reports::history::{ChangeAction, ChangesReport, ObjectChange};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
+
+/// Versions of an object that are read, by default and at most.
+const VERSIONS_DEFAULT: usize = 100;
+pub(crate) const VERSIONS_MAX: usize = 1000;
+/// Changes in a namespace after which a page is full.
+const PAGE_CHANGES: usize = 2000;
+
+pub(crate) async fn of_object(request: &HistoryRequest<'_>) -> Result<ChangesReport, Status> {
+    let limit = match request.number("limit")?.map(usize::try_from) {
+        None => VERSIONS_DEFAULT,
+        Some(Ok(limit)) if (1..=VERSIONS_MAX).contains(&limit) => limit,
+        Some(_) => return Err(Status::bad_request(format!("the limit must be from 1 to {VERSIONS_MAX}"))),
+    };
+    let key = request.key()?;
+    let location = request.objects.locate(key.as_bytes()).ok_or_else(not_stored)?;
+    let cluster = request.cluster_of(location.prefix);
+    let first_visible = request.viewer.first_revision(location, cluster).await?;
+
+    let source = request.host.open(cluster).await?;
+    let mut versions = source.versions(key.as_bytes(), limit).await?;
+    request.reserve(&versions)?;
+
+    // The deletion of a hidden version is hidden, too.
+    while versions.pop_if(|oldest| oldest.revision < first_visible).is_some() {
+        versions.pop_if(|oldest| oldest.is_deletion());
+    }
+
+    let mut report = ChangesReport::default();
+    for index in (0..versions.len()).rev() {
+        let earlier = versions.get(index + 1);
+        let change =
+            describe(request, &source, location, earlier, &versions[index], Detail::WholeObjects).await;
+        report.changes.extend(change);
+    }
+    attribute(request, &source, &mut report).await?;
+
+    let mut complete_after = first_visible;
+    if is_at_limit(&versions, limit)
+        && let Some(oldest) = versions.last()
+    {
+        complete_after = oldest.revision;
+        let count = versions.len();
+        report.notes.push(format!("Only the last {count} versions were read; a higher limit may show more."));
+    }
+    report.notes.extend(source.coverage.notes(complete_after, u64::MAX));
+    if first_visible > 0 {
+        let note = "You may read it only within its namespace, so its history begins with that namespace.";
+        report.notes.push(note.to_owned());
+    }
+    report.notes.extend(request.objects.note_if_unknown(location));
+    Ok(report)
+}
+
+/// The objects whose changes are listed. Leases and Events are never among them.
+struct Scope<'a> {
+    /// `None` for the whole cluster.
+    namespace: Option<&'a str>,
+    /// Prefix of the only resource.
+    resource: Option<String>,
+}
+
+impl<'a> Scope<'a> {
+    fn read(request: &'a HistoryRequest<'_>) -> Result<Scope<'a>, Status> {
+        let namespace =
+            if request.query.flag("allNamespaces") { None } else { Some(request.segment("namespace")?) };
+        let resource = match request.query.first("resource") {
+            Some(_) => Some(request.objects.prefix_of(request.segment("resource")?)?.0),
+            None => None,
+        };
+        Ok(Scope { namespace, resource })
+    }
+
+    fn contains(&self, object: Location<'_>) -> bool {
+        !object.is_noise()
+            && self.namespace.is_none_or(|namespace| namespace == object.namespace)
+            && self.resource.as_ref().is_none_or(|prefix| prefix == object.prefix)
+    }
+}
+
+/// One page, which never spans a gap.
+pub(crate) async fn of_scope(request: &HistoryRequest<'_>) -> Result<ChangesReport, Status> {
+    let scope = Scope::read(request)?;
+    let since = request.when("since")?.ok_or_else(|| Status::bad_request("since or resource is missing"))?;
+    // Whole objects are requested to undo the changes, and that must not begin earlier than was asked.
+    let ambiguity = if request.query.flag("objects") { Ambiguity::Refuse } else { Ambiguity::TakeEarliest };
+
+    let source =
+        request.host.open(request.cluster_of(scope.resource.as_deref().unwrap_or(NAMESPACES))).await?;
+    let after = match request.number("continue")? {
+        Some(revision) => revision.unsigned_abs(),
+        None => source.revision_at(since, ambiguity).await?,
+    };
+    let period = source.coverage.period_after(after);
+    let start = after.clamp(period.first.revision, period.last.revision);
+
+    let mut report = ChangesReport { notes: source.coverage.notes(after, start), ..ChangesReport::default() };
+    if scope.resource.is_none() {
+        let prefixes = request.objects.prefixes(scope.namespace.is_some());
+        report.notes.extend(request.note_on_other_clusters(&prefixes, source.cluster));
+    }
+    if request.query.flag("objects")
+        && !request.viewer.may_list_secrets(scope.namespace, start, source.cluster).await?
+    {
+        report.notes.push(NO_SECRETS.to_owned());
+    }
+    report.is_incomplete = !report.notes.is_empty();
+    report.notes.extend(request.viewer.note_if_restricted().await?);
+
+    let mut page = Page::read(request, &source, &scope, start, period.last.revision).await?;
+    let mut latest = page.earlier_versions(request, &source, start).await?;
+    request.reserve(page.records.iter().chain(latest.values()))?;
+    if page.end < source.current() {
+        report.next = Some(page.end.to_string());
+    }
+
+    let mut listed = Listed::new();
+    for record in page.records {
+        let earlier = latest.insert(record.key.clone(), record.clone());
+        let location = request.objects.locate(&record.key).expect("only keys of objects are kept");
+        let namespace = scope.namespace.unwrap_or(location.namespace);
+        let first_visible =
+            request.viewer.first_listed(location, namespace, source.cluster, &mut listed).await?;
+        let Some(first_visible) = first_visible.filter(|first| record.revision >= *first) else { continue };
+
+        let earlier = earlier.filter(|earlier| earlier.revision >= first_visible);
+        let change =
+            describe(request, &source, location, earlier.as_ref(), &record, Detail::OnlyUpdates).await;
+        report.changes.extend(change);
+    }
+    attribute(request, &source, &mut report).await?;
+
+    if !request.query.flag("status") {
+        report.changes.retain(|change| !is_derived_from_status(change));
+    }
+    Ok(report)
+}
+
+/// The controller manager changes these whenever the status of a Pod does.
+fn is_derived_from_status(change: &ObjectChange) -> bool {
+    let is_derived = ["endpoints/", "endpointslices.discovery.k8s.io/"]
+        .iter()
+        .any(|start| change.object.starts_with(start));
+    is_derived && change.is_by_controller && change.action == ChangeAction::Changed
+}
+
+/// Adds the users, and applies what depends on them.
+async fn attribute(
+    request: &HistoryRequest<'_>,
+    source: &Source<'_>,
+    report: &mut ChangesReport,
+) -> Result<(), Status> {
+    source.add_authors(&mut report.changes).await?;
+
+    // Nobody undoes these, and in a busy cluster they are most of the objects.
+    for change in report.changes.iter_mut().filter(|change| change.is_by_controller && !change.is_removal()) {
+        change.before = None;
+        change.after = None;
+    }
+
+    if let Some(user) = request.query.first("user") {
+        if report.changes.iter().any(ObjectChange::may_be_by_anybody) {
+            report.notes.push("Some changes have no known user, and are left out.".to_owned());
+        }
+        report.changes.retain(|change| change.author.as_ref().is_some_and(|author| author.is(user)));
+    }
+    Ok(())
+}
+
+/// Whole revisions, oldest first.
+struct Page {
+    records: Vec<Record>,
+    /// The revision up to which it has all changes.
+    end: u64,
+}
+
+impl Page {
+    /// Size of the records at which it is full. Whole objects are much larger in a response than diffs.
+    fn bytes_max(request: &HistoryRequest<'_>) -> usize {
+        if request.query.flag("objects") { PAGE_BYTES / 4 } else { PAGE_BYTES }
+    }
+
+    async fn read(
+        request: &HistoryRequest<'_>,
+        source: &Source<'_>,
+        scope: &Scope<'_>,
+        after: u64,
+        last: u64,
+    ) -> Result<Page, Status> {
+        let mut own_keys = BTreeSet::new();
+        if let Some(namespace) = scope.namespace.filter(|_| scope.resource.is_none()) {
+            own_keys.insert(format!("{}{NAMESPACES}/{namespace}", request.objects.storage_prefix).into());
+        }
+        let is_wanted =
+            |directory: &[u8]| request.objects.locate(directory).is_some_and(|found| scope.contains(found));
+
+        let mut page = Page { records: Vec::new(), end: last.max(after) };
+        let mut bytes = 0;
+        let mut keep = |record: Record| {
+            let is_full = page.records.len() >= PAGE_CHANGES || bytes >= Page::bytes_max(request);
+            if let Some(newest) =
+                page.records.last().filter(|newest| is_full && newest.revision < record.revision)
+            {
+                page.end = newest.revision;
+                return ControlFlow::Break(());
+            }
+
+            // A name that is not UTF-8 is no object here, although its directory is wanted.
+            if request.objects.locate(&record.key).is_some() {
+                bytes += record.size();
+                page.records.push(record.detached());
+            }
+            ControlFlow::Continue(())
+        };
+
+        let selection = Selection::Directories(&is_wanted, &own_keys);
+        if let ScanEnd::Paused(revision) = source.changes(selection, after, last, &mut keep).await? {
+            page.end = revision;
+        }
+        Ok(page)
+    }
+
+    /// The versions at `start` that the records replace first. If they are too large, the page gets shorter.
+    async fn earlier_versions(
+        &mut self,
+        request: &HistoryRequest<'_>,
+        source: &Source<'_>,
+        start: u64,
+    ) -> Result<BTreeMap<Bytes, Record>, Status> {
+        let bytes_max = 2 * Page::bytes_max(request);
+        let needs_earlier = |record: &&Record| match record.version {
+            0 => request.query.flag("objects"),
+            1 => false,
+            _ => record.create_revision <= start,
+        };
+
+        loop {
+            let keys = self.records.iter().filter(needs_earlier).map(|record| record.key.clone()).collect();
+            let mut versions = BTreeMap::new();
+            let mut bytes = 0;
+            let mut keep = |record: Record| {
+                bytes += record.size();
+                if bytes <= bytes_max {
+                    versions.insert(record.key.clone(), record.detached());
+                }
+            };
+            source.values(&keys, start, &mut keep).await?;
+
+            if bytes <= bytes_max || !self.shorten(bytes.div_ceil(bytes_max)) {
+                return Ok(versions);
+            }
+        }
+    }
+
+    /// Keeps about one of `parts` parts. Returns false if the page has only one revision.
+    fn shorten(&mut self, parts: usize) -> bool {
+        let count = self.records.len();
+        let end = self.records[(count / parts).saturating_sub(1)].revision;
+        self.records.retain(|record| record.revision <= end);
+
+        let is_shorter = self.records.len() < count;
+        if is_shorter {
+            self.end = end;
+        }
+        is_shorter
+    }
+}

@@ -1,0 +1,343 @@
+//! A deleted object and what went with it, all at one revision: the last before its `deletionTimestamp` was set.
+//! Later versions have lost finalizers, and dependents are deleted by then.
+
+use crate::changes::VERSIONS_MAX;
+use crate::objects::{Location, NAMESPACES, not_stored};
+use crate::request::{HistoryRequest, PAGE_BYTES};
+use crate::source::{Ambiguity, Source};
+use crate::viewer::{Listed, NO_SECRETS};
+use bytes::Bytes;
+use pintle_archive::{Record, Selection};
+use pintle_catalog::storage_keys::placement_keys::prefix_of_crd;
+use pintle_meta::{Object, Status, Value};
+use pintle_reports::history::{DeletedObject, DeletedReport, When};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
+
+const CRDS: &str = "apiextensions.k8s.io/customresourcedefinitions";
+const SERVICES: &str = "services/specs";
+const ENDPOINTS: &str = "services/endpoints";
+
+/// What the deletion of an object deletes besides it.
+enum Contents<'a> {
+    OfNamespace(&'a str),
+    /// The objects of a CRD, with the prefix of their keys.
+    OfResource(String),
+    /// Dependents in this namespace. The client follows the owner references.
+    Owned(&'a str),
+    /// Its dependents may be anywhere.
+    Unknown,
+}
+
+/// The lowest keys that fit into a page.
+#[derive(Default)]
+struct Page {
+    records: BTreeMap<Bytes, Record>,
+    bytes: usize,
+    /// The lowest key that does not fit.
+    next: Option<Bytes>,
+}
+
+/// The named object alone, at the requested moment or else at the last known one.
+pub(crate) async fn object(request: &HistoryRequest<'_>) -> Result<DeletedReport, Status> {
+    let key = request.key()?;
+    let root = request.objects.locate(key.as_bytes()).ok_or_else(not_stored)?;
+    let cluster = request.cluster_of(root.prefix);
+    let first_visible = request.viewer.first_revision(root, cluster).await?;
+    let source = request.host.open(cluster).await?;
+
+    let when = request.when("at")?.unwrap_or(When::Revision(source.current()));
+    let found = at_moment(&source, key.as_bytes(), when).await?;
+    let mut report = DeletedReport::default();
+    add_root(request, &source, root, found, first_visible, &mut report).await?;
+    Ok(report)
+}
+
+pub(crate) async fn report(request: &HistoryRequest<'_>) -> Result<DeletedReport, Status> {
+    let key = request.key()?;
+    let root = request.objects.locate(key.as_bytes()).ok_or_else(not_stored)?;
+    let cluster = request.cluster_of(root.prefix);
+    let first_visible = request.viewer.first_revision(root, cluster).await?;
+    let source = request.host.open(cluster).await?;
+
+    let mut report = DeletedReport::default();
+    let mut start = "";
+    if let Some(token) = request.query.first("continue") {
+        let parsed =
+            token.split_once(' ').and_then(|(revision, key)| Some((revision.parse::<u64>().ok()?, key)));
+        (report.revision, start) = parsed.ok_or_else(|| Status::bad_request("continue is invalid"))?;
+        if source.coverage.last_known(report.revision) != Some(report.revision) {
+            return Err(Status::expired("history no longer has the revision of the first page; start again"));
+        }
+    } else {
+        let found = choose_version(request, &source, root, key.as_bytes(), &mut report).await?;
+        add_root(request, &source, root, found, first_visible, &mut report).await?;
+    }
+
+    add_contents(request, &source, key.as_bytes(), start, &mut report).await?;
+    Ok(report)
+}
+
+/// A known revision, and the version of the named object at it.
+type Found = Option<(u64, Record)>;
+
+async fn add_root(
+    request: &HistoryRequest<'_>,
+    source: &Source<'_>,
+    root: Location<'_>,
+    found: Found,
+    first_visible: u64,
+    report: &mut DeletedReport,
+) -> Result<(), Status> {
+    let Some((revision, record)) = found.filter(|(_, record)| record.revision >= first_visible) else {
+        let when = if request.when("at")?.is_some() { "at that time" } else { "from before a deletion" };
+        let mut sentences = vec![format!("history has no version of {} {when}.", root.title())];
+        sentences.extend(source.coverage.notes(first_visible, u64::MAX));
+        sentences.extend(request.objects.note_if_unknown(root));
+        if first_visible > 0 {
+            sentences.push("Your right does not cover an earlier namespace of that name.".to_owned());
+        }
+        return Err(Status::expired(sentences.join(" ")));
+    };
+
+    report.revision = revision;
+    report.time = source.time_of(revision).await?;
+    let object = decode(request, root, &record).await?;
+    report.objects.push(deleted_object(request, root, object).await);
+    Ok(())
+}
+
+async fn at_moment(source: &Source<'_>, key: &[u8], when: When) -> Result<Found, Status> {
+    let revision = source.revision_at(when, Ambiguity::Refuse).await?;
+    let is_in_gap = matches!(when, When::Time(time) if source.coverage.is_gap(time));
+    if is_in_gap || source.coverage.last_known(revision) != Some(revision) {
+        return Ok(None);
+    }
+    Ok(source.value(key, revision).await?.map(|record| (revision, record)))
+}
+
+/// The requested moment, or the last one before the last deletion. It is never a moment within a deletion, because a
+/// namespace has lost most of its objects by then.
+async fn choose_version(
+    request: &HistoryRequest<'_>,
+    source: &Source<'_>,
+    root: Location<'_>,
+    key: &[u8],
+    report: &mut DeletedReport,
+) -> Result<Found, Status> {
+    let mut deleting = match request.when("at")? {
+        Some(when) => {
+            let Some((revision, record)) = at_moment(source, key, when).await? else { return Ok(None) };
+            if !is_terminating(request, root, &record).await {
+                return Ok(Some((revision, record)));
+            }
+
+            let note =
+                "It was being deleted at that time, so the objects are those from before the deletion began.";
+            report.notes.push(note.to_owned());
+            record.revision
+        }
+        None => match last_deletion(request, source, root, key).await? {
+            Some(revision) => revision,
+            None => return Ok(None),
+        },
+    };
+
+    while let Some(revision) = source.coverage.last_known(deleting.saturating_sub(1)) {
+        let Some(record) = source.value(key, revision).await? else { break };
+        if !is_terminating(request, root, &record).await {
+            let gaps = source.coverage.notes(revision, deleting);
+            report.is_incomplete = !gaps.is_empty();
+            report.notes.extend(gaps);
+            return Ok(Some((revision, record)));
+        }
+        deleting = record.revision;
+    }
+    Ok(None)
+}
+
+/// A revision of the last deletion, which may still be running.
+async fn last_deletion(
+    request: &HistoryRequest<'_>,
+    source: &Source<'_>,
+    root: Location<'_>,
+    key: &[u8],
+) -> Result<Option<u64>, Status> {
+    let live = source.value(key, source.current()).await?;
+    if let Some(live) = &live
+        && is_terminating(request, root, live).await
+    {
+        return Ok(Some(live.revision));
+    }
+
+    // Only the versions since the deletion are read, so that the search ends there.
+    let since_deletion = live.map_or(0, |live| usize::try_from(live.version).unwrap_or(VERSIONS_MAX));
+    let versions = source.versions(key, since_deletion.min(VERSIONS_MAX) + 1).await?;
+    Ok(versions.iter().find(|version| version.is_deletion()).map(|deletion| deletion.revision))
+}
+
+/// If the record can't be decoded, [`add_root`] reports that.
+async fn is_terminating(request: &HistoryRequest<'_>, root: Location<'_>, record: &Record) -> bool {
+    request.objects.decode(root, record).await.is_ok_and(|object| object.deletion_timestamp().is_some())
+}
+
+/// Adds one page of the objects that were deleted with the named one, from the key `start` on.
+async fn add_contents(
+    request: &HistoryRequest<'_>,
+    source: &Source<'_>,
+    root_key: &[u8],
+    start: &str,
+    report: &mut DeletedReport,
+) -> Result<(), Status> {
+    let root = request.objects.locate(root_key).ok_or_else(not_stored)?;
+    let contents = Contents::of(root);
+    // A client that looks for these dependents among the later changes says so.
+    if matches!(contents, Contents::OfResource(_) | Contents::Unknown)
+        && !request.query.flag("findsDependents")
+    {
+        let note = "Objects of other resources that were deleted with it as dependents are not included.";
+        report.notes.push(note.to_owned());
+    }
+
+    let (namespace, mut resources) = match &contents {
+        Contents::OfNamespace(name) | Contents::Owned(name) => (*name, request.objects.prefixes(true)),
+        Contents::OfResource(prefix) => ("", vec![prefix.clone()]),
+        Contents::Unknown => return Ok(()),
+    };
+    if let Some(note) = request.note_on_other_clusters(&resources, source.cluster) {
+        report.is_incomplete = true;
+        report.notes.push(note);
+    }
+    report.notes.extend(request.viewer.note_if_restricted().await?);
+
+    // An operator that does not find its Secret makes a new one.
+    let may_have_secrets = start.is_empty() && (root.is_custom() || !matches!(contents, Contents::Owned(_)));
+    let within = Some(namespace).filter(|namespace| !namespace.is_empty());
+    if may_have_secrets && !request.viewer.may_list_secrets(within, report.revision, source.cluster).await? {
+        report.unreadable.push(NO_SECRETS.to_owned());
+    }
+
+    let storage_prefix = request.objects.storage_prefix;
+    let mut in_namespace = String::new();
+    if !namespace.is_empty() {
+        in_namespace = format!("{namespace}/");
+        // A CRD may have been deleted since.
+        for key in source.stored_keys(format!("{storage_prefix}{CRDS}/"), report.revision).await? {
+            resources.extend(request.objects.locate(&key).and_then(|crd| prefix_of_crd(crd.name)));
+        }
+    }
+    let prefixes: BTreeSet<String> =
+        resources.iter().map(|resource| format!("{storage_prefix}{resource}/{in_namespace}")).collect();
+
+    let is_content = |key: &[u8]| match &contents {
+        Contents::OfResource(prefix) => {
+            request.objects.locate(key).is_some_and(|found| found.prefix == prefix)
+        }
+        _ => request.objects.is_in(key, namespace),
+    };
+    let mut page = Page::default();
+    let mut keep = |record: Record| {
+        let is_wanted =
+            is_content(&record.key) && record.key != root_key && &record.key[..] >= start.as_bytes();
+        if is_wanted { page.add(&record) } else { ControlFlow::Continue(()) }
+    };
+    let no_keys = BTreeSet::new();
+    let selection = Selection::Directories(&is_content, &no_keys);
+    source.state(selection, &prefixes, start.as_bytes(), report.revision, &mut keep).await?;
+    request.reserve(page.records.values())?;
+
+    let revision = report.revision;
+    let mut listed = Listed::new();
+    for key in page.records.keys().chain(&page.next) {
+        let location = request.objects.locate(key).expect("only keys of objects are kept");
+        let first_visible =
+            request.viewer.first_listed(location, namespace, source.cluster, &mut listed).await?;
+        let is_visible = first_visible.is_some_and(|first| revision >= first);
+
+        match page.records.get(key) {
+            Some(record) if is_visible => match request.objects.decode(location, record).await {
+                Ok(object)
+                    if matches!(contents, Contents::Owned(_)) && !may_depend(root, location, &object) => {}
+                Ok(object) => report.objects.push(deleted_object(request, location, object).await),
+                Err(error) => report.unreadable.push(format!("{}: {error}", location.title())),
+            },
+            Some(_) => {}
+            None if is_visible => report.next = Some(format!("{revision} {}", String::from_utf8_lossy(key))),
+            // The token must not name a hidden object. `0` follows the slash, so the whole resource is skipped.
+            None => report.next = Some(format!("{revision} {storage_prefix}{}0", location.prefix)),
+        }
+    }
+    Ok(())
+}
+
+/// The server deletes the Endpoints of a Service with it, although they have no owner reference.
+fn may_depend(root: Location<'_>, location: Location<'_>, object: &Value) -> bool {
+    let is_of_service =
+        location.prefix == ENDPOINTS && (root.prefix != SERVICES || root.name == location.name);
+    is_of_service || !object.owner_references().is_empty()
+}
+
+impl<'a> Contents<'a> {
+    fn of(root: Location<'a>) -> Contents<'a> {
+        match root.prefix {
+            NAMESPACES => Contents::OfNamespace(root.name),
+            CRDS => prefix_of_crd(root.name).map_or(Contents::Unknown, Contents::OfResource),
+            _ if root.namespace.is_empty() => Contents::Unknown,
+            _ => Contents::Owned(root.namespace),
+        }
+    }
+}
+
+impl Page {
+    /// Breaks if no key from this one on fits.
+    fn add(&mut self, record: &Record) -> ControlFlow<()> {
+        if self.next.as_ref().is_some_and(|next| record.key >= *next) {
+            return ControlFlow::Break(());
+        }
+
+        let record = record.detached();
+        self.bytes += record.size();
+        self.records.insert(record.key.clone(), record);
+
+        while self.bytes > PAGE_BYTES
+            && self.records.len() > 1
+            && let Some((key, highest)) = self.records.pop_last()
+        {
+            self.bytes -= highest.size();
+            self.next = Some(key);
+        }
+        ControlFlow::Continue(())
+    }
+}
+
+async fn decode(request: &HistoryRequest<'_>, root: Location<'_>, record: &Record) -> Result<Value, Status> {
+    request.objects.decode(root, record).await.map_err(|error| Status::internal(error.to_string()))
+}
+
+async fn deleted_object(
+    request: &HistoryRequest<'_>,
+    location: Location<'_>,
+    object: Value,
+) -> DeletedObject {
+    let json = request.whole(location, object).await;
+    DeletedObject { plural: location.plural.to_owned(), is_custom: location.is_custom(), json }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn page_has_the_lowest_keys_in_any_order_of_arrival() {
+        let value = Bytes::from(vec![0; PAGE_BYTES / 3]);
+        let mut page = Page::default();
+
+        let flows = ["d", "b", "a", "e", "c"].map(|key| {
+            page.add(&Record { key: key.into(), value: value.clone(), ..Record::default() }).is_break()
+        });
+
+        assert_eq!(flows, [false, false, false, true, false]);
+        assert_eq!(Vec::from_iter(page.records.into_keys()), ["a", "b"]);
+        assert_eq!(page.next.unwrap(), "c");
+    }
+}

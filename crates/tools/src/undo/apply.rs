@@ -1,0 +1,291 @@
+//! Carries out the steps in their order. Those that fail are tried again after the others: a CRD takes a moment to be
+//! served, and a webhook may be starting. An object waits as long as something that it may need is missing.
+
+use super::edits;
+use super::plan::check_tenant;
+use super::rules::{self, Hold, Phase};
+use super::step::{Action, Former, Progress, Step};
+use super::{CREATE_MANAGER, StepError, Target, UPDATE_MANAGER, finish, volumes};
+use crate::history_client::collection_path;
+use http::{Method, StatusCode};
+use pintle_command::terminal::progress_bar;
+use pintle_meta::{Map, Object, ObjectMut, Value};
+use std::collections::HashMap;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// Time without a completed step, after which the others have failed.
+const IDLE_TIME_MAX: Duration = Duration::from_secs(5);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+/// Longest wait for a controller to see a held StatefulSet.
+const OBSERVATION_MAX: Duration = Duration::from_secs(10);
+
+/// What the earlier steps of one pass have left missing.
+#[derive(Default)]
+struct Missing {
+    /// Names of namespaces.
+    namespaces: Vec<String>,
+    /// For a namespace, the title of an object with data in it.
+    data: HashMap<String, String>,
+    /// For the former UID of an owner, the title of one of its dependents.
+    dependents: HashMap<String, String>,
+    is_anything: bool,
+}
+
+impl Missing {
+    fn add(&mut self, step: &Step) {
+        let object = &step.former.object;
+        self.is_anything = true;
+        if step.former.is("Namespace") && step.is_restored() {
+            self.namespaces.push(object.name().to_owned());
+        }
+        if step.phase < Phase::Custom {
+            self.data.entry(object.namespace().to_owned()).or_insert_with(|| step.former.title());
+        }
+        for owner in object.owner_references() {
+            self.dependents.entry(owner.text_at(&["uid"]).to_owned()).or_insert_with(|| step.former.title());
+        }
+    }
+
+    /// Why a step must wait.
+    fn obstacle(&self, step: &Step, keeps_going: bool, has_unreadable: bool) -> Option<String> {
+        let namespace = step.former.object.namespace();
+        // Until the namespace is back, its name may be somebody else's.
+        if self.namespaces.iter().any(|name| name == namespace) {
+            return Some("its namespace was not created".to_owned());
+        }
+        // A StatefulSet that gets its replicas back would create empty claims.
+        let may_create =
+            matches!(step.action, Action::Create) || (step.former.is("StatefulSet") && !step.is_restored());
+        if keeps_going || !may_create {
+            return None;
+        }
+
+        let is_active = matches!(step.phase, Phase::Custom | Phase::Workloads);
+        let needed =
+            self.dependents.get(step.uid()).or_else(|| self.data.get(namespace).filter(|_| is_active));
+        let needed = needed
+            .map(String::as_str)
+            .or((is_active && has_unreadable).then_some("an object that can't be read"))?;
+        Some(format!("it waits for {needed}, which it may need; --keep-going creates it anyway"))
+    }
+}
+
+/// Afterwards no step with something to write is only planned.
+pub(super) async fn all(target: Target<'_>, steps: &mut [Step], has_unreadable: bool) {
+    let is_refused: Vec<bool> = steps.iter().map(Step::has_failed).collect();
+    let is_open = |step: &Step| {
+        let writes =
+            matches!(step.action, Action::Create | Action::Compare | Action::Update(_) | Action::Delete);
+        writes && step.progress != Progress::Done
+    };
+    let progress = progress_bar(
+        "{msg} {wide_bar} {pos}/{len}",
+        "writing",
+        steps.iter().filter(|step| is_open(step)).count() as u64,
+    );
+    let mut owners = finish::Owners::of(steps);
+    let mut idle_since = Instant::now();
+
+    loop {
+        let is_last_pass = idle_since.elapsed() >= IDLE_TIME_MAX;
+        let mut missing = Missing::default();
+        let mut may_succeed_later = false;
+
+        for (step, is_refused) in steps.iter_mut().zip(&is_refused).filter(|(step, _)| is_open(step)) {
+            if *is_refused {
+                missing.add(step);
+                continue;
+            }
+            // A guard comes after all else, but it must not stay away because something else has failed.
+            if step.phase == Phase::Guards && missing.is_anything && may_succeed_later && !is_last_pass {
+                continue;
+            }
+            if let Some(obstacle) = missing.obstacle(step, target.args.keep_going, has_unreadable) {
+                step.fail(obstacle);
+                missing.add(step);
+                continue;
+            }
+
+            if let Err(error) = carry_out(target, step, &owners).await {
+                step.fail(error);
+                missing.add(step);
+                may_succeed_later = true;
+            } else {
+                step.progress = Progress::Done;
+                owners.record(step);
+                progress.inc(1);
+                idle_since = Instant::now();
+            }
+        }
+
+        if !may_succeed_later || (is_last_pass && idle_since.elapsed() >= IDLE_TIME_MAX) {
+            return;
+        }
+        sleep(RETRY_INTERVAL).await;
+    }
+}
+
+async fn carry_out(target: Target<'_>, step: &mut Step, owners: &finish::Owners) -> Result<(), StepError> {
+    match step.action {
+        Action::Update(_) => return update(target, step).await,
+        Action::Delete => return delete(target, step).await,
+        Action::Create if step.live.is_none() => create(target, step, owners).await?,
+        _ => {}
+    }
+
+    if let Some(live) = step.live.clone()
+        && matches!(step.action, Action::Create)
+        && rules::is_plain_default_account(&live)
+    {
+        // The controller was faster, and nobody has edited its account.
+        let mut account = step.wanted.clone();
+        account.set_meta("resourceVersion", live.resource_version());
+        step.live = None;
+        step.live = Some(target.patch(&step.former.path()?, &account).await?);
+    }
+
+    if step.is_unfinished() {
+        restore_status(target, step).await?;
+    }
+    volumes::rebind(target, step).await
+}
+
+/// Sets `step.live`, also if somebody else has created the object first.
+async fn create(target: Target<'_>, step: &mut Step, owners: &finish::Owners) -> Result<(), StepError> {
+    let mut object = step.wanted.clone();
+    let references = owners.references(target, step).await?.present;
+    if !references.is_empty() {
+        object.set_meta("ownerReferences", Value::from_iter(references));
+    }
+    let has_pods = rules::hold(&step.former, false).is_some() && has_pods(target, &step.former).await?;
+    if let Some(hold) = rules::hold(&step.former, has_pods) {
+        for (field, value) in hold.spec {
+            rules::set(&mut object, &["spec", field], value);
+        }
+    }
+
+    let url = format!(
+        "{}?fieldManager={CREATE_MANAGER}&withStatus={}",
+        step.former.collection()?,
+        step.former.is_custom
+    );
+    let mut differences = Vec::new();
+    loop {
+        let (error, status) = match target.try_send(Method::POST, &url, &object).await? {
+            Ok(created) => {
+                step.live = Some(created);
+                step.differences.extend(differences);
+                return Ok(());
+            }
+            Err(rejected) => rejected,
+        };
+
+        // A Service that exists has taken its own addresses, so that comes first.
+        let error = StepError::from(error);
+        let may_exist =
+            error.has_code(StatusCode::CONFLICT) || error.has_code(StatusCode::UNPROCESSABLE_ENTITY);
+        if may_exist && let Some(live) = target.get(&step.former.path()?).await? {
+            check_tenant(target, step, &live)?;
+            if !rules::is_plain_default_account(&live) {
+                step.action = Action::Compare;
+            }
+            step.live = Some(live);
+            return Ok(());
+        }
+        if step.former.is_custom && object.get("status").is_some() && !error.has_code(StatusCode::NOT_FOUND) {
+            return Err(StepError::Refused(format!(
+                "{error}; if that is about its status, --no-status leaves it out"
+            )));
+        }
+        differences.push(rules::remove_taken_addresses(&mut object, &status).ok_or(error)?.to_owned());
+    }
+}
+
+/// Whether it is a StatefulSet whose Pods have outlived it.
+async fn has_pods(target: Target<'_>, former: &Former) -> Result<bool, StepError> {
+    if !former.is("StatefulSet") {
+        return Ok(false);
+    }
+
+    let pods =
+        target.get(&collection_path("v1", former.object.namespace(), "pods")?).await?.unwrap_or_default();
+    let is_its_own =
+        |pod: &Value| rules::is_pod_of_set(pod.name(), former.object.name()) && !rules::is_terminating(pod);
+    Ok(pods.items_at(&["items"]).iter().any(is_its_own))
+}
+
+/// Gives a new object the status that its create could not, and then lets its controller go on.
+async fn restore_status(target: Target<'_>, step: &mut Step) -> Result<(), StepError> {
+    let Some(live) = step.live.clone() else { return Ok(()) };
+    let path = step.former.path()?;
+    // With the UID, a patch fails on any other object of that name.
+    let patch = |field: &str, value: Value| {
+        Value::from([("metadata", Value::from([("uid", live.uid().into())])), (field, value)])
+    };
+
+    if let Some(Hold { spec, status }) = rules::hold(&step.former, false) {
+        let (field, held) = &spec[0];
+        if live["spec"][*field] == *held {
+            if step.former.is("StatefulSet") {
+                wait_until_observed(target, &path).await?;
+            }
+            target.patch(&format!("{path}/status"), &patch("status", status)).await?;
+
+            let released: Map = spec
+                .iter()
+                .map(|(field, _)| ((*field).into(), step.wanted["spec"][*field].clone()))
+                .collect();
+            step.live = Some(target.patch(&path, &patch("spec", released.into())).await?);
+        }
+    } else if let Some(status) = step.wanted.get("status").filter(|status| **status != live["status"]) {
+        // After an interrupted run, a status may be the newer one of the operator.
+        if matches!(step.action, Action::Create) || live["status"].is_empty() {
+            step.live =
+                Some(target.patch(&format!("{path}/status"), &patch("status", status.clone())).await?);
+        }
+    }
+    Ok(())
+}
+
+/// The first status of the controller would replace an earlier one. Without a controller, it stops waiting.
+async fn wait_until_observed(target: Target<'_>, path: &str) -> Result<(), StepError> {
+    let deadline = Instant::now() + OBSERVATION_MAX;
+    while Instant::now() < deadline {
+        let live = target.get(path).await?.unwrap_or_default();
+        if live["status"]["observedGeneration"].as_int() == Some(live.generation()) {
+            break;
+        }
+        sleep(RETRY_INTERVAL / 4).await;
+    }
+    Ok(())
+}
+
+/// The resourceVersion of the live object is a precondition. After a conflict, the next pass starts from the new one.
+async fn update(target: Target<'_>, step: &mut Step) -> Result<(), StepError> {
+    let Action::Update(undone_edits) = &step.action else { return Ok(()) };
+    let path = step.former.path()?;
+    let live = target
+        .get(&path)
+        .await?
+        .ok_or_else(|| StepError::Refused("somebody has deleted it meanwhile".to_owned()))?;
+
+    let object = edits::undo(undone_edits, &live).object;
+    step.live =
+        Some(target.send(Method::PUT, &format!("{path}?fieldManager={UPDATE_MANAGER}"), &object).await?);
+    Ok(())
+}
+
+async fn delete(target: Target<'_>, step: &Step) -> Result<(), StepError> {
+    let path = step.former.path()?;
+    let Some(live) = target.get(&path).await?.filter(|live| live.uid() == step.uid()) else { return Ok(()) };
+    if step.live.as_ref().is_some_and(|planned| edits::content(planned) != edits::content(&live)) {
+        return Err(StepError::Refused("somebody has changed it meanwhile".to_owned()));
+    }
+
+    let preconditions =
+        Value::from([("uid", live.uid().into()), ("resourceVersion", live.resource_version().into())]);
+    let options = Value::from([("preconditions", preconditions), ("propagationPolicy", "Background".into())]);
+    target.send(Method::DELETE, &path, &options).await?;
+    Ok(())
+}

@@ -1,0 +1,405 @@
+//! Finds out what is to be done with each object, and in which order. It only reads.
+
+use super::edits::{self, changed_fields};
+use super::rules::{self, Phase};
+use super::step::{Action, Step};
+use super::{StepError, Target, verify, volumes};
+use crate::api_client::segment;
+use crate::history_client::collection_path;
+use http::StatusCode;
+use pintle_command::terminal::progress_bar;
+use pintle_meta::{Object, Value};
+use std::collections::{HashMap, HashSet};
+
+/// Owners that are followed from one object. References may form a circle.
+const OWNERS_MAX: usize = 32;
+
+/// Completes the steps, and sorts them into the order in which they are carried out.
+pub(super) async fn make(target: Target<'_>, steps: &mut Vec<Step>) -> Result<(), StepError> {
+    leave_to_controllers(steps);
+    sort(steps);
+
+    let crds: Vec<Value> = objects_of(steps, "CustomResourceDefinition");
+    let progress = progress_bar("{msg} {wide_bar} {pos}/{len}", "planning", steps.len() as u64);
+    let mut restored_volumes = Vec::new();
+
+    for step in steps.iter_mut().filter(|step| !matches!(step.action, Action::Skip)) {
+        match plan_step(target, step, &crds, &restored_volumes).await {
+            Err(StepError::Refused(reason)) => step.fail(reason),
+            other => other?,
+        }
+        if step.former.is("PersistentVolume") && matches!(step.action, Action::Create) {
+            restored_volumes.push(step.wanted.clone());
+        }
+        progress.inc(1);
+    }
+
+    skip_workloads_of_other_owners(steps);
+    skip_pods_of_living_owners(steps);
+    check_namespaces(target, steps).await
+}
+
+fn objects_of(steps: &[Step], kind: &str) -> Vec<Value> {
+    steps.iter().filter(|step| step.former.is(kind)).map(|step| step.former.object.clone()).collect()
+}
+
+/// Decides which removed objects are not created.
+fn leave_to_controllers(steps: &mut [Step]) {
+    let key = |object: &Value| (object.namespace().to_owned(), object.name().to_owned());
+    let services = objects_of(steps, "Service");
+    let selecting: HashSet<_> =
+        services.iter().filter(|service| !service["spec"]["selector"].is_empty()).map(key).collect();
+    let has_selector = |endpoints: &Value| selecting.contains(&key(endpoints));
+
+    for step in steps.iter_mut().filter(|step| matches!(step.action, Action::Create) && !step.is_named) {
+        let former = &step.former;
+        if rules::is_terminating(&former.object) {
+            step.skip("it was being deleted already");
+        } else if rules::has_expired(former) {
+            step.skip("it had finished, and has a time to live");
+        } else if former.is("Pod") && rules::has_finished(former) && former.controller().is_some() {
+            step.skip("it had finished");
+        } else if former.is("Pod") && rules::has_finished(former) {
+            step.action = Action::Skip;
+            step.differences.push("it had finished, and would run again; name it to get it back".to_owned());
+        } else if rules::is_made_by_controller(former)
+            || (former.is("Endpoints") && has_selector(&former.object))
+        {
+            step.action = Action::Await;
+        }
+    }
+
+    // Nothing would ever collect an object whose owners are all replaced by others, such as one that a network plugin
+    // keeps for a Pod.
+    for _ in 0..OWNERS_MAX {
+        let is_replaced = |step: &&Step| {
+            matches!(step.action, Action::Skip)
+                || (matches!(step.action, Action::Await) && step.former.is("Pod"))
+        };
+        let replaced: HashSet<String> =
+            steps.iter().filter(is_replaced).map(|step| step.uid().to_owned()).collect();
+        let is_left_over = |step: &&mut Step| {
+            let owners = step.former.object.owner_references();
+            let has_no_other =
+                !owners.is_empty() && owners.iter().all(|owner| replaced.contains(owner.text_at(&["uid"])));
+            has_no_other && matches!(step.action, Action::Create | Action::Await) && !step.is_named
+        };
+
+        let mut left_over = steps.iter_mut().filter(is_left_over).peekable();
+        if left_over.peek().is_none() {
+            break;
+        }
+        for step in left_over {
+            if step.former.is("PersistentVolumeClaim") {
+                step.differences.push("the new Pod gets an empty volume".to_owned());
+            }
+            step.skip("it belonged to an object that is not brought back");
+        }
+    }
+}
+
+/// Sorts by phase, and puts each owner after its dependents. So an operator never sees its object without the Secret
+/// that this one had, and a Deployment finds its ReplicaSets.
+fn sort(steps: &mut Vec<Step>) {
+    let positions: HashMap<&str, usize> = steps.iter().map(Step::uid).zip(0..).collect();
+    let mut references = Vec::new();
+    for (dependent, step) in
+        steps.iter().enumerate().filter(|(_, step)| matches!(step.action, Action::Create))
+    {
+        let owners = step.former.object.owner_references().iter();
+        let owners = owners.filter_map(|owner| positions.get(owner.text_at(&["uid"])).copied());
+        references.extend(
+            owners.filter(|owner| steps[*owner].phase != Phase::Containers).map(|owner| (dependent, owner)),
+        );
+    }
+
+    let mut ranks: Vec<(Phase, usize)> = steps.iter().map(|step| (step.phase, 0)).collect();
+    for _ in 0..OWNERS_MAX {
+        for &(dependent, owner) in &references {
+            let (phase, height) = ranks[dependent];
+            ranks[owner] = ranks[owner].max((phase, height + 1));
+        }
+    }
+
+    let mut ranked: Vec<_> = ranks.into_iter().zip(std::mem::take(steps)).collect();
+    ranked.sort_by_cached_key(|(rank, step)| {
+        (matches!(step.action, Action::Delete | Action::Keep), *rank, step.former.title())
+    });
+    steps.extend(ranked.into_iter().map(|((phase, _), step)| Step { phase, ..step }));
+}
+
+async fn plan_step(
+    target: Target<'_>,
+    step: &mut Step,
+    crds: &[Value],
+    restored_volumes: &[Value],
+) -> Result<(), StepError> {
+    choose_served_version(target, step, crds).await?;
+    step.live = match target.get(&step.former.path()?).await {
+        // The write will tell.
+        Err(error) if error.has_code(StatusCode::FORBIDDEN) && step.is_restored() => None,
+        Err(error) if error.has_code(StatusCode::FORBIDDEN) => {
+            return Err(StepError::Refused(error.to_string()));
+        }
+        other => other?,
+    };
+    let is_same_object = step.live.as_ref().is_some_and(|live| live.uid() == step.uid());
+    let is_terminating = step.live.as_ref().is_some_and(rules::is_terminating);
+
+    match &step.action {
+        Action::Delete | Action::Keep if !is_same_object || is_terminating => {
+            step.remarks.clear();
+            step.differences.clear();
+            step.skip("it was new, and is deleted already");
+        }
+        Action::Await if is_same_object && !is_terminating => step.action = Action::Untouched,
+        Action::Create | Action::Update(_) if is_terminating => {
+            return Err(StepError::Refused("it is still being deleted; wait until it is gone".to_owned()));
+        }
+        Action::Create if is_same_object => {
+            step.action = Action::Untouched;
+            // A plan has no values of Secrets.
+            let is_comparable = target.args.apply || !step.former.is("Secret");
+            if is_comparable
+                && step.live.as_ref().is_some_and(|live| verify::difference(&step.former, live).is_some())
+            {
+                step.remarks.push(
+                    "it was not deleted, but has changed since; `pintle revert` undoes edits".to_owned(),
+                );
+            }
+        }
+        Action::Create => plan_creation(target, step, restored_volumes).await?,
+        Action::Update(undone_edits) => {
+            let Some(live) = &step.live else {
+                let reason = "somebody else has deleted it since; undelete it, and run this command again";
+                return Err(StepError::Refused(reason.to_owned()));
+            };
+
+            let undone = edits::undo(undone_edits, live);
+            if undone_edits.iter().any(|edit| edit.changes_owners) {
+                step.differences.push("its owner references are not set back".to_owned());
+            }
+            step.differences.extend(undone.conflict());
+            let fields = changed_fields(live, &undone.object, !step.former.is("Secret"));
+            if fields.is_empty() {
+                step.action = Action::Untouched;
+            } else {
+                step.remarks.insert(0, fields);
+            }
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+async fn plan_creation(
+    target: Target<'_>,
+    step: &mut Step,
+    restored_volumes: &[Value],
+) -> Result<(), StepError> {
+    step.wanted = rules::for_create(&step.former, !target.args.no_status);
+    step.differences.extend(rules::lasting_difference(&step.former));
+
+    if let Some(live) = &step.live {
+        check_tenant(target, step, live)?;
+        if !rules::is_plain_default_account(live) || verify::difference(&step.former, live).is_none() {
+            step.action = Action::Compare;
+        }
+    }
+    if step.former.is("PersistentVolumeClaim") {
+        volumes::plan(target, step, restored_volumes).await?;
+    }
+
+    if step.former.is("Job") {
+        name_orphans_of_job(target, step).await?;
+    }
+
+    if matches!(step.action, Action::Compare) {
+        // With --apply, the objects are compared at the end. Without it, the values of Secrets may be hidden.
+        if let Some(live) = step.live.as_ref().filter(|_| !target.args.apply) {
+            if step.is_unfinished() && !live.meta_list("managedFields").is_empty() {
+                step.remarks.push("an earlier run has not finished it".to_owned());
+            } else if !step.former.is("Secret") {
+                step.differences.extend(verify::difference(&step.former, live));
+            }
+        }
+        return Ok(());
+    }
+
+    if step.former.is("PersistentVolume") {
+        volumes::retain(step);
+    }
+    step.remarks.extend(remark_on_status(target, step).map(str::to_owned));
+    Ok(())
+}
+
+/// A new Job has a selector of its own, so it does not adopt the Pods that `kubectl delete --cascade=orphan` has left.
+async fn name_orphans_of_job(target: Target<'_>, step: &mut Step) -> Result<(), StepError> {
+    let namespace = step.former.object.namespace();
+    let pods = collection_path("v1", namespace, "pods")?;
+    let path = format!("{pods}?labelSelector=controller-uid%3D{}", segment(step.uid())?);
+    let pods = match target.get(&path).await {
+        // The wait for its new Pods reports that.
+        Err(error) if error.has_code(StatusCode::FORBIDDEN) => return Ok(()),
+        other => other?.unwrap_or_default(),
+    };
+
+    let is_running_orphan = |pod: &&Value| {
+        let has_ended = matches!(pod.text_at(&["status", "phase"]), "Succeeded" | "Failed");
+        pod.owner_references().is_empty() && !has_ended && !rules::is_terminating(pod)
+    };
+    if let Some(pod) = pods.items_at(&["items"]).iter().find(is_running_orphan) {
+        let text = format!("its former Pod {namespace}/{} still runs, so its work is done twice", pod.name());
+        step.differences.push(text);
+    }
+    Ok(())
+}
+
+fn remark_on_status(target: Target<'_>, step: &Step) -> Option<&'static str> {
+    let former = &step.former;
+    if former.is("Job") {
+        return Some(if rules::has_finished(former) {
+            "as finished"
+        } else {
+            "it starts from the beginning"
+        });
+    }
+    if !former.is_custom || former.object["status"].is_null() {
+        return None;
+    }
+
+    Some(match (target.args.no_status, target.is_pintle) {
+        (true, _) => "without its status, so its operator may repeat finished work",
+        (false, true) => "with its status",
+        (false, false) => {
+            "this server stores its status only after the create, so a running operator may repeat finished work"
+        }
+    })
+}
+
+/// Fails if `live` only has the name of this Namespace: it must not get the Secrets of an earlier tenant.
+pub(super) fn check_tenant(target: Target<'_>, step: &Step, live: &Value) -> Result<(), StepError> {
+    let is_recreated = step.former.is("Namespace") && !rules::is_same_namespace(&step.former.object, live);
+    if is_recreated && !target.args.into_recreated_namespace {
+        return Err(StepError::NamespaceRecreated(step.former.object.name().to_owned()));
+    }
+    Ok(())
+}
+
+/// A custom object stays stored in a version after its CRD has stopped serving it. An API server converts it for
+/// history if it can. Otherwise this does, if the CRD needs no webhook for that.
+async fn choose_served_version(target: Target<'_>, step: &mut Step, crds: &[Value]) -> Result<(), StepError> {
+    let api_version = step.former.object.api_version().to_owned();
+    let resource = target.discovery.of_kind(&api_version, step.former.object.kind());
+    if resource.is_some_and(|resource| resource.api_version == api_version) {
+        return Ok(());
+    }
+
+    let refused = |reason: &str| Err(StepError::Refused(format!("{api_version} is not served; {reason}")));
+    let (group, version) = api_version.split_once('/').unwrap_or_default();
+    if !step.former.is_custom {
+        return refused("turn it on, or apply the object in another version");
+    }
+
+    let name = format!("{}.{group}", step.former.plural);
+    let live = match target
+        .get(&format!("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{}", segment(&name)?))
+        .await
+    {
+        Err(error) if error.has_code(StatusCode::FORBIDDEN) => return refused("you may not read its CRD"),
+        other => other?,
+    };
+    let Some(crd) = live.as_ref().or_else(|| crds.iter().find(|crd| crd.name() == name)) else {
+        return refused("undelete its CRD first");
+    };
+
+    let served = crd
+        .items_at(&["spec", "versions"])
+        .iter()
+        .filter(|version| version["served"].as_bool() == Some(true));
+    if served.clone().any(|served| served.text_at(&["name"]) == version) {
+        return Ok(());
+    }
+    match served.max_by_key(|served| served["storage"].as_bool()) {
+        Some(other) if crd.text_at(&["spec", "conversion", "strategy"]) != "Webhook" => {
+            rules::set(
+                &mut step.former.object,
+                &["apiVersion"],
+                format!("{group}/{}", other.text_at(&["name"])).into(),
+            );
+            Ok(())
+        }
+        _ => refused("let its CRD serve that version for a moment, and run this command again"),
+    }
+}
+
+/// If somebody has created a Deployment again with another template, its former ReplicaSets would start old Pods.
+fn skip_workloads_of_other_owners(steps: &mut [Step]) {
+    let is_another = |step: &&Step| {
+        let is_own = step.is_unfinished()
+            && step.live.as_ref().is_some_and(|live| !live.meta_list("managedFields").is_empty());
+        let differs = step.live.as_ref().is_some_and(|live| verify::difference(&step.former, live).is_some());
+        matches!(step.action, Action::Compare) && step.phase >= Phase::Custom && !is_own && differs
+    };
+    let others: HashSet<String> = steps.iter().filter(is_another).map(|step| step.uid().to_owned()).collect();
+
+    for step in steps
+        .iter_mut()
+        .filter(|step| matches!(step.action, Action::Create) && step.phase == Phase::Workloads)
+    {
+        if step.former.controller().is_some_and(|owner| others.contains(owner.text_at(&["uid"]))) {
+            step.action = Action::Skip;
+            step.differences.push(
+                "it is not created, because its owner was created again, and is another one".to_owned(),
+            );
+        }
+    }
+}
+
+/// Only the Pods of owners that are brought back are waited for. Others come and go all the time.
+fn skip_pods_of_living_owners(steps: &mut [Step]) {
+    let restored: HashMap<String, _> = steps
+        .iter()
+        .filter(|step| step.is_restored())
+        .map(|step| (step.uid().to_owned(), step.former.clone()))
+        .collect();
+
+    for step in steps.iter_mut().filter(|step| matches!(step.action, Action::Await)) {
+        let Some(controller) = step.former.controller() else { continue };
+        match restored.get(controller.text_at(&["uid"])) {
+            None => step.skip("its controller replaces it"),
+            Some(owner)
+                if step.former.is("Pod") && rules::gets_newer_template(&step.former.object, owner) =>
+            {
+                step.differences.push(
+                    "the rollout had not reached it, but the new Pod gets the newest template".to_owned(),
+                );
+            }
+            Some(_) => {}
+        }
+    }
+}
+
+/// Fails the steps whose namespace is known to be deleted, and is not brought back.
+async fn check_namespaces(target: Target<'_>, steps: &mut [Step]) -> Result<(), StepError> {
+    let planned = objects_of(steps, "Namespace");
+    let mut is_deleted: HashMap<String, bool> =
+        planned.iter().map(|namespace| (namespace.name().to_owned(), false)).collect();
+    is_deleted.insert(String::new(), false);
+
+    for step in steps.iter_mut().filter(|step| matches!(step.action, Action::Create)) {
+        let namespace = step.former.object.namespace().to_owned();
+        if !is_deleted.contains_key(&namespace) {
+            let is_missing = match target.get(&format!("/api/v1/namespaces/{}", segment(&namespace)?)).await {
+                Err(error) if error.has_code(StatusCode::FORBIDDEN) => false,
+                other => other?.is_none(),
+            };
+            is_deleted.insert(namespace.clone(), is_missing);
+        }
+
+        if is_deleted[&namespace] {
+            step.fail(format!("its namespace is deleted; undelete namespace/{namespace}"));
+        }
+    }
+    Ok(())
+}

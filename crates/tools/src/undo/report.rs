@@ -1,0 +1,151 @@
+//! Prints a row for each object, and decides the exit status.
+
+use super::step::{Action, Progress, Step};
+use super::{UndoArgs, Work};
+use pintle_command::failure::{Failure, failed};
+use pintle_command::terminal::{self, columns, printable, printable_json};
+use pintle_meta::Object;
+use serde::Serialize;
+
+/// What is to be done with an object, or what became of it.
+#[derive(Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Row {
+    result: &'static str,
+    #[serde(skip)]
+    title: String,
+    api_version: String,
+    kind: String,
+    namespace: String,
+    name: String,
+    /// How the object is not as it was, or why it was not written.
+    differences: Vec<String>,
+    remarks: Vec<String>,
+}
+
+/// The output in JSON.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Report<'a> {
+    is_applied: bool,
+    objects: &'a [Row],
+    notes: &'a [String],
+    is_incomplete: bool,
+}
+
+/// With `--apply`, fails unless every object is as it was.
+pub(super) fn print(work: Work, args: &UndoArgs, is_applied: bool) -> Result<(), Failure> {
+    let mut rows: Vec<Row> = work.steps.iter().map(|step| row(step, is_applied)).collect();
+    let unreadable =
+        |text: &String| Row { result: "failed", differences: vec![text.clone()], ..Row::default() };
+    rows.extend(work.unreadable.iter().map(unreadable));
+    let wrong = rows.iter().filter(|row| !row.differences.is_empty()).count();
+
+    if args.output.is_some() {
+        let notes = &work.notes;
+        let report = Report {
+            is_applied,
+            objects: &rows,
+            notes: &notes.sentences,
+            is_incomplete: notes.is_incomplete,
+        };
+        terminal::print(&(printable_json(&serde_json::to_string_pretty(&report).map_err(failed)?) + "\n"))?;
+    } else {
+        let mut lines = vec![work.heading.clone(), String::new()];
+        lines.extend(columns(&rows.iter().map(cells).collect::<Vec<_>>()));
+        lines.push(String::new());
+        lines.extend(work.notes.lines());
+        lines.push(summary(&work.steps, is_applied, wrong));
+        terminal::print(&(lines.join("\n") + "\n"))?;
+    }
+
+    match work.objection {
+        Some(objection) if args.apply || work.steps.is_empty() => Err(objection),
+        Some(objection) => {
+            eprintln!("warning: {objection}");
+            Ok(())
+        }
+        None if is_applied && wrong > 0 => Err(Failure::with_help(
+            format!("{wrong} of the objects can't be brought back as they were"),
+            "the rows with `differs` and `failed` say why; after you remove a cause, run the command again",
+        )),
+        None if is_applied && work.notes.is_incomplete => Err(Failure::with_help(
+            "the listed objects are as they were, but history may lack others",
+            "the notes say what it lacks",
+        )),
+        None => Ok(()),
+    }
+}
+
+fn row(step: &Step, is_applied: bool) -> Row {
+    let mut differences = step.differences.clone();
+    let mut remarks = step.remarks.clone();
+    let is_done = step.progress == Progress::Done;
+
+    let mut result = match (&step.action, is_done) {
+        (Action::Create, false) => "create",
+        (Action::Create, true) => "created",
+        (Action::Compare | Action::Untouched, _) => "exists",
+        (Action::Await, true) => "recreated",
+        (Action::Await | Action::Skip, _) => "skip",
+        (Action::Update(_), false) => "update",
+        (Action::Update(_), true) => "updated",
+        (Action::Delete, false) => "delete",
+        (Action::Delete, true) => "deleted",
+        (Action::Keep, _) => "keep",
+    };
+    if matches!(step.action, Action::Await) && !is_applied {
+        remarks.insert(0, "controllers create it".to_owned());
+    }
+    if let Progress::Failed(reason) = &step.progress {
+        result = "failed";
+        differences.insert(0, reason.clone());
+    } else if is_applied && !differences.is_empty() {
+        result = "differs";
+    }
+
+    let object = &step.former.object;
+    Row {
+        result,
+        title: step.former.title(),
+        api_version: object.api_version().to_owned(),
+        kind: object.kind().to_owned(),
+        namespace: object.namespace().to_owned(),
+        name: object.name().to_owned(),
+        differences,
+        remarks,
+    }
+}
+
+fn cells(row: &Row) -> Vec<String> {
+    let texts = [row.differences.as_slice(), row.remarks.as_slice()].concat();
+    vec![row.result.to_owned(), printable(&row.title), printable(&texts.join("; "))]
+}
+
+fn summary(steps: &[Step], is_applied: bool, wrong: usize) -> String {
+    let count = |has_action: fn(&Action) -> bool| {
+        let progress = if is_applied { Progress::Done } else { Progress::Planned };
+        steps.iter().filter(|step| has_action(&step.action) && step.progress == progress).count()
+    };
+    let created = count(|action| matches!(action, Action::Create));
+    let others = [
+        (count(|action| matches!(action, Action::Update(_))), "update"),
+        (count(|action| matches!(action, Action::Delete)), "delete"),
+    ];
+
+    let ending = if is_applied { "d" } else { "" };
+    let others = others
+        .iter()
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, verb)| format!(", {verb}{ending} {count}"));
+    let work = format!("{created}{} of {} objects.", others.collect::<String>(), steps.len());
+
+    match (is_applied, wrong) {
+        (true, 0) => format!("Created {work} All that was written has been read back, and is as it was."),
+        (true, _) => format!("Created {work}"),
+        (false, 0) => format!("Nothing was changed. --apply would create {work}"),
+        (false, _) => {
+            format!("Nothing was changed. --apply would create {work} {wrong} would not be as they were.")
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! Which changes are undone. What controllers have changed is never selected, because they follow by themselves.
+
+use super::{RevertArgs, Scope};
+use crate::history_client::Notes;
+use crate::undo::removals::{Removal, former_of};
+use crate::undo::{CREATE_MANAGER, UPDATE_MANAGER, rules};
+use pintle_command::failure::Failure;
+use pintle_command::terminal::printable;
+use pintle_reports::history::{ChangeAction, ObjectChange, When};
+use std::collections::{BTreeSet, HashSet};
+
+/// What a change means for this run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    /// It is undone.
+    Selected,
+    /// It is somebody else's, and must not be overwritten.
+    Foreign,
+    /// It is the work of a controller, or of an earlier run.
+    Incidental,
+}
+
+pub(super) struct Selection<'a> {
+    pub(super) args: &'a RevertArgs,
+    pub(super) scope: &'a Scope,
+    /// The user who runs the command, if the server has said so.
+    pub(super) caller: Option<String>,
+}
+
+impl Selection<'_> {
+    /// The role of each change. Adds notes on those that may be wanted, but are not selected.
+    pub(super) fn roles(&self, changes: &[ObjectChange], notes: &mut Notes) -> Result<Vec<Role>, Failure> {
+        let mut roles = Vec::new();
+        let mut unattributed = 0;
+        let mut routine_deletions = 0;
+        let mut removed = HashSet::new();
+
+        for change in changes {
+            let is_wanted = self.scope.contains(change) && self.is_early_enough(change);
+            let is_named = is_wanted && matches!(self.scope, Scope::Object(_)) && change.is_removal();
+            let is_routine = !is_named && is_routine(change)?;
+
+            let role = if self.is_own(change, removed.contains(&change.key())) || is_routine {
+                Role::Incidental
+            } else if is_wanted && self.matches_flags(change) {
+                Role::Selected
+            } else if change.is_by_controller {
+                Role::Incidental
+            } else {
+                Role::Foreign
+            };
+            roles.push(role);
+            if change.is_removal() {
+                removed.insert(change.key());
+            }
+
+            let may_match = !self.args.user.is_empty() || change.managers.is_empty();
+            unattributed +=
+                usize::from(is_wanted && role == Role::Foreign && change.author.is_none() && may_match);
+            routine_deletions += usize::from(is_wanted && is_routine && change.is_removal());
+        }
+
+        if unattributed > 0 {
+            let note = format!(
+                "{unattributed} of the changes have no known user, and are not undone. kube-apiserver records no users, \
+                 and no field manager for some edits; --all-users selects them."
+            );
+            notes.add([note], true);
+        }
+        if routine_deletions > 0 {
+            let note =
+                "A deleted object that had a controller comes back only with its owner, or if you name it.";
+            notes.add([note.to_owned()], false);
+        }
+        Ok(roles)
+    }
+
+    fn is_early_enough(&self, change: &ObjectChange) -> bool {
+        match self.args.until {
+            Some(When::Time(until)) => change.just_before < until,
+            Some(When::Revision(until)) => change.revision <= until,
+            None => true,
+        }
+    }
+
+    fn matches_flags(&self, change: &ObjectChange) -> bool {
+        let RevertArgs { user: users, field_manager: managers, .. } = self.args;
+        if users.is_empty() && managers.is_empty() {
+            return !change.is_by_controller;
+        }
+
+        let is_by_user =
+            change.author.as_ref().is_some_and(|author| users.iter().any(|user| author.is(user)));
+        let is_by_manager = change.managers.iter().any(|manager| managers.contains(manager));
+        let is_anonymous_deletion = change.author.is_none() && change.is_removal() && !managers.is_empty();
+        is_by_user || is_by_manager || is_anonymous_deletion
+    }
+
+    /// A second run must not undo the first one. Any client can choose the name of a field manager, so the user must
+    /// match, too. An object without any field gets no manager, so its return after a deletion counts as well.
+    fn is_own(&self, change: &ObjectChange, was_removed: bool) -> bool {
+        let is_own_manager = |manager: &String| {
+            [CREATE_MANAGER, UPDATE_MANAGER].contains(&manager.as_str())
+                && !self.args.field_manager.contains(manager)
+        };
+        let is_by_caller =
+            change.author.as_ref().is_none_or(|author| Some(&author.user) == self.caller.as_ref());
+        let is_back_without_fields =
+            was_removed && change.action == ChangeAction::Created && change.managers.is_empty();
+        is_by_caller && (is_back_without_fields || change.managers.iter().any(is_own_manager))
+    }
+
+    /// Without a named user, one person's repair must not be undone together with another one's mistake. A name that
+    /// selects nothing is probably mistyped.
+    pub(super) fn objection(&self, changes: &[ObjectChange], roles: &[Role]) -> Option<Failure> {
+        let flags_for = |wanted: Role| -> Vec<String> {
+            let with_role = changes.iter().zip(roles).filter(|(_, role)| **role == wanted);
+            Vec::from_iter(with_role.filter_map(|(change, _)| flag_for(change)).collect::<BTreeSet<_>>())
+        };
+
+        if !roles.contains(&Role::Selected) {
+            let others = flags_for(Role::Foreign);
+            let mut help = "check the names and --since with `pintle history`".to_owned();
+            if !others.is_empty() {
+                help += &format!("; that time has changes of {}", others.join(", "));
+            }
+            return Some(Failure::with_help("history has no such change", &help));
+        }
+
+        let flags = flags_for(Role::Selected);
+        let has_choice =
+            self.args.all_users || !self.args.user.is_empty() || !self.args.field_manager.is_empty();
+        let help = format!("choose with {}, or pass --all-users", flags.join(" or "));
+        (flags.len() > 1 && !has_choice)
+            .then(|| Failure::with_help("several users have made these changes", &help))
+    }
+}
+
+/// Whether a change with neither a user nor a field manager is probably the everyday work of a controller, such as
+/// the binding of a Pod.
+fn is_routine(change: &ObjectChange) -> Result<bool, Failure> {
+    if change.author.is_some() || !change.managers.is_empty() || change.problem.is_some() {
+        return Ok(false);
+    }
+    if change.is_removal() {
+        // Otherwise it only completes a deletion that has begun earlier.
+        return Ok(
+            Removal::of_change(change)?.is_none_or(|removal| rules::is_routinely_deleted(&removal.former))
+        );
+    }
+
+    let before = former_of(change, change.before.as_deref())?;
+    let after = former_of(change, change.after.as_deref())?;
+    Ok(match (change.action, before, after) {
+        (ChangeAction::Created, _, Some(created)) => rules::is_plain_default_account(&created.object),
+        (_, Some(before), Some(after)) => {
+            let [earlier, later] = rules::comparable(&before, &after.object);
+            earlier == later || rules::is_terminating(&before.object) || rules::is_made_by_controller(&before)
+        }
+        _ => false,
+    })
+}
+
+/// The flag that selects the changes of the same user or field manager; `None` if neither is known.
+fn flag_for(change: &ObjectChange) -> Option<String> {
+    match &change.author {
+        Some(author) => Some(format!("--user {}", printable(&author.user))),
+        None => change.managers.first().map(|manager| format!("--field-manager {}", printable(manager))),
+    }
+}

@@ -1,0 +1,281 @@
+//! Turns the selected changes of each object into one step. What controllers have deleted comes back with the change
+//! that caused it.
+
+use super::selection::Role;
+use super::{RevertArgs, Scope};
+use crate::undo::edits::{self, Edit};
+use crate::undo::removals::{Removal, caused_by, former_of, removals_in};
+use crate::undo::rules;
+use crate::undo::step::{Action, Former, Step};
+use pintle_command::failure::Failure;
+use pintle_meta::{Object, ObjectMut, Value};
+use pintle_reports::history::{ChangeAction, ObjectChange};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+
+/// Something that happened to one object, and is to be undone.
+enum Event {
+    Created(Former),
+    Edited(Former, Edit),
+    Removed(Former),
+}
+
+/// The events of one object, oldest first.
+type Events<'a> = Vec<(&'a ObjectChange, Event)>;
+
+pub(super) fn make(
+    changes: &[ObjectChange],
+    roles: &[Role],
+    scope: &Scope,
+    args: &RevertArgs,
+) -> Result<Vec<Step>, Failure> {
+    let with_role = |wanted: Role| {
+        changes.iter().zip(roles).filter(move |(_, role)| **role == wanted).map(|(change, _)| change)
+    };
+    let mut by_object: BTreeMap<(&str, &str), Events<'_>> = BTreeMap::new();
+    for change in with_role(Role::Selected) {
+        if let Some(event) = write_event(change)? {
+            by_object.entry(change.key()).or_default().push((change, event));
+        }
+    }
+
+    let scale_downs = scale_downs(with_role(Role::Selected))?;
+    let (indexes, mut removals): (Vec<usize>, Vec<Removal>) = removals_in(changes)?.into_iter().unzip();
+    let mut roots = Vec::new();
+    for (position, removal) in removals.iter_mut().enumerate() {
+        let went_with_its_pod = scale_downs.iter().any(|scale_down| scale_down.has_removed(removal));
+        if went_with_its_pod {
+            removal.former.object.remove_meta("ownerReferences");
+        }
+        if went_with_its_pod || roles[indexes[position]] == Role::Selected {
+            roots.push(position);
+        }
+    }
+
+    let is_caused = caused_by(&removals, roots);
+    for ((removal, index), _) in
+        removals.into_iter().zip(indexes).zip(is_caused).filter(|(_, is_caused)| *is_caused)
+    {
+        let change = &changes[index];
+        by_object.entry(change.key()).or_default().push((change, Event::Removed(removal.former)));
+    }
+
+    let last_foreign: HashMap<_, _> = with_role(Role::Foreign).map(|change| (change.key(), change)).collect();
+    let guardians = if args.delete_created { guardians(changes)? } else { HashSet::new() };
+    let of_undone_edits = replica_sets_of_edits(changes, roles)?;
+    let mut steps = Vec::new();
+    for (key, mut events) in by_object {
+        events.sort_by_key(|(change, _)| change.revision);
+        let first = events[0].0;
+        let foreign = last_foreign.get(&key).copied().filter(|change| change.revision > first.revision);
+        let Some(mut step) = step_for(events, foreign, args) else { continue };
+
+        step.is_named = matches!(scope, Scope::Object(_)) && scope.contains(first);
+        if matches!(step.action, Action::Create) && !step.is_named && of_undone_edits.contains(step.uid()) {
+            step.skip("it was made for an edit that is undone");
+        }
+        if matches!(step.action, Action::Keep) {
+            // For a single cluster-scoped object, the changes of its dependents were not read.
+            let has_unknown_dependents = step.is_named && first.namespace.is_empty();
+            let may_hold_data =
+                guardians.contains(step.uid()) || rules::holds_data(&step.former) || has_unknown_dependents;
+            decide_on_new_object(&mut step, args, may_hold_data, foreign.is_some());
+        }
+        steps.push(step);
+    }
+    Ok(steps)
+}
+
+/// The event of a create or an update. What happens to an object during its deletion is part of that deletion.
+fn write_event(change: &ObjectChange) -> Result<Option<Event>, Failure> {
+    let before = former_of(change, change.before.as_deref())?;
+    let after = former_of(change, change.after.as_deref())?;
+
+    Ok(match (change.action, before, after) {
+        (ChangeAction::Created, _, Some(created)) => Some(Event::Created(created)),
+        (ChangeAction::Changed, Some(before), Some(after)) if !rules::is_terminating(&before.object) => {
+            let edit = Edit::new(&before.object, &after.object);
+            Some(Event::Edited(before, edit))
+        }
+        _ => None,
+    })
+}
+
+/// UIDs of the ReplicaSets that controllers have created after a selected edit of their owner. If these came back, they
+/// would start Pods with the undone template.
+fn replica_sets_of_edits(changes: &[ObjectChange], roles: &[Role]) -> Result<HashSet<String>, Failure> {
+    let mut edited = HashSet::new();
+    let mut found = HashSet::new();
+
+    for (change, role) in changes.iter().zip(roles) {
+        let is_edit = *role == Role::Selected && change.action == ChangeAction::Changed;
+        let is_new_set =
+            change.action == ChangeAction::Created && change.object.starts_with("replicasets.apps/");
+        if !is_edit && !is_new_set {
+            continue;
+        }
+
+        let Some(former) = former_of(change, change.after.as_deref())? else { continue };
+        if is_edit {
+            edited.insert(former.object.uid().to_owned());
+        } else if former.controller().is_some_and(|owner| edited.contains(owner.text_at(&["uid"]))) {
+            found.insert(former.object.uid().to_owned());
+        }
+    }
+    Ok(found)
+}
+
+/// An edit that has lowered the replicas of a StatefulSet. With `whenScaled: Delete`, its claims go with the Pods.
+struct ScaleDown {
+    revision: u64,
+    set: Value,
+}
+
+fn scale_downs<'a>(selected: impl Iterator<Item = &'a ObjectChange>) -> Result<Vec<ScaleDown>, Failure> {
+    let replicas = |former: &Former| former.object["spec"]["replicas"].as_int();
+    let mut found = Vec::new();
+
+    for change in selected.filter(|change| change.object.starts_with("statefulsets.apps/")) {
+        if let Some(before) = former_of(change, change.before.as_deref())?
+            && let Some(after) = former_of(change, change.after.as_deref())?
+            && replicas(&after) < replicas(&before)
+        {
+            found.push(ScaleDown { revision: change.revision, set: before.object });
+        }
+    }
+    Ok(found)
+}
+
+impl ScaleDown {
+    fn has_removed(&self, removal: &Removal) -> bool {
+        let claim = &removal.former.object;
+        let is_its_pod = |owner: &Value| {
+            owner.kind() == "Pod" && rules::is_pod_of_set(owner.text_at(&["name"]), self.set.name())
+        };
+
+        removal.former.is("PersistentVolumeClaim")
+            && removal.revision > self.revision
+            && claim.namespace() == self.set.namespace()
+            && claim.owner_references().iter().any(is_its_pod)
+    }
+}
+
+/// UIDs of the objects whose deletion would let the garbage collector delete data, or an object that is not new.
+fn guardians(changes: &[ObjectChange]) -> Result<HashSet<String>, Failure> {
+    let mut owners: HashMap<String, Vec<String>> = HashMap::new();
+    let mut new = HashSet::new();
+    let mut pending = Vec::new();
+
+    for change in changes {
+        let Some(former) = former_of(change, change.after.as_deref())? else { continue };
+        let uid = former.object.uid().to_owned();
+        if change.action == ChangeAction::Created {
+            new.insert(uid.clone());
+        }
+        if !new.contains(&uid) || rules::holds_data(&former) {
+            pending.push(uid.clone());
+        }
+
+        let references = former.object.owner_references().iter();
+        owners.insert(uid, references.map(|owner| owner.text_at(&["uid"]).to_owned()).collect());
+    }
+
+    let mut guardians = HashSet::new();
+    while let Some(uid) = pending.pop() {
+        pending.extend(owners.remove(&uid).unwrap_or_default());
+        guardians.insert(uid);
+    }
+    Ok(guardians)
+}
+
+fn decide_on_new_object(step: &mut Step, args: &RevertArgs, may_hold_data: bool, is_changed_by_others: bool) {
+    if !args.delete_created {
+        step.remarks.insert(0, "it is new; --delete-created deletes it".to_owned());
+    } else if may_hold_data {
+        step.differences
+            .push("it is new, but data or older objects may go with it; delete it yourself".to_owned());
+    } else if is_changed_by_others {
+        step.differences.push("it is new, but somebody else has changed it since".to_owned());
+    } else {
+        step.action = Action::Delete;
+    }
+}
+
+/// `foreign` is the last change of somebody else after the first event.
+fn step_for(events: Events<'_>, foreign: Option<&ObjectChange>, args: &RevertArgs) -> Option<Step> {
+    let by_people = events.iter().filter(|(change, _)| !change.is_by_controller);
+    let authors: BTreeSet<String> = by_people.filter_map(|(change, _)| name_of(change)).collect();
+    let managers = events.iter().flat_map(|(change, _)| change.managers.clone()).collect();
+
+    let mut step = None;
+    for (_, event) in events {
+        step = follow(step, event, foreign.is_some());
+    }
+    let mut step = step?;
+    step.undone_managers = managers;
+
+    if !authors.is_empty() && args.user.len() != 1 {
+        step.remarks.push(format!("by {}", Vec::from_iter(authors).join(", ")));
+    }
+    if let Some(change) = foreign {
+        let name = name_of(change).unwrap_or_else(|| "somebody else".to_owned());
+        step.remarks.push(format!("the later change by {name} is kept"));
+    }
+    step.remarks.extend(rules::gitops_remark(&step.former.object));
+    Some(step)
+}
+
+fn name_of(change: &ObjectChange) -> Option<String> {
+    change.author.as_ref().map(ToString::to_string).or_else(|| change.managers.first().cloned())
+}
+
+/// The step that undoes the events of `step`, and then one more. `None` if the object neither existed nor exists.
+fn follow(step: Option<Step>, event: Event, is_changed_by_others: bool) -> Option<Step> {
+    let Some(mut step) = step else {
+        return Some(match event {
+            Event::Created(former) => Step::new(former, Action::Keep),
+            Event::Edited(former, edit) => Step::new(former, Action::Update(vec![edit])),
+            Event::Removed(former) => Step::new(former, Action::Create),
+        });
+    };
+
+    match (&mut step.action, event) {
+        (Action::Keep, Event::Removed(_)) => return None,
+        (Action::Update(edits), Event::Edited(_, edit)) => edits.push(edit),
+        (Action::Update(edits), Event::Removed(mut former)) => {
+            let undone = edits::undo(edits, &former.object);
+            step.differences.extend(undone.conflict());
+            former.object = undone.object;
+            step.former = former;
+            step.action = Action::Create;
+        }
+        (Action::Create, Event::Created(created)) => undo_replacement(&mut step, &created),
+        // Somebody else has created it again, and that is the version to keep.
+        (Action::Create, later @ (Event::Removed(_) | Event::Edited(..))) if is_changed_by_others => {
+            return follow(None, later, true);
+        }
+        // The later events are those of an object that is new anyway.
+        _ => {}
+    }
+    Some(step)
+}
+
+/// A deletion and a creation, as by `kubectl replace --force`, are undone like an edit.
+fn undo_replacement(step: &mut Step, created: &Former) {
+    let mut before = step.former.object.clone();
+    step.differences.extend(rules::lasting_difference(&step.former));
+    if step.former.is_custom && !before["status"].is_empty() {
+        step.differences.push("it was replaced, so its status is lost".to_owned());
+    }
+    if step.former.is("PersistentVolumeClaim") {
+        step.differences.push("it was replaced, so it may have another volume".to_owned());
+    }
+
+    // No update can change these.
+    if step.former.is("Service") && before["spec"]["clusterIP"] != created.object["spec"]["clusterIP"] {
+        step.differences.push("it was replaced, and keeps its new ClusterIP".to_owned());
+        for field in ["clusterIP", "clusterIPs"] {
+            rules::set(&mut before, &["spec", field], created.object["spec"][field].clone());
+        }
+    }
+    step.action = Action::Update(vec![Edit::new(&before, &created.object)]);
+}

@@ -1,0 +1,450 @@
+//! What is special about kinds: their order, which objects are not created, and which of their fields belonged to the
+//! deleted object.
+
+use super::edits::content;
+use super::step::Former;
+use pintle_meta::value::to_json;
+use pintle_meta::{Object, ObjectMut, Value};
+
+/// Metadata that the server sets.
+const SERVER_METADATA: [&str; 7] = [
+    "uid",
+    "resourceVersion",
+    "generation",
+    "creationTimestamp",
+    "deletionTimestamp",
+    "deletionGracePeriodSeconds",
+    "managedFields",
+];
+/// Annotations that controllers keep up to date.
+const CONTROLLER_ANNOTATIONS: [&str; 6] = [
+    "deployment.kubernetes.io/",
+    "deprecated.daemonset.template.generation",
+    "endpoints.kubernetes.io/last-change-trigger-time",
+    "pv.kubernetes.io/",
+    "volume.kubernetes.io/",
+    UNDELETED_FROM,
+];
+/// Labels with the UID of a Job.
+const JOB_LABELS: [&str; 2] = ["controller-uid", "batch.kubernetes.io/controller-uid"];
+/// A new claim with these would be taken for one that has lost its volume.
+const BINDING_ANNOTATIONS: [&str; 3] = [
+    "pv.kubernetes.io/bind-completed",
+    "pv.kubernetes.io/bound-by-controller",
+    "volume.kubernetes.io/selected-node",
+];
+/// Finalizers that only delay a deletion, and clean nothing up.
+const WAITING_FINALIZERS: [&str; 7] = [
+    "kubernetes.io/pvc-protection",
+    "kubernetes.io/pv-protection",
+    "batch.kubernetes.io/job-tracking",
+    "resource.kubernetes.io/delete-protection",
+    "customresourcecleanup.apiextensions.k8s.io",
+    "foregroundDeletion",
+    "orphan",
+];
+/// Labels or annotations by which a GitOps tool knows its objects.
+const GITOPS_MARKS: [(&str, &str); 4] = [
+    ("argocd.argoproj.io/instance", "Argo CD"),
+    ("argocd.argoproj.io/tracking-id", "Argo CD"),
+    ("kustomize.toolkit.fluxcd.io/name", "Flux"),
+    ("helm.toolkit.fluxcd.io/name", "Flux"),
+];
+const CLAIM_POLICY: &str = "persistentVolumeClaimRetentionPolicy";
+const TOKEN_TYPE: &str = "kubernetes.io/service-account-token";
+
+/// Annotation of an undeleted Namespace, with the UID of the deleted one. It is a part of the create, so an
+/// interrupted run leaves it too.
+const UNDELETED_FROM: &str = "pintle.dev/undeleted-from";
+
+/// The order of creation. Controllers and operators act on each object at once, so what is needed comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Phase {
+    /// Namespaces and CRDs.
+    Containers,
+    /// Objects that admission or a controller looks up for the next ones.
+    Prerequisites,
+    /// Secrets, claims and all else that nothing acts on by creating other objects.
+    Data,
+    /// A LimitRange could reject a claim that is older than it, but must give the Pods their defaults.
+    Limits,
+    /// Custom objects.
+    Custom,
+    Workloads,
+    /// Objects that would reject the others, possibly by servers that do not run yet.
+    Guards,
+}
+
+pub(super) fn phase(former: &Former) -> Phase {
+    match former.object.kind() {
+        _ if former.is_custom => Phase::Custom,
+        "Namespace" | "CustomResourceDefinition" => Phase::Containers,
+        "ServiceAccount" | "PriorityClass" | "RuntimeClass" | "StorageClass" | "IngressClass"
+        | "ClusterRole" | "Role" | "PersistentVolume" | "Service" => Phase::Prerequisites,
+        "LimitRange" => Phase::Limits,
+        "Pod"
+        | "ReplicaSet"
+        | "ReplicationController"
+        | "Deployment"
+        | "StatefulSet"
+        | "DaemonSet"
+        | "Job"
+        | "CronJob"
+        | "HorizontalPodAutoscaler" => Phase::Workloads,
+        "ResourceQuota"
+        | "ValidatingAdmissionPolicyBinding"
+        | "MutatingAdmissionPolicyBinding"
+        | "ValidatingWebhookConfiguration"
+        | "MutatingWebhookConfiguration"
+        | "APIService" => Phase::Guards,
+        _ => Phase::Data,
+    }
+}
+
+pub(super) fn is_terminating(object: &Value) -> bool {
+    object.deletion_timestamp().is_some()
+}
+
+/// Whether a controller creates the object for its owner, or for its namespace. The Endpoints of a Service are not
+/// decided here, because that depends on the Service.
+pub(super) fn is_made_by_controller(former: &Former) -> bool {
+    let owner = former.controller().map_or("", |owner| owner.kind());
+    let slice_manager =
+        former.object.text_at(&["metadata", "labels", "endpointslice.kubernetes.io/managed-by"]);
+
+    match former.object.kind() {
+        _ if former.is_custom => false,
+        "Pod" => !owner.is_empty(),
+        "EndpointSlice" => slice_manager.ends_with("controller.k8s.io"),
+        "PersistentVolumeClaim" | "ResourceClaim" => owner == "Pod",
+        "ConfigMap" => former.object.name() == "kube-root-ca.crt",
+        _ => false,
+    }
+}
+
+/// Whether a deletion without a known user is probably the everyday work of a controller.
+pub(super) fn is_routinely_deleted(former: &Former) -> bool {
+    let holds_state = ["Secret", "ConfigMap", "PersistentVolumeClaim"].iter().any(|kind| former.is(kind));
+    is_made_by_controller(former) || has_expired(former) || (former.controller().is_some() && !holds_state)
+}
+
+/// Whether deleting it would delete data, or the objects of other people.
+pub(super) fn holds_data(former: &Former) -> bool {
+    let kinds = ["Namespace", "CustomResourceDefinition", "PersistentVolumeClaim", "PersistentVolume"];
+    let deletes_claims = former.object.text_at(&["spec", CLAIM_POLICY, "whenDeleted"]) == "Delete";
+    kinds.iter().any(|kind| former.is(kind)) || (former.is("StatefulSet") && deletes_claims)
+}
+
+/// Whether a Pod has a name that a StatefulSet gives its Pods.
+pub(super) fn is_pod_of_set(pod: &str, set: &str) -> bool {
+    pod.rsplit_once('-').is_some_and(|(start, ordinal)| start == set && ordinal.parse::<u32>().is_ok())
+}
+
+/// Whether it is a Job or a Pod that has run to its end.
+pub(super) fn has_finished(former: &Former) -> bool {
+    let is_final = |condition: &Value| {
+        matches!(condition.text_at(&["type"]), "Complete" | "Failed")
+            && condition.text_at(&["status"]) == "True"
+    };
+
+    if former.is("Job") {
+        return former.object.items_at(&["status", "conditions"]).iter().any(is_final);
+    }
+    former.is("Pod") && matches!(former.object.text_at(&["status", "phase"]), "Succeeded" | "Failed")
+}
+
+/// Whether it is a finished Job that the controller deletes after some time.
+pub(super) fn has_expired(former: &Former) -> bool {
+    former.is("Job") && has_finished(former) && !former.object["spec"]["ttlSecondsAfterFinished"].is_null()
+}
+
+pub(super) fn without_server_fields(object: &Value) -> Value {
+    let mut object = object.clone();
+    for field in SERVER_METADATA {
+        object.remove_meta(field);
+    }
+    object
+}
+
+/// The object without its owners, and without what the server or a controller had set for the deleted one.
+pub(super) fn for_create(former: &Former, keeps_status: bool) -> Value {
+    let deleted = &former.object;
+    let mut object = without_server_fields(deleted);
+    object.remove_meta("ownerReferences");
+    match object.entry_at(&["status"]) {
+        Some(status) if keeps_status && former.is_custom && !status.is_null() => {
+            renumber_generations(status, deleted.generation());
+        }
+        _ => _ = object.take_at(&["status"]),
+    }
+
+    match deleted.kind() {
+        _ if former.is_custom => {}
+        "Namespace" => set(&mut object, &["metadata", "annotations", UNDELETED_FROM], deleted.uid().into()),
+        "Job" => remove_generated_selector(&mut object),
+        "Pod" => {
+            object.take_at(&["spec", "ephemeralContainers"]);
+            // The choice of a scheduler has no field manager.
+            let managed_fields = to_json(&deleted["metadata"]["managedFields"]);
+            if !String::from_utf8_lossy(&managed_fields).contains("\"f:nodeName\"") {
+                object.take_at(&["spec", "nodeName"]);
+            }
+        }
+        "PersistentVolumeClaim" => {
+            for annotation in BINDING_ANNOTATIONS {
+                object.take_at(&["metadata", "annotations", annotation]);
+            }
+        }
+        // The controller fills it with a token of the new ServiceAccount.
+        "Secret" if deleted.text_at(&["type"]) == TOKEN_TYPE => {
+            object.take_at(&["data"]);
+            object.take_at(&["metadata", "annotations", "kubernetes.io/service-account.uid"]);
+        }
+        _ => {}
+    }
+    object
+}
+
+pub(super) fn set(object: &mut Value, path: &[&str], value: Value) {
+    if let Some(field) = object.entry_at(path) {
+        *field = value;
+    }
+}
+
+fn remove_generated_selector(job: &mut Value) {
+    if job["spec"]["manualSelector"].as_bool() != Some(true) {
+        job.take_at(&["spec", "selector"]);
+        for label in JOB_LABELS {
+            job.take_at(&["metadata", "labels", label]);
+            job.take_at(&["spec", "template", "metadata", "labels", label]);
+        }
+    }
+}
+
+/// A new object has the generation 1. With the former number, an operator might ignore the next changes.
+fn renumber_generations(status: &mut Value, generation: i64) {
+    let renumber = |part: &mut Value| {
+        if let Some(observed) = part["observedGeneration"].as_int() {
+            set(part, &["observedGeneration"], i64::from(observed == generation).into());
+        }
+    };
+
+    renumber(status);
+    if status["conditions"].as_list().is_some()
+        && let Some(conditions) = status.entry_at(&["conditions"]).and_then(Value::as_list_mut)
+    {
+        conditions.make_mut().iter_mut().for_each(renumber);
+    }
+}
+
+/// How an object is created so that its controller does nothing until it has its status again.
+pub(super) struct Hold {
+    /// Fields of the spec, and their values meanwhile. The first shows that an object is held.
+    pub(super) spec: Vec<(&'static str, Value)>,
+    pub(super) status: Value,
+}
+
+/// A finished Job would run again, and a partitioned StatefulSet would give the new template to all its Pods.
+/// `has_pods` is set if Pods of the StatefulSet still run, as after `kubectl delete --cascade=orphan`.
+pub(super) fn hold(former: &Former, has_pods: bool) -> Option<Hold> {
+    let status = &former.object["status"];
+    if former.is("Job") && has_finished(former) {
+        return Some(Hold { spec: vec![("suspend", true.into())], status: status.clone() });
+    }
+
+    let current = status.text_at(&["currentRevision"]);
+    let is_rolling = !current.is_empty() && current != status.text_at(&["updateRevision"]);
+    if !former.is("StatefulSet") || !is_rolling || partition(&former.object) == 0 {
+        return None;
+    }
+
+    // With a rolling update, the controller would replace the Pods, or without any declare the rollout complete.
+    let mut spec = vec![("updateStrategy", Value::from([("type", "OnDelete".into())]))];
+    if !has_pods {
+        // If a Pod turns up after all, it is scaled away, but its claim must stay.
+        let mut policy = former.object["spec"][CLAIM_POLICY].clone();
+        set(&mut policy, &["whenScaled"], "Retain".into());
+        spec.extend([("replicas", 0.into()), (CLAIM_POLICY, policy)]);
+    }
+    Some(Hold { spec, status: Value::from([("currentRevision", current.into())]) })
+}
+
+fn partition(set: &Value) -> i64 {
+    set["spec"]["updateStrategy"]["rollingUpdate"]["partition"].as_int().unwrap_or_default()
+}
+
+/// Whether the controller will give a Pod a newer template than it had. That holds for the Pods that a rollout had
+/// not reached, unless the partition of a StatefulSet keeps them back.
+pub(super) fn gets_newer_template(pod: &Value, owner: &Former) -> bool {
+    let status = &owner.object["status"];
+    if owner.is("DaemonSet") {
+        let generation =
+            owner.object.text_at(&["metadata", "annotations", "deprecated.daemonset.template.generation"]);
+        return pod.text_at(&["metadata", "labels", "pod-template-generation"]) != generation;
+    }
+
+    let revision = pod.text_at(&["metadata", "labels", "controller-revision-hash"]);
+    let ordinal =
+        pod.name().rsplit('-').next().and_then(|number| number.parse::<i64>().ok()).unwrap_or_default();
+    let first = owner.object["spec"]["ordinals"]["start"].as_int().unwrap_or_default();
+    let is_kept_back = ordinal - first < partition(&owner.object);
+    let next = status.text_at(&[if is_kept_back { "currentRevision" } else { "updateRevision" }]);
+    owner.is("StatefulSet") && revision != next
+}
+
+/// What can't be as it was, whatever the new object looks like.
+pub(super) fn lasting_difference(former: &Former) -> Option<String> {
+    let cleaning: Vec<&str> =
+        former.object.finalizers().filter(|name| !WAITING_FINALIZERS.contains(name)).collect();
+    if !cleaning.is_empty() {
+        let names = cleaning.join(", ");
+        return Some(format!(
+            "what its finalizer {names} has cleaned up is gone, and its operator may not notice"
+        ));
+    }
+
+    if former.is("Secret") && former.object.text_at(&["type"]) == TOKEN_TYPE {
+        return Some("it gets a new token, and the former one stays invalid".to_owned());
+    }
+    let is_balanced = former.is("Service") && !former.object["status"]["loadBalancer"]["ingress"].is_empty();
+    is_balanced.then(|| "its load balancer may get a new address".to_owned())
+}
+
+/// The former and the live object, without the fields that may differ although the object is as it was.
+pub(super) fn comparable(former: &Former, live: &Value) -> [Value; 2] {
+    let mut objects = [content(&former.object), content(live)];
+    for object in &mut objects {
+        object.remove_meta("finalizers");
+        match former.object.kind() {
+            _ if former.is_custom => {}
+            "Job" => remove_generated_selector(object),
+            "Pod" => remove_all(object, &[&["spec", "nodeName"], &["spec", "ephemeralContainers"]]),
+            // Its Deployment keeps these up to date.
+            "ReplicaSet" if former.controller().is_some() => remove_all(
+                object,
+                &[&["spec", "replicas"], &["spec", "minReadySeconds"], &["metadata", "annotations"]],
+            ),
+            "PersistentVolume" => {
+                remove_all(object, &[&["spec", "claimRef", "uid"], &["spec", "claimRef", "resourceVersion"]])
+            }
+            "PersistentVolumeClaim" if former.object["spec"]["volumeName"].is_empty() => {
+                remove_all(object, &[&["spec", "volumeName"]]);
+            }
+            _ => {}
+        }
+    }
+
+    // Controllers and admission add labels and annotations of their own.
+    for field in ["labels", "annotations"] {
+        let wanted = objects[0]["metadata"][field].as_map().cloned().unwrap_or_default();
+        let names =
+            wanted.keys().filter(|name| !CONTROLLER_ANNOTATIONS.iter().any(|start| name.starts_with(start)));
+        let names: Vec<_> = names.collect();
+
+        for object in &mut objects {
+            let all = object.remove_meta(field).unwrap_or_default();
+            let kept = names.iter().map(|name| ((*name).clone(), all[name.as_str()].clone()));
+            object.set_meta(field, kept.collect::<pintle_meta::Map>());
+        }
+    }
+    objects
+}
+
+fn remove_all(object: &mut Value, paths: &[&[&str]]) {
+    for path in paths {
+        object.take_at(path);
+    }
+}
+
+/// Whether the Namespace `live` is `former`, or was created by an undelete of it.
+pub(super) fn is_same_namespace(former: &Value, live: &Value) -> bool {
+    live.uid() == former.uid() || live.text_at(&["metadata", "annotations", UNDELETED_FROM]) == former.uid()
+}
+
+/// Whether an object is the ServiceAccount `default` just as the controller has created it.
+pub(super) fn is_plain_default_account(live: &Value) -> bool {
+    let plain = Value::from([("name", "default".into()), ("namespace", live.namespace().into())]);
+    let plain = Value::from([("kind", "ServiceAccount".into()), ("metadata", plain)]);
+    live.api_version() == "v1" && content(live) == plain
+}
+
+/// Removes from a Service the ClusterIPs or node ports that the server has rejected with `status`. Returns the
+/// difference if there were any.
+pub(super) fn remove_taken_addresses(service: &mut Value, status: &Value) -> Option<&'static str> {
+    if service.kind() != "Service" || service.api_version() != "v1" {
+        return None;
+    }
+    let causes = status.items_at(&["details", "causes"]);
+    let is_rejected = |field: &str| causes.iter().any(|cause| cause.text_at(&["field"]).contains(field));
+
+    if is_rejected("clusterIPs") && service.take_at(&["spec", "clusterIPs"]).is_some() {
+        service.take_at(&["spec", "clusterIP"]);
+        return Some("with a new ClusterIP, because its former one is taken");
+    }
+    if !is_rejected("nodePort") && !is_rejected("healthCheckNodePort") {
+        return None;
+    }
+
+    let before = service.clone();
+    service.take_at(&["spec", "healthCheckNodePort"]);
+    for port in service.entry_at(&["spec", "ports"])?.as_list_mut()?.make_mut() {
+        port.take_at(&["nodePort"]);
+    }
+    if *service == before { None } else { Some("with new node ports, because a former one is taken") }
+}
+
+/// A remark for an object that a GitOps tool would change again.
+pub(super) fn gitops_remark(object: &Value) -> Option<String> {
+    let has = |name: &str| {
+        ["labels", "annotations"].iter().any(|field| !object["metadata"][*field][name].is_null())
+    };
+    let (_, tool) = GITOPS_MARKS.iter().find(|(name, _)| has(name))?;
+    Some(format!("{tool} manages it, and will undo this unless you correct its source or suspend it"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_meta::value::parse;
+
+    fn former(json: &str) -> Former {
+        Former { object: parse(json.as_bytes()).unwrap(), plural: String::new(), is_custom: false }
+    }
+
+    #[test]
+    fn namespace_is_continued_only_by_its_own_undelete() {
+        let first = former(r#"{"kind":"Namespace","metadata":{"uid":"1"}}"#);
+        let mut undeleted = Former { object: for_create(&first, false), ..first.clone() };
+        undeleted.object.set_meta("uid", Value::from("2"));
+        // As from an exported manifest.
+        let mut copy = undeleted.object.clone();
+        copy.set_meta("uid", Value::from("3"));
+
+        assert!(is_same_namespace(&first.object, &first.object));
+        assert!(is_same_namespace(&first.object, &undeleted.object));
+        assert!(!is_same_namespace(&undeleted.object, &copy));
+        assert!(is_same_namespace(&undeleted.object, &for_create(&undeleted, false)));
+    }
+
+    #[test]
+    fn status_of_a_custom_object_refers_to_the_new_generation() {
+        let status = r#"{"observedGeneration":7,"conditions":[{"observedGeneration":6}]}"#;
+        let custom = Former {
+            is_custom: true,
+            ..former(&format!(r#"{{"metadata":{{"generation":7}},"status":{status}}}"#))
+        };
+
+        let expected = former(r#"{"observedGeneration":1,"conditions":[{"observedGeneration":0}]}"#).object;
+        assert_eq!(for_create(&custom, true)["status"], expected);
+        assert_eq!(for_create(&custom, false).get("status"), None);
+    }
+
+    #[test]
+    fn pod_keeps_only_a_node_that_its_author_has_chosen() {
+        let mut pod = former(r#"{"kind":"Pod","spec":{"nodeName":"a"}}"#);
+        assert_eq!(for_create(&pod, false).text_at(&["spec", "nodeName"]), "");
+
+        pod.object.set_meta("managedFields", former(r#"[{"fieldsV1":{"f:spec":{"f:nodeName":{}}}}]"#).object);
+        assert_eq!(for_create(&pod, false).text_at(&["spec", "nodeName"]), "a");
+    }
+}

@@ -1,0 +1,153 @@
+//! Claims and their volumes. No object holds the data of a volume, so this only decides which volume a claim gets.
+
+use super::step::{Action, Step};
+use super::{StepError, Target, rules};
+use crate::api_client::segment;
+use http::{Method, StatusCode};
+use pintle_meta::{Object, Value};
+
+const VOLUME_NAME: [&str; 2] = ["spec", "volumeName"];
+const CLAIM_UID: [&str; 3] = ["spec", "claimRef", "uid"];
+const RECLAIM_POLICY: [&str; 2] = ["spec", "persistentVolumeReclaimPolicy"];
+
+/// Keeps the controller from erasing the disk of a PersistentVolume, which it would do at once if the claim is gone
+/// or has a new UID.
+///
+/// Upstream: persistentvolume.PersistentVolumeController.syncVolume
+pub(super) fn retain(volume: &mut Step) {
+    if !volume.wanted.text_at(&CLAIM_UID).is_empty() && volume.wanted.text_at(&RECLAIM_POLICY) != "Retain" {
+        rules::set(&mut volume.wanted, &RECLAIM_POLICY, "Retain".into());
+        volume.differences.push("with the reclaim policy Retain, so that its data is not erased".to_owned());
+    }
+}
+
+/// Decides which volume a removed claim gets. `restored` are the PersistentVolumes that this run is going to create.
+pub(super) async fn plan(target: Target<'_>, claim: &mut Step, restored: &[Value]) -> Result<(), StepError> {
+    let name = claim.former.object.text_at(&VOLUME_NAME).to_owned();
+    if name.is_empty() || !may_get_volume(claim) {
+        return Ok(());
+    }
+
+    let path = format!("/api/v1/persistentvolumes/{}", segment(&name)?);
+    let volume = match target.get(&path).await {
+        Err(error) if error.has_code(StatusCode::FORBIDDEN) => {
+            claim.differences.push(format!("it may stay Pending: you may not read its volume {name}"));
+            return Ok(());
+        }
+        other => other?
+            .or_else(|| restored.iter().find(|volume| volume.name() == name).cloned())
+            .unwrap_or_default(),
+    };
+
+    let bound_to = volume.text_at(&CLAIM_UID);
+    let is_released = volume.text_at(&RECLAIM_POLICY) == "Retain" && bound_to == claim.uid();
+    let is_free = !volume.is_null() && bound_to.is_empty();
+    let is_bound_again = claim.live.as_ref().is_some_and(|live| live.uid() == bound_to);
+
+    if is_released && target.args.rebind_volumes {
+        claim.remarks.push(format!("with its retained volume {name}"));
+        claim.volume = Some(path);
+    } else if is_released {
+        claim
+            .differences
+            .push(format!("it stays Pending; --rebind-volumes binds its retained volume {name}"));
+    } else if !is_free && !is_bound_again {
+        claim
+            .differences
+            .push(format!("without its data: the volume {name} is deleted, or has another claim"));
+        if matches!(claim.action, Action::Create) {
+            ask_for_empty_volume(claim);
+        }
+    }
+    Ok(())
+}
+
+/// The controller frees a volume whose claim names another one, so any claim could then get its data.
+fn may_get_volume(claim: &Step) -> bool {
+    let former = claim.former.object.text_at(&VOLUME_NAME);
+    claim.live.as_ref().is_none_or(|live| live.text_at(&VOLUME_NAME) == former)
+}
+
+/// With its former source, the claim would wait for a snapshot that is gone, or silently get old data.
+fn ask_for_empty_volume(claim: &mut Step) {
+    claim.wanted.take_at(&VOLUME_NAME);
+    let source = claim.wanted.take_at(&["spec", "dataSource"]);
+    let reference = claim.wanted.take_at(&["spec", "dataSourceRef"]);
+
+    if let Some(source) = source.or(reference) {
+        let name = source.text_at(&["name"]);
+        claim
+            .differences
+            .push(format!("it is not filled from its former source, the {} {name}", source.kind()));
+    }
+}
+
+/// Hands the volume to the new claim, if it still names the former one.
+pub(super) async fn rebind(target: Target<'_>, claim: &mut Step) -> Result<(), StepError> {
+    let (Some(volume), Some(live)) = (&claim.volume, &claim.live) else { return Ok(()) };
+    if !may_get_volume(claim) {
+        claim
+            .differences
+            .push("its retained volume was not bound, because another claim has its name".to_owned());
+        return Ok(());
+    }
+
+    let operation = |op: &str, value: &str| {
+        Value::from([("op", op.into()), ("path", "/spec/claimRef/uid".into()), ("value", value.into())])
+    };
+    let patch = Value::from_iter([operation("test", claim.uid()), operation("replace", live.uid())]);
+    target.send(Method::PATCH, volume, &patch).await?;
+    claim.volume = None;
+    Ok(())
+}
+
+/// How the volume of a claim that was read back differs from the one that it had.
+pub(super) async fn check(
+    target: Target<'_>,
+    claim: &Step,
+    live: &Value,
+) -> Result<Option<String>, StepError> {
+    let name = claim.former.object.text_at(&VOLUME_NAME);
+    if name.is_empty() || !claim.differences.is_empty() {
+        return Ok(None);
+    }
+
+    let volume = target.get(&format!("/api/v1/persistentvolumes/{}", segment(name)?)).await?;
+    let is_its_own = volume.is_some_and(|volume| ["", live.uid()].contains(&volume.text_at(&CLAIM_UID)));
+    Ok((!is_its_own).then(|| format!("its volume {name} is not bound to it")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::step::Former;
+    use super::*;
+    use pintle_meta::value::parse;
+
+    fn step(json: &str) -> Step {
+        let object = parse(json.as_bytes()).unwrap();
+        let former = Former { object: object.clone(), plural: String::new(), is_custom: false };
+        Step { wanted: object, ..Step::new(former, Action::Create) }
+    }
+
+    #[test]
+    fn volume_of_a_former_claim_is_not_reclaimed() {
+        let mut unclaimed = step(r#"{"spec":{"persistentVolumeReclaimPolicy":"Delete"}}"#);
+        retain(&mut unclaimed);
+        assert!(unclaimed.differences.is_empty());
+
+        let mut claimed =
+            step(r#"{"spec":{"persistentVolumeReclaimPolicy":"Delete","claimRef":{"uid":"former"}}}"#);
+        retain(&mut claimed);
+        assert_eq!((claimed.wanted.text_at(&RECLAIM_POLICY), claimed.differences.len()), ("Retain", 1));
+    }
+
+    #[test]
+    fn volume_is_not_handed_to_a_faster_claim_that_does_not_name_it() {
+        let mut claim = step(r#"{"spec":{"volumeName":"disk"}}"#);
+
+        claim.live = Some(claim.wanted.clone());
+        assert!(may_get_volume(&claim));
+        claim.live = Some(Value::map());
+        assert!(!may_get_volume(&claim));
+    }
+}
