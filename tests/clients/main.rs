@@ -7,6 +7,7 @@
 mod called_servers;
 mod charts;
 mod dev;
+mod drill;
 mod kube_rs;
 mod kubectl;
 mod languages;

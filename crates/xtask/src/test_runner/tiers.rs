@@ -12,7 +12,7 @@ use crate::failure::Failure;
 const SECOND_TIER: [(&str, &[&str]); 4] = [
     ("crates/catalog/tests/growth/main.rs", &[]),
     ("crates/storage/tests/main.rs", &["etcd::"]),
-    ("tests/clients/main.rs", &["charts::", "languages::"]),
+    ("tests/clients/main.rs", &["charts::", "drill::", "languages::"]),
     ("tests/operations/main.rs", &["deployment::", "etcdctl::", "helm::", "monitoring::", "peers::"]),
 ];
 
