@@ -7,6 +7,7 @@ use pintle_storage::{ClusterIndex, Revision};
 use super::list::ListRequest;
 use super::view::ResourceView;
 use crate::error::{Error, Result};
+use crate::filter::Filter;
 use crate::freshness::Freshness;
 use crate::reflector::ReflectorStatus;
 use crate::watch::{InitialEvents, InitialEventsFilter, Start, WatchRequest, Watcher};
@@ -54,9 +55,10 @@ impl ResourceView {
         };
 
         // The watcher starts at `after` in the ring buffer, so it misses no change that was made since the list.
+        let labels = filter.as_deref().and_then(Filter::label_hint);
         let registration = self
             .resource
-            .add_watcher(|fields| request.group(fields), |ring| scope.horizon(ring), after)
+            .add_watcher(|fields| request.group(fields), |state| scope.horizon(state, labels.as_ref()), after)
             .map_err(|oldest| Error::Expired { oldest })?;
 
         let resource = Arc::clone(&self.resource);

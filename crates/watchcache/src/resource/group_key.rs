@@ -4,9 +4,6 @@ use std::hash::{BuildHasher, Hash};
 
 use foldhash::quality::FixedState;
 
-/// Number of [buckets](GroupKey::bucket) of each index.
-const BUCKETS: u64 = 1024;
-
 /// What the watchers of a group select by.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Index {
@@ -27,7 +24,7 @@ impl Index {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct GroupKey {
     pub(super) index: Index,
-    hash: u64,
+    pub(super) hash: u64,
 }
 
 impl GroupKey {
@@ -56,9 +53,9 @@ impl GroupKey {
         GroupKey::new(Index::Label, (namespace, key, value))
     }
 
-    /// One of a bounded number of keys, for a table that outlives the values.
-    pub(super) fn bucket(self) -> GroupKey {
-        GroupKey { hash: self.hash % BUCKETS, ..self }
+    /// Objects that have a label with this key.
+    pub(super) fn any_value_of_label(key: &str) -> GroupKey {
+        GroupKey::new(Index::Label, key)
     }
 
     fn new(index: Index, value: impl Hash) -> GroupKey {

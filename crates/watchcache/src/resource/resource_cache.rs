@@ -169,7 +169,7 @@ impl ResourceCache {
     pub(crate) fn shrink_ring(&self, bytes: usize, min_age: Duration) -> bool {
         self.update(|state, _| {
             let first = state.ring.first();
-            state.ring.shrink(bytes, min_age);
+            state.ring.shrink(bytes, min_age, state.map.fields());
             state.drop_expired();
             state.ring.first() > first
         })

@@ -1,17 +1,17 @@
 //! Ring buffer of a resource: its recent changes in order, shared by all watchers. The oldest are dropped when all ring
-//! buffers together exceed their memory budget. That expires only watches whose namespace and name they may concern.
+//! buffers together exceed their memory budget. That expires only the watches that they may concern.
 //!
 //! A change also keeps its encoded events, for as long as other watchers are likely to need them. They have a
 //! budget of their own, so that they take no room from the changes.
 
 use super::change::Change;
-use super::group_key::GroupKey;
+use super::horizons::{Horizon, Horizons};
 use super::spare_capacity;
+use crate::entry::IndexedField;
 use crate::event::{EventFormat, EventKind};
 use bytes::Bytes;
-use foldhash::fast::FixedState;
 use pintle_storage::Revision;
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -33,26 +33,13 @@ pub(crate) struct Ring {
     first: Seq,
     /// Every change after this revision is included.
     floor: Revision,
-    /// Horizons of the namespaces and names whose changes were dropped, by bucket. Values in one bucket share the
-    /// latest horizon, which can only expire a watch too early.
-    horizons: HashMap<GroupKey, Horizon, FixedState>,
-    /// Horizon of all others: that of the last reset.
-    initial_horizon: Horizon,
+    horizons: Horizons,
     change_bytes: usize,
     encoded_bytes: usize,
     /// Change and time of each encoded event, in the order in which they were made.
     encoded_order: VecDeque<(Seq, Instant)>,
     large_events: LargeEvents,
     cached: bool,
-}
-
-/// How far back the ring buffer has every change of some objects.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Horizon {
-    /// None of their changes from this number on was dropped.
-    pub(crate) first: Seq,
-    /// None of their changes after this revision was dropped.
-    pub(crate) floor: Revision,
 }
 
 #[derive(Debug)]
@@ -81,8 +68,7 @@ impl Ring {
             slots: VecDeque::new(),
             first: 0,
             floor: Revision::ZERO,
-            horizons: HashMap::default(),
-            initial_horizon: Horizon { first: 0, floor: Revision::ZERO },
+            horizons: Horizons::default(),
             change_bytes: 0,
             encoded_bytes: 0,
             encoded_order: VecDeque::new(),
@@ -95,7 +81,8 @@ impl Ring {
     pub(crate) fn reset(&mut self, floor: Revision) {
         // Sequence numbers continue, so that an old position counts as dropped and never refers to a new change.
         let first = self.next();
-        *self = Ring { first, floor, initial_horizon: Horizon { first, floor }, ..Ring::new(self.cached) };
+        *self = Ring { first, floor, ..Ring::new(self.cached) };
+        self.horizons.note_gap(Horizon { first, floor });
     }
 
     /// Adds a change. It is ignored if it is not after `floor`, which happens when the ring buffer was reset within its
@@ -122,7 +109,8 @@ impl Ring {
     }
 
     /// Drops the oldest changes, always whole revisions, until `bytes` are freed or all are younger than `min_age`.
-    pub(crate) fn shrink(&mut self, bytes: usize, min_age: Duration) {
+    /// `fields` are the indexed fields of the resource.
+    pub(crate) fn shrink(&mut self, bytes: usize, min_age: Duration, fields: &[IndexedField]) {
         let target = self.change_bytes.saturating_sub(bytes);
         let now = Instant::now();
         while let Some(Slot { change, events }) = self.slots.front() {
@@ -132,10 +120,7 @@ impl Ring {
                 break;
             }
 
-            let horizon = Horizon { first: self.first + 1, floor: change.revision };
-            self.horizons.insert(GroupKey::namespace(change.namespace()).bucket(), horizon);
-            self.horizons.insert(GroupKey::name(change.name()).bucket(), horizon);
-
+            self.horizons.note_dropped(change, self.first + 1, fields);
             self.floor = change.revision;
             self.change_bytes -= change.size(self.cached);
             self.encoded_bytes -= events.iter().map(Encoded::size).sum::<usize>();
@@ -236,15 +221,9 @@ impl Ring {
         self.first + self.slots.partition_point(|slot| slot.change.revision <= revision) as u64
     }
 
-    /// Horizon of the objects with this namespace and name. `None` stands for any.
-    pub(crate) fn horizon(&self, namespace: Option<&str>, name: Option<&str>) -> Horizon {
-        let namespace = namespace.map(|namespace| GroupKey::namespace(namespace.as_bytes()));
-        let name = name.map(|name| GroupKey::name(name.as_bytes()));
-        let horizon_of = |key: GroupKey| *self.horizons.get(&key.bucket()).unwrap_or(&self.initial_horizon);
-
-        // A change of these objects moves both horizons, so the earlier one holds.
-        let earliest = namespace.into_iter().chain(name).map(horizon_of).min();
-        earliest.unwrap_or(Horizon { first: self.first, floor: self.floor })
+    /// How far back it has every change of some objects.
+    pub(crate) fn horizons(&self) -> &Horizons {
+        &self.horizons
     }
 
     /// Changes after `low` up to `high`, newest first.
@@ -363,7 +342,7 @@ mod tests {
             ring.push(Arc::new(Change::new(revision, Some(Entry::transient(kv, 5)), None)));
         }
 
-        ring.shrink(ring.change_bytes() / 10 * 9, Duration::ZERO);
+        ring.shrink(ring.change_bytes() / 10 * 9, Duration::ZERO, &[]);
         assert_eq!(ring.len(), 100);
         assert!(ring.slots.capacity() <= 400, "{}", ring.slots.capacity());
     }

@@ -11,7 +11,7 @@ use pintle_meta::Str;
 use super::change::{Change, Selected};
 use super::ring::Seq;
 use crate::entry::Entry;
-use crate::filter::{Filter, passes};
+use crate::filter::{Filter, LabelHint, passes};
 
 /// Number of recent changes whose results a filter remembers.
 const RESULTS: usize = 64;
@@ -54,6 +54,11 @@ impl SharedFilters {
 impl SharedFilter {
     fn new(filter: Arc<dyn Filter>, listed: Option<(SharedFilters, Str)>) -> Arc<SharedFilter> {
         Arc::new(SharedFilter { filter, results: [const { AtomicU64::new(0) }; RESULTS], listed })
+    }
+
+    /// Labels that all selected objects have.
+    pub(crate) fn label_hint(&self) -> Option<LabelHint> {
+        self.filter.label_hint()
     }
 
     /// The result for the change with this number, if it is remembered.

@@ -2,8 +2,9 @@
 //! fits in one cache line.
 
 use super::group_key::GroupKey;
-use super::resource_cache::ResourceCache;
-use super::ring::{Horizon, Ring, Seq};
+use super::horizons::Horizon;
+use super::resource_cache::{ResourceCache, State};
+use super::ring::Seq;
 use super::watcher_index::WatcherGroup;
 use crate::entry::IndexedField;
 use parking_lot::Mutex;
@@ -102,14 +103,14 @@ impl ResourceCache {
     pub(crate) fn add_watcher(
         &self,
         key: impl FnOnce(&[IndexedField]) -> GroupKey,
-        horizon: impl FnOnce(&Ring) -> Horizon,
+        horizon: impl FnOnce(&State) -> Horizon,
         after: Option<Revision>,
     ) -> Result<Registration, Revision> {
         let watcher = Arc::new(WatcherState::new());
         // Under one lock, so that no change is published between finding the position and joining the group.
         self.update(|state, _| {
             let after = after.unwrap_or(state.applied);
-            if after < horizon(&state.ring).floor {
+            if after < horizon(state).floor {
                 return Err(state.ring.floor());
             }
 

@@ -6,9 +6,9 @@ use pintle_meta::Str;
 use pintle_storage::{KeyRange, Revision};
 
 use crate::entry::{Entry, IndexedField};
-use crate::filter::Filter;
+use crate::filter::{Filter, LabelHint};
 use crate::freshness::Freshness;
-use crate::resource::{Change, GroupKey, Horizon, Ring, Selected};
+use crate::resource::{Change, GroupKey, Horizon, Selected, State};
 
 /// Request to watch a resource.
 #[derive(Clone)]
@@ -115,9 +115,23 @@ impl WatchScope {
         Some((position, value))
     }
 
-    /// How far back the ring buffer has every change in scope.
-    pub(crate) fn horizon(&self, ring: &Ring) -> Horizon {
-        ring.horizon(self.namespace.as_deref(), self.name.as_deref())
+    /// How far back the ring buffer has every change of the objects in scope that have these labels.
+    pub(crate) fn horizon(&self, state: &State, labels: Option<&LabelHint>) -> Horizon {
+        let horizons = state.ring.horizons();
+        let namespace = self.namespace.as_deref().map(str::as_bytes);
+        let name = self.name.as_deref().map(str::as_bytes);
+        let field = self.field_of(state.map.fields());
+
+        let groups = [
+            namespace.map(GroupKey::namespace),
+            name.map(GroupKey::name),
+            namespace.zip(name).map(|(namespace, name)| GroupKey::object(namespace, name)),
+            field.map(|(position, value)| GroupKey::field(position, value)),
+        ];
+        let by_group = groups.into_iter().flatten().map(|group| horizons.get(group));
+        let by_labels = labels.map(|labels| horizons.with_labels(labels));
+
+        by_group.chain(by_labels).fold(horizons.get(GroupKey::ALL), Horizon::intersection)
     }
 
     /// Keys below `prefix` that may be in scope.

@@ -300,7 +300,12 @@ impl Watcher {
 
         // No change from the end of the group on concerns the watcher, so dropping those does not expire it.
         let was_passed = position < group.end().min(state.ring.first());
-        let has_missed = was_passed && position < self.scope.horizon(&state.ring).first;
+        if !was_passed {
+            return None;
+        }
+
+        let labels = self.filter.as_deref().and_then(SharedFilter::label_hint);
+        let has_missed = position < self.scope.horizon(state, labels.as_ref()).first;
         if has_missed { Some(EndReason::Expired) } else { None }
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use parking_lot::Mutex;
+use pintle_meta::selector::LabelSelector;
 use pintle_storage::memory::Memory;
 use pintle_storage::{
     Error, Event, KeyRange, KeyValue, Lease, LeaseId, LeaseTimeToLive, Op, Payload, RangeRequest,
@@ -13,8 +14,8 @@ use pintle_storage::{
     WatchStream, WatchUpdate,
 };
 use pintle_watchcache::{
-    Config, Delivery, Entry, EventKind, Freshness, IndexedField, ListRequest, ResourceConfig, ResourceView,
-    Snapshot, Start, WatchCache, WatchEvent, WatchRequest, Watcher,
+    Config, Delivery, Entry, EventKind, Filter, Freshness, IndexedField, LabelHint, ListRequest,
+    ResourceConfig, ResourceView, Snapshot, Start, WatchCache, WatchEvent, WatchRequest, Watcher,
 };
 use serde_json::json;
 use tokio::sync::watch;
@@ -284,6 +285,19 @@ pub(crate) fn live() -> WatchRequest {
 
 pub(crate) fn app_is(app: &'static str) -> impl Fn(&Entry) -> bool + Send + Sync + 'static {
     move |entry| entry.labels().get("app") == Some(app)
+}
+
+/// Filter of a label selector. Unlike a closure, it has a hint.
+pub(crate) struct LabelFilter(pub(crate) &'static str);
+
+impl Filter for LabelFilter {
+    fn matches(&self, entry: &Entry) -> bool {
+        LabelSelector::parse(self.0).unwrap().matches_by(|key| entry.labels().get(key))
+    }
+
+    fn label_hint(&self) -> Option<LabelHint> {
+        LabelHint::of(&LabelSelector::parse(self.0).unwrap())
+    }
 }
 
 /// Type of an event, namespace and name, its revision, and that of the object.

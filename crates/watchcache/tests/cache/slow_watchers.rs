@@ -4,7 +4,7 @@ use pintle_watchcache::{
     Config, Delivery, EndReason, Error, EventKind, Freshness, Start, WatchRequest, WatchScope,
 };
 
-use crate::fixture::{Fixture, app_is, config, live, next_event, pod, settle};
+use crate::fixture::{Fixture, LabelFilter, app_is, config, live, next_event, pod, settle};
 
 async fn fixture_with_small_ring() -> Fixture {
     Fixture::with_config(Config { ring_bytes: 20_000, ..config() }).await
@@ -82,6 +82,72 @@ async fn noisy_writer_expires_no_watch_of_other_objects() {
     for (watcher, name) in [(&mut other_namespace, "quiet/q"), (&mut other_name, "busy/q")] {
         fixture.put(&format!("/registry/pods/{name}"), pod("b", "n")).await;
         assert_eq!(next_event(watcher).await.1, name);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn dropped_change_expires_only_the_watches_that_select_it() {
+    let fixture = fixture_with_small_ring().await;
+    let pods = fixture.pods();
+    let listed = fixture.put("/registry/pods/other/moved", pod("before", "left")).await;
+    fixture.put("/registry/pods/other/moved", pod("after", "entered")).await;
+    churn(&fixture, 1000).await;
+
+    let resumed = || WatchRequest::new(Start::After(listed));
+    let on_node = |node: &str| resumed().scope(WatchScope::field("spec.nodeName", node));
+    let labeled = |selector| resumed().filter(LabelFilter(selector));
+
+    let selecting = ["n", "left", "entered"].map(on_node).into_iter();
+    for request in selecting.chain(["app=before", "app in (x,after)", "app", "app!=x"].map(labeled)) {
+        assert!(matches!(pods.watch(request).await, Err(Error::Expired { .. })));
+    }
+
+    // Its namespace has had changes, and so has its name, but not both together.
+    let object = resumed().scope(WatchScope::namespace("busy").named("moved"));
+    let mut quiet = Vec::new();
+    for request in [object, on_node("quiet"), labeled("app=x"), labeled("app in (x,y)"), labeled("app,tier")]
+    {
+        quiet.push(pods.watch(request).await.unwrap());
+    }
+
+    // The ring buffer passes their positions before they read.
+    churn(&fixture, 1000).await;
+    let selected = r#"{"metadata":{"labels":{"app":"x","tier":"y"}},"spec":{"nodeName":"quiet"}}"#;
+    let written = fixture.put("/registry/pods/busy/moved", selected).await;
+    for watcher in &mut quiet {
+        assert_eq!(next_event(watcher).await.2, written);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn many_noisy_namespaces_and_nodes_expire_no_other_one() {
+    let fixture = fixture_with_small_ring().await;
+    let listed = fixture.put("/registry/pods/quiet/q", pod("a", "n")).await;
+    for number in 0..1000 {
+        fixture.put(&format!("/registry/pods/busy{number}/p"), pod("a", &format!("busy{number}"))).await;
+    }
+    let pods = fixture.pods();
+    settle(&pods).await;
+
+    for name in (0..100).map(|number| format!("quiet{number}")) {
+        for scope in [WatchScope::namespace(name.as_str()), WatchScope::field("spec.nodeName", name.as_str())]
+        {
+            pods.watch(WatchRequest::new(Start::After(listed)).scope(scope)).await.unwrap();
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn dropped_change_that_is_no_object_expires_the_watches_of_all_selectors() {
+    let fixture = fixture_with_small_ring().await;
+    let listed = fixture.put("/registry/pods/quiet/q", pod("a", "n")).await;
+    fixture.put("/registry/pods/quiet/q", "garbage").await;
+    churn(&fixture, 1000).await;
+
+    let resumed = WatchRequest::new(Start::After(listed));
+    let on_node = resumed.clone().scope(WatchScope::field("spec.nodeName", "quiet"));
+    for request in [on_node, resumed.filter(LabelFilter("app=x"))] {
+        assert!(matches!(fixture.pods().watch(request).await, Err(Error::Expired { .. })));
     }
 }
 

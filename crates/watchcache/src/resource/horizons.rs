@@ -1,0 +1,158 @@
+//! What a resource remembers of the changes that it has dropped: the last one for each namespace, name, value of an
+//! indexed field, and label. A watch that selects by any of these can start before the oldest change that is kept.
+//!
+//! The tables are bounded. A value that they have forgotten gets a horizon that is too late, never one that is too early.
+
+use super::change::Change;
+use super::group_key::{GroupKey, Index};
+use super::ring::Seq;
+use crate::entry::IndexedField;
+use crate::filter::{LabelHint, RequiredLabel};
+use foldhash::fast::FixedState;
+use pintle_storage::Revision;
+use std::collections::HashMap;
+
+/// Values in one generation of a table. They just fit into a hash table with 2,048 slots, which takes 50 KB.
+const VALUES_MAX: usize = 1750;
+/// The same for indexed fields, whose table must have room for the nodes of a large cluster.
+const FIELD_VALUES_MAX: usize = 7000;
+
+/// How far back the ring buffer has every change of some objects.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Horizon {
+    /// None of their changes from this number on was dropped.
+    pub(crate) first: Seq,
+    /// None of their changes after this revision was dropped.
+    pub(crate) floor: Revision,
+}
+
+impl Horizon {
+    /// Horizon of the objects that belong to both sets.
+    pub(crate) fn intersection(self, other: Horizon) -> Horizon {
+        Horizon { first: self.first.min(other.first), floor: self.floor.min(other.floor) }
+    }
+
+    /// Horizon of the objects that belong to either set.
+    pub(crate) fn union(self, other: Horizon) -> Horizon {
+        Horizon { first: self.first.max(other.first), floor: self.floor.max(other.floor) }
+    }
+}
+
+/// Horizons of the objects of one resource. Changes may be dropped in any order.
+#[derive(Debug, Default)]
+pub(crate) struct Horizons {
+    /// By [`Index`]. Each has its own table, so that many names do not displace the few namespaces.
+    tables: [Table; Index::COUNT],
+}
+
+/// Horizons of the values of one index, in two generations. When the newer one is full, the older one is forgotten.
+#[derive(Debug, Default)]
+struct Table {
+    newer: HashMap<u64, Horizon, FixedState>,
+    older: HashMap<u64, Horizon, FixedState>,
+    /// Applies to all values, also to the forgotten ones.
+    common: Horizon,
+}
+
+impl Horizons {
+    /// Notes that changes of unknown objects are missing up to `horizon`.
+    pub(crate) fn note_gap(&mut self, horizon: Horizon) {
+        for table in &mut self.tables {
+            table.note_all(horizon);
+        }
+    }
+
+    /// Notes that a change was dropped. `next` is the number of the change after it.
+    pub(crate) fn note_dropped(&mut self, change: &Change, next: Seq, fields: &[IndexedField]) {
+        let horizon = Horizon { first: next, floor: change.revision };
+
+        self.tables[Index::All as usize].note_all(horizon);
+        self.note(GroupKey::namespace(change.namespace()), horizon);
+        self.note(GroupKey::name(change.name()), horizon);
+        self.note(GroupKey::object(change.namespace(), change.name()), horizon);
+
+        for (position, values) in change.fields(fields).iter().enumerate() {
+            for value in values.previous.iter().chain(&values.current) {
+                self.note(GroupKey::field(position, value), horizon);
+            }
+        }
+
+        for entry in change.previous.iter().chain(&change.current) {
+            // Every selector selects it.
+            if entry.is_opaque() {
+                self.tables[Index::Field as usize].note_all(horizon);
+                self.tables[Index::Label as usize].note_all(horizon);
+            }
+
+            for (key, value) in entry.labels().iter() {
+                self.note(GroupKey::label(b"", key, value), horizon);
+                self.note(GroupKey::any_value_of_label(key), horizon);
+            }
+        }
+    }
+
+    /// Horizon of the objects of a group.
+    pub(crate) fn get(&self, key: GroupKey) -> Horizon {
+        let table = &self.tables[key.index as usize];
+        let noted = [&table.newer, &table.older].into_iter().filter_map(|values| values.get(&key.hash));
+        noted.copied().fold(table.common, Horizon::union)
+    }
+
+    /// Horizon of the objects with the labels of `hint`.
+    pub(crate) fn with_labels(&self, hint: &LabelHint) -> Horizon {
+        let all = self.get(GroupKey::ALL);
+        if hint.includes_unlabeled {
+            return all;
+        }
+        hint.required.iter().map(|label| self.with_label(label)).fold(all, Horizon::intersection)
+    }
+
+    fn with_label(&self, label: &RequiredLabel) -> Horizon {
+        let Some(values) = &label.values else { return self.get(GroupKey::any_value_of_label(&label.key)) };
+
+        let by_value = values.iter().map(|value| self.get(GroupKey::label(b"", &label.key, value)));
+        by_value.fold(self.tables[Index::Label as usize].common, Horizon::union)
+    }
+
+    fn note(&mut self, key: GroupKey, horizon: Horizon) {
+        let table = &mut self.tables[key.index as usize];
+        let values_max = if key.index == Index::Field { FIELD_VALUES_MAX } else { VALUES_MAX };
+
+        if table.newer.len() == values_max {
+            table.common = table.older.values().copied().fold(table.common, Horizon::union);
+            table.older = std::mem::take(&mut table.newer);
+        }
+
+        let noted = table.newer.entry(key.hash).or_default();
+        *noted = noted.union(horizon);
+    }
+}
+
+impl Table {
+    fn note_all(&mut self, horizon: Horizon) {
+        self.common = self.common.union(horizon);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn forgotten_value_never_gets_an_earlier_horizon() {
+        let name = |number: u64| GroupKey::name(&number.to_be_bytes());
+        let names = 1..=5 * VALUES_MAX as u64;
+
+        let mut horizons = Horizons::default();
+        for number in names.clone() {
+            horizons.note(name(number), Horizon { first: number, floor: Revision::new(number) });
+        }
+
+        let table = &horizons.tables[Index::Name as usize];
+        assert!(table.newer.len() + table.older.len() <= 2 * VALUES_MAX);
+        for number in names {
+            assert!(horizons.get(name(number)).floor >= Revision::new(number));
+        }
+        assert_eq!(horizons.get(GroupKey::namespace(b"quiet")), Horizon::default());
+    }
+}
