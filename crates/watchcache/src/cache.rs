@@ -54,6 +54,12 @@ impl Location {
     fn view(self, resource: Arc<ResourceCache>) -> ResourceView {
         ResourceView::new(self.context, self.reflector, resource, self.placement)
     }
+
+    fn end_watches(&self) {
+        if let Some(resource) = self.reflector.resource(&self.key) {
+            resource.close_watchers();
+        }
+    }
 }
 
 impl WatchCache {
@@ -172,8 +178,8 @@ impl WatchCache {
     pub fn resource(&self, prefix: &str) -> ResourceView {
         let location = self.locate(prefix);
         match location.reflector.resource(&location.key) {
-            Some(resource) => location.view(resource),
-            None => self.register(location, None),
+            Some(resource) if resource.retention.is_unlimited() => location.view(resource),
+            _ => self.register(location, None),
         }
     }
 
@@ -186,15 +192,22 @@ impl WatchCache {
     /// Ends the watches of a resource without an error, so that their clients start new ones. Each first delivers the
     /// changes that the cache has now, however slow its client is.
     pub fn end_watches(&self, prefix: &str) {
-        let Location { key, reflector, .. } = self.locate(prefix);
-        if let Some(resource) = reflector.resource(&key) {
-            resource.close_watchers();
-        }
+        self.locate(prefix).end_watches();
     }
 
     /// [`end_watches`](Self::end_watches) for a resource that does not exist any more. Forgets it if it has no objects.
     pub fn remove_prefix(&self, prefix: &str) {
-        self.remove(self.locate(prefix));
+        let Location { key, reflector, .. } = self.locate(prefix);
+
+        // No event is published while this lock is held, so a resource that is found empty stays empty.
+        let mut resources = reflector.resources();
+        let Some(resource) = resources.get(&key) else { return };
+        resource.close_watchers();
+
+        if resource.read(|state| state.map.len() == 0) {
+            resources.remove(&key);
+            self.budget.remove_unused();
+        }
     }
 
     /// Where the objects of a resource are now.
@@ -213,31 +226,20 @@ impl WatchCache {
             Placement::Default => self.placements.write().remove(prefix),
             placement => self.placements.write().insert(prefix.to_owned(), placement),
         };
-        self.remove(earlier);
+
+        // Its history stays, so that the watches can resume if the resource comes back.
+        earlier.end_watches();
     }
 
-    fn remove(&self, location: Location) {
-        let Location { key, reflector, .. } = location;
-
-        // No event is published while this lock is held, so a resource that is found empty stays empty.
-        let mut resources = reflector.resources();
-        let Some(resource) = resources.get(&key) else { return };
-        resource.close_watchers();
-
-        if resource.read(|state| state.map.len() == 0) {
-            resources.remove(&key);
-            self.budget.remove_unused();
-        }
-    }
-
-    /// Forgets the resources that have no objects and no readers, and whose prefix `is_gone`. A late request registers
-    /// a resource again after [`remove_prefix`](Self::remove_prefix). Configured resources stay.
+    /// Frees the resources that have no readers, and whose prefix `is_gone`. Those without objects are forgotten, and the
+    /// others are limited to [`Config::unregistered_bytes`] until they are read. A late request registers a resource
+    /// again after [`remove_prefix`](Self::remove_prefix). Configured resources stay.
     ///
     /// `is_gone` runs under a lock: it must be quick, and must not use the cache.
     pub fn remove_unused_prefixes(&self, is_gone: impl Fn(&str) -> bool) {
         let is_unused = |resource: &Arc<ResourceCache>| {
             // The reflector and the budget have one reference each.
-            if Arc::strong_count(resource) > 2 || resource.read(|state| state.map.len() > 0) {
+            if Arc::strong_count(resource) > 2 {
                 return false;
             }
 
@@ -248,33 +250,24 @@ impl WatchCache {
 
         for cluster in self.storage.indexes() {
             for reflector in &self.cluster(cluster).reflectors {
-                reflector.resources().remove_if(is_unused);
+                reflector.resources().free_if(is_unused);
             }
         }
         self.budget.remove_unused();
     }
 
     fn register(&self, location: Location, fields: Option<Vec<IndexedField>>) -> ResourceView {
-        // Before the lock below, because it takes the same one.
-        let retention = location.reflector.retention();
-
         // No event is published while this lock is held, so none is lost while the keys move to a new resource.
         let mut resources = location.reflector.resources();
         let resource = match resources.get(&location.key) {
-            Some(resource) => {
+            Some(resource) if resource.retention.is_unlimited() => {
                 if let Some(fields) = fields {
                     resource.set_fields(fields);
                 }
                 Arc::clone(resource)
             }
-            None => {
-                let fields = fields.unwrap_or_default();
-                let resource =
-                    Arc::new(ResourceCache::new(&location.key, retention, fields, self.budget.usage()));
-                let has_all_values = resources.unregistered().move_keys_to(&resource);
-                resources.add(Arc::clone(&resource));
-                self.budget.add(Arc::clone(&resource));
-
+            _ => {
+                let (resource, has_all_values) = resources.add(&location.key, fields.unwrap_or_default());
                 if !has_all_values {
                     self.spawn_load_missing_values(&location, Arc::clone(&resource));
                 }

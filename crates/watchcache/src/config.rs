@@ -29,8 +29,9 @@ pub struct Config {
     pub checkpoint_bytes: usize,
     /// Memory for the encodings of objects that are not served as they are stored, in bytes.
     pub encodings_bytes: usize,
-    /// Memory for the values of keys that belong to no registered resource, in bytes for each reflector. Beyond it only
-    /// their keys and revisions are kept.
+    /// Memory for the values of keys that belong to no registered resource, in bytes for each reflector, and for each
+    /// custom resource that [is gone](crate::WatchCache::remove_unused_prefixes). Beyond it only their keys and
+    /// revisions are kept.
     pub unregistered_bytes: usize,
     /// Number of past revisions that are read from storage before the cache is ready, so that clients can resume their
     /// watches after a restart instead of listing again. More are read if [`Timing::resume_period`] has more.

@@ -1,7 +1,7 @@
 //! The part of the cache that copies one storage cluster: its reflectors, and the tasks that run them.
 //!
-//! Each part covers the whole storage prefix. Keys of resources that belong to another cluster stay
-//! unregistered, so nobody reads them.
+//! Each part covers the whole storage prefix. Nobody reads the keys of resources that belong to
+//! another cluster.
 
 use std::sync::Arc;
 
@@ -160,5 +160,5 @@ fn new_reflector(
     let prefix = config.storage_prefix.as_bytes();
     let unregistered = Arc::new(ResourceCache::new(prefix, retention, Vec::new(), context.budget.usage()));
     context.budget.add(Arc::clone(&unregistered));
-    Arc::new(Reflector::new(range, prefix.len(), unregistered, waiter_added))
+    Arc::new(Reflector::new(range, prefix.len(), unregistered, Arc::clone(&context.budget), waiter_added))
 }

@@ -58,7 +58,7 @@ struct Derived {
 enum Content {
     Bytes(Bytes),
     Undecryptable(Arc<str>),
-    /// Dropped because the key belongs to no registered resource, and the memory limit for such values was exceeded.
+    /// Dropped because the key belongs to no resource that is served, and the memory limit for such values was exceeded.
     NotLoaded,
 }
 

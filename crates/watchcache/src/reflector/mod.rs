@@ -16,14 +16,17 @@ pub(crate) mod initial_list;
 pub(crate) mod list_and_watch;
 pub(crate) mod missing_values;
 
+use crate::budget::Budget;
+use crate::entry::IndexedField;
 use crate::event::EndReason;
 use crate::latch::Latch;
-use crate::resource::{LoadedResource, ResourceCache, Retention};
+use crate::resource::{LoadedResource, ResourceCache};
 use bytes::Bytes;
 use foldhash::fast::FixedState;
-use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use pintle_storage::{Event, KeyRange, KeyValue, Op, Result, Revision, Storage, Txn, WatchUpdate};
 use std::collections::{BTreeMap, HashMap};
+use std::hash::BuildHasher;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use tokio::sync::{Notify, oneshot, watch};
@@ -31,6 +34,9 @@ use tokio::time::{Instant, timeout_at};
 
 /// Key below the storage prefix that is written in place of a progress request.
 const PROGRESS_MARKER: &[u8] = b"pintle-progress";
+
+/// Most removed resources whose last changes are told apart.
+const REMOVED_BUCKETS: u64 = 4096;
 
 /// Copies one key range of storage into the cache.
 #[derive(Debug)]
@@ -64,6 +70,7 @@ impl Reflector {
         range: KeyRange,
         base: usize,
         unregistered: Arc<ResourceCache>,
+        budget: Arc<Budget>,
         waiter_added: Arc<Notify>,
     ) -> Reflector {
         Reflector {
@@ -73,7 +80,7 @@ impl Reflector {
             sees_all_revisions: AtomicBool::new(true),
             status: watch::Sender::new(ReflectorStatus::Loading),
             loaded: Latch::default(),
-            resources: RwLock::new(ResourcesByPrefix::new(base, unregistered)),
+            resources: RwLock::new(ResourcesByPrefix::new(base, unregistered, budget)),
         }
     }
 
@@ -113,14 +120,30 @@ impl Reflector {
         self.resources.write()
     }
 
-    /// Retention of registered resources in this range.
-    pub(crate) fn retention(&self) -> Retention {
-        Retention { max_bytes: usize::MAX, ..self.resources.read().unregistered().retention }
+    /// Locks the resources, shared, after it has added the custom resources of `keys` that are missing.
+    fn resources_for<'a>(
+        &self,
+        keys: impl Iterator<Item = &'a [u8]> + Clone,
+    ) -> RwLockReadGuard<'_, ResourcesByPrefix> {
+        let resources = self.resources.read();
+        if keys.clone().all(|key| resources.missing_custom_prefix(key).is_none()) {
+            return resources;
+        }
+        drop(resources);
+
+        let mut resources = self.resources.write();
+        resources.add_custom(keys);
+        RwLockWriteGuard::downgrade(resources)
     }
 
     /// Replaces all objects by those read at `revision`. `history` has the changes above `floor` that led there.
     fn replace(&self, parts: Vec<Vec<KeyValue>>, revision: Revision, history: Vec<Event>, floor: Revision) {
-        let resources = self.resources.read();
+        let mut resources = self.resources.write();
+        resources.add_custom(parts.iter().flatten().map(|kv| &kv.key[..]));
+        resources.add_custom(history.iter().map(|event| &event.key()[..]));
+        resources.loaded_floor = floor;
+        let resources = RwLockWriteGuard::downgrade(resources);
+
         let mut parts: Vec<_> =
             parts.into_iter().flat_map(|part| by_resource(&resources, part, |kv| &kv.key)).collect();
         let mut history = by_resource(&resources, history, Event::key);
@@ -146,7 +169,7 @@ impl Reflector {
             // Without progress notifications the storage watch covers more keys than this reflector.
             events.retain(|event| event.revision() > synced && self.range.contains(event.key()));
 
-            let resources = self.resources.read();
+            let resources = self.resources_for(events.iter().map(|event| &event.key()[..]));
             for (resource, events) in by_resource(&resources, events, Event::key) {
                 resource.publish(events);
             }
@@ -210,7 +233,18 @@ fn take_for<T>(grouped: &mut [(&Arc<ResourceCache>, Vec<T>)], resource: &Arc<Res
     }
 }
 
+/// Prefix of the custom resource to which a key would belong: its first two segments, if the first is an API group.
+/// `base` is the length of the storage prefix.
+fn custom_prefix(key: &[u8], base: usize) -> Option<&[u8]> {
+    let mut slashes = (base..key.len()).filter(|&index| key[index] == b'/');
+    let group = &key[base..slashes.next()?];
+    if group.contains(&b'.') { Some(&key[..=slashes.next()?]) } else { None }
+}
+
 /// Resources of a reflector by key prefix.
+///
+/// A custom resource is added with its first key, before anybody reads it. So it has a history of its own from the
+/// start, and the unregistered keys never contain any of its keys.
 #[derive(Debug)]
 pub(crate) struct ResourcesByPrefix {
     /// Length of the storage prefix.
@@ -218,11 +252,23 @@ pub(crate) struct ResourcesByPrefix {
     resources: HashMap<Box<[u8]>, Arc<ResourceCache>, FixedState>,
     /// Keys of no registered resource.
     unregistered: Arc<ResourceCache>,
+    budget: Arc<Budget>,
+    /// The reflector has seen every change after this revision.
+    loaded_floor: Revision,
+    /// Last changes of the resources that were removed with their history, by a hash of their prefixes.
+    removed: HashMap<u64, Revision, FixedState>,
 }
 
 impl ResourcesByPrefix {
-    pub(crate) fn new(base: usize, unregistered: Arc<ResourceCache>) -> ResourcesByPrefix {
-        ResourcesByPrefix { base, resources: HashMap::default(), unregistered }
+    fn new(base: usize, unregistered: Arc<ResourceCache>, budget: Arc<Budget>) -> ResourcesByPrefix {
+        ResourcesByPrefix {
+            base,
+            resources: HashMap::default(),
+            unregistered,
+            budget,
+            loaded_floor: Revision::ZERO,
+            removed: HashMap::default(),
+        }
     }
 
     /// The registered resource with the key's first two segments as its prefix, or else the first one; otherwise the
@@ -238,21 +284,67 @@ impl ResourcesByPrefix {
         self.resources.get(prefix)
     }
 
-    pub(crate) fn add(&mut self, resource: Arc<ResourceCache>) {
-        self.resources.insert(resource.prefix.clone(), resource);
+    /// Adds a resource that keeps all values, with the keys that are cached for it. Returns it, and whether it has all
+    /// values already.
+    pub(crate) fn add(&mut self, prefix: &[u8], fields: Vec<IndexedField>) -> (Arc<ResourceCache>, bool) {
+        let retention = self.unregistered.retention.unlimited();
+        let resource = Arc::new(ResourceCache::new(prefix, retention, fields, self.budget.usage()));
+
+        let removed_at = self.removed.get(&removed_bucket(prefix)).copied().unwrap_or_default();
+        resource
+            .start_empty(self.unregistered.read(|state| state.applied), self.loaded_floor.max(removed_at));
+
+        let has_all_values = match self.insert(Arc::clone(&resource)) {
+            Some(limited) => limited.move_keys_to(&resource),
+            None if custom_prefix(prefix, self.base).is_some() => true,
+            None => self.unregistered.move_keys_to(&resource),
+        };
+        (resource, has_all_values)
+    }
+
+    /// Returns the resource that it replaces.
+    fn insert(&mut self, resource: Arc<ResourceCache>) -> Option<Arc<ResourceCache>> {
+        self.budget.add(Arc::clone(&resource));
+        let replaced = self.resources.insert(resource.prefix.clone(), resource)?;
+        self.budget.remove(&replaced);
+        Some(replaced)
+    }
+
+    /// Adds the custom resources of `keys` that are missing.
+    fn add_custom<'a>(&mut self, keys: impl Iterator<Item = &'a [u8]>) {
+        for key in keys {
+            if let Some(prefix) = self.missing_custom_prefix(key) {
+                self.add(prefix, Vec::new());
+            }
+        }
+    }
+
+    fn missing_custom_prefix<'a>(&self, key: &'a [u8]) -> Option<&'a [u8]> {
+        custom_prefix(key, self.base).filter(|prefix| !self.resources.contains_key(*prefix))
     }
 
     /// Removes an empty resource, and its history with it.
     pub(crate) fn remove(&mut self, prefix: &[u8]) {
-        if let Some(removed) = self.resources.remove(prefix) {
-            self.unregistered.note_removal(&removed);
-        }
+        let Some(removed) = self.resources.remove(prefix) else { return };
+
+        let removed_at = self.removed.entry(removed_bucket(prefix)).or_default();
+        *removed_at = removed.read(|state| state.applied).max(*removed_at);
     }
 
-    /// Like [`remove`](Self::remove), for all registered resources that are unused.
-    pub(crate) fn remove_if(&mut self, is_unused: impl Fn(&Arc<ResourceCache>) -> bool) {
-        for (_, removed) in self.resources.extract_if(|_, resource| is_unused(resource)) {
-            self.unregistered.note_removal(&removed);
+    /// Frees the resources that are unused. An empty one is removed, and a large one keeps only as many values as the
+    /// unregistered keys may have.
+    pub(crate) fn free_if(&mut self, is_unused: impl Fn(&Arc<ResourceCache>) -> bool) {
+        let limited = self.unregistered.retention;
+        let unused: Vec<_> =
+            self.resources.values().filter(|resource| is_unused(resource)).cloned().collect();
+
+        for resource in unused {
+            let stats = resource.stats();
+            if stats.objects == 0 {
+                self.remove(&resource.prefix);
+            } else if stats.bytes > limited.max_bytes && resource.retention.is_unlimited() {
+                self.insert(Arc::new(resource.limited_copy(limited, self.budget.usage())));
+            }
         }
     }
 
@@ -264,6 +356,11 @@ impl ResourcesByPrefix {
     pub(crate) fn each(&self) -> impl Iterator<Item = &Arc<ResourceCache>> {
         self.resources.values().chain([&self.unregistered])
     }
+}
+
+/// Resources in one bucket share their last removal, which can only expire a watch too early.
+fn removed_bucket(prefix: &[u8]) -> u64 {
+    foldhash::quality::FixedState::default().hash_one(prefix) % REMOVED_BUCKETS
 }
 
 /// Revision up to which every change is in the cache, and the readers that wait for it to advance.

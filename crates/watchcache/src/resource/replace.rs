@@ -4,7 +4,7 @@
 use super::change::Change;
 use super::entry_map::EntryMap;
 use super::publish::change_of;
-use super::resource_cache::{ResourceCache, State};
+use super::resource_cache::{ResourceCache, Retention, State, Usage};
 use super::watcher_state::WatcherState;
 use crate::entry::{Entry, IndexedField, ValueBuffers};
 use crate::event::EndReason;
@@ -106,31 +106,45 @@ impl ResourceCache {
         (changes, floor)
     }
 
-    /// Moves the keys of a new resource, with their changes, from the unregistered keys to it. No event may be
-    /// published to either meanwhile. Returns whether all values are loaded.
+    /// Starts a new resource without objects. It has every change after `floor`, and none up to `applied`.
+    pub(crate) fn start_empty(&self, applied: Revision, floor: Revision) {
+        self.update(|state, _| {
+            state.applied = applied.max(floor);
+            state.ring.reset(floor);
+        });
+    }
+
+    /// Moves the keys of a resource that has just [started](Self::start_empty) to it, with their changes. No event may
+    /// be published to either meanwhile. Returns whether all values are loaded.
     pub(crate) fn move_keys_to(&self, registered: &ResourceCache) -> bool {
         let (map, changes, floor, applied) = self.update(|state, _| {
             let (map, changes) = state.extract(registered);
             (map, changes, state.ring.floor(), state.applied)
         });
-        let history_dropped_at = self.read(|state| state.history_dropped_at);
 
         let has_all_values = map.not_loaded() == 0;
         registered.all_loaded.send_replace(has_all_values);
         registered.update(|state, _| {
             state.map = map;
-            state.applied = applied;
-            state.history_dropped_at = history_dropped_at;
-            state.ring.reset(floor);
+            state.applied = state.applied.max(applied);
+            state.ring.reset(state.ring.floor().max(floor));
             state.ring.extend(changes);
         });
         has_all_values
     }
 
-    /// Notes in the unregistered keys that an empty resource is removed, and its history with it.
-    pub(crate) fn note_removal(&self, removed: &ResourceCache) {
-        let last_change = removed.read(|state| state.applied);
-        self.update(|state, _| state.history_dropped_at = state.history_dropped_at.max(last_change));
+    /// A copy without history that keeps only the values that `retention` has room for.
+    pub(crate) fn limited_copy(&self, retention: Retention, total_usage: Arc<Usage>) -> ResourceCache {
+        let copy = ResourceCache::new(&self.prefix, retention, Vec::new(), total_usage);
+        let (map, applied) = self.read(|state| (state.map.clone(), state.applied));
+
+        copy.start_empty(applied, applied);
+        copy.update(|state, _| {
+            for entry in map.range(&KeyRange::all()) {
+                copy.insert_within_limit(&mut state.map, Arc::clone(entry));
+            }
+        });
+        copy
     }
 
     /// Adds missing values, read from storage at a revision that the cache has reached since. Entries that were changed

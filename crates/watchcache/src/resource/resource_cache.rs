@@ -53,8 +53,19 @@ pub(crate) struct Retention {
     /// Whether objects are cached.
     pub(crate) cached: bool,
     pub(crate) buffers: ValueBuffers,
-    /// Memory limit for values, in bytes. It only applies to unregistered keys.
+    /// Memory limit for values, in bytes. Only keys that nobody is going to read have one.
     pub(crate) max_bytes: usize,
+}
+
+impl Retention {
+    /// The same without a memory limit, as a resource with readers needs it.
+    pub(crate) fn unlimited(self) -> Retention {
+        Retention { max_bytes: usize::MAX, ..self }
+    }
+
+    pub(crate) fn is_unlimited(self) -> bool {
+        self.max_bytes == usize::MAX
+    }
 }
 
 /// Everything that the lock protects.
@@ -64,8 +75,6 @@ pub(crate) struct State {
     /// The map and the ring buffer contain every change up to this revision, and none after it.
     pub(crate) applied: Revision,
     pub(crate) ring: Ring,
-    /// Before this revision, the keys may have belonged to a resource that was removed with its history.
-    pub(crate) history_dropped_at: Revision,
     pub(crate) checkpoints: Checkpoints,
     pub(crate) watchers: WatcherIndex,
     /// Incremented when all watches end.
@@ -87,7 +96,6 @@ impl ResourceCache {
             map: EntryMap::indexed(fields.into()),
             applied: Revision::ZERO,
             ring: Ring::new(retention.cached),
-            history_dropped_at: Revision::ZERO,
             checkpoints: Checkpoints::new(),
             watchers: WatcherIndex::default(),
             epoch: 0,
@@ -262,9 +270,6 @@ impl State {
     /// The map as of a past revision: a clone of a later map, and the changes to [undo] in it, newest first. The caller
     /// undoes them without the lock. `None` if the ring buffer no longer covers the revision, or they are too many.
     pub(crate) fn at(&self, revision: Revision) -> Option<(EntryMap, Vec<Arc<Change>>)> {
-        if revision < self.history_dropped_at {
-            return None;
-        }
         if revision >= self.applied {
             return Some((self.map.clone(), Vec::new()));
         }
