@@ -149,7 +149,12 @@ impl Budget {
             }
 
             // One step only, because another resource may be the largest after it.
-            shrink(largest, (limit / STEP).clamp(1, STEP_BYTES_MAX));
+            shrink(largest, step(limit));
         }
     }
+}
+
+/// Bytes that are freed at a time in one resource when `limit` is exceeded.
+pub(crate) fn step(limit: usize) -> usize {
+    (limit / STEP).clamp(1, STEP_BYTES_MAX)
 }

@@ -1,88 +1,167 @@
 //! Backfill of watch history: changes made shortly before the initial list, so that clients can resume watches that
 //! began before this process.
 //!
-//! It is read in segments of growing length, newest first, so that a timeout loses only the oldest part.
+//! It is read in segments of growing length, newest first, so that a timeout loses only the oldest part. It is trimmed
+//! as the ring buffers are, so that a busy resource does not take the history of a quiet one.
 
-use std::collections::VecDeque;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use futures_util::StreamExt;
 use pintle_storage::{
-    ClusterIndex, Error, Event, KeyRange, KeyValue, RangeRequest, Result, Revision, WatchRequest, WatchUpdate,
+    ClusterIndex, Error, Event, KeyRange, RangeRequest, Result, Revision, WatchRequest, WatchStream,
+    WatchUpdate,
 };
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use super::Reflector;
-use crate::budget::Budget;
+use super::{Reflector, custom_prefix};
+use crate::budget::step;
 use crate::context::CacheContext;
+use crate::resource::LoadedHistory;
 
-/// Changes in a reflector's range, oldest first. The oldest revisions are dropped when the budget is exceeded.
-struct Segment<'a> {
-    range: &'a KeyRange,
-    budget: &'a Budget,
-    events: VecDeque<Event>,
-    /// Size of the events, and of those of all newer segments.
+/// Changes in a reflector's range up to the revision of an initial list.
+pub(super) struct Backfill {
+    /// Length of the storage prefix.
+    base: usize,
+    /// By the prefixes of the resources that were registered at the start, of the unregistered keys, and of the custom
+    /// resources that have changes.
+    histories: BTreeMap<Box<[u8]>, LoadedHistory>,
+    /// Size of all histories.
     bytes: usize,
-    /// Every change above this revision is included, up to `end`.
+    /// Every change above this revision was read, up to `loaded`.
     floor: Revision,
-    end: Revision,
+    loaded: Revision,
 }
 
-/// Reads the changes up to the revision `loaded` of an initial list of this many `objects`. Returns them with the
-/// revision above which they are complete. Changes that storage has compacted, or does not deliver in time, are left
-/// out.
-pub(super) async fn read(
-    reflector: &Reflector,
-    context: &CacheContext,
-    loaded: Revision,
-    objects: usize,
-) -> (Vec<Event>, Revision) {
-    let mut wanted = wanted_floor(context, loaded, objects).await;
-    let deadline = Instant::now() + context.timing.backfill_timeout;
+impl Backfill {
+    /// A backfill without changes, for an initial list at the revision `loaded`.
+    pub(super) fn new(reflector: &Reflector, loaded: Revision) -> Backfill {
+        let resources = reflector.resources.read();
+        let mut histories = BTreeMap::new();
+        for resource in resources.each() {
+            let fields = resource.read(|state| Arc::clone(state.map.fields()));
+            histories.insert(resource.prefix.clone(), LoadedHistory::new(resource.prefix.len(), fields));
+        }
 
-    let mut events = VecDeque::new();
-    let mut bytes = 0;
-    let mut floor = loaded;
-    let mut length = context.backfill_revisions;
+        Backfill { base: resources.base, histories, bytes: 0, floor: loaded, loaded }
+    }
 
-    // An empty store has no history.
-    while floor > wanted && loaded > Revision::FIRST {
-        let start = before(floor, length).max(wanted);
-        let segment = Segment {
-            range: &reflector.range,
-            budget: &context.budget,
-            events: VecDeque::new(),
-            bytes,
-            floor: start,
-            end: floor,
-        };
-        match timeout_at(deadline, replay(reflector, context, segment)).await {
-            Ok(Ok(mut older)) => {
-                older.events.append(&mut events);
-                events = older.events;
-                bytes = older.bytes;
-                floor = older.floor;
-                length *= 2;
+    /// Reads the changes before a list of this many `objects`. Those that storage has compacted, or does not deliver in
+    /// time, are left out.
+    pub(super) async fn read(&mut self, reflector: &Reflector, context: &CacheContext, objects: usize) {
+        let mut wanted = wanted_floor(context, self.loaded, objects).await;
+        let deadline = Instant::now() + context.timing.backfill_timeout;
+        let mut length = context.backfill_revisions;
 
-                // The budget is used up.
-                if floor > start {
+        // An empty store has no history.
+        while self.floor > wanted && self.loaded > Revision::FIRST {
+            let start = before(self.floor, length).max(wanted);
+            match timeout_at(deadline, self.read_segment(reflector, context, start)).await {
+                Ok(Ok(())) => {
+                    self.floor = start;
+                    length *= 2;
+                }
+                // The history before the compaction is gone, but the rest is still of use.
+                Ok(Err(Error::Compacted { revision })) if revision > start => wanted = revision,
+                // The member has failed or has no leader. Giving up would make every client of this server list again.
+                Ok(Err(Error::LeaderLost | Error::NotApplied(_))) if Instant::now() < deadline => {
+                    sleep(context.timing.progress_interval).await;
+                }
+                Ok(Err(error)) => {
+                    tracing::warn!(%error, "watch history backfill failed; clients have to list again");
                     break;
                 }
+                Err(_) => break,
             }
-            // The history before the compaction is gone, but the rest is still of use.
-            Ok(Err(Error::Compacted { revision })) if revision > start => wanted = revision,
-            // The member has failed or has no leader. Giving up would make every client of this server list again.
-            Ok(Err(Error::LeaderLost | Error::NotApplied(_))) if Instant::now() < deadline => {
-                sleep(context.timing.progress_interval).await;
-            }
-            Ok(Err(error)) => {
-                tracing::warn!(%error, "watch history backfill failed; clients have to list again");
-                break;
-            }
-            Err(_) => break,
         }
     }
 
-    (events.into(), floor)
+    /// Revision above which every change was read.
+    pub(super) fn floor(&self) -> Revision {
+        self.floor
+    }
+
+    /// Prefixes of the resources that it has a history of.
+    pub(super) fn prefixes(&self) -> impl Iterator<Item = &[u8]> {
+        self.histories.keys().map(|prefix| &prefix[..])
+    }
+
+    /// Takes the history of a resource, with the revision above which it has read every change.
+    pub(super) fn take(&mut self, prefix: &[u8]) -> (LoadedHistory, Revision) {
+        match self.histories.remove(prefix) {
+            Some(history) => (history, self.floor),
+            None if custom_prefix(prefix, self.base).is_some() => (LoadedHistory::default(), self.floor),
+            // It was registered meanwhile, so its changes are among those of the unregistered keys.
+            None => (LoadedHistory::default(), self.loaded),
+        }
+    }
+
+    /// Reads the changes after `start` up to the floor.
+    async fn read_segment(
+        &mut self,
+        reflector: &Reflector,
+        context: &CacheContext,
+        start: Revision,
+    ) -> Result<()> {
+        let end = self.floor;
+        let mut stream = open_watch(reflector, context, start.next()).await?;
+
+        loop {
+            // The last change in the range may be older than the end. Then only a progress notification shows that all
+            // have arrived.
+            context.storage.request_progress().await?;
+
+            while let Ok(next) = timeout(context.timing.progress_interval, stream.next()).await {
+                let update = next.unwrap_or(Err(Error::LeaderLost))?;
+                let is_complete = update.revision() >= end;
+
+                if let WatchUpdate::Events(events) = update {
+                    // A newer segment, or the reflector's own watch, has the events after the end.
+                    let events = events.into_iter().take_while(|event| event.revision() <= end);
+                    for event in events.filter(|event| reflector.range.contains(event.key())) {
+                        self.add(event);
+                    }
+                    self.shrink_to(context.budget.ring_limit());
+                }
+
+                if is_complete {
+                    return Ok(());
+                }
+            }
+        }
+    }
+
+    fn add(&mut self, event: Event) {
+        let key = event.key().clone();
+        let prefix = custom_prefix(&key, self.base).unwrap_or_else(|| self.registered_prefix(&key));
+        let new_history = || LoadedHistory::new(prefix.len(), Arc::default());
+        let history = self.histories.entry(prefix.into()).or_insert_with(new_history);
+
+        self.bytes -= history.bytes();
+        history.add(event);
+        self.bytes += history.bytes();
+    }
+
+    /// Prefix of the resource of a key that is not custom; the storage prefix if it is unregistered.
+    fn registered_prefix<'a>(&self, key: &'a [u8]) -> &'a [u8] {
+        let slashes = (self.base..key.len()).filter(|&index| key[index] == b'/');
+        let prefixes = slashes.take(2).map(|index| &key[..=index]);
+        let longest = prefixes.filter(|prefix| self.histories.contains_key(*prefix)).last();
+        longest.unwrap_or(&key[..self.base])
+    }
+
+    /// Shrinks the largest histories until all together have at most `limit` bytes.
+    fn shrink_to(&mut self, limit: usize) {
+        while self.bytes > limit {
+            let Some(largest) = self.histories.values_mut().max_by_key(|history| history.bytes()) else {
+                return;
+            };
+
+            self.bytes -= largest.bytes();
+            largest.shrink(step(limit));
+            self.bytes += largest.bytes();
+        }
+    }
 }
 
 /// Revision after which the history should begin.
@@ -134,75 +213,20 @@ fn before(revision: Revision, count: u64) -> Revision {
     Revision::new(revision.get().saturating_sub(count))
 }
 
-async fn replay<'a>(
-    reflector: &Reflector,
-    context: &CacheContext,
-    mut segment: Segment<'a>,
-) -> Result<Segment<'a>> {
-    let from = segment.floor.next();
+/// Opens a watch of past changes with their previous values. It may cover more than the reflector's range.
+async fn open_watch(reflector: &Reflector, context: &CacheContext, from: Revision) -> Result<WatchStream> {
     let watch = |range: KeyRange| context.storage.watch(WatchRequest::new(range).from(from).with_prev());
+    if context.storage.reports_progress() {
+        return watch(reflector.range.clone()).await;
+    }
 
     // Without progress notifications, only an event at the end or later shows that all changes have arrived. Some key
     // changed there, so watch all keys. If that is not allowed, cause a later event.
-    let mut stream = if context.storage.reports_progress() {
-        watch(reflector.range.clone()).await?
-    } else if let Ok(stream) = watch(KeyRange::all()).await {
-        stream
-    } else {
-        let stream = watch(reflector.storage_range()).await?;
-        reflector.write_progress_marker(&*context.storage).await?;
-        stream
-    };
-
-    loop {
-        // The last change in the range may be older than the end. Then only a progress notification shows that all
-        // have arrived.
-        context.storage.request_progress().await?;
-        while let Ok(next) = timeout(context.timing.progress_interval, stream.next()).await {
-            if segment.add(next)? {
-                return Ok(segment);
-            }
-        }
-    }
-}
-
-impl Segment<'_> {
-    /// Returns whether all changes up to the end have arrived.
-    fn add(&mut self, next: Option<Result<WatchUpdate>>) -> Result<bool> {
-        let end = self.end;
-        let update = next.unwrap_or(Err(Error::LeaderLost))?;
-        let is_complete = update.revision() >= end;
-
-        if let WatchUpdate::Events(events) = update {
-            // A newer segment, or the reflector's own watch, has the events after the end.
-            let events = events.into_iter().take_while(|event| event.revision() <= end);
-            for event in events.filter(|event| self.range.contains(event.key())) {
-                self.bytes += event_size(&event);
-                self.events.push_back(event);
-            }
-        }
-
-        while self.bytes > self.budget.ring_limit() && !self.events.is_empty() {
-            self.drop_oldest_revision();
-        }
-        Ok(is_complete)
+    if let Ok(stream) = watch(KeyRange::all()).await {
+        return Ok(stream);
     }
 
-    /// Drops all events of a revision, because a watch can only start between two revisions.
-    fn drop_oldest_revision(&mut self) {
-        let oldest = self.events.front().map_or(self.floor, Event::revision);
-        self.floor = oldest;
-        while let Some(event) = self.events.pop_front_if(|event| event.revision() == oldest) {
-            self.bytes -= event_size(&event);
-        }
-    }
-}
-
-fn event_size(event: &Event) -> usize {
-    let value_size = |kv: &KeyValue| kv.bytes().map_or(0, |bytes| bytes.len());
-    let current = match event {
-        Event::Put { kv, .. } => value_size(kv),
-        Event::Delete { .. } => 0,
-    };
-    event.key().len() + current + event.prev().map_or(0, value_size)
+    let stream = watch(reflector.storage_range()).await?;
+    reflector.write_progress_marker(&*context.storage).await?;
+    Ok(stream)
 }

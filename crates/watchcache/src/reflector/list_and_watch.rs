@@ -11,7 +11,8 @@ use pintle_retry::Backoff;
 use pintle_storage::{Error, KeyRange, Revision, WatchRequest, WatchStream};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::{Reflector, ReflectorStatus, backfill, initial_list};
+use super::backfill::Backfill;
+use super::{Reflector, ReflectorStatus, initial_list};
 use crate::context::CacheContext;
 use crate::event::EndReason;
 
@@ -27,14 +28,13 @@ pub(crate) async fn run(reflector: Arc<Reflector>, context: Arc<CacheContext>) {
     loop {
         match initial_list::read(&reflector, &context).await {
             Ok((revision, entries)) => {
-                let (history, floor) = if may_backfill {
+                let mut backfill = Backfill::new(&reflector, revision);
+                if may_backfill {
                     let objects: usize = entries.iter().map(Vec::len).sum();
-                    backfill::read(&reflector, &context, revision, objects).await
-                } else {
-                    (Vec::new(), revision)
-                };
+                    backfill.read(&reflector, &context, objects).await;
+                }
 
-                reflector.replace(entries, revision, history, floor);
+                reflector.replace(entries, revision, backfill);
                 context.budget.enforce();
                 watch_loop.mark_connected();
                 may_backfill = watch_loop.watch_changes(revision).await;

@@ -21,6 +21,7 @@ use crate::entry::IndexedField;
 use crate::event::EndReason;
 use crate::latch::Latch;
 use crate::resource::{LoadedResource, ResourceCache};
+use backfill::Backfill;
 use bytes::Bytes;
 use foldhash::fast::FixedState;
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -136,22 +137,21 @@ impl Reflector {
         RwLockWriteGuard::downgrade(resources)
     }
 
-    /// Replaces all objects by those read at `revision`. `history` has the changes above `floor` that led there.
-    fn replace(&self, parts: Vec<Vec<KeyValue>>, revision: Revision, history: Vec<Event>, floor: Revision) {
+    /// Replaces all objects by those read at `revision`. `backfill` has the changes that led there.
+    fn replace(&self, parts: Vec<Vec<KeyValue>>, revision: Revision, mut backfill: Backfill) {
         let mut resources = self.resources.write();
         resources.add_custom(parts.iter().flatten().map(|kv| &kv.key[..]));
-        resources.add_custom(history.iter().map(|event| &event.key()[..]));
-        resources.loaded_floor = floor;
+        resources.add_custom(backfill.prefixes());
+        resources.loaded_floor = backfill.floor();
         let resources = RwLockWriteGuard::downgrade(resources);
 
         let mut parts: Vec<_> =
             parts.into_iter().flat_map(|part| by_resource(&resources, part, |kv| &kv.key)).collect();
-        let mut history = by_resource(&resources, history, Event::key);
 
         for resource in resources.each() {
             let own_parts = parts.extract_if(.., |(owner, _)| Arc::ptr_eq(owner, resource));
             let entries = own_parts.map(|(_, part)| part).collect();
-            let history = take_for(&mut history, resource);
+            let (history, floor) = backfill.take(&resource.prefix);
             resource.replace(LoadedResource { revision, entries, history, floor });
         }
         drop(resources);
@@ -212,7 +212,7 @@ fn by_resource<T>(
 
     let mut routed: Vec<_> = items.into_iter().map(|item| (resources.for_key(key(&item)), item)).collect();
     // The sort is stable, which keeps events in order. It is by prefix and not by address, so that a simulation wakes
-    // the watchers in the same order each time, and `take_for` can search the groups.
+    // the watchers in the same order each time.
     routed.sort_by_key(|&(resource, _)| &resource.prefix);
 
     let mut grouped: Vec<(&Arc<ResourceCache>, Vec<T>)> = Vec::new();
@@ -223,14 +223,6 @@ fn by_resource<T>(
         }
     }
     grouped
-}
-
-/// Takes the group of one resource from the result of [`by_resource`].
-fn take_for<T>(grouped: &mut [(&Arc<ResourceCache>, Vec<T>)], resource: &Arc<ResourceCache>) -> Vec<T> {
-    match grouped.binary_search_by(|(other, _)| other.prefix.cmp(&resource.prefix)) {
-        Ok(index) => std::mem::take(&mut grouped[index].1),
-        Err(_) => Vec::new(),
-    }
 }
 
 /// Prefix of the custom resource to which a key would belong: its first two segments, if the first is an API group.

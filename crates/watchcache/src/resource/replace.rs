@@ -3,6 +3,7 @@
 
 use super::change::Change;
 use super::entry_map::EntryMap;
+use super::loaded_history::LoadedHistory;
 use super::publish::change_of;
 use super::resource_cache::{ResourceCache, Retention, State, Usage};
 use super::watcher_state::WatcherState;
@@ -19,8 +20,8 @@ pub(crate) struct LoadedResource {
     /// Revision of `entries`, which are in any number of parts.
     pub(crate) revision: Revision,
     pub(crate) entries: Vec<Vec<KeyValue>>,
-    /// Every change after `floor` up to `revision`, in order, with previous values.
-    pub(crate) history: Vec<Event>,
+    /// Keeps, or has dropped, every change after `floor` up to `revision`.
+    pub(crate) history: LoadedHistory,
     pub(crate) floor: Revision,
 }
 
@@ -35,7 +36,11 @@ impl ResourceCache {
             let entry = self.loaded_entry(&old_map, kv);
             self.insert_within_limit(&mut map, entry);
         }
-        let (changes, floor) = self.history(loaded.history, &map, loaded.floor);
+
+        // A backfill that has failed leaves some changes from before the floor.
+        let LoadedHistory { fields, events, dropped, .. } = loaded.history;
+        let events = events.into_values().filter(|event| event.revision() > loaded.floor);
+        let (changes, floor) = self.history(events, &map, loaded.floor);
 
         self.update(|state, woken| {
             // The indexed fields may have changed since they were read.
@@ -47,6 +52,11 @@ impl ResourceCache {
             state.applied = loaded.revision;
             state.checkpoints.clear();
             state.reset_ring(floor, woken);
+            state.ring.set_dropped(dropped);
+            // The horizons refer to fields by their position.
+            if *state.map.fields() != fields {
+                state.reset_ring(state.ring.floor(), woken);
+            }
             state.ring.extend(changes);
         });
 
@@ -69,7 +79,7 @@ impl ResourceCache {
     /// the last event whose previous value is compacted.
     fn history(
         &self,
-        events: Vec<Event>,
+        events: impl Iterator<Item = Event>,
         loaded: &EntryMap,
         mut floor: Revision,
     ) -> (Vec<Arc<Change>>, Revision) {

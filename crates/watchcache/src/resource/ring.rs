@@ -5,6 +5,7 @@
 //! budget of their own, so that they take no room from the changes.
 
 use super::change::Change;
+use super::group_key::GroupKey;
 use super::horizons::{Horizon, Horizons};
 use super::spare_capacity;
 use crate::entry::IndexedField;
@@ -83,6 +84,15 @@ impl Ring {
         let first = self.next();
         *self = Ring { first, floor, ..Ring::new(self.cached) };
         self.horizons.note_gap(Horizon { first, floor });
+    }
+
+    /// Notes the changes after the last reset that were dropped before they got here. It must be empty.
+    pub(super) fn set_dropped(&mut self, mut dropped: Horizons) {
+        assert!(self.slots.is_empty(), "dropped changes are older than all others");
+
+        dropped.note_gap(self.horizons.get(GroupKey::ALL));
+        self.floor = dropped.get(GroupKey::ALL).floor;
+        self.horizons = dropped;
     }
 
     /// Adds a change. It is ignored if it is not after `floor`, which happens when the ring buffer was reset within its

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use pintle_storage::{ClusterIndex, Revision, Storage};
-use pintle_watchcache::{Config, Delivery, EndReason, Error, EventKind, Freshness, Start, WatchRequest};
+use pintle_watchcache::{
+    Config, Delivery, EndReason, Error, EventKind, Freshness, Start, WatchRequest, WatchScope,
+};
 use tokio::time::sleep;
 
 use crate::fixture::{Fixture, TestStorage, config, list_all, live, names, next_event, pod, settle};
@@ -230,8 +232,34 @@ async fn backfill_reaches_back_over_the_heartbeats_of_the_resume_period() {
     }
     assert!(watcher.try_next().is_none());
 
-    // The memory limit ends the backfill early, and the newest changes stay.
+    // Within the memory limit, the newest changes stay.
     assert!((changes[3]..changes[9]).contains(&oldest(&start(1200).await).await));
+}
+
+#[tokio::test(start_paused = true)]
+async fn noisy_writer_does_not_take_the_backfill_of_other_watches() {
+    // In one segment, and in several.
+    for backfill_revisions in [1000, 3] {
+        let storage = TestStorage::new();
+        storage.put("/registry/leases/kube-system/apiserver-a", "{}").await;
+        let listed = storage.put("/registry/pods/ns/left", pod("a", "left")).await;
+        storage.delete("/registry/pods/ns/left").await;
+        let changed = storage.put("/registry/example.com/gadgets/ns/g", "{}").await;
+        for _ in 0..300 {
+            storage.put("/registry/pods/ns/noisy", pod("a", "busy")).await;
+        }
+
+        let fixture = Fixture::on(storage, Config { backfill_revisions, ring_bytes: 5000, ..config() }).await;
+        let resumed = || WatchRequest::new(Start::After(listed));
+        let mut gadgets = fixture.cache.resource("example.com/gadgets").watch(resumed()).await.unwrap();
+        assert_eq!(next_event(&mut gadgets).await.2, changed);
+
+        for (node, is_expired) in [("busy", true), ("left", true), ("quiet", false)] {
+            let result =
+                fixture.pods().watch(resumed().scope(WatchScope::field("spec.nodeName", node))).await;
+            assert_eq!(result.is_err(), is_expired, "{node}");
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]
