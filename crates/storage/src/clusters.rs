@@ -146,8 +146,7 @@ impl StorageClusters {
     /// Takes the effect from the overrides of a cluster that can't be used, also in all clones. Returns false, and
     /// does nothing, if it has built-in resources: no record would keep their objects from seeming deleted.
     pub fn abandon(&self, cluster: ClusterIndex) -> bool {
-        let mut stored = self.overrides.iter().filter(|(_, index)| **index == cluster);
-        if cluster == ClusterIndex::MAIN || !stored.all(|(prefix, _)| is_custom_prefix(prefix)) {
+        if self.has_built_in_resources(cluster) {
             return false;
         }
 
@@ -174,6 +173,12 @@ impl StorageClusters {
     pub fn is_used(&self, cluster: ClusterIndex) -> bool {
         let has_override = self.overrides.values().any(|used| *used == cluster);
         cluster == ClusterIndex::MAIN || (has_override && !self.is_abandoned(cluster))
+    }
+
+    /// Whether the cluster has any resource that is not custom.
+    pub fn has_built_in_resources(&self, cluster: ClusterIndex) -> bool {
+        let mut stored = self.overrides.iter().filter(|(_, index)| **index == cluster);
+        cluster == ClusterIndex::MAIN || stored.any(|(prefix, _)| !is_custom_prefix(prefix))
     }
 
     /// Whether the cluster has no resources other than those with these prefixes.

@@ -19,6 +19,12 @@ const WITHOUT_SECOND: &str = "/readyz?exclude=etcd-override-0&exclude=etcd-overr
 const SERVER_KEYS: [&str; 2] = ["/registry/peerserverleases/", "/registry/masterleases/"];
 const RELOADING: &str = "reloading the resources";
 const EVENT: &str = r#"{"metadata":{"name":"e"},"involvedObject":{"namespace":"default"}}"#;
+const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+const TABS: &str = "/apis/example.com/v1/namespaces/default/tabs";
+const CRD: &str = r#"{"metadata":{"name":"tabs.example.com"},"spec":{"group":"example.com","scope":"Namespaced",
+    "names":{"plural":"tabs","kind":"Tab"},"versions":[{"name":"v1","served":true,"storage":true,
+    "schema":{"openAPIV3Schema":{"type":"object"}}}]}}"#;
+const TAB: &str = r#"{"apiVersion":"example.com/v1","kind":"Tab","metadata":{"name":"a"}}"#;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn outage_of_a_cluster_stops_only_its_resources() {
@@ -55,6 +61,28 @@ async fn outage_of_a_cluster_stops_only_its_resources() {
     server.until("/readyz", 200).await;
     assert_eq!(server.get(&format!("{LEASES}/l?resourceVersion=0")).await.status, 404);
     assert_eq!(server.get(&format!("{CONFIG_MAPS}/meanwhile")).await.status, 200);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn server_is_ready_without_the_cluster_of_a_custom_resource() {
+    wait_for_turn();
+    let directory = Directory::new();
+    let second = Plan::new(1, "second");
+    let flag = format!("--etcd-servers-overrides=example.com/tabs#{}", second.clients[0]);
+
+    let server = Apiserver::start(&["--embedded-storage=memory", &flag]);
+    server.until("/readyz", 200).await;
+
+    let member = second.start(0, &directory.path().join("second"));
+    server.until("/readyz/etcd-override-readiness-0", 200).await;
+
+    drop(member);
+    server.until("/readyz/etcd-override-0", 500).await;
+    for path in ["/readyz", "/livez", "/healthz"] {
+        let response = server.get(&format!("{path}?verbose")).await;
+        assert_eq!(response.status, 200, "{}", response.text());
+        assert!(response.text().contains("[+]etcd-override-0 ignored"), "{}", response.text());
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -134,13 +162,6 @@ async fn quota_counts_leases(cluster: &mut Cluster) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn custom_resource_works_in_another_cluster_and_without_a_cache() {
-    const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
-    const TABS: &str = "/apis/example.com/v1/namespaces/default/tabs";
-    const CRD: &str = r#"{"metadata":{"name":"tabs.example.com"},"spec":{"group":"example.com","scope":"Namespaced",
-        "names":{"plural":"tabs","kind":"Tab"},"versions":[{"name":"v1","served":true,"storage":true,
-        "schema":{"openAPIV3Schema":{"type":"object"}}}]}}"#;
-    const TAB: &str = r#"{"apiVersion":"example.com/v1","kind":"Tab","metadata":{"name":"a"}}"#;
-
     wait_for_turn();
     let directory = Directory::new();
     let second = Plan::new(1, "second");

@@ -54,9 +54,10 @@ async fn server_without_the_flag_is_unready_until_the_values_are_deleted() {
 
     api.server.until(WIDGETS, 500).await;
     api.ok("DELETE", &format!("{WIDGETS}/a"), UNSAFE).await;
-    api.server.until("/readyz?exclude=etcd-override-readiness-0", 200).await;
-    until_text(&api.server, "/readyz/etcd-override-readiness-0", |text| text.contains("1 stored secrets"))
-        .await;
+    until_text(&api.server, "/readyz/informer-sync", |text| text.contains("1 stored secrets")).await;
+    // The probe that ignores an outage of the second cluster still finds its missing key.
+    let probe = "/readyz?exclude=etcd-override-0&exclude=etcd-override-readiness-0";
+    assert_eq!(api.server.get(probe).await.status, 500);
 
     api.ok("DELETE", &format!("{SECRETS}/a"), UNSAFE).await;
     api.server.until("/readyz", 200).await;

@@ -221,7 +221,7 @@ async fn wait_for_keys(server: &Server, wanted: &[BootstrapObject]) {
 
         let resource = endpoint.group_resource();
         let has_keys = |check: &KeyCheck| match check {
-            KeyCheck::Pending => false,
+            KeyCheck::Pending | KeyCheck::Postponed => false,
             KeyCheck::Failed(missing) => missing.iter().all(|key| key.resource != resource),
             KeyCheck::Passed => true,
         };

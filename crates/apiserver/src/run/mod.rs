@@ -312,15 +312,16 @@ async fn finish(server: &Server, tasks: &TaskTracker, halt: &CancellationToken) 
 }
 
 async fn wait_started(server: &Server) {
+    let storage = &server.storage;
     let is_ready = |cluster| {
-        let is_loaded =
-            !server.storage.clusters.is_used(cluster) || server.storage.cache.cluster(cluster).is_ready();
-        is_loaded
-            && server.storage.key_checks.get(cluster).has_passed()
-            && server.storage.health(cluster).readiness.is_ok()
+        let is_loaded = storage.cache.cluster(cluster).is_ready();
+        let is_healthy = storage.health(cluster).readiness.is_ok();
+        !storage.clusters.has_built_in_resources(cluster) || (is_loaded && is_healthy)
     };
 
-    while !(server.lifecycle.start_hooks.have_all_passed() && server.storage.clusters.indexes().all(is_ready))
+    while !(server.lifecycle.start_hooks.have_all_passed()
+        && storage.key_checks.readiness().is_ok()
+        && storage.clusters.indexes().all(is_ready))
     {
         tokio::time::sleep(READY_POLL_INTERVAL).await;
     }

@@ -52,7 +52,7 @@
 {{- if (.Values.events).enabled }}
 {{- $urls := include "pintle.storage.urls" (list . "events") | replace "," ";" }}
 {{- $_ := set $flags "etcd-servers-overrides" (printf "/events#%s,coordination.k8s.io/leases#%s" $urls $urls) }}
-{{- /* All servers would be unready at once, although they can serve all other resources. */}}
+{{- /* All servers would be unready at once, although they can serve all other resources. A missing encryption key still fails it. */}}
 {{- $readyz = "/readyz?exclude=etcd-override-0&exclude=etcd-override-readiness-0" }}
 {{- end }}
 {{- $encryption := $apiserver.encryption | default dict }}

@@ -10,6 +10,7 @@ use pintle_resources::ResourceEndpoint;
 use pintle_retry::{Backoff, Outage};
 use pintle_storage::{ClusterIndex, ClusterRevision, Revision, is_custom_prefix};
 use pintle_watchcache::{Error, Freshness};
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -19,6 +20,10 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from
 
 /// A check reads all encrypted values, so the next one waits at least this many times its duration.
 const PAUSE_FACTOR: u32 = 4;
+
+/// Time that a further cluster has to respond at the start, before the server becomes ready without its check. It is
+/// also the interval at which an outage is noticed later.
+const OUTAGE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Sets the checks to pending at once. The returned task ends when all have passed.
 pub(super) fn start(server: Arc<Server>) -> impl Future<Output = ()> + Send {
@@ -38,8 +43,21 @@ async fn run(server: &Server, cluster: ClusterIndex) {
         biased;
         () = server.storage.clusters.abandoned(cluster) => {}
         () = check_until_passed(server, cluster) => {}
+        never = postpone_during_outage(server, cluster), if cluster != ClusterIndex::MAIN => match never {},
     }
     server.storage.key_checks.set(cluster, KeyCheck::Passed);
+}
+
+/// A further cluster that is down must not keep the server from serving the resources of the others.
+async fn postpone_during_outage(server: &Server, cluster: ClusterIndex) -> Infallible {
+    loop {
+        sleep(OUTAGE_TIMEOUT).await;
+
+        let is_pending = matches!(server.storage.key_checks.get(cluster), KeyCheck::Pending);
+        if is_pending && server.storage.health(cluster).readiness.is_err() {
+            server.storage.key_checks.set(cluster, KeyCheck::Postponed);
+        }
+    }
 }
 
 async fn check_until_passed(server: &Server, cluster: ClusterIndex) {

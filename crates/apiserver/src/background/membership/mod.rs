@@ -21,7 +21,7 @@ mod server_key;
 
 use super::work_queue::WorkQueue;
 use pintle_catalog::storage_keys::{MASTER_LEASES, PEER_LEASES};
-use pintle_handlers::{KeyCheck, Server, StartHook};
+use pintle_handlers::{Server, StartHook};
 use pintle_meta::Status;
 use pintle_retry::Outage;
 use pintle_storage::ClusterIndex;
@@ -53,17 +53,10 @@ pub(super) fn start(server: &Arc<Server>) {
 
 /// Whether the server is ready for the resources of its main storage cluster.
 fn is_ready(server: &Server) -> bool {
-    let may_lack_keys = |cluster| match server.storage.key_checks.get(cluster) {
-        KeyCheck::Passed => false,
-        KeyCheck::Failed(_) => true,
-        // A further cluster that is down must not hold up the endpoints.
-        KeyCheck::Pending => server.storage.health(cluster).readiness.is_ok(),
-    };
-
     server.lifecycle.start_hooks.have_all_passed()
         && server.storage.health(ClusterIndex::MAIN).readiness.is_ok()
         && server.storage.cache.is_ready()
-        && !server.storage.clusters.indexes().any(may_lack_keys)
+        && server.storage.key_checks.readiness().is_ok()
 }
 
 /// Waits until the server [is ready](is_ready). Returns false if a shutdown begins before.

@@ -22,6 +22,8 @@ struct Check {
     name: Cow<'static, str>,
     /// Name by which it is excluded together with other checks.
     group: Option<&'static str>,
+    /// Whether its failure is only reported, and does not fail the list that has it.
+    is_advisory: bool,
     /// An error has the reason.
     outcome: Result<(), String>,
 }
@@ -32,11 +34,14 @@ impl Check {
     }
 
     fn with_outcome(name: impl Into<Cow<'static, str>>, outcome: Result<(), String>) -> Check {
-        Check { name: name.into(), group: None, outcome }
+        Check { name: name.into(), group: None, is_advisory: false, outcome }
     }
 
-    fn in_group(self, group: &'static str) -> Check {
-        Check { group: Some(group), ..self }
+    /// Check of the cluster of an override. If that has only custom resources, its outage must not make a load balancer
+    /// drop all servers at once: they respond with 503 for those, and serve everything else.
+    fn for_override(self, group: &'static str, server: &Server, cluster: ClusterIndex) -> Check {
+        let is_advisory = !server.storage.clusters.has_built_in_resources(cluster);
+        Check { group: Some(group), is_advisory, ..self }
     }
 }
 
@@ -93,11 +98,12 @@ fn storage_health(server: &Server, cluster: ClusterIndex) -> Check {
     if cluster == ClusterIndex::MAIN {
         return Check::with_outcome(NAME, outcome);
     }
-    Check::with_outcome(format!("etcd-override-{}", cluster.get() - 1), outcome).in_group(NAME)
+    Check::with_outcome(format!("etcd-override-{}", cluster.get() - 1), outcome)
+        .for_override(NAME, server, cluster)
 }
 
-/// That of an override also covers its part of the watch cache, so that no other check depends on its
-/// cluster.
+/// That of an override also covers its part of the watch cache, so that no other check fails during its
+/// outage. It says nothing about encryption keys, because probes exclude it.
 fn storage_readiness(server: &Server, cluster: ClusterIndex) -> Check {
     const NAME: &str = "etcd-readiness";
 
@@ -112,10 +118,8 @@ fn storage_readiness(server: &Server, cluster: ClusterIndex) -> Check {
     {
         outcome = Err("the watch cache is not loaded".to_owned());
     }
-    if outcome.is_ok() {
-        outcome = server.storage.key_checks.get(cluster).readiness();
-    }
-    Check::with_outcome(format!("etcd-override-readiness-{}", cluster.get() - 1), outcome).in_group(NAME)
+    Check::with_outcome(format!("etcd-override-readiness-{}", cluster.get() - 1), outcome)
+        .for_override(NAME, server, cluster)
 }
 
 /// Unlike in kube-apiserver it can fail again, so that a server that is ready does not grant by a long
@@ -126,7 +130,7 @@ fn informer_sync(server: &Server) -> Check {
     if !server.storage.cache.is_ready() {
         return Check::new(NAME, false, "the watch cache is not loaded");
     }
-    if let Err(reason) = server.storage.key_checks.get(ClusterIndex::MAIN).readiness() {
+    if let Err(reason) = server.storage.key_checks.readiness() {
         return Check::new(NAME, false, &reason);
     }
 
@@ -175,7 +179,7 @@ fn all(path: &'static str, checks: Vec<Check>, query: &Query, failing: &FailingC
     let mut failed = Vec::new();
     let mut has_new_failure = false;
 
-    for Check { name, group, outcome } in checks {
+    for Check { name, group, is_advisory, outcome } in checks {
         let line = if excluded.contains(&*name) {
             unmatched.remove(&*name);
             format!("[+]{name} excluded: ok")
@@ -183,9 +187,18 @@ fn all(path: &'static str, checks: Vec<Check>, query: &Query, failing: &FailingC
             format!("[+]{name} excluded with {group}: ok")
         } else if let Err(reason) = outcome {
             record_health_check(&name, path, false);
-            has_new_failure |= failing.lock().insert((path, name.to_string()));
-            failed.push(format!("{name}: {reason}"));
-            format!("[-]{name} failed: reason withheld")
+            let is_new = failing.lock().insert((path, name.to_string()));
+
+            if is_advisory {
+                if is_new {
+                    tracing::warn!(path, %name, reason, "health check failed; only custom resources are affected");
+                }
+                format!("[+]{name} ignored: only custom resources are unavailable")
+            } else {
+                has_new_failure |= is_new;
+                failed.push(format!("{name}: {reason}"));
+                format!("[-]{name} failed: reason withheld")
+            }
         } else {
             record_health_check(&name, path, true);
             failing.lock().remove(&(path, name.to_string()));

@@ -84,6 +84,9 @@ impl ServerStorage {
 pub enum KeyCheck {
     /// The values have not been read yet.
     Pending,
+    /// The same, for a further cluster that was down at the start. The server is ready without it, and stays so while
+    /// it reads the values: otherwise the return of the cluster could make all servers unready at once.
+    Postponed,
     /// These keys are missing. The check is repeated.
     Failed(Vec<MissingKey>),
     /// All values can be decrypted, except for damaged ones.
@@ -97,11 +100,11 @@ impl KeyCheck {
     }
 
     /// Outcome for a health check. An error has the reason.
-    pub(crate) fn readiness(&self) -> Result<(), String> {
+    fn readiness(&self) -> Result<(), String> {
         match self {
             KeyCheck::Pending => Err("the encryption keys are not checked yet".to_owned()),
             KeyCheck::Failed(missing) => Err(missing.first().map(ToString::to_string).unwrap_or_default()),
-            KeyCheck::Passed => Ok(()),
+            KeyCheck::Postponed | KeyCheck::Passed => Ok(()),
         }
     }
 }
@@ -127,6 +130,14 @@ impl KeyChecks {
     /// Sets the state of the check of a cluster.
     pub fn set(&self, cluster: ClusterIndex, check: KeyCheck) {
         self.0[cluster.get()].send_replace(check);
+    }
+
+    /// Outcome of all checks for a health check.
+    ///
+    /// # Errors
+    /// Why the server lacks a key of some cluster, or may do so.
+    pub fn readiness(&self) -> Result<(), String> {
+        self.0.iter().try_for_each(|check| check.borrow().readiness())
     }
 
     /// Whether a key is known to be missing in any cluster.
