@@ -18,6 +18,11 @@ pub trait TxnHook: Send + Sync + 'static {
 
     /// Called in place of [`Storage::txn`].
     fn on_txn(&self, txn: Txn) -> impl Future<Output = crate::error::Result<TxnResponse>> + Send;
+
+    /// Whether a call of [`Storage::range`] that begins now never ends.
+    fn do_reads_hang(&self) -> bool {
+        false
+    }
 }
 
 impl<H: TxnHook> Storage for H {
@@ -26,6 +31,9 @@ impl<H: TxnHook> Storage for H {
     }
 
     fn range(&self, request: RangeRequest) -> StorageFuture<'_, RangeResponse> {
+        if self.do_reads_hang() {
+            return Box::pin(std::future::pending());
+        }
         self.memory().range(request)
     }
 

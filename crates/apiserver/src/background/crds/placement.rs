@@ -38,6 +38,8 @@ enum Obstacle {
     NoFence,
     #[error("a storage cluster does not respond; retrying")]
     Outage,
+    #[error("the cluster of its override may have its objects, and has not responded yet; retrying")]
+    Unverified,
     #[error(
         "the cluster of its override has objects of which the main cluster has no record, as after a restore; \
          serve them with `pintle ctl move-resources --merge`, or remove the entry from --etcd-servers-overrides"
@@ -60,6 +62,16 @@ enum Obstacle {
 }
 
 impl Obstacle {
+    /// Whether a resource without a record may have objects outside the main cluster. They must not seem deleted.
+    fn may_hide_objects(self) -> bool {
+        matches!(self, Obstacle::NoRecord | Obstacle::Unverified)
+    }
+
+    /// Whether it may be gone in a moment.
+    fn is_transient(self) -> bool {
+        matches!(self, Obstacle::Outage | Obstacle::Unverified | Obstacle::Changed)
+    }
+
     /// Placement that rejects all requests with this reason.
     fn unreachable(self) -> Placement {
         Placement::Unreachable(self.to_string().into())
@@ -80,7 +92,8 @@ pub(super) struct PlacementController {
     recorded: BTreeMap<String, Bytes>,
     /// Resources with a record that are not served.
     unreachable: BTreeMap<String, Obstacle>,
-    /// Resources without a record. They are served from the main cluster, except with [`Obstacle::NoRecord`].
+    /// Resources without a record. They are served from the main cluster, unless that [may hide
+    /// objects](Obstacle::may_hide_objects).
     unmoved: BTreeMap<String, Unmoved>,
 }
 
@@ -106,6 +119,12 @@ impl PlacementController {
                     Some(Obstacle::NoRecord) => Err(Obstacle::NoRecord),
                     _ => attempt(server, cluster, last, move_resource(server, cluster, &prefix, crd)).await,
                 };
+                // Only a response of the other cluster shows that no restore has removed a record.
+                let is_verified = last.is_some_and(|last| last != Obstacle::Unverified);
+                let outcome = match outcome {
+                    Err(Obstacle::Outage) if !is_verified => Err(Obstacle::Unverified),
+                    outcome => outcome,
+                };
                 (prefix, crd, last, outcome)
             });
         }
@@ -128,7 +147,7 @@ impl PlacementController {
             }
 
             let is_new = last != Some(reason);
-            if is_new && reason == Obstacle::NoRecord {
+            if is_new && reason.may_hide_objects() {
                 server.storage.cache.place(&prefix, reason.unreachable());
                 log_unreachable(&prefix, reason);
             } else if is_new && !matches!(reason, Obstacle::Changed | Obstacle::Terminating) {
@@ -137,10 +156,10 @@ impl PlacementController {
             self.unmoved.insert(prefix, Unmoved { crd_created: crd.create_revision(), reason });
         }
 
-        // The CRD of a rejected resource is gone, or was created again.
+        // The other cluster has responded, or the CRD of a rejected resource is gone or was created again.
         for (prefix, Unmoved { reason, .. }) in earlier {
-            let is_rejected = self.obstacle(&prefix) == Some(Obstacle::NoRecord);
-            if reason == Obstacle::NoRecord && !is_rejected && !self.recorded.contains_key(&prefix) {
+            let is_rejected = self.obstacle(&prefix).is_some_and(Obstacle::may_hide_objects);
+            if reason.may_hide_objects() && !is_rejected && !self.recorded.contains_key(&prefix) {
                 server.storage.cache.place(&prefix, Placement::Default);
             }
         }
@@ -150,15 +169,14 @@ impl PlacementController {
     /// Whether a new CRD has to wait. Once it is served, its first object would keep it in the main cluster.
     pub(super) fn is_undecided(&self, crd_name: &str) -> bool {
         let obstacle = prefix_of_crd(crd_name).and_then(|prefix| self.obstacle(&prefix));
-        matches!(obstacle, Some(Obstacle::Outage | Obstacle::Changed))
+        obstacle.is_some_and(Obstacle::is_transient)
     }
 
     /// Whether an obstacle may soon be gone without a change of CRDs or records.
     pub(super) fn needs_retry(&self) -> bool {
         let of_unmoved = self.unmoved.values().map(|unmoved| &unmoved.reason);
         let mut obstacles = self.unreachable.values().chain(of_unmoved);
-        obstacles
-            .any(|obstacle| matches!(obstacle, Obstacle::Outage | Obstacle::Changed | Obstacle::OtherServers))
+        obstacles.any(|obstacle| obstacle.is_transient() || *obstacle == Obstacle::OtherServers)
     }
 
     /// Why a resource with an override has no record.
@@ -263,7 +281,8 @@ async fn attempt<T>(
     if cluster == ClusterIndex::MAIN {
         return Err(Obstacle::NoOverride);
     }
-    if last == Some(Obstacle::Outage) && server.storage.health(cluster).readiness.is_err() {
+    let had_outage = matches!(last, Some(Obstacle::Outage | Obstacle::Unverified));
+    if had_outage && server.storage.health(cluster).readiness.is_err() {
         return Err(Obstacle::Outage);
     }
 
@@ -303,9 +322,10 @@ async fn move_resource(
         return Err(Obstacle::Terminating);
     }
 
-    let view = server.storage.cache.resource(prefix);
-    let first = view.snapshot(&ListRequest::new(view.range(None), Freshness::Any).limit(1)).await;
-    if first.map_err(outage)?.iter().next().is_some() {
+    // The view can't list while the resource is unreachable. The cache only saves a request to storage.
+    let has_cached_objects = server.storage.cache.resource(prefix).stats().objects > 0;
+    let main = server.storage.clusters.main();
+    if has_cached_objects || has_keys(&**main, objects(server, prefix)).await.map_err(outage)? {
         return Err(Obstacle::ObjectsInMain);
     }
 
@@ -332,7 +352,7 @@ async fn move_resource(
         .when(Compare::unchanged(crd.key().to_vec(), crd.mod_revision()))
         .when(Compare::absent(record.clone()))
         .then(Op::put(record, fence.clone()));
-    if server.storage.clusters.main().txn(write_record).await.map_err(outage)?.succeeded {
+    if main.txn(write_record).await.map_err(outage)?.succeeded {
         return Ok(());
     }
 

@@ -228,6 +228,29 @@ async fn only_its_own_new_crds_wait_for_a_cluster_that_hangs() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn resource_without_a_record_is_not_served_until_its_other_cluster_has_responded() {
+    let main = Arc::new(Memory::new());
+    let earlier = TestServer::start(Arc::clone(&main).into()).await;
+    earlier.define("tabs", "example.com").await;
+    earlier.create("a").await.unwrap();
+    drop(earlier);
+
+    let second = Arc::new(Down(Hanging { memory: Memory::new(), hangs: AtomicBool::new(true) }));
+    let server = TestServer::start(with_override(&main, second.clone())).await;
+    assert_eq!(server.get("b").await.unwrap_err().code, 503);
+    assert_eq!(server.create("b").await.unwrap_err().code, 503);
+
+    second.0.hangs.store(false, Ordering::SeqCst);
+    sleep(SETTLE).await;
+    assert!(server.get("a").await.unwrap().is_some());
+
+    // A later outage changes nothing.
+    second.0.hangs.store(true, Ordering::SeqCst);
+    sleep(crds::IDLE_TIMEOUT + SETTLE).await;
+    assert!(server.get("a").await.unwrap().is_some());
+}
+
+#[tokio::test(start_paused = true)]
 async fn abandoned_cluster_gets_no_resource_and_its_recorded_ones_do_not_seem_empty() {
     let main = Arc::new(Memory::new());
     let second = Arc::new(Memory::new());
@@ -326,5 +349,22 @@ impl TxnHook for Hanging {
             std::future::pending::<()>().await;
         }
         self.memory.txn(txn).await
+    }
+}
+
+/// Storage that responds neither to transactions nor to reads while it hangs.
+struct Down(Hanging);
+
+impl TxnHook for Down {
+    fn memory(&self) -> &Memory {
+        &self.0.memory
+    }
+
+    async fn on_txn(&self, txn: Txn) -> pintle_storage::Result<TxnResponse> {
+        self.0.on_txn(txn).await
+    }
+
+    fn do_reads_hang(&self) -> bool {
+        self.0.hangs.load(Ordering::SeqCst)
     }
 }
