@@ -2,9 +2,11 @@
 //! without objects to the cluster of its override.
 //!
 //! ```text
-//! move      create a fence in the other cluster > write the record, if the main cluster has no object
+//! move      raise the revision of the other cluster > create a fence there > write the record, if the main cluster has no object
 //! deletion  close the fence > delete the objects > delete the record > delete the fence
 //! ```
+
+mod revision;
 
 use super::wait_for_deletions;
 use bytes::Bytes;
@@ -16,7 +18,10 @@ use pintle_resources::{cache_status, storage_status};
 use pintle_storage::{
     ClusterIndex, Compare, KeyRange, Op, RangeRequest, Relation, Revision, Storage, Target, Txn,
 };
-use pintle_watchcache::{Entry, Fence, Freshness, ListRequest, Placement, ResourceView, Snapshot};
+use pintle_watchcache::{
+    Entry, Fence, Freshness, IndexedField, ListRequest, Placement, ResourceView, Snapshot,
+};
+use revision::RevisionRaiser;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -57,6 +62,10 @@ enum Obstacle {
     LeftBehind,
     #[error("another API server has no override for it, or is of an earlier release")]
     OtherServers,
+    #[error("the revision of the other cluster is too low; raising it")]
+    Behind,
+    #[error("the revision of the other cluster is far too low; move it with `pintle ctl move-resources`")]
+    FarBehind,
     #[error("its CRD or its objects have just changed; retrying")]
     Changed,
 }
@@ -69,7 +78,7 @@ impl Obstacle {
 
     /// Whether it may be gone in a moment.
     fn is_transient(self) -> bool {
-        matches!(self, Obstacle::Outage | Obstacle::Unverified | Obstacle::Changed)
+        matches!(self, Obstacle::Outage | Obstacle::Unverified | Obstacle::Behind | Obstacle::Changed)
     }
 
     /// Placement that rejects all requests with this reason.
@@ -95,13 +104,16 @@ pub(super) struct PlacementController {
     /// Resources without a record. They are served from the main cluster, unless that [may hide
     /// objects](Obstacle::may_hide_objects).
     unmoved: BTreeMap<String, Unmoved>,
+    revisions: RevisionRaiser,
 }
 
 impl PlacementController {
     /// Gives the resources of `crds` their placements. They must not be served before.
     pub(super) async fn sync(&mut self, server: &Server, crds: &Snapshot) -> Result<(), Status> {
         self.apply_records(server, crds.revision()).await?;
+        self.raise_revisions(server).await;
 
+        let revisions = &self.revisions;
         let mut moves = Vec::new();
         for crd in crds.iter() {
             let Some(prefix) = prefix_of_crd(crd.name()) else { continue };
@@ -117,7 +129,10 @@ impl PlacementController {
                 let outcome = match last {
                     // It holds until there is a record, so that a later outage changes nothing.
                     Some(Obstacle::NoRecord) => Err(Obstacle::NoRecord),
-                    _ => attempt(server, cluster, last, move_resource(server, cluster, &prefix, crd)).await,
+                    _ => {
+                        let moving = move_resource(server, cluster, &prefix, crd, revisions);
+                        attempt(server, cluster, last, moving).await
+                    }
                 };
                 // Only a response of the other cluster shows that no restore has removed a record.
                 let is_verified = last.is_some_and(|last| last != Obstacle::Unverified);
@@ -150,7 +165,9 @@ impl PlacementController {
             if is_new && reason.may_hide_objects() {
                 server.storage.cache.place(&prefix, reason.unreachable());
                 log_unreachable(&prefix, reason);
-            } else if is_new && !matches!(reason, Obstacle::Changed | Obstacle::Terminating) {
+            } else if is_new
+                && !matches!(reason, Obstacle::Behind | Obstacle::Changed | Obstacle::Terminating)
+            {
                 tracing::warn!(resource = %prefix, %reason, "storage override has no effect yet");
             }
             self.unmoved.insert(prefix, Unmoved { crd_created: crd.create_revision(), reason });
@@ -182,6 +199,24 @@ impl PlacementController {
     /// Why a resource with an override has no record.
     fn obstacle(&self, prefix: &str) -> Option<Obstacle> {
         self.unmoved.get(prefix).map(|unmoved| unmoved.reason)
+    }
+
+    /// Raises the revisions of the clusters for which the last sync has found that necessary.
+    async fn raise_revisions(&mut self, server: &Server) {
+        let clusters = &server.storage.clusters;
+        for cluster in clusters.indexes() {
+            let is_behind = |(prefix, unmoved): (&String, &Unmoved)| {
+                unmoved.reason == Obstacle::Behind && clusters.index_of(prefix) == cluster
+            };
+            if !self.unmoved.iter().any(is_behind) {
+                continue;
+            }
+
+            // The move that follows finds out whether it was enough.
+            if let Err(reason) = attempt(server, cluster, None, self.revisions.raise(server, cluster)).await {
+                tracing::debug!(%cluster, %reason, "revision of a storage cluster not raised far enough yet");
+            }
+        }
     }
 
     async fn apply_records(&mut self, server: &Server, revision: Revision) -> Result<(), Status> {
@@ -316,6 +351,7 @@ async fn move_resource(
     cluster: ClusterIndex,
     prefix: &str,
     crd: &Entry,
+    revisions: &RevisionRaiser,
 ) -> Result<(), Obstacle> {
     check_no_record_is_lost(server, cluster, prefix).await?;
     if crd.is_terminating() {
@@ -332,6 +368,10 @@ async fn move_resource(
     server.apis.peers.wait_loaded().await;
     if !server.apis.peers.all_override(prefix) {
         return Err(Obstacle::OtherServers);
+    }
+
+    if may_have_been_served(crd) {
+        revisions.check(server, cluster).await?;
     }
 
     // A new key for each attempt, so that no other one can be recorded with it.
@@ -358,6 +398,16 @@ async fn move_resource(
 
     other.txn(Txn::new().then(Op::delete(fence))).await.map_err(outage)?;
     Err(Obstacle::Changed)
+}
+
+/// Whether clients may have resourceVersions of the CRD's resource. It is served once its names are accepted.
+fn may_have_been_served(crd: &Entry) -> bool {
+    let accepted_plural = IndexedField {
+        name: "status.acceptedNames.plural".into(),
+        json: vec!["status".into(), "acceptedNames".into(), "plural".into()],
+        protobuf: vec![3, 2, 1],
+    };
+    crd.value().is_err() || !accepted_plural.value(crd).is_empty()
 }
 
 /// Fails if a move has brought objects to `cluster`, although the resource has no record. Without a fence they are

@@ -74,6 +74,32 @@ async fn resource_stays_in_the_main_cluster_while_it_has_objects() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn served_resource_only_moves_to_revisions_that_no_client_has_seen() {
+    for (main_writes, moves) in [(100, true), (20_000, false)] {
+        let main = Arc::new(Memory::new());
+        let earlier = TestServer::start(Arc::clone(&main).into()).await;
+        earlier.define("tabs", "example.com").await;
+        drop(earlier);
+        for _ in 0..main_writes {
+            main.txn(Txn::new().then(Op::put("/other", ""))).await.unwrap();
+        }
+        let seen = main.revision().await.unwrap();
+
+        let second = Arc::new(Memory::new());
+        let server = TestServer::start(with_override(&main, second.clone())).await;
+        match server.server.storage.cache.placement("example.com/tabs") {
+            Placement::Override(fence) => assert!(moves && fence.created > seen, "{fence:?} after {seen}"),
+            placement => assert!(!moves && placement == Placement::Default, "{placement:?}"),
+        }
+
+        // No client knows a new CRD, so it needs no higher revision.
+        server.define("pages", "example.com").await;
+        server.server.storage.cache.resource("example.com/pages").check_reachable().unwrap();
+        assert_ne!(server.server.storage.cache.placement("example.com/pages"), Placement::Default);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn objects_do_not_seem_deleted_after_the_main_cluster_has_lost_their_record() {
     let second = Arc::new(Memory::new());
     let server = TestServer::start(with_override(&Arc::new(Memory::new()), second.clone())).await;
