@@ -104,6 +104,11 @@ impl Args {
         if self.embedded { 0 } else { self.apiservers.into() }
     }
 
+    /// Whether the API servers get `--balance-connections`. An older program may lack that flag.
+    pub(super) fn balances_connections(&self) -> bool {
+        self.upgrade_from.is_none()
+    }
+
     /// Whether the fault with this name is selected.
     pub(super) fn wants(&self, fault: &str) -> bool {
         if !self.only.is_empty() {

@@ -19,6 +19,8 @@ pub(super) enum ApiFault {
     Cut,
     /// Storage applies the requests of an API server, and its responses are lost.
     LoseResponses,
+    /// An API server has too many connections, and hands over those of the workload.
+    Crowd,
     /// The wall clock of an API server jumps.
     ClockJump,
     /// The API server that runs the controllers is killed or paused until another one has taken over.
@@ -40,13 +42,14 @@ pub(super) enum ApiFault {
 }
 
 /// All kinds of faults, with their names and frequencies relative to the faults of storage.
-pub(super) const API_FAULTS: [(ApiFault, &str, u32); 15] = [
+pub(super) const API_FAULTS: [(ApiFault, &str, u32); 16] = [
     (ApiFault::Kill, "kill-apiserver", 44),
     (ApiFault::KillAll, "kill-apiservers", 8),
     (ApiFault::KillEverything, "kill-everything", 4),
     (ApiFault::Hold, "hold-apiserver", 10),
     (ApiFault::Cut, "cut-apiserver", 10),
     (ApiFault::LoseResponses, "lose-responses", 24),
+    (ApiFault::Crowd, "crowd-apiserver", 6),
     (ApiFault::ClockJump, "clock-jump-apiserver", 3),
     (ApiFault::DeadControllers, "dead-controllers", 4),
     (ApiFault::HangingWebhook, "hanging-webhook", 4),
@@ -77,6 +80,7 @@ impl ApiFault {
             // The faults of storage hit this server.
             _ if cluster.is_embedded() => false,
             ApiFault::Cut => cluster.environment.network.supports_faults(),
+            ApiFault::Crowd => plane.balances_connections,
             ApiFault::ClockJump => cluster.environment.faketime.is_some(),
             ApiFault::KillSecond | ApiFault::KillSecondAll | ApiFault::HoldSecondAll => {
                 !plane.second.is_empty()
@@ -97,6 +101,7 @@ impl ControlPlane {
             ApiFault::Hold => self.hold().await,
             ApiFault::Cut => self.cut_off().await,
             ApiFault::LoseResponses => self.lose_responses().await,
+            ApiFault::Crowd => self.crowd().await,
             ApiFault::ClockJump => self.jump_clock().await,
             ApiFault::DeadControllers => self.stop_controllers().await,
             ApiFault::HangingWebhook => self.hang_webhook().await,
@@ -180,7 +185,7 @@ impl ControlPlane {
         self.nemesis.jump(&clock).await
     }
 
-    fn any_server(&mut self) -> usize {
+    pub(super) fn any_server(&mut self) -> usize {
         self.nemesis.random.random_range(0..self.servers.len())
     }
 }

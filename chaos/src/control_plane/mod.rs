@@ -16,6 +16,7 @@ mod controllers;
 mod encryption;
 mod faults;
 mod full_disks;
+mod handover;
 mod markers;
 mod plane;
 mod probes;

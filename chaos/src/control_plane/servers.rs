@@ -39,6 +39,9 @@ impl ApiServer {
 
         let certificates = &cluster.environment.certificates;
         arguments.extend(certificates.flags("client-ca-file", "tls-cert-file", "tls-private-key-file"));
+        if args.balances_connections() {
+            arguments.push("--balance-connections".to_owned());
+        }
         if args.encryption {
             arguments.extend(encryption::flags(self));
         }
