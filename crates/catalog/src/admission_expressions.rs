@@ -52,9 +52,10 @@ impl Fields for VariableTypes {
 }
 
 impl Compiler {
-    /// Compiler for objects of any type, with the variable `params` if `has_params`.
+    /// Compiler of stored expressions for objects of any type, with the variable `params` if `has_params`.
     pub fn new(has_params: bool) -> Compiler {
         Compiler::typed(Type::Dyn, has_params.then_some(Type::Dyn))
+            .with_compatibility(&Compatibility::stored())
     }
 
     /// Compiler that knows the types of objects and parameters.
@@ -82,7 +83,7 @@ impl Compiler {
         Compiler { basic, authorizing, patching: OnceLock::new(), variables: Arc::default() }
     }
 
-    /// Limits what new expressions can use. Without it, all are taken to be stored.
+    /// Sets which expressions are new, and what those can use.
     #[must_use]
     pub fn with_compatibility(self, compatibility: &Compatibility) -> Compiler {
         Compiler {

@@ -24,7 +24,7 @@ pub struct Environment {
     pub(crate) options: Options,
     /// Whether `Object` and `JSONPatch` are types.
     has_patch_types: bool,
-    compatibility: Compatibility,
+    pub(crate) compatibility: Compatibility,
 }
 
 /// Language features.
@@ -40,7 +40,7 @@ pub(crate) struct Options {
 }
 
 impl Environment {
-    /// Environment of Kubernetes for stored expressions, without variables.
+    /// Environment of Kubernetes with all libraries and checks, without variables.
     ///
     /// Upstream: environment.MustBaseEnvSet
     pub fn kubernetes() -> Environment {
@@ -197,15 +197,16 @@ pub(crate) fn is_mixed_comparison(function: &str, overload: &Overload) -> bool {
 const CEL_GO_0_29: KubernetesVersion = KubernetesVersion::new(37);
 
 /// Which libraries and syntax an expression can use. A stored one can use all. A new one can use only the libraries of
-/// the oldest Kubernetes version that must be able to run it.
+/// the oldest Kubernetes version that must be able to run it, and has to pass the checks that earlier releases lacked.
 ///
 /// Upstream: environment.EnvSet
 ///
-/// Limit for new expressions. The default value has none. Cheap to clone.
+/// The default value is for configuration files: it has all libraries and all checks. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct Compatibility {
     version: EffectiveVersion,
     limit: Option<Arc<Limit>>,
+    are_all_stored: bool,
 }
 
 #[derive(Debug)]
@@ -245,7 +246,17 @@ impl Compatibility {
             limit.marks.insert("`".into());
         }
 
-        Compatibility { version, limit: Some(Arc::new(limit)) }
+        Compatibility { version, limit: Some(Arc::new(limit)), are_all_stored: false }
+    }
+
+    /// For the expressions of an object that is read from storage.
+    pub fn stored() -> Compatibility {
+        Compatibility { are_all_stored: true, ..Compatibility::default() }
+    }
+
+    /// Whether a stored object has this expression already.
+    pub(crate) fn is_stored(&self, text: &str) -> bool {
+        self.are_all_stored || self.limit.as_ref().is_some_and(|limit| limit.stored.contains(text.trim()))
     }
 
     /// Kubernetes version of the server. Estimates of costs depend on it.
@@ -257,7 +268,7 @@ impl Compatibility {
     pub(crate) fn restrict(&self, environment: &Environment, text: &str) -> Option<Environment> {
         let limit = self.limit.as_ref()?;
         let is_affected = limit.marks.iter().any(|mark| text.contains(mark.as_str()));
-        if !is_affected || limit.stored.contains(text.trim()) {
+        if !is_affected || self.is_stored(text) {
             return None;
         }
 

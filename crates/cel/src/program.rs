@@ -78,7 +78,8 @@ impl Program {
     }
 
     /// Error of a conversion of a constant, such as `int('x')`, or of a constant index or regular expression.
-    /// Kubernetes computes these when it compiles an expression, and so rejects it.
+    /// Kubernetes computes these when it compiles an expression, and so rejects it. A stored expression has no such
+    /// error, because an earlier release may have accepted it. It fails only if its evaluation reaches that part.
     ///
     /// Upstream: interpreter.maybeOptimizeConstUnary, interpreter.CompileRegexConstants
     pub fn constant_error(&self) -> Option<String> {
@@ -87,6 +88,9 @@ impl Program {
 
     /// [`Program::constant_error`] without the words before the cause.
     pub fn instantiation_error(&self) -> Option<String> {
+        if self.checked.is_stored {
+            return None;
+        }
         if let Some(error) = &self.checked.constants.error {
             return Some(error.to_string());
         }

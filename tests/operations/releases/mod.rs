@@ -1,8 +1,9 @@
-//! What earlier releases promised: their commands, flags and data directories still work. `data/README.md` describes
-//! the files.
+//! What earlier releases promised: their commands, flags, data directories and expressions still work.
+//! `data/README.md` describes the files.
 
 mod commands;
 mod data_directories;
+mod expressions;
 pub(crate) mod formats;
 
 use flate2::read::GzDecoder;

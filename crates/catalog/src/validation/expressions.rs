@@ -12,11 +12,16 @@ const FIELDS: [&str; 4] = ["expression", "messageExpression", "rule", "valueExpr
 ///
 /// See upstream: admissionregistration.preexistingExpressions, apiextensions.findPreexistingExpressions
 pub(super) fn compatibility(gates: FeatureGates, old: Option<&Value>) -> Compatibility {
+    Compatibility::new(gates.effective_version(), stored_expressions(old))
+}
+
+/// The expressions of the object that an update replaces.
+pub(super) fn stored_expressions(old: Option<&Value>) -> Vec<&str> {
     let mut stored = Vec::new();
     if let Some(old) = old {
         collect(old, &mut stored);
     }
-    Compatibility::new(gates.effective_version(), stored)
+    stored
 }
 
 fn collect<'a>(value: &'a Value, found: &mut Vec<&'a str>) {

@@ -1,6 +1,8 @@
 //! Compiles regular expressions that are literals, and finds literals that would fail in each evaluation: durations,
 //! times, regular expressions, texts for `format`, and lists and maps with mixed types.
 //!
+//! A check that is added here, or made stricter, must skip stored expressions: an earlier release has accepted them.
+//!
 //! Upstream: cel.ValidateDurationLiterals, ValidateTimestampLiterals, ValidateRegexLiterals,
 //! ValidateHomogeneousAggregateLiterals
 
@@ -55,12 +57,19 @@ pub(super) fn check(checked: &Checked) -> Vec<Issue> {
         {
             let subject = |index: usize, clause: char| {
                 let value = values[index].value;
-                let part = if clause == 's' { unprintable(checked, value).unwrap_or(value) } else { value };
+                let checks_parts = clause == 's' && !checked.is_stored;
+                let part = if checks_parts { unprintable(checked, value).unwrap_or(value) } else { value };
                 (part, checked.ty(part))
             };
             if let Some((culprit, message)) = crate::library::format::check(text, values.len(), subject) {
                 report(culprit.unwrap_or(id), message);
             }
+        }
+
+        // The checks of types that every release has had apply to stored expressions too, because an update can change
+        // the types of their variables.
+        if checked.is_stored {
+            continue;
         }
 
         let is_valid = match (call.function.as_str(), ast.kind(*argument)) {

@@ -26,6 +26,8 @@ pub(crate) struct Checked {
     references: Vec<Option<Reference>>,
     pub(crate) patterns: Patterns,
     pub(crate) constants: Constants,
+    /// Whether a stored object has the expression already.
+    pub(crate) is_stored: bool,
 }
 
 /// What a name stands for.
@@ -104,7 +106,9 @@ pub(crate) fn check(text: &str, ast: Ast, environment: &Environment) -> Result<C
     }
 
     let patterns = Patterns::new(&ast);
-    let mut checked = Checked { ast, types, references, patterns, constants: Constants::default() };
+    let is_stored = environment.compatibility.is_stored(text);
+    let mut checked =
+        Checked { ast, types, references, patterns, constants: Constants::default(), is_stored };
     checked.constants = Constants::new(&checked);
 
     let checks_literals = options.checks_literals && !options.unchecked;

@@ -4,7 +4,7 @@ use super::compile::{CompiledRule, OLD_SELF, SELF, compile};
 use super::declared_type::declared_type;
 use crate::structural::{Changes, OldItems, PathStack, PathStep, SchemaType, Structural, push_member};
 use crate::validation::{ErrorList, error_size};
-use pintle_cel::{DeclaredKind, DeclaredType, EvalError, Program, Val, Variables, escape};
+use pintle_cel::{Compatibility, DeclaredKind, DeclaredType, EvalError, Program, Val, Variables, escape};
 use pintle_meta::field::{FieldErrorKind, go_quote};
 use pintle_meta::{FieldError, Str, Value};
 use std::sync::Arc;
@@ -161,8 +161,9 @@ fn compile_node(
         return None;
     }
 
-    let rules: Vec<CompiledRule> =
-        ty.map(|ty| compile(schema, &validation.rules, ty, Default::default()).collect()).unwrap_or_default();
+    let rules: Vec<CompiledRule> = ty
+        .map(|ty| compile(schema, &validation.rules, ty, Compatibility::stored()).collect())
+        .unwrap_or_default();
     let element = match ty.map(|ty| &ty.kind) {
         Some(DeclaredKind::List(element, _) | DeclaredKind::Map(element)) => Some(&**element),
         _ => None,

@@ -5,7 +5,7 @@ use super::selectors::{gates_of_stored_selectors, validate_selectors};
 use super::validate_slice;
 use crate::feature_gates::FeatureGates;
 use crate::validation::pod::is_extended;
-use pintle_meta::KubernetesVersion;
+use pintle_meta::{KubernetesVersion, Value};
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta_update,
     validate_object_meta_with_generated_name,
@@ -19,7 +19,7 @@ impl Validation for DeviceClass {
     /// Upstream: resource.ValidateDeviceClass, resource.validateDeviceClass
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         validate_object_meta_with_generated_name(object, ctx, errors);
-        validate_device_class_spec(&object.get("spec"), Some(ctx.gates), errors);
+        validate_device_class_spec(&object.get("spec"), None, Some(ctx.gates), errors);
     }
 
     /// Upstream: resource.ValidateDeviceClassUpdate
@@ -41,16 +41,21 @@ impl Validation for DeviceClass {
         } else {
             Some(gates_of_stored_selectors())
         };
-        validate_device_class_spec(&object.get("spec"), gates, errors);
+        validate_device_class_spec(&object.get("spec"), Some(old.value()), gates, errors);
     }
 }
 
 /// Selectors are compiled with `gates`, and not at all without them.
 ///
 /// Upstream: resource.validateDeviceClassSpec, resource.validateDeviceClassConfiguration
-fn validate_device_class_spec(spec: &FieldValue<'_>, gates: Option<FeatureGates>, errors: &mut ErrorList) {
+fn validate_device_class_spec(
+    spec: &FieldValue<'_>,
+    old: Option<&Value>,
+    gates: Option<FeatureGates>,
+    errors: &mut ErrorList,
+) {
     if let Some(gates) = gates {
-        validate_selectors(&spec.get("selectors"), gates, errors);
+        validate_selectors(&spec.get("selectors"), old, gates, errors);
     }
     validate_slice(&spec.get("config"), ITEMS_MAX, errors, validate_device_configuration);
 

@@ -58,7 +58,7 @@ fn validate_device_request(request: &FieldValue<'_>, gates: FeatureGates, errors
 /// Upstream: resource.validateExactDeviceRequest, resource.validateDeviceAllocationMode
 fn validate_exact_device_request(request: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
     validate_subdomain(&request.get("deviceClassName"), errors);
-    validate_selectors(&request.get("selectors"), gates, errors);
+    validate_selectors(&request.get("selectors"), None, gates, errors);
 
     let mode = request.get("allocationMode");
     let count = request.get("count");

@@ -64,7 +64,12 @@ impl Validation for ResourceClaimTemplate {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        self.validate(object, ctx, errors);
+        // An earlier release may have accepted selectors that a new template can't have.
+        if object.get("spec").is_equal(&old.get("spec")) {
+            validate_object_meta(object, ctx, errors);
+        } else {
+            self.validate(object, ctx, errors);
+        }
         validate_object_meta_update(object, old, errors);
         validate_immutable_field(&object.get("spec"), &old.get("spec"), errors);
     }

@@ -3,9 +3,9 @@
 use super::requests::{ITEMS_MAX, TEXT_MAX};
 use super::validate_slice;
 use crate::feature_gates::{FeatureGates, Gate, default_gates};
-use crate::validation::expressions::compatibility;
+use crate::validation::expressions::{compatibility, stored_expressions};
 use pintle_cel::{Environment, Fields, ObjectType, SizeEstimate, SizeOf, Type};
-use pintle_meta::{EffectiveVersion, KubernetesVersion, Str};
+use pintle_meta::{EffectiveVersion, KubernetesVersion, Str, Value};
 use pintle_schema::validation::{ErrorList, FieldValue};
 use std::sync::Arc;
 
@@ -22,8 +22,15 @@ pub fn gates_of_stored_selectors() -> FeatureGates {
     gates.with(Gate::DRAConsumableCapacity, true).with(Gate::DRAListTypeAttributes, true)
 }
 
+/// `old` is the object that an update replaces. Its expressions are not new.
+///
 /// Upstream: resource.validateSelectorSlice, resource.validateSelector, resource.validateCELSelector
-pub(super) fn validate_selectors(selectors: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
+pub(super) fn validate_selectors(
+    selectors: &FieldValue<'_>,
+    old: Option<&Value>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
     validate_slice(selectors, ITEMS_MAX, errors, |selector, errors| {
         let cel = selector.get("cel");
         let expression = cel.get("expression");
@@ -32,14 +39,19 @@ pub(super) fn validate_selectors(selectors: &FieldValue<'_>, gates: FeatureGates
         } else if expression.byte_len() > TEXT_MAX {
             errors.push(expression.too_long(TEXT_MAX));
         } else {
-            validate_cel_selector(&expression, Device { gates }, errors);
+            validate_cel_selector(&expression, Device { gates }, old, errors);
         }
     });
 }
 
 /// See upstream: dynamic-resource-allocation/cel.compiler.CompileCELExpression
-fn validate_cel_selector(expression: &FieldValue<'_>, device: Device, errors: &mut ErrorList) {
-    let program = match device.environment().compile(expression.text()) {
+fn validate_cel_selector(
+    expression: &FieldValue<'_>,
+    device: Device,
+    old: Option<&Value>,
+    errors: &mut ErrorList,
+) {
+    let program = match device.environment(old).compile(expression.text()) {
         Ok(program) => program,
         Err(error) => {
             errors.push(expression.invalid(format!("compilation failed: {error}")));
@@ -56,7 +68,12 @@ fn validate_cel_selector(expression: &FieldValue<'_>, device: Device, errors: &m
     if !may_be_bool {
         let detail = format!("must evaluate to bool or the unknown type, not {}", program.ty());
         errors.push(expression.invalid(detail));
-    } else if program.estimate_cost(&device).max > COST_MAX {
+        return;
+    }
+
+    // An earlier release may have estimated the cost of a stored expression differently.
+    if program.estimate_cost(&device).max > COST_MAX && !stored_expressions(old).contains(&expression.text())
+    {
         errors.push(expression.forbidden("too complex, exceeds cost limit"));
     }
 }
@@ -69,10 +86,10 @@ struct Device {
 
 impl Device {
     /// See upstream: dynamic-resource-allocation/cel.newCompiler
-    fn environment(self) -> Environment {
+    fn environment(self, old: Option<&Value>) -> Environment {
         let device = ObjectType { name: "kubernetes.DRADevice".into(), fields: Arc::new(self) };
         let environment = Environment::kubernetes()
-            .with_compatibility(compatibility(self.gates, None))
+            .with_compatibility(compatibility(self.gates, old))
             .with_bindings()
             .with_variable("device", Type::Object(device));
         if self.has_lists() { environment.with_includes() } else { environment }

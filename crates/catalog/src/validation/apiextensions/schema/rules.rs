@@ -274,7 +274,8 @@ impl Expressions {
     /// Adds all errors, and those about the cost of the whole schema.
     pub(super) fn finish(self, schema: &FieldValue<'_>, errors: &mut ErrorList) {
         errors.extend(self.errors);
-        if self.cost <= SCHEMA_COST_MAX {
+        // An earlier release may have estimated less for the same schema.
+        if self.cost <= SCHEMA_COST_MAX || self.is_unchanged {
             return;
         }
 
