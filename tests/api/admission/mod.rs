@@ -3,6 +3,7 @@
 
 mod breaker;
 mod configuration_files;
+mod damaged;
 mod excluded_resources;
 mod load_balancing;
 mod manifests;

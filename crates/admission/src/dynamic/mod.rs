@@ -17,6 +17,7 @@
 //! custom object stay through both phases, and are not stored.
 
 mod authorizer;
+mod compiled_objects;
 mod configurations;
 mod context;
 mod expression;

@@ -1,6 +1,7 @@
 //! Keeps the compiled configurations of one phase as current as the watch cache. The first request after a
 //! change compiles what has changed. Those of manifests are compiled when they are loaded, and come first.
 
+use super::compiled_objects::{CompiledObject, CompiledObjects};
 use super::configurations::{BoundPolicy, Configurations};
 use super::expression::{CompileError, Expression};
 use super::manifests::{ManifestDirectory, ManifestLoad};
@@ -17,10 +18,15 @@ use pintle_meta::{Object, Status, Str, Value};
 use pintle_resources::CachedResource;
 use pintle_schema::Resource;
 use pintle_storage::Revision;
-use pintle_watchcache::{Freshness, WatchCache};
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use pintle_watchcache::WatchCache;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Interval at which unreadable objects are read again. The return of an encryption key changes no revision.
+const UNREADABLE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Source of the configurations of one phase.
 #[derive(Debug)]
@@ -50,6 +56,8 @@ pub(super) struct Source {
 struct Current {
     /// What they were made of; `None` before the first request.
     inputs: Option<Inputs>,
+    /// When they are made again from the same inputs; `None` if all objects could be read.
+    expiry: Option<Instant>,
     configurations: Arc<Configurations>,
 }
 
@@ -63,19 +71,9 @@ struct Inputs {
 
 #[derive(Debug, Default)]
 struct Compiled {
-    policies: ByName<Policy>,
-    bindings: ByName<Binding>,
-    webhooks: ByName<Vec<Arc<Webhook>>>,
-}
-
-/// What was made of each object of a resource.
-type ByName<T> = BTreeMap<Str, CompiledObject<T>>;
-
-#[derive(Debug)]
-struct CompiledObject<T> {
-    /// Revision of the object; zero for one in a manifest.
-    revision: Revision,
-    value: Arc<T>,
+    policies: CompiledObjects<Policy>,
+    bindings: CompiledObjects<Binding>,
+    webhooks: CompiledObjects<Vec<Arc<Webhook>>>,
 }
 
 impl Source {
@@ -150,7 +148,7 @@ impl Source {
         let mut compiled = Compiled {
             policies: compile_static(policies, directories, Policy::new),
             bindings: compile_static(bindings, directories, Binding::new),
-            webhooks: ByName::new(),
+            webhooks: CompiledObjects::default(),
         };
         if let Some(clients) = &self.clients {
             let read = |configuration: &Value| self.compile_webhooks(configuration, clients);
@@ -181,7 +179,7 @@ impl Source {
 
     fn made_of(&self, inputs: Inputs) -> Option<Arc<Configurations>> {
         let current = self.current.read();
-        if current.inputs != Some(inputs) {
+        if current.inputs != Some(inputs) || current.expiry.is_some_and(|expiry| expiry <= Instant::now()) {
             return None;
         }
         Some(Arc::clone(&current.configurations))
@@ -198,14 +196,14 @@ impl Source {
         let [policies, bindings, webhooks] = &self.resources;
         let [policy_written, binding_written, webhook_written] = inputs.written;
         if self.has_policies {
-            let current = compile(policies, policy_written, &compiled.policies, Policy::new).await?;
+            let current = compiled.policies.updated(policies, policy_written, Policy::new).await?;
             report_errors(policies, &compiled.policies, &current, Policy::compile_errors);
             compiled.policies = current;
-            compiled.bindings = compile(bindings, binding_written, &compiled.bindings, Binding::new).await?;
+            compiled.bindings = compiled.bindings.updated(bindings, binding_written, Binding::new).await?;
         }
         if let Some(clients) = &self.clients {
             let read = |configuration: &Value| self.compile_webhooks(configuration, clients);
-            let current = compile(webhooks, webhook_written, &compiled.webhooks, read).await?;
+            let current = compiled.webhooks.updated(webhooks, webhook_written, read).await?;
             report_errors(webhooks, &compiled.webhooks, &current, |configuration| {
                 webhook_compile_errors(configuration.iter().map(|webhook| &webhook.conditions))
             });
@@ -213,26 +211,34 @@ impl Source {
         }
 
         let configurations = Arc::new(compiled.configurations(self.phase).after(&self.of_manifests()));
-        *self.current.write() = Current { inputs: Some(inputs), configurations: Arc::clone(&configurations) };
+        let expiry =
+            if compiled.has_unreadable() { Some(Instant::now() + UNREADABLE_INTERVAL) } else { None };
+        *self.current.write() =
+            Current { inputs: Some(inputs), expiry, configurations: Arc::clone(&configurations) };
         Ok(configurations)
     }
 }
 
 impl Compiled {
+    fn has_unreadable(&self) -> bool {
+        self.policies.has_unreadable || self.bindings.has_unreadable || self.webhooks.has_unreadable
+    }
+
     fn configurations(&self, phase: AdmissionPhase) -> Configurations {
         let mut bindings: HashMap<&Str, Vec<Arc<Binding>>> = HashMap::new();
-        for CompiledObject { value: binding, .. } in self.bindings.values() {
+        for CompiledObject { value: binding, .. } in self.bindings.by_name.values() {
             bindings.entry(&binding.policy).or_default().push(Arc::clone(binding));
         }
 
         let mut bound = Vec::new();
-        for (name, policy) in &self.policies {
+        for (name, policy) in &self.policies.by_name {
             if let Some(bindings) = bindings.remove(name) {
                 bound.push(BoundPolicy { policy: Arc::clone(&policy.value), bindings });
             }
         }
 
-        let webhooks = self.webhooks.values().flat_map(|configuration| configuration.value.iter().cloned());
+        let webhooks =
+            self.webhooks.by_name.values().flat_map(|configuration| configuration.value.iter().cloned());
         Configurations::new(phase, bound, webhooks.collect())
     }
 }
@@ -242,55 +248,30 @@ fn compile_static<T>(
     resource: &CachedResource,
     directories: &[ManifestDirectory],
     make: impl Fn(&Value) -> T,
-) -> ByName<T> {
+) -> CompiledObjects<T> {
     let plural = &resource.resource().names.plural;
     let objects = directories.iter().flat_map(|directory| directory.objects(plural));
 
-    let mut compiled = ByName::new();
+    let mut compiled = CompiledObjects::default();
     for object in objects {
         let value = Arc::new(make(object));
-        compiled.insert(object.name().into(), CompiledObject { revision: Revision::ZERO, value });
+        compiled.by_name.insert(object.name().into(), CompiledObject { revision: Revision::ZERO, value });
     }
     compiled
-}
-
-/// Compiles the objects of a resource that are new or have changed since `known`.
-async fn compile<T>(
-    resource: &CachedResource,
-    written: Revision,
-    known: &ByName<T>,
-    make: impl Fn(&Value) -> T,
-) -> Result<ByName<T>, Status> {
-    let listed = match resource.list("", Freshness::NotOlderThan(written)).await {
-        Ok(listed) => listed,
-        // This read goes to storage if the watch cache is behind.
-        Err(_) => resource.list("", Freshness::Latest).await?,
-    };
-
-    let mut compiled = ByName::new();
-    for entry in listed.iter() {
-        let revision = entry.mod_revision();
-        let value = match known.get(entry.name()) {
-            Some(unchanged) if unchanged.revision == revision => Arc::clone(&unchanged.value),
-            _ => Arc::new(make(&resource.decode(entry)?)),
-        };
-        compiled.insert(entry.name().into(), CompiledObject { revision, value });
-    }
-    Ok(compiled)
 }
 
 /// Counts the expressions that do not compile, and logs those of objects that have changed since `known`.
 fn report_errors<T>(
     resource: &CachedResource,
-    known: &ByName<T>,
-    current: &ByName<T>,
+    known: &CompiledObjects<T>,
+    current: &CompiledObjects<T>,
     errors_of: impl Fn(&T) -> Vec<CompileError>,
 ) {
     let resource = &resource.resource().names.plural;
 
     let mut count = 0_u32;
-    for (name, object) in current {
-        let is_logged = known.get(name).is_some_and(|known| known.revision == object.revision);
+    for (name, object) in &current.by_name {
+        let is_logged = known.by_name.get(name).is_some_and(|known| known.revision == object.revision);
         for CompileError { field, reason } in errors_of(&object.value) {
             count += 1;
             if !is_logged {
