@@ -193,6 +193,13 @@ impl Apiserver {
         self.process.stop().await;
     }
 
+    /// Highest resident memory so far, in KiB; `None` where the system does not report it.
+    pub fn peak_resident(&self) -> Option<u64> {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.process.id())).ok()?;
+        let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
+        line.split_whitespace().next()?.parse().ok()
+    }
+
     /// Log written so far.
     pub fn log(&self) -> String {
         self.process.log()

@@ -11,7 +11,7 @@ use pintle_meta::{GroupVersionKind, Status, Value};
 use pintle_resources::{CachedResource, ResourceEndpoint, cache_status};
 use pintle_schema::Resource;
 use pintle_storage::Revision;
-use pintle_watchcache::{Error as CacheError, Freshness, ResourceView, Snapshot, WatchCache};
+use pintle_watchcache::{CachedView, Error as CacheError, Freshness, Snapshot, WatchCache};
 use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -287,7 +287,7 @@ pub(super) struct WatchedResources {
 #[derive(Debug)]
 struct ClusterWrites {
     /// The first watched resource of the cluster.
-    view: ResourceView,
+    view: CachedView,
     /// Revision of the newest write.
     newest: AtomicU64,
 }

@@ -199,6 +199,7 @@ impl Encryption {
         if let Some(token) = token {
             scan = scan.resume(token).ok_or(InventoryError::InvalidToken)?;
         }
+        scan = scan.with_full_page();
         let Some(page) = scan.next_page().await? else { return Ok(InventoryPage::default()) };
 
         // The key may have been rotated just before the command, and the last probe can be a minute old.

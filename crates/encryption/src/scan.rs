@@ -5,7 +5,7 @@ use crate::encryption::Encryption;
 use bytes::Bytes;
 use data_encoding::BASE64URL_NOPAD;
 use pintle_storage::key::prefix_end;
-use pintle_storage::{ClusterIndex, KeyRange, KeyValue, RangeRequest, Result, Storage};
+use pintle_storage::{ClusterIndex, FIRST_PAGE_KEYS, KeyRange, KeyValue, RangeRequest, Result, Storage};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -22,6 +22,8 @@ struct Part {
     storage: Arc<dyn Storage>,
     start: Bytes,
     end: Bytes,
+    /// Most keys in the next page. It follows the size of the values, which may not fit into memory together.
+    limit: u64,
 }
 
 pub(crate) struct Page {
@@ -43,7 +45,13 @@ impl Scan {
             for prefix in &prefixes {
                 let start = Bytes::copy_from_slice(prefix.as_bytes());
                 let end = prefix_end(&start).expect("the prefix ends with a slash");
-                parts.push_back(Part { cluster, storage: Arc::clone(storage), start, end });
+                parts.push_back(Part {
+                    cluster,
+                    storage: Arc::clone(storage),
+                    start,
+                    end,
+                    limit: FIRST_PAGE_KEYS,
+                });
             }
         }
         Scan { parts }
@@ -52,6 +60,14 @@ impl Scan {
     /// Skips all other clusters.
     pub(crate) fn in_cluster(mut self, cluster: ClusterIndex) -> Scan {
         self.parts.retain(|part| part.cluster == cluster.get());
+        self
+    }
+
+    /// Begins with the most keys that a page can have, for a caller that reads only one.
+    pub(crate) fn with_full_page(mut self) -> Scan {
+        if let Some(part) = self.parts.front_mut() {
+            part.limit = PAGE_SIZE;
+        }
         self
     }
 
@@ -79,10 +95,11 @@ impl Scan {
         let Some(part) = self.parts.front_mut() else { return Ok(None) };
         let storage = Arc::clone(&part.storage);
         let range = KeyRange::between(part.start.clone(), part.end.clone());
-        let response = storage.range(RangeRequest::new(range.clone()).limit(PAGE_SIZE)).await?;
+        let response = storage.range(RangeRequest::new(range.clone()).limit(part.limit)).await?;
 
         if let Some(rest) = response.rest_of(&range) {
             part.start = rest.start().clone();
+            part.limit = response.next_page_keys().min(PAGE_SIZE);
         } else {
             self.parts.pop_front();
         }

@@ -11,7 +11,8 @@ use pintle_schema::resource::{Scope, Storage, Version};
 use pintle_schema::{Resource, form};
 use pintle_storage::Revision;
 use pintle_watchcache::{
-    Caches, ClockMap, Entry, Freshness, IndexedField, ListRequest, ResourceView, Snapshot, WatchCache,
+    CachedView, Caches, ClockMap, Entry, Freshness, IndexedField, ListRequest, ResourceView, Snapshot,
+    WatchCache,
 };
 use std::hash::Hash;
 use std::sync::Arc;
@@ -59,19 +60,19 @@ pub fn indexed_field(storage: &Storage, name: &str) -> IndexedField {
 #[derive(Debug)]
 pub struct CachedResource {
     resource: Arc<Resource>,
-    view: ResourceView,
+    view: CachedView,
     /// The entry is the only input, because built-in types never change.
     decoded: EntryMemo<Value>,
 }
 
 impl CachedResource {
-    /// The resource with this group and plural, which must be built in and stored.
+    /// The resource with this group and plural, which must be built in and stored, and not be Events.
     pub fn new(cache: &WatchCache, group: &str, plural: &str) -> CachedResource {
         let resource = catalog().resource(group, plural).expect("the resource is built in");
         let storage = resource.storage.as_ref().expect("the resource is stored");
 
         CachedResource {
-            view: cache.resource(&storage.prefix),
+            view: cache.resource(&storage.prefix).cached().expect("the resource is cached"),
             resource: Arc::clone(resource),
             decoded: EntryMemo::new(cache.caches(), "decoded_objects", DECODED_MAX),
         }
@@ -88,7 +89,7 @@ impl CachedResource {
     }
 
     /// Its entries in the watch cache.
-    pub fn view(&self) -> &ResourceView {
+    pub fn view(&self) -> &CachedView {
         &self.view
     }
 
@@ -198,7 +199,7 @@ impl<T: Send + Sync + 'static, K: Clone + Eq + Hash + Send + Sync + 'static> Ent
 /// Object that existed at some time. One that was created later with the same name is another.
 #[derive(Clone, Debug)]
 pub struct ObjectInUse {
-    view: ResourceView,
+    view: CachedView,
     key: Vec<u8>,
     created: Revision,
 }

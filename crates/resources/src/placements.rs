@@ -4,24 +4,26 @@ use crate::storage_errors::cache_status;
 use crate::synced_revision::SyncedRevision;
 use pintle_catalog::storage_keys::placement_keys::RECORDS;
 use pintle_meta::Status;
-use pintle_watchcache::{Error as CacheError, Freshness, Placement, ResourceView, WatchCache};
+use pintle_watchcache::{CachedView, Error as CacheError, Freshness, Placement, WatchCache};
 use std::sync::Arc;
 
 /// The records in the watch cache, and how far the placements of this server are synced with them.
 #[derive(Debug)]
 pub struct Placements {
-    records: ResourceView,
+    records: CachedView,
     synced_revision: SyncedRevision,
 }
 
 impl Placements {
     /// The records of `cache`.
     pub fn new(cache: &WatchCache) -> Placements {
-        Placements { records: cache.resource(RECORDS), synced_revision: SyncedRevision::default() }
+        let records =
+            cache.resource(RECORDS).cached().expect("the records are no custom resource, so they are cached");
+        Placements { records, synced_revision: SyncedRevision::default() }
     }
 
     /// The stored records. The name of each is the prefix of its resource.
-    pub fn records(&self) -> &ResourceView {
+    pub fn records(&self) -> &CachedView {
         &self.records
     }
 

@@ -33,7 +33,7 @@ pub use error::{Error, Reason, Result};
 pub use key::KeyRange;
 pub use lease::{Lease, LeaseId, LeaseTimeToLive};
 pub use limits::Limits;
-pub use range::{Consistency, RangeRequest, RangeResponse, Select, read_pages};
+pub use range::{Consistency, FIRST_PAGE_KEYS, RangeRequest, RangeResponse, Select, read_pages};
 pub use revision::Revision;
 pub use status::{MemberStatus, Status};
 pub use storage::{ScanStream, Storage, StorageFuture, WatchStream};

@@ -104,7 +104,24 @@ pub struct RangeResponse {
     pub count: u64,
 }
 
+/// Limit for the first page of a range whose values may be as large as storage allows.
+pub const FIRST_PAGE_KEYS: u64 = 8;
+
+/// Target size of the values of a page, in bytes.
+const PAGE_BYTES: u64 = 2 << 20;
+
 impl RangeResponse {
+    /// Limit for the page after this one, so that it has about 2 MiB. etcd limits only the number of keys.
+    pub fn next_page_keys(&self) -> u64 {
+        let keys = self.kvs.len() as u64;
+        let bytes: usize =
+            self.kvs.iter().map(|kv| kv.key.len() + kv.bytes().map_or(0, |value| value.len())).sum();
+
+        let fitting = keys * PAGE_BYTES / (bytes as u64).max(1);
+        // Growth is limited, because the next values may be larger than these.
+        fitting.min(4 * keys).max(1)
+    }
+
     /// The part of the requested `range` that the limit left out, where the next page is. `None` after the last page.
     pub fn rest_of(&self, range: &KeyRange) -> Option<KeyRange> {
         if !self.more {

@@ -13,7 +13,7 @@ use pintle_storage::Revision;
 use crate::error::Error;
 use crate::event::{Delivery, EndReason, EventKind, WatchEvent};
 use crate::freshness::Freshness;
-use crate::read::ResourceView;
+use crate::read::{CachedView, ResourceView};
 use crate::watch::{Start, WatchRequest, Watcher};
 
 /// Delay between the end of a watch and the next list.
@@ -42,8 +42,8 @@ impl Informer {
     /// Passes all objects to `handler`, then [`Delivery::InitialEventsEnd`], then their changes. Never returns.
     ///
     /// If changes were lost, it begins again, and passes the deletions of the objects that are gone before the end of
-    /// that list. So `handler` never gets [`Delivery::Ended`].
-    pub async fn run(view: &ResourceView, mut handler: impl FnMut(&Delivery)) {
+    /// that list. So `handler` never gets [`Delivery::Ended`]. For that it keeps all objects, so they must be cached.
+    pub async fn run(view: &CachedView, mut handler: impl FnMut(&Delivery)) {
         let mut known = BTreeMap::new();
         // Objects that `handler` knows from before the current list, and that the list has not contained so far.
         let mut missing = BTreeMap::new();

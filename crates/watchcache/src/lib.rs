@@ -68,7 +68,9 @@ pub use event::{Delivery, EndReason, EventFormat, EventKind, WatchEvent};
 pub use filter::{Filter, LabelHint};
 pub use freshness::Freshness;
 pub use informer::{Informer, InformerError};
-pub use read::{Converter, GetResponse, ListReader, ListRequest, NextPage, Page, ResourceView};
+pub use read::{
+    CachedView, Converter, Count, GetResponse, ListReader, ListRequest, NextPage, Page, ResourceView,
+};
 pub use resource::Snapshot;
 pub use ttl_cache::TtlCache;
 pub use watch::{EncodedEvent, Start, WatchRequest, WatchScope, Watcher};

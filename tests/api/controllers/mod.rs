@@ -7,6 +7,7 @@ mod identity;
 mod maintenance;
 mod namespaces;
 mod tokens;
+mod uncached;
 
 use crate::fixtures::{ADMISSION, CONFIG_MAPS, CRDS, crd_with_schema};
 use pintle_meta::{Object, Value};

@@ -7,7 +7,7 @@ use futures_util::StreamExt;
 use pintle_storage::{Error as StorageError, KeyRange, KeyValue, RangeRequest, RangeResponse, Revision};
 
 use super::get::GetResponse;
-use super::list::ListRequest;
+use super::list::{CachedView, ListRequest};
 use super::view::ResourceView;
 use crate::entry::Entry;
 use crate::error::{Error, Result};
@@ -22,61 +22,6 @@ impl ResourceView {
         let revision = freshness.revision_of_read(response.revision);
         let entry = response.kvs.into_iter().next().map(|kv| self.transient_entry(kv));
         Ok(GetResponse { revision, entry })
-    }
-
-    /// Lists with one scan where storage offers it, otherwise in pages at the revision of the first one.
-    pub(super) async fn list_from_storage(&self, request: &ListRequest) -> Result<Snapshot> {
-        if let Some(scanned) = self.scan_storage(request).await? {
-            return Ok(scanned);
-        }
-
-        let limit = if request.limit == 0 { u64::MAX } else { request.limit };
-        let mut freshness = request.freshness;
-        let mut range = request.range.clone();
-        let mut entries = Vec::new();
-        loop {
-            let remaining = limit - entries.len() as u64;
-            let page = RangeRequest::new(range.clone()).limit(self.context.page_size.min(remaining));
-            let response = self.read(page, freshness).await?;
-
-            // All further pages are read at the revision of the first, so that the list is one snapshot.
-            let revision = freshness.revision_of_read(response.revision);
-            freshness = Freshness::Exact(revision);
-
-            let beyond = response.count - response.kvs.len() as u64;
-            let rest = response.rest_of(&range);
-            entries.extend(response.kvs.into_iter().map(|kv| self.transient_entry(kv)));
-
-            match rest {
-                Some(rest) if (entries.len() as u64) < limit => range = rest,
-                _ => return Ok(Snapshot::of_read(revision, request.range.clone(), entries, beyond)),
-            }
-        }
-    }
-
-    async fn scan_storage(&self, request: &ListRequest) -> Result<Option<Snapshot>> {
-        if request.limit > 0 {
-            return Ok(None);
-        }
-
-        let revision = match request.freshness {
-            Freshness::Exact(revision) => revision,
-            Freshness::Latest => self.context.current_revision.revision().await?,
-            Freshness::Any | Freshness::NotOlderThan(_) => return Ok(None),
-        };
-
-        let convert_error = |error| self.convert_storage_error(error, revision);
-        let scan = self.context.storage.scan(request.range.clone(), revision).await.map_err(convert_error)?;
-        let Some(mut scan) = scan else { return Ok(None) };
-
-        let mut entries = Vec::new();
-        while let Some(part) = scan.next().await {
-            entries.extend(part.map_err(convert_error)?.into_iter().map(|kv| self.transient_entry(kv)));
-        }
-
-        // A scan returns keys in any order.
-        entries.sort_unstable_by(|left, right| left.key().cmp(right.key()));
-        Ok(Some(Snapshot::of_read(revision, request.range.clone(), entries, 0)))
     }
 
     pub(super) async fn read(&self, request: RangeRequest, freshness: Freshness) -> Result<RangeResponse> {
@@ -106,5 +51,55 @@ impl ResourceView {
 
     pub(super) fn transient_entry(&self, kv: KeyValue) -> Arc<Entry> {
         Entry::transient(kv, self.resource.prefix.len())
+    }
+}
+
+impl CachedView {
+    /// Lists with one scan where storage offers it, otherwise in pages at the revision of the first one.
+    pub(super) async fn list_from_storage(&self, request: &ListRequest) -> Result<Snapshot> {
+        if let Some(scanned) = self.scan_storage(request).await? {
+            return Ok(scanned);
+        }
+
+        let mut freshness = request.freshness;
+        let mut range = request.range.clone();
+        let mut entries = Vec::new();
+        loop {
+            let page = RangeRequest::new(range.clone()).limit(self.context.page_size);
+            let response = self.read(page, freshness).await?;
+
+            // All further pages are read at the revision of the first, so that the list is one snapshot.
+            let revision = freshness.revision_of_read(response.revision);
+            freshness = Freshness::Exact(revision);
+
+            let rest = response.rest_of(&range);
+            entries.extend(response.kvs.into_iter().map(|kv| self.transient_entry(kv)));
+
+            match rest {
+                Some(rest) => range = rest,
+                None => return Ok(Snapshot::of_read(revision, request.range.clone(), entries)),
+            }
+        }
+    }
+
+    async fn scan_storage(&self, request: &ListRequest) -> Result<Option<Snapshot>> {
+        let revision = match request.freshness {
+            Freshness::Exact(revision) => revision,
+            Freshness::Latest => self.context.current_revision.revision().await?,
+            Freshness::Any | Freshness::NotOlderThan(_) => return Ok(None),
+        };
+
+        let convert_error = |error| self.convert_storage_error(error, revision);
+        let scan = self.context.storage.scan(request.range.clone(), revision).await.map_err(convert_error)?;
+        let Some(mut scan) = scan else { return Ok(None) };
+
+        let mut entries = Vec::new();
+        while let Some(part) = scan.next().await {
+            entries.extend(part.map_err(convert_error)?.into_iter().map(|kv| self.transient_entry(kv)));
+        }
+
+        // A scan returns keys in any order.
+        entries.sort_unstable_by(|left, right| left.key().cmp(right.key()));
+        Ok(Some(Snapshot::of_read(revision, request.range.clone(), entries)))
     }
 }

@@ -6,7 +6,8 @@ use crate::filter::{Filter, LabelHint};
 use crate::freshness::Freshness;
 use crate::resource::{EntryMap, IndexLookup, Snapshot, undo};
 use pintle_meta::Str;
-use pintle_storage::{KeyRange, Revision};
+use pintle_storage::{KeyRange, RangeRequest, Revision};
+use std::ops::Deref;
 use std::sync::atomic::Ordering;
 use tokio::sync::SemaphorePermit;
 use tokio::time::timeout_at;
@@ -21,8 +22,8 @@ pub struct ListRequest {
     pub freshness: Freshness,
     /// Only objects with this value in the field of this name. Ignored if the field is not indexed.
     pub field: Option<(Str, Str)>,
-    /// Number of objects that the caller needs, 0 for all. A list from the cache contains all objects regardless; one
-    /// from storage contains about this many.
+    /// Number of objects that the caller needs, 0 for all. It only keeps a [reader](ResourceView::read_list) from
+    /// reading far more from storage.
     pub limit: u64,
 }
 
@@ -55,11 +56,24 @@ impl ListRequest {
     }
 }
 
-impl ResourceView {
-    /// Lists the objects of a range at one revision.
+/// View of a resource whose objects are cached, and so fit into memory. Only this type returns a whole list at once. Any
+/// other resource is read in batches, with [`ResourceView::read_list`]. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct CachedView(ResourceView);
+
+impl Deref for CachedView {
+    type Target = ResourceView;
+
+    fn deref(&self) -> &ResourceView {
+        &self.0
+    }
+}
+
+impl CachedView {
+    /// Lists the objects of a range at one revision. They are read from storage if the cache is not fresh enough.
     ///
     /// # Errors
-    /// Those of [`get`](Self::get). A value that cannot be decrypted fails the list.
+    /// Those of [`ResourceView::get`]. A value that cannot be decrypted fails the list.
     pub async fn list(&self, request: ListRequest) -> Result<Snapshot> {
         self.check_reachable()?;
         if self.is_fresh_enough(request.freshness) {
@@ -74,14 +88,41 @@ impl ResourceView {
     /// # Errors
     /// The others of [`list`](Self::list).
     pub async fn snapshot(&self, request: &ListRequest) -> Result<Snapshot> {
-        match self.read_cache(request).await? {
-            Some(snapshot) => Ok(snapshot),
-            None if self.reflector.cached => {
-                let _permit = self.storage_permit().await?;
-                self.list_from_storage(request).await
-            }
-            None => self.list_from_storage(request).await,
+        if let Some(snapshot) = self.read_cache(request).await? {
+            return Ok(snapshot);
         }
+
+        let _permit = self.storage_permit().await?;
+        self.list_from_storage(request).await
+    }
+}
+
+/// Number of objects in a range.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Count {
+    /// The number, with the objects that cannot be decrypted.
+    pub objects: u64,
+    /// Revision at which they were counted.
+    pub revision: Revision,
+}
+
+impl ResourceView {
+    /// The view that can list all objects at once; `None` if they are not cached.
+    pub fn cached(&self) -> Option<CachedView> {
+        if self.is_cached() { Some(CachedView(self.clone())) } else { None }
+    }
+
+    /// Counts the objects of a range without reading them.
+    ///
+    /// # Errors
+    /// Those of [`CachedView::snapshot`].
+    pub async fn count(&self, range: KeyRange, freshness: Freshness) -> Result<Count> {
+        if let Some(cached) = self.read_cache(&ListRequest::new(range.clone(), freshness)).await? {
+            return Ok(Count { objects: cached.count(), revision: cached.revision() });
+        }
+
+        let response = self.read(RangeRequest::new(range).count_only(), freshness).await?;
+        Ok(Count { objects: response.count, revision: freshness.revision_of_read(response.revision) })
     }
 
     /// Like [`read_cache`](Self::read_cache), for a reader that applies `filter`.

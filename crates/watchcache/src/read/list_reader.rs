@@ -12,7 +12,7 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{self, BoxStream};
-use pintle_storage::{KeyRange, RangeRequest, Revision, key};
+use pintle_storage::{FIRST_PAGE_KEYS, KeyRange, RangeRequest, Revision, key};
 use tokio::task::coop::{consume_budget, has_budget_remaining};
 use tokio::task::yield_now;
 
@@ -30,11 +30,8 @@ const CACHE_BATCH: usize = 64;
 /// Most objects that a filter sees for one batch from the cache.
 const FILTERED_MAX: usize = 128;
 
-/// Most keys in the first batch from storage.
+/// Most keys in the first batch from storage, if the resource is cached.
 const FIRST_BATCH: u64 = 500;
-
-/// Target size of a batch from storage, in bytes. The size of the previous batch decides the number of keys.
-const BATCH_BYTES: u64 = 2 << 20;
 
 /// Bytes of objects that a page keeps while its end is searched. Further objects are read a second time.
 const PAGE_BYTES: usize = 1 << 20;
@@ -155,7 +152,7 @@ impl ResourceView {
             return Ok(reader);
         }
 
-        let batch_max = FIRST_BATCH.min(self.context.page_size);
+        let batch_max = self.first_batch();
         let batch = if request.limit > 0 { request.limit.min(batch_max) } else { batch_max };
         let mut reader = new_reader(Revision::ZERO, Source::Storage { batch, beyond: 0 });
 
@@ -163,6 +160,13 @@ impl ResourceView {
         let _permit = if self.is_cached() { Some(self.storage_permit().await?) } else { None };
         Box::pin(reader.fill_from_storage(batch, request.freshness)).await?;
         Ok(reader)
+    }
+
+    /// Most keys in the first batch from storage. Of a resource that is not cached, a few hundred objects may be more
+    /// than fits into memory.
+    fn first_batch(&self) -> u64 {
+        let keys = if self.is_cached() { FIRST_BATCH } else { FIRST_PAGE_KEYS };
+        keys.min(self.context.page_size)
     }
 }
 
@@ -383,7 +387,7 @@ impl ListReader {
 
     async fn continue_from_storage(&mut self) -> Result<()> {
         let batch = match self.source {
-            Source::Cache(_) => FIRST_BATCH,
+            Source::Cache(_) => self.view.first_batch(),
             Source::Storage { batch, .. } => batch,
         };
 
@@ -401,21 +405,12 @@ impl ListReader {
         self.rest = response.rest_of(rest);
 
         let beyond = response.count.saturating_sub(response.kvs.len() as u64);
-        let entries: VecDeque<_> = response.kvs.into_iter().map(|kv| self.view.transient_entry(kv)).collect();
-        self.source = Source::Storage { batch: self.next_batch_length(&entries, limit), beyond };
+        let batch = response.next_page_keys().min(self.view.context.page_size);
+        self.source = Source::Storage { batch, beyond };
 
-        self.batch = entries;
+        self.batch = response.kvs.into_iter().map(|kv| self.view.transient_entry(kv)).collect();
         self.is_filtered = false;
         Ok(())
-    }
-
-    /// Most keys in the batch from storage after `entries`, which had `limit` keys at most.
-    fn next_batch_length(&self, entries: &VecDeque<Arc<Entry>>, limit: u64) -> u64 {
-        let bytes: u64 = entries.iter().map(|entry| entry.size() as u64).sum();
-        let fitting = entries.len() as u64 * BATCH_BYTES / bytes.max(1);
-        // Growth is limited, because the next objects may be larger than these.
-        let batch_max = self.view.context.page_size.min(limit.saturating_mul(4));
-        fitting.min(batch_max).max(1)
     }
 
     /// Allows the cached list to be dropped when the ring buffer no longer covers its revision.
@@ -427,7 +422,7 @@ impl ListReader {
 
     /// Drops the cached list. No object is read from it any more.
     fn release(&mut self) {
-        self.source = Source::Storage { batch: FIRST_BATCH, beyond: 0 };
+        self.source = Source::Storage { batch: self.view.first_batch(), beyond: 0 };
     }
 }
 

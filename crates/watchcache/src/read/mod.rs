@@ -16,6 +16,6 @@ mod view;
 mod watch;
 
 pub use get::GetResponse;
-pub use list::ListRequest;
+pub use list::{CachedView, Count, ListRequest};
 pub use list_reader::{Converter, ListReader, NextPage, Page};
 pub use view::ResourceView;

@@ -19,7 +19,6 @@ pub struct Snapshot {
     revision: Revision,
     range: KeyRange,
     entries: Entries,
-    remaining_count: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -65,16 +64,11 @@ impl Snapshot {
         lookup: Option<IndexLookup>,
         map: EntryMap,
     ) -> Snapshot {
-        Snapshot { revision, range, entries: Entries::Map(map, lookup), remaining_count: 0 }
+        Snapshot { revision, range, entries: Entries::Map(map, lookup) }
     }
 
-    pub(crate) fn of_read(
-        revision: Revision,
-        range: KeyRange,
-        entries: Vec<Arc<Entry>>,
-        remaining_count: u64,
-    ) -> Snapshot {
-        Snapshot { revision, range, entries: Entries::Read(entries.into()), remaining_count }
+    pub(crate) fn of_read(revision: Revision, range: KeyRange, entries: Vec<Arc<Entry>>) -> Snapshot {
+        Snapshot { revision, range, entries: Entries::Read(entries.into()) }
     }
 
     /// Revision of the objects.
@@ -131,25 +125,13 @@ impl Snapshot {
         }
     }
 
-    /// Number of objects in the range, including those [beyond](Self::remaining_count) the limit. May take time
-    /// proportional to their number.
+    /// Number of objects in the range. May take time proportional to their number.
     pub fn count(&self) -> u64 {
         let count = match &self.entries {
             Entries::Map(map, None) => map.count_in(&self.range),
             _ => self.iter().count(),
         };
-        count as u64 + self.remaining_count
-    }
-
-    /// Number of objects after `key`, including those [beyond](Self::remaining_count) the limit.
-    pub fn count_after(&self, key: &[u8]) -> u64 {
-        self.iter_after(key).count() as u64 + self.remaining_count
-    }
-
-    /// Number of objects that storage left out because of the limit. They come after all others. Another list at this
-    /// revision returns them.
-    pub fn remaining_count(&self) -> u64 {
-        self.remaining_count
+        count as u64
     }
 
     /// The list for a reader that has a filter, which also selects by the indexed field. It leaves out objects that

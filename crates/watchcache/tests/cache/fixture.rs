@@ -14,7 +14,7 @@ use pintle_storage::{
     WatchStream, WatchUpdate,
 };
 use pintle_watchcache::{
-    Config, Delivery, Entry, EventKind, Filter, Freshness, IndexedField, LabelHint, ListRequest,
+    CachedView, Config, Delivery, Entry, EventKind, Filter, Freshness, IndexedField, LabelHint, ListRequest,
     ResourceConfig, ResourceView, Snapshot, Start, WatchCache, WatchEvent, WatchRequest, Watcher,
 };
 use serde_json::json;
@@ -238,8 +238,8 @@ impl Fixture {
         Fixture { storage, cache, tasks, stop }
     }
 
-    pub(crate) fn pods(&self) -> ResourceView {
-        self.cache.resource("pods")
+    pub(crate) fn pods(&self) -> CachedView {
+        self.cache.resource("pods").cached().unwrap()
     }
 
     /// Watches all pods from now on.
@@ -322,7 +322,7 @@ pub(crate) fn drain(watcher: &mut Watcher) -> Vec<Delivery> {
 
 /// Lists all objects of a resource.
 pub(crate) async fn list_all(view: &ResourceView, freshness: Freshness) -> Snapshot {
-    view.list(ListRequest::new(view.range(None), freshness)).await.unwrap()
+    view.cached().unwrap().list(ListRequest::new(view.range(None), freshness)).await.unwrap()
 }
 
 /// Waits until the cache has every write.

@@ -81,7 +81,7 @@ async fn listed(view: &ResourceView, mut request: ListRequest, selector: &Arc<Se
 }
 
 async fn scanned(view: &ResourceView, request: ListRequest, selector: &Selector) -> Vec<Vec<u8>> {
-    let all = view.list(request).await.unwrap();
+    let all = view.cached().unwrap().list(request).await.unwrap();
     all.iter().filter(|entry| selector.matches(entry)).map(|entry| entry.key().to_vec()).collect()
 }
 

@@ -64,14 +64,7 @@ async fn lists_by_namespace_and_key_range() {
     assert!(in_namespace.get(b"/registry/pods/b/x").is_none());
     let after: Vec<_> = in_namespace.iter_after(b"/registry/pods/a/x").map(|entry| entry.name()).collect();
     assert_eq!(after, ["y", "z"]);
-    assert_eq!(
-        (
-            in_namespace.count(),
-            in_namespace.count_after(b"/registry/pods/a/y"),
-            in_namespace.remaining_count()
-        ),
-        (3, 1, 0)
-    );
+    assert_eq!(in_namespace.count(), 3);
 
     let single = pods.list(list(KeyRange::key(pods.key(Some("a"), "y")))).await.unwrap();
     assert_eq!(names(&single), ["a/y"]);

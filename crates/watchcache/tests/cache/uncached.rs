@@ -7,7 +7,7 @@ use pintle_watchcache::{
     Config, Delivery, Error, EventKind, Freshness, ListRequest, Start, WatchRequest, WatchScope,
 };
 
-use crate::fixture::{Fixture, TestStorage, config, names, next_event};
+use crate::fixture::{Fixture, TestStorage, config, next_event};
 
 #[tokio::test(start_paused = true)]
 async fn events_are_read_from_storage_and_watched_from_cache() {
@@ -52,30 +52,36 @@ async fn lists_of_events_read_only_the_limit() {
     let all = ListRequest::new(events.range(None), Freshness::Latest);
     let ranges = || fixture.storage.ranges.load(Ordering::SeqCst);
 
+    assert!(events.cached().is_none());
+
     let before = ranges();
-    let snapshot = events.list(all.clone()).await.unwrap();
-    assert_eq!((names(&snapshot).len(), snapshot.count(), snapshot.remaining_count()), (50, 50, 0));
+    let mut reader = events.read_list(&all, None).await.unwrap();
+    for number in 0..50 {
+        assert_eq!(reader.next().await.unwrap().unwrap().name(), format!("e{number:02}"));
+    }
+    assert!(reader.next().await.unwrap().is_none());
     assert_eq!(ranges() - before, 7);
 
     let before = ranges();
-    let snapshot = events.list(all.clone().limit(5)).await.unwrap();
-    assert_eq!((names(&snapshot).len(), snapshot.count(), snapshot.remaining_count()), (5, 50, 45));
-    assert_eq!(snapshot.count_after(b"/registry/events/ns/e01"), 48);
+    let reader = events.read_list(&all.clone().limit(5), None).await.unwrap();
     assert_eq!(ranges() - before, 1);
+    assert_eq!(reader.page(5).await.unwrap().next.unwrap().remaining, Some(45));
 
-    let snapshot = events.list(all.limit(20)).await.unwrap();
-    assert_eq!((names(&snapshot).len(), snapshot.remaining_count()), (20, 30));
+    let reader = events.read_list(&all.limit(20), None).await.unwrap();
+    assert_eq!(reader.page(20).await.unwrap().next.unwrap().remaining, Some(30));
 }
 
 #[tokio::test(start_paused = true)]
 async fn exact_revisions_of_events_are_read_from_storage() {
     let fixture = Fixture::new().await;
     let events = fixture.cache.resource("events");
-    let list = |freshness| events.list(ListRequest::new(events.range(None), freshness));
+    let list =
+        async |freshness| events.read_list(&ListRequest::new(events.range(None), freshness), None).await;
 
     let first = fixture.put("/registry/events/ns/e", "{}").await;
     let second = fixture.delete("/registry/events/ns/e").await;
-    assert_eq!(list(Freshness::Exact(first)).await.unwrap().count(), 1);
+    assert!(list(Freshness::Exact(first)).await.unwrap().next().await.unwrap().is_some());
+    assert_eq!(events.count(events.range(None), Freshness::Exact(first)).await.unwrap().objects, 1);
     assert_eq!(list(Freshness::Exact(second)).await.unwrap().revision(), second);
 
     let requested = Revision::new(1 << 40);

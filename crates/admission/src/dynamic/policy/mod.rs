@@ -13,7 +13,7 @@ use super::context::{AdmissionContext, VersionedAttributes};
 use super::expression::{CompileError, Expression, Inputs};
 use super::metrics::ConditionMetrics;
 use crate::AdmissionRequest;
-use params::{ParamEndpoint, ParamError, ParamKind, ParamRef};
+use params::{Param, ParamEndpoint, ParamError, ParamKind, ParamRef};
 use pintle_catalog::admission_expressions::{Compiler, Purpose, type_of_kind};
 use pintle_cel::Type;
 use pintle_context::{Step, Verdict};
@@ -66,13 +66,13 @@ pub(super) struct Binding {
     actions: Value,
 }
 
-/// Policy that applies to a request.
-struct Invocation<'a> {
+/// Policy that applies to a request. Until its turn comes, its parameter is a [`Param`].
+struct Invocation<'a, P = Arc<Value>> {
     policy: &'a Policy,
     binding: &'a Binding,
     /// The version that its rules match.
     endpoint: &'a ResourceEndpoint,
-    params: Option<Arc<Value>>,
+    params: Option<P>,
 }
 
 /// The `paramKind` of a policy, and the resource that serves it now.
@@ -172,6 +172,21 @@ impl Binding {
     }
 }
 
+impl<'a> Invocation<'a, Param<'a>> {
+    /// The invocation with the object of its parameter.
+    ///
+    /// # Errors
+    /// If a deferred object can't be read. That fails the request with any `failurePolicy`: the object was readable
+    /// a moment ago, and might have denied it.
+    async fn load(&self, context: &AdmissionContext<'_>) -> Result<Invocation<'a>, Status> {
+        let params = match &self.params {
+            Some(param) => Some(param.object(context).await?),
+            None => None,
+        };
+        Ok(Invocation { policy: self.policy, binding: self.binding, endpoint: self.endpoint, params })
+    }
+}
+
 impl Invocation<'_> {
     /// Begins its step in the trace of a request.
     fn step<'a>(&self, request: &AdmissionRequest<'a>, stage: &'static str) -> Step<'a> {
@@ -223,7 +238,7 @@ impl ConfigurationError<'_> {
 async fn invocations<'a>(
     candidates: &'a [PolicyCandidate],
     context: &AdmissionContext<'_>,
-) -> Result<Vec<Result<Invocation<'a>, ConfigurationError<'a>>>, Status> {
+) -> Result<Vec<Result<Invocation<'a, Param<'a>>, ConfigurationError<'a>>>, Status> {
     let mut found = Vec::with_capacity(candidates.len());
     for PolicyCandidate { policy, matcher, bindings } in candidates {
         let error = |binding, why| Err(ConfigurationError { policy, binding, why });

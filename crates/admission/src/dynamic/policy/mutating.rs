@@ -48,6 +48,7 @@ pub(in crate::dynamic) async fn mutate(
     rounds.begin(context.object());
     let input = context.object().clone();
     for invocation in invocations.iter().flatten() {
+        let invocation = &invocation.load(context).await?;
         let key = key(invocation);
         if !rounds.is_due(&key) {
             continue;

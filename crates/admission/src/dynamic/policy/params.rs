@@ -12,8 +12,8 @@ use pintle_resources::{
     Aggregation, EntryMemo, ExtensionClient, ExtensionEvent, ResourceEndpoint, cache_status, decode_entry,
     decoded_size,
 };
-use pintle_schema::resource::Storage;
-use pintle_watchcache::{Entry, Freshness, ListRequest};
+use pintle_storage::Revision;
+use pintle_watchcache::{Entry, Freshness, ListReader, ListRequest, ResourceView};
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -22,6 +22,26 @@ use tokio::task::JoinSet;
 
 /// Maximum size of the decoded parameters of a policy, in bytes.
 const DECODED_MAX: usize = 6 * 1024 * 1024;
+/// Bytes of the stored objects that are converted at once. The last object may exceed this.
+const BATCH_BYTES: usize = 1 << 20;
+
+/// Object that a binding refers to.
+pub(super) enum Param<'a> {
+    Loaded(Arc<Value>),
+    Deferred(Box<DeferredParam<'a>>),
+}
+
+/// Object of a resource that is not cached, which is read again when its turn comes. Together, the selected objects may
+/// not fit into memory.
+pub(super) struct DeferredParam<'a> {
+    kind: &'a ParamKind,
+    endpoint: ResourceEndpoint,
+    view: ResourceView,
+    namespace: Str,
+    name: Str,
+    /// Revision of the list that has selected it.
+    revision: Revision,
+}
 
 /// Resource of a `paramKind`.
 pub(super) enum ParamEndpoint {
@@ -154,29 +174,35 @@ impl ParamKind {
         endpoint: &ParamEndpoint,
         reference: &ParamRef,
         context: &AdmissionContext<'_>,
-    ) -> Result<Vec<Arc<Value>>, ParamError> {
-        let objects = match endpoint {
+    ) -> Result<Vec<Param<'_>>, ParamError> {
+        let params = match endpoint {
             ParamEndpoint::Local(endpoint) => self.collect_local(endpoint, reference, context).await?,
             ParamEndpoint::Extension(client) => {
                 let namespace = reference.namespace(client.resource.is_namespaced(), &context.namespace)?;
-                self.of_extension.collect(client, namespace.unwrap_or_default(), reference).await?
+                let objects =
+                    self.of_extension.collect(client, namespace.unwrap_or_default(), reference).await?;
+                objects.into_iter().map(Param::Loaded).collect()
             }
         };
 
-        for object in &objects {
+        for param in &params {
             context.request.trace.quotes(|| {
                 let resource = match endpoint {
                     ParamEndpoint::Local(endpoint) => endpoint.group_resource(),
                     ParamEndpoint::Extension(client) => client.group_resource(),
                 };
-                ObjectRef { resource, namespace: object.namespace().into(), name: object.name().into() }
+                let (namespace, name) = match param {
+                    Param::Loaded(object) => (object.namespace(), object.name()),
+                    Param::Deferred(deferred) => (deferred.namespace.as_str(), deferred.name.as_str()),
+                };
+                ObjectRef { resource, namespace: namespace.into(), name: name.into() }
             });
         }
 
-        if objects.is_empty() && reference.is_required {
+        if params.is_empty() && reference.is_required {
             return Err(ParamError::NotFound);
         }
-        Ok(objects)
+        Ok(params)
     }
 
     async fn collect_local(
@@ -184,25 +210,84 @@ impl ParamKind {
         endpoint: &ResourceEndpoint,
         reference: &ParamRef,
         context: &AdmissionContext<'_>,
-    ) -> Result<Vec<Arc<Value>>, ParamError> {
+    ) -> Result<Vec<Param<'_>>, ParamError> {
         let namespace = reference.namespace(endpoint.is_namespaced(), &context.namespace)?;
         let Some(storage) = &endpoint.resource.storage else {
             return Err(ParamError::NotStored(self.kind.clone()));
         };
 
+        let view = context.cluster.cache.resource(&storage.prefix);
+        let read = async |freshness| {
+            if reference.name.is_empty() {
+                let request = ListRequest::new(view.range(namespace), freshness);
+                return Ok(self.select(endpoint, &view, &request, reference.selector()?, context).await?);
+            }
+
+            let found =
+                view.get(&view.key(namespace, &reference.name), freshness).await.map_err(cache_status)?;
+            let Some(entry) = found.entry else { return Ok(Vec::new()) };
+            Ok::<_, ParamError>(vec![Param::Loaded(self.object(endpoint, entry, context).await?)])
+        };
+
         let is_current = !reference.name.is_empty()
             && UngatedChange::NamedPolicyParamsAreCurrent.applies(context.request.attributes.gates);
-        let read = |freshness| entries(endpoint, storage, namespace, reference, context, freshness);
-        let mut found = read(Freshness::Any).await?;
+        let found = read(Freshness::Any).await?;
         if found.is_empty() && (reference.is_required || is_current) {
-            found = read(Freshness::Latest).await?;
+            return read(Freshness::Latest).await;
         }
+        Ok(found)
+    }
 
-        let mut objects = Vec::with_capacity(found.len());
-        for entry in found {
-            objects.push(self.object(endpoint, entry, context).await?);
+    /// The objects of a list that a selector selects.
+    async fn select(
+        &self,
+        endpoint: &ResourceEndpoint,
+        view: &ResourceView,
+        request: &ListRequest,
+        selector: &LabelSelector,
+        context: &AdmissionContext<'_>,
+    ) -> Result<Vec<Param<'_>>, Status> {
+        let mut listed = view.read_list(request, None).await.map_err(cache_status)?;
+        let is_selected = |entry: &Arc<Entry>| {
+            let labels = entry.labels();
+            selector.matches_by(|key| labels.get(key))
+        };
+
+        let mut params = Vec::new();
+        let mut selected_bytes = 0;
+        loop {
+            let mut batch = next_batch(&mut listed).await?;
+            if batch.is_empty() {
+                return Ok(params);
+            }
+
+            // The webhook may change labels.
+            if endpoint.resource.strategy.conversion_webhook().is_some() {
+                batch = context
+                    .request
+                    .conversions
+                    .entries(&endpoint.resource, endpoint.version(), batch)
+                    .await?;
+            }
+            batch.retain(is_selected);
+
+            for entry in batch {
+                selected_bytes += decoded_size(&entry);
+                if view.is_cached() || selected_bytes <= DECODED_MAX {
+                    params.push(Param::Loaded(self.object(endpoint, entry, context).await?));
+                    continue;
+                }
+
+                params.push(Param::Deferred(Box::new(DeferredParam {
+                    kind: self,
+                    endpoint: endpoint.clone(),
+                    view: view.clone(),
+                    namespace: entry.namespace().into(),
+                    name: entry.name().into(),
+                    revision: listed.revision(),
+                })));
+            }
         }
-        Ok(objects)
     }
 
     async fn object(
@@ -227,35 +312,39 @@ impl ParamKind {
     }
 }
 
-async fn entries(
-    endpoint: &ResourceEndpoint,
-    storage: &Storage,
-    namespace: Option<&str>,
-    reference: &ParamRef,
-    context: &AdmissionContext<'_>,
-    freshness: Freshness,
-) -> Result<Vec<Arc<Entry>>, ParamError> {
-    let view = context.cluster.cache.resource(&storage.prefix);
-    if !reference.name.is_empty() {
-        let found = view.get(&view.key(namespace, &reference.name), freshness).await.map_err(cache_status)?;
-        return Ok(Vec::from_iter(found.entry));
+/// The next entries of a list, with about [`BATCH_BYTES`]; none at its end.
+async fn next_batch(listed: &mut ListReader) -> Result<Vec<Arc<Entry>>, Status> {
+    let mut batch = Vec::new();
+    let mut bytes = 0;
+    while bytes < BATCH_BYTES
+        && let Some(entry) = listed.next().await.map_err(cache_status)?
+    {
+        bytes += entry.size();
+        batch.push(entry);
     }
+    Ok(batch)
+}
 
-    let selector = reference.selector()?;
-    let listed = view.list(ListRequest::new(view.range(namespace), freshness)).await.map_err(cache_status)?;
-    let is_selected = |entry: &&Arc<Entry>| {
-        let labels = entry.labels();
-        selector.matches_by(|key| labels.get(key))
-    };
-    if endpoint.resource.strategy.conversion_webhook().is_none() {
-        return Ok(listed.iter().filter(is_selected).cloned().collect());
+impl Param<'_> {
+    pub(super) async fn object(&self, context: &AdmissionContext<'_>) -> Result<Arc<Value>, Status> {
+        match self {
+            Param::Loaded(object) => Ok(Arc::clone(object)),
+            Param::Deferred(deferred) => Box::pin(deferred.load(context)).await,
+        }
     }
+}
 
-    // The webhook may change labels.
-    let stored = listed.iter().cloned().collect();
-    let converted =
-        context.request.conversions.entries(&endpoint.resource, endpoint.version(), stored).await?;
-    Ok(converted.iter().filter(is_selected).cloned().collect())
+impl DeferredParam<'_> {
+    async fn load(&self, context: &AdmissionContext<'_>) -> Result<Arc<Value>, Status> {
+        let namespace = if self.endpoint.is_namespaced() { Some(self.namespace.as_str()) } else { None };
+        let key = self.view.key(namespace, &self.name);
+
+        let found = self.view.get(&key, Freshness::Exact(self.revision)).await.map_err(cache_status)?;
+        let entry = found
+            .entry
+            .ok_or_else(|| Status::internal("a parameter is missing at the revision of its list"))?;
+        self.kind.object(&self.endpoint, entry, context).await
+    }
 }
 
 /// Longest wait for the first list.

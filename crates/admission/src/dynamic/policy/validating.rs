@@ -115,7 +115,7 @@ pub(in crate::dynamic) async fn validate(
 
     for invocation in &invocations {
         let invocation = match invocation {
-            Ok(invocation) => invocation,
+            Ok(invocation) => &invocation.load(context).await?,
             Err(error) => {
                 verdict.fail(error.policy, error.binding, &error.message());
                 error.trace(context.request, VALIDATING_STAGE);

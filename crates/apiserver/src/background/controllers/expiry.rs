@@ -7,6 +7,7 @@ use futures_util::future::join_all;
 use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::time::Time;
 use pintle_meta::{Object, Value, base64};
+use pintle_resources::cache_status;
 use pintle_watchcache::{Entry, Freshness};
 use pintle_x509::{Certificate, pem};
 use std::sync::Arc;
@@ -71,11 +72,10 @@ async fn clean_signing_requests(server: &Arc<Server>) {
 
 /// A request that can't be decoded or deleted does not hold up the others.
 async fn delete_expired_requests(client: ControllerClient<'_>, requests: &Lister) -> Synced {
-    let listed = requests.list(None, Freshness::Any).await?;
-    let entries: Vec<Arc<Entry>> = listed.iter().cloned().collect();
+    let mut entries = requests.list(None, Freshness::Any).await?;
 
     let mut outcome = Ok(Some(CLEANER_INTERVAL));
-    for entry in entries {
+    while let Some(entry) = entries.next().await.map_err(cache_status)? {
         let request = match requests.decode(&entry) {
             Ok(request) => request,
             Err(status) => {
@@ -89,8 +89,6 @@ async fn delete_expired_requests(client: ControllerClient<'_>, requests: &Lister
         if is_expired && let Err(status) = client.delete(&requests.endpoint, &request, None).await {
             outcome = Err(status);
         }
-
-        tokio::task::coop::consume_budget().await;
     }
     outcome
 }

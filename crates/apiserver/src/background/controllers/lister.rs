@@ -9,7 +9,7 @@ use pintle_resources::{API_REGISTRATION_GROUP, ResourceEndpoint, cache_status, d
 use pintle_schema::Resource;
 use pintle_storage::ClusterRevision;
 use pintle_watchcache::{
-    Delivery, Entry, Freshness, Informer, ListRequest, ResourceView, Snapshot, WatchEvent,
+    Delivery, Entry, Freshness, Informer, ListReader, ListRequest, ResourceView, WatchEvent,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -152,13 +152,14 @@ impl Lister {
         lookup.entry.map(|entry| self.decode(&entry)).transpose()
     }
 
+    /// Begins to read the objects of a namespace, or all. Together they may not fit into memory.
     pub(super) async fn list(
         &self,
         namespace: Option<&str>,
         freshness: Freshness,
-    ) -> Result<Snapshot, Status> {
+    ) -> Result<ListReader, Status> {
         let request = ListRequest::new(self.view.range(namespace), self.not_before_events(freshness));
-        self.view.list(request).await.map_err(cache_status)
+        self.view.read_list(&request, None).await.map_err(cache_status)
     }
 
     /// The object of an entry. Of one that is stored in an earlier version, only the metadata is reliable.
@@ -181,7 +182,9 @@ impl Lister {
     /// Passes all objects to `handler`, and then their changes. After an interruption it begins with all
     /// objects again.
     pub(super) async fn watch_events(&self, handler: impl Fn(&WatchEvent)) {
-        Informer::run(&self.view, |delivery| {
+        let view =
+            self.view.cached().expect("controllers of one resource watch neither Events nor custom objects");
+        Informer::run(&view, |delivery| {
             if let Delivery::Event(event) = delivery {
                 handler(event);
             }

@@ -8,6 +8,7 @@ use super::queue::Synced;
 use futures_util::future::join_all;
 use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::{Object, ObjectMut, Status, Value};
+use pintle_resources::cache_status;
 use pintle_watchcache::Freshness;
 use std::sync::Arc;
 use std::time::Duration;
@@ -93,13 +94,12 @@ async fn is_in_use(
 ) -> Result<bool, Status> {
     for plural in rule.users {
         let users = Lister::built_in(server, "", plural);
-        let entries = users.list(namespace, Freshness::Latest).await?;
+        let mut entries = users.list(namespace, Freshness::Latest).await?;
 
-        for entry in entries.iter() {
-            if (rule.uses)(&users.decode(entry)?, object) {
+        while let Some(entry) = entries.next().await.map_err(cache_status)? {
+            if (rule.uses)(&users.decode(&entry)?, object) {
                 return Ok(true);
             }
-            tokio::task::coop::consume_budget().await;
         }
     }
     Ok(false)

@@ -11,8 +11,9 @@ use pintle_catalog::amounts::{ResourceList, quantities};
 use pintle_catalog::quota::{self, Evaluator, ExtendedResources};
 use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::{Object, Status, Str, Value};
+use pintle_resources::cache_status;
 use pintle_storage::{ClusterRevision, Compare};
-use pintle_watchcache::{Delivery, EventKind, Freshness, WatchEvent};
+use pintle_watchcache::{Delivery, EventKind, Freshness, ListReader, WatchEvent};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
@@ -237,19 +238,29 @@ impl QuotaController<'_> {
     ) -> Result<Option<Compare>, Status> {
         let Source { lister, evaluator, is_first_count } = source;
         let namespace = Some(quota.namespace());
-        let listed = lister.list(namespace, lister.view.freshness_after(revision)).await?;
-        if let Some(extended) = evaluator.extended_resources() {
-            let claims: Vec<Value> =
-                listed.iter().map(|entry| lister.decode(entry)).collect::<Result<_, _>>()?;
-            self.add_pods(extended, &claims, revision).await?;
-        }
-
+        let freshness = lister.view.freshness_after(revision);
         let now = self.client.server.sources.unix_seconds();
-        for entry in listed.iter() {
-            let object = if evaluator.only_counts() { Value::Null } else { lister.decode(entry)? };
-            evaluator.add_usage(quota, &object, now, used);
-            tokio::task::coop::consume_budget().await;
-        }
+
+        let counted_at = if evaluator.only_counts() {
+            let count =
+                lister.view.count(lister.view.range(namespace), freshness).await.map_err(cache_status)?;
+            for _ in 0..count.objects {
+                evaluator.add_usage(quota, &Value::Null, now, used);
+                tokio::task::coop::consume_budget().await;
+            }
+            count.revision
+        } else {
+            let mut listed = lister.list(namespace, freshness).await?;
+            if let Some(extended) = evaluator.extended_resources() {
+                let claims = decode_all(lister, listed.clone()).await?;
+                self.add_pods(extended, &claims, revision).await?;
+            }
+
+            while let Some(entry) = listed.next().await.map_err(cache_status)? {
+                evaluator.add_usage(quota, &lister.decode(&entry)?, now, used);
+            }
+            listed.revision()
+        };
 
         // Nobody is charged for a limit that is not in the status yet, so a create would not change the
         // quota. A transaction can't compare the keys of another cluster; there each create causes the next
@@ -257,7 +268,7 @@ impl QuotaController<'_> {
         if !*is_first_count || self.is_separate(lister) {
             return Ok(None);
         }
-        Ok(Some(Compare::not_created_after(lister.view.range(namespace), listed.revision())))
+        Ok(Some(Compare::not_created_after(lister.view.range(namespace), counted_at)))
     }
 
     async fn add_device_classes(
@@ -275,8 +286,8 @@ impl QuotaController<'_> {
             None => Freshness::Any,
         };
 
-        for entry in classes.list(None, freshness).await?.iter() {
-            extended.add_class(&classes.decode(entry)?);
+        for class in decode_all(&classes, classes.list(None, freshness).await?).await? {
+            extended.add_class(&class);
         }
         Ok(())
     }
@@ -299,4 +310,13 @@ impl QuotaController<'_> {
         }
         Ok(())
     }
+}
+
+/// All objects of a list of a built-in resource.
+async fn decode_all(lister: &Lister, mut listed: ListReader) -> Result<Vec<Value>, Status> {
+    let mut objects = Vec::new();
+    while let Some(entry) = listed.next().await.map_err(cache_status)? {
+        objects.push(lister.decode(&entry)?);
+    }
+    Ok(objects)
 }

@@ -176,23 +176,28 @@ async fn delete_objects(
         let mut changes = watch.map_err(cache_status)?;
 
         let request = ListRequest::new(view.range(None), Freshness::Latest);
-        let remaining = view.list(request).await.map_err(cache_status)?;
-        if remaining.count() == 0 {
-            return Ok(());
-        }
+        let mut remaining = view.read_list(&request, None).await.map_err(cache_status)?;
 
-        // All others were deleted in the last round, and wait for their finalizers.
-        let has_new = remaining.iter().any(|entry| entry.mod_revision() > seen);
-        // After the list, so that it has no objects of a later CRD.
-        if has_new && get_pending(server, target).await?.is_none() {
-            return Ok(());
-        }
-
-        for entry in remaining.iter() {
-            if entry.mod_revision() > seen {
-                // kube-apiserver deletes them directly in storage.
-                loopback::without_webhooks(loopback::delete(server, &endpoint, &identity(entry))).await?;
+        let mut is_empty = true;
+        let mut has_checked_crd = false;
+        while let Some(entry) = remaining.next().await.map_err(cache_status)? {
+            is_empty = false;
+            // It was deleted in the last round, and waits for its finalizers.
+            if entry.mod_revision() <= seen {
+                continue;
             }
+
+            // After the list has begun, so that it has no objects of a later CRD.
+            if !has_checked_crd && get_pending(server, target).await?.is_none() {
+                return Ok(());
+            }
+            has_checked_crd = true;
+
+            // kube-apiserver deletes them directly in storage.
+            loopback::without_webhooks(loopback::delete(server, &endpoint, &identity(&entry))).await?;
+        }
+        if is_empty {
+            return Ok(());
         }
 
         seen = remaining.revision();

@@ -49,7 +49,9 @@ pub async fn all_objects(
     freshness: Freshness,
 ) -> Result<Vec<Value>, Status> {
     let storage = endpoint.resource.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
-    let view = server.storage.cache.resource(&storage.prefix);
+    let view = server.storage.cache.resource(&storage.prefix).cached();
+    let view =
+        view.ok_or_else(|| Status::internal("a resource that is not cached can't be listed at once"))?;
     let found = view.list(ListRequest::new(view.range(None), freshness)).await.map_err(cache_status)?;
     let entries: Vec<Arc<Entry>> = found.iter().cloned().collect();
 

@@ -6,8 +6,8 @@ use super::super::lister::Lister;
 use super::FOREGROUND;
 use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::{GroupVersion, GroupVersionKind, Object, Status, Value, names};
-use pintle_resources::ExtensionClient;
-use pintle_watchcache::Freshness;
+use pintle_resources::{ExtensionClient, cache_status};
+use pintle_watchcache::{Freshness, ListRequest};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OwnerState {
@@ -67,13 +67,14 @@ pub(super) async fn is_in_other_namespace(
     namespace: &str,
 ) -> Result<bool, Status> {
     let Some(lister) = lister_of(server, &kind_of(reference)?) else { return Ok(false) };
-    if !lister.endpoint.is_namespaced() || !lister.view.is_cached() {
+    let Some(view) = lister.view.cached() else { return Ok(false) };
+    if !lister.endpoint.is_namespaced() {
         return Ok(false);
     }
 
     let name = reference.text_at(&["name"]);
     let uid = reference.text_at(&["uid"]);
-    let all = lister.list(None, Freshness::Any).await?;
+    let all = view.list(ListRequest::new(view.range(None), Freshness::Any)).await.map_err(cache_status)?;
     Ok(all.iter().any(|entry| entry.name() == name && entry.namespace() != namespace && entry.uid() == uid))
 }
 

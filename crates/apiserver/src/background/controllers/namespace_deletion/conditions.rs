@@ -86,7 +86,7 @@ impl Progress {
 
     pub(super) fn add(&mut self, content: Content) {
         let remaining = match content.remaining {
-            Ok(remaining) if remaining.is_empty() => return,
+            Ok(remaining) if remaining.objects == 0 => return,
             Ok(remaining) => remaining,
             Err(status) => {
                 self.errors.push(status.message);
@@ -95,11 +95,11 @@ impl Progress {
         };
 
         let GroupResource { group, resource } = content.resource;
-        self.resources.insert(format!("{resource}.{group}"), remaining.len());
+        self.resources.insert(format!("{resource}.{group}"), remaining.objects);
 
-        let mut is_expected = group.is_empty() && resource == "pods" && self.age < grace_period(&remaining);
-        for finalizer in remaining.iter().flat_map(|object| object.finalizers()) {
-            *self.finalizers.entry(finalizer.to_owned()).or_default() += 1;
+        let mut is_expected = group.is_empty() && resource == "pods" && self.age < remaining.grace_period;
+        for (finalizer, objects) in remaining.finalizers {
+            *self.finalizers.entry(finalizer).or_default() += objects;
             is_expected = true;
         }
 
@@ -163,13 +163,4 @@ impl Progress {
 
 fn describe_counts(counts: &BTreeMap<String, usize>, verb: &str) -> Vec<String> {
     counts.iter().map(|(name, count)| format!("{name} {verb} {count} resource instances")).collect()
-}
-
-/// Longest time that the pods which have not ended may take, in seconds.
-///
-/// Upstream: namespacedResourcesDeleter.estimateGracefulTerminationForPods
-fn grace_period(pods: &[Value]) -> i64 {
-    let running =
-        pods.iter().filter(|pod| !matches!(pod.text_at(&["status", "phase"]), "Succeeded" | "Failed"));
-    running.filter_map(|pod| pod["spec"]["terminationGracePeriodSeconds"].as_int()).max().unwrap_or_default()
 }

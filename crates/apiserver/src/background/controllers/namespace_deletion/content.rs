@@ -7,10 +7,10 @@ use super::super::lister::Lister;
 use pintle_handlers::loopback::named;
 use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::{GroupResource, Object, ObjectMut, Status, Str, Value};
-use pintle_resources::ExtensionClient;
+use pintle_resources::{ExtensionClient, cache_status};
 use pintle_storage::ClusterRevision;
-use pintle_watchcache::{Entry, Freshness};
-use std::sync::Arc;
+use pintle_watchcache::Freshness;
+use std::collections::BTreeMap;
 
 /// A delete with this policy also removes the finalizers of the garbage collector.
 const PROPAGATION: Option<&str> = Some("Background");
@@ -19,7 +19,33 @@ const PROPAGATION: Option<&str> = Some("Background");
 pub(super) struct Content {
     pub(super) resource: GroupResource,
     pub(super) version: Str,
-    pub(super) remaining: Result<Vec<Value>, Status>,
+    pub(super) remaining: Result<Remaining, Status>,
+}
+
+/// What the conditions of the namespace report about the objects of one resource that are left.
+#[derive(Default)]
+pub(super) struct Remaining {
+    pub(super) objects: usize,
+    /// Number of objects by finalizer.
+    pub(super) finalizers: BTreeMap<String, usize>,
+    /// Of Pods, the longest time that one may take to end, in seconds.
+    ///
+    /// Upstream: namespacedResourcesDeleter.estimateGracefulTerminationForPods
+    pub(super) grace_period: i64,
+}
+
+impl Remaining {
+    fn add(&mut self, object: &Value) {
+        self.objects += 1;
+        for finalizer in object.finalizers() {
+            *self.finalizers.entry(finalizer.to_owned()).or_default() += 1;
+        }
+
+        if !matches!(object.text_at(&["status", "phase"]), "Succeeded" | "Failed") {
+            let seconds = object["spec"]["terminationGracePeriodSeconds"].as_int().unwrap_or_default();
+            self.grace_period = self.grace_period.max(seconds);
+        }
+    }
 }
 
 /// `revision` is one at which the namespace was terminating.
@@ -42,10 +68,11 @@ async fn delete_collection(
     lister: &Lister,
     namespace: &Value,
     revision: ClusterRevision,
-) -> Result<Vec<Value>, Status> {
-    let listed = lister.list(Some(namespace.name()), lister.view.freshness_after(revision)).await?;
-    if listed.count() == 0 {
-        return Ok(Vec::new());
+) -> Result<Remaining, Status> {
+    let mut listed = lister.list(Some(namespace.name()), lister.view.freshness_after(revision)).await?;
+    let mut next = listed.next().await.map_err(cache_status)?;
+    if next.is_none() {
+        return Ok(Remaining::default());
     }
 
     // Later objects may belong to a new namespace with the same name. If not, they remain for the next pass.
@@ -56,22 +83,25 @@ async fn delete_collection(
             listed.revision()
         }
     };
-    let entries: Vec<Arc<Entry>> =
-        listed.iter().filter(|entry| entry.create_revision() <= last_revision).cloned().collect();
 
     let endpoint = lister.preferred(client.server);
-    for entry in entries {
-        if entry.is_terminating() && waits_for_others(&lister.metadata(&entry)?) {
-            continue;
+    while let Some(entry) = next {
+        let is_due = entry.create_revision() <= last_revision
+            && !(entry.is_terminating() && waits_for_others(&lister.metadata(&entry)?));
+        if is_due {
+            let mut object = named(namespace.name(), entry.name());
+            object.set_meta("uid", entry.uid());
+            client.delete_in_collection(&endpoint, &object, PROPAGATION).await?;
         }
-
-        let mut object = named(namespace.name(), entry.name());
-        object.set_meta("uid", entry.uid());
-        client.delete_in_collection(&endpoint, &object, PROPAGATION).await?;
+        next = listed.next().await.map_err(cache_status)?;
     }
 
-    let remaining = lister.list(Some(namespace.name()), Freshness::Latest).await?;
-    remaining.iter().map(|entry| lister.metadata(entry)).collect()
+    let mut remaining = Remaining::default();
+    let mut listed = lister.list(Some(namespace.name()), Freshness::Latest).await?;
+    while let Some(entry) = listed.next().await.map_err(cache_status)? {
+        remaining.add(&lister.metadata(&entry)?);
+    }
+    Ok(remaining)
 }
 
 /// Checks that the namespace still exists. Then no object that was listed before belongs to a later one.
@@ -101,10 +131,7 @@ pub(super) async fn delete_on_extension(client: &ExtensionClient, namespace: &st
 }
 
 /// Deletes the objects one by one if the server can't delete a collection.
-async fn delete_extension_collection(
-    client: &ExtensionClient,
-    namespace: &str,
-) -> Result<Vec<Value>, Status> {
+async fn delete_extension_collection(client: &ExtensionClient, namespace: &str) -> Result<Remaining, Status> {
     let options = ControllerClient::delete_options(&Value::Null, PROPAGATION);
     let mut is_deleted = false;
     if client.resource.has_verb("deletecollection") {
@@ -118,7 +145,11 @@ async fn delete_extension_collection(
         }
     }
 
-    list(client, namespace).await
+    let mut remaining = Remaining::default();
+    for object in list(client, namespace).await? {
+        remaining.add(&object);
+    }
+    Ok(remaining)
 }
 
 async fn list(client: &ExtensionClient, namespace: &str) -> Result<Vec<Value>, Status> {

@@ -114,6 +114,7 @@ impl AddressAllocator<'_> {
         let server = &self.ctx.server;
         let endpoint = ip_address_endpoint(server)?;
         let view = server.storage.cache.resource(endpoint.storage_prefix().ok_or(Failure::NoRange)?);
+        let view = view.cached().expect("IPAddresses are cached");
         let used = view.list(ListRequest::new(view.range(None), freshness)).await;
         let used = used.map_err(|error| Failure::Rejected(pintle_resources::cache_status(error)))?;
 
