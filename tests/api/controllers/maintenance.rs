@@ -31,6 +31,39 @@ async fn quota_is_counted_and_falls_when_pods_end_or_are_deleted() {
 }
 
 #[tokio::test]
+async fn only_a_change_that_can_alter_its_usage_counts_a_quota_again() {
+    let mut cluster = start().await;
+    create(&mut cluster, PODS, json!({"name": "a"}), pod_spec()).await;
+    for name in ["first", "second"] {
+        cluster.ok("POST", SECRETS, &named(name)).await;
+    }
+    let is_used = |name: &'static str, used: &'static str| {
+        move |quota: &Value| quota.text_at(&["status", "used", name]) == used
+    };
+
+    let [pods, secrets] = ["pods", "secrets"].map(|name| format!("{QUOTAS}/{name}"));
+    let running = json!({"hard": {"pods": "9"}, "scopes": ["NotTerminating"]});
+    create(&mut cluster, QUOTAS, json!({"name": "pods"}), running).await;
+    create(&mut cluster, QUOTAS, json!({"name": "secrets"}), json!({"hard": {"secrets": "9"}})).await;
+    cluster.until(&pods, is_used("pods", "1")).await;
+    cluster.until(&secrets, is_used("secrets", "2")).await;
+    // The counts that the start of the controller has caused are over after this one.
+    cluster.ok("DELETE", &format!("{SECRETS}/first"), "").await;
+    cluster.until(&secrets, is_used("secrets", "1")).await;
+
+    // A count would correct this.
+    cluster.ok("PATCH", &format!("{pods}/status"), r#"{"status":{"used":{"pods":"7"}}}"#).await;
+    cluster.ok("PATCH", &format!("{PODS}/a"), r#"{"metadata":{"labels":{"a":"b"}}}"#).await;
+    cluster.ok("PATCH", &format!("{PODS}/a/status"), r#"{"status":{"phase":"Running"}}"#).await;
+    cluster.ok("DELETE", &format!("{SECRETS}/second"), "").await;
+    cluster.until(&secrets, is_used("secrets", "0")).await;
+    assert_eq!(cluster.ok("GET", &pods, "").await.text_at(&["status", "used", "pods"]), "7");
+
+    cluster.ok("PATCH", &format!("{PODS}/a"), r#"{"spec":{"activeDeadlineSeconds":99}}"#).await;
+    cluster.until(&pods, is_used("pods", "0")).await;
+}
+
+#[tokio::test]
 async fn recounts_during_creates_never_let_a_limit_be_passed() {
     const LIMIT: usize = 20;
     let mut cluster = start().await;

@@ -12,6 +12,7 @@ mod lister;
 mod namespace_deletion;
 mod protection;
 mod queue;
+mod quota_change;
 mod quota_status;
 mod root_ca;
 pub(super) mod service_accounts;

@@ -6,6 +6,7 @@
 use super::extensions;
 use super::lister::{Key, Lister, Lookup, watch_all};
 use super::queue::{Queue, Synced};
+use super::quota_change::ObjectChange;
 use parking_lot::Mutex;
 use pintle_catalog::amounts::{ResourceList, quantities};
 use pintle_catalog::quota::{self, Evaluator, ExtendedResources};
@@ -14,7 +15,7 @@ use pintle_meta::{Object, Status, Str, Value};
 use pintle_resources::cache_status;
 use pintle_storage::{ClusterRevision, Compare};
 use pintle_watchcache::{Delivery, EventKind, Freshness, ListReader, WatchEvent};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,9 +32,11 @@ struct QuotaController<'a> {
     client: ControllerClient<'a>,
     quotas: Lister,
     queue: Queue<Key>,
-    /// The quotas of each namespace that has any.
-    known: Mutex<HashMap<Str, BTreeSet<Key>>>,
+    known: Mutex<KnownQuotas>,
 }
+
+/// The quotas of each namespace that has any, with only their `spec`.
+type KnownQuotas = HashMap<Str, BTreeMap<Key, Value>>;
 
 /// What one count of a quota covers.
 struct Plan {
@@ -73,7 +76,7 @@ impl QuotaController<'_> {
         let mut known = self.known.lock();
         let Delivery::Event(event) = delivery else {
             // A resource is new, or deletes were missed.
-            self.enqueue(known.values().flatten());
+            self.enqueue(known.values().flat_map(BTreeMap::keys));
             return;
         };
 
@@ -83,23 +86,24 @@ impl QuotaController<'_> {
         }
 
         let Some(quotas) = known.get(namespace) else { return };
-        let can_lower = match event.kind {
-            EventKind::Added => false,
-            EventKind::Modified => {
-                Evaluator::of(&lister.endpoint.group_resource(), self.client.server.config.feature_gates)
-                    .is_some_and(|evaluator| !evaluator.only_counts())
-            }
-            EventKind::Deleted => true,
-        };
-        // The quotas of such an object are charged before it is stored. A count in between takes that back.
-        let may_be_uncounted = event.kind == EventKind::Added && self.is_separate(lister);
-        if can_lower || may_be_uncounted {
-            self.enqueue(quotas);
+        // Admission has charged the quotas of a new object. In another cluster it does so before the object is stored,
+        // and a count in between takes that back.
+        if event.kind == EventKind::Added && !self.is_separate(lister) {
+            return;
         }
+
+        let server = self.client.server;
+        let Some(evaluator) = Evaluator::of(&lister.endpoint.group_resource(), server.config.feature_gates)
+        else {
+            return;
+        };
+        let change = ObjectChange::new(lister, evaluator, event);
+        let now = server.sources.unix_seconds();
+        self.enqueue(quotas.iter().filter(|(_, quota)| change.may_alter(quota, now)).map(|(key, _)| key));
     }
 
     /// Keeps `known` up to date. A quota is counted at once if it is new, or if its limits have changed.
-    fn observe_quota(&self, known: &mut HashMap<Str, BTreeSet<Key>>, event: &WatchEvent) {
+    fn observe_quota(&self, known: &mut KnownQuotas, event: &WatchEvent) {
         let key = self.quotas.key(&event.entry);
         let in_namespace = known.entry(key.namespace.clone()).or_default();
 
@@ -109,9 +113,12 @@ impl QuotaController<'_> {
             return;
         }
 
-        let is_new = in_namespace.insert(key.clone());
-        let has_current_limits = |quota: Value| quota["spec"]["hard"] == quota["status"]["hard"];
-        if is_new || !self.quotas.decode(&event.entry).is_ok_and(has_current_limits) {
+        // The count of a quota that can't be decoded fails, and reports that.
+        let quota = self.quotas.decode(&event.entry).unwrap_or_default();
+        let previous = in_namespace.insert(key.clone(), Value::from([("spec", quota["spec"].clone())]));
+
+        let has_same_spec = previous.is_some_and(|previous| previous["spec"] == quota["spec"]);
+        if !has_same_spec || quota["spec"]["hard"] != quota["status"]["hard"] {
             self.queue.add(key);
         }
     }
@@ -131,8 +138,8 @@ impl QuotaController<'_> {
     fn recount(&self, namespace: Option<&str>) {
         let known = self.known.lock();
         match namespace {
-            Some(namespace) => self.enqueue(known.get(namespace).into_iter().flatten()),
-            None => self.enqueue(known.values().flatten()),
+            Some(namespace) => self.enqueue(known.get(namespace).into_iter().flat_map(BTreeMap::keys)),
+            None => self.enqueue(known.values().flat_map(BTreeMap::keys)),
         }
     }
 
