@@ -45,6 +45,7 @@ impl Installation {
             storage,
             "--requestheader-username-headers=X-Remote-User",
             "--requestheader-group-headers=X-Remote-Group",
+            "--requestheader-extra-headers-prefix=X-Remote-Extra-",
         ];
         all.extend(files.iter().map(String::as_str));
         all.extend(flags);
@@ -157,6 +158,30 @@ async fn resource_of_a_peer_is_proxied() {
     newer.server.kill();
     assert_try_again(&older.server.get(JOBS).await);
     older.server.stop().await;
+}
+
+#[tokio::test]
+async fn peer_gets_the_uid_without_a_configured_header() {
+    const REVIEWS: &str = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
+    let installation = Installation::start().await;
+    let mut newer = installation.server(&[]).await;
+    let flags = ["--runtime-config=authentication.k8s.io/v1=false", &trusting(&newer.server)];
+    let mut older = installation.server(&flags).await;
+    older.server.until("/apis/authentication.k8s.io/v1", 200).await;
+
+    let direct = newer.ok("POST", REVIEWS, "{}").await;
+    assert_ne!(direct.text_at(&["status", "userInfo", "uid"]), "");
+    assert_eq!(older.ok("POST", REVIEWS, "{}").await["status"], direct["status"]);
+
+    let with_own_attribute = [
+        ("authorization", TOKEN),
+        ("content-type", "application/json"),
+        ("impersonate-user", "alice"),
+        ("impersonate-extra-pintle.io%2fpeer-uid", "chosen"),
+    ];
+    let reply = older.client.send(request("POST", REVIEWS, &with_own_attribute, "{}")).await.unwrap();
+    reply.assert_contains(201, "alice");
+    assert!(!reply.text().contains("chosen"), "{}", reply.text());
 }
 
 #[tokio::test]

@@ -16,6 +16,10 @@ use std::time::Duration;
 const STANDARD_NAMES: [&str; 3] = ["x-remote-user", "x-remote-uid", "x-remote-group"];
 /// Standard prefix of headers with extra attributes.
 const STANDARD_EXTRA_PREFIX: &str = "x-remote-extra-";
+/// Extra attribute in which a peer API server sends the UID, if no header is configured for that. The header
+/// X-Remote-Uid can't be trusted then: other proxies may pass it on from their clients, which they never do with
+/// extra attributes.
+const PEER_UID: &str = "pintle.io/peer-uid";
 
 /// Trusted proxies, and the headers in which they name the user.
 #[derive(Clone, Debug, Default)]
@@ -77,16 +81,31 @@ impl FrontProxy {
     /// User that the headers name. The caller must have verified the proxy.
     pub fn named_user(&self, headers: &HeaderMap) -> Option<User> {
         let name = first_value(headers, &self.username_headers)?;
-        let uid = first_value(headers, &self.uid_headers).unwrap_or_default();
+
+        let mut extra = self.extra(headers);
+        let uid_from_peer = extra.remove(PEER_UID).and_then(|values| values.into_iter().next());
+        let uid = first_value(headers, &self.uid_headers).or(uid_from_peer).unwrap_or_default();
 
         let groups = self.group_headers.iter().flat_map(|name| headers.get_all(name));
         let groups = groups.filter(|group| !group.is_empty()).map(text).collect();
 
-        Some(User { name, uid, groups, extra: self.extra(headers), impersonator: None })
+        Some(User { name, uid, groups, extra: extra.into_iter().collect(), impersonator: None })
     }
 
-    /// Extra attributes, sorted by key.
-    fn extra(&self, headers: &HeaderMap) -> Vec<(String, Vec<String>)> {
+    /// The user to name in a request to a peer API server, so that a peer with the same settings gets its UID.
+    pub fn user_for_peer(&self, user: &User) -> User {
+        let mut named = user.clone();
+        // Nobody may choose a UID by an extra attribute of their own.
+        named.extra.retain(|(key, _)| key != PEER_UID);
+
+        if self.uid_headers.is_empty() && !user.uid.is_empty() {
+            named.extra.push((PEER_UID.to_owned(), vec![user.uid.clone()]));
+        }
+        named
+    }
+
+    /// Extra attributes by key.
+    fn extra(&self, headers: &HeaderMap) -> BTreeMap<String, Vec<String>> {
         let mut extra: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for prefix in &self.extra_prefixes {
             for (name, value) in headers {
@@ -95,8 +114,7 @@ impl FrontProxy {
                 }
             }
         }
-
-        extra.into_iter().collect()
+        extra
     }
 
     /// Whether a header with this name can name a user.

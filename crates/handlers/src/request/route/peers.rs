@@ -76,6 +76,7 @@ pub(super) async fn proxy(
     let is_read = request.received.head.method.is_safe();
     let draining = request.received.client.draining.clone();
     let address = peer.address;
+    let user = server.access.authentication.front_proxy.user_for_peer(&request.user);
 
     let (mut forwarded, client) = front_proxy::request(&server, *request.received)?;
     forwarded.headers_mut().insert(PEER_PROXIED, HeaderValue::from_static("true"));
@@ -83,7 +84,7 @@ pub(super) async fn proxy(
     // A watch has no deadline, so a peer that hangs would keep it for ever.
     let waiting = pintle_flowcontrol::wait_for_webhook();
     let response = tokio::select! {
-        response = peer.send(&request.user, forwarded) => response.map_err(|error| error.to_string()),
+        response = peer.send(&user, forwarded) => response.map_err(|error| error.to_string()),
         () = server.apis.peers.wait_gone(address), if is_watch => Err("it has stopped".to_owned()),
     };
     drop(waiting);
