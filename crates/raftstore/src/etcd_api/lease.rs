@@ -2,6 +2,7 @@
 
 use super::Service;
 use super::interceptor::wants_leader;
+use super::message_limit::stream_status;
 use crate::node::NodeError;
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
@@ -52,7 +53,7 @@ impl Lease for Service {
         let responder = Arc::clone(&service);
         let responses = requests.map(move |request| {
             let service = Arc::clone(&responder);
-            async move { service.keep_alive(request?).await }
+            async move { service.keep_alive(request.map_err(stream_status)?).await }
         });
 
         let leader_lost = stream::once(async move { Err(service.leader_lost(is_leader_required).await) });

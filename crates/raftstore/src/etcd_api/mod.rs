@@ -5,7 +5,7 @@
 //! kv  watch  lease  cluster  maintenance  auth    one file for each of etcd's services
 //! health                                          gRPC health checks
 //! batch                                           our extension for API servers: many calls; `kv` has that for scans
-//! status                                          errors as gRPC status
+//! status  message_limit                           errors as gRPC status
 //! ```
 
 mod auth;
@@ -16,11 +16,13 @@ mod interceptor;
 mod kv;
 mod lease;
 mod maintenance;
+mod message_limit;
 mod snapshot;
 mod status;
 mod watch;
 
 use crate::node::Node;
+use message_limit::WithEtcdStatus;
 use pintle_wire::etcdserverpb::auth_server::AuthServer;
 use pintle_wire::etcdserverpb::cluster_server::ClusterServer;
 use pintle_wire::etcdserverpb::kv_server::KvServer;
@@ -73,21 +75,21 @@ pub fn routes(node: Node, options: Options) -> Routes {
     let message_max = node.limits().request_bytes + OVERHEAD;
     let service = Arc::new(Service { node, options });
 
-    Routes::new(
+    Routes::new(WithEtcdStatus(
         KvServer::from_arc(Arc::clone(&service))
             .max_decoding_message_size(message_max)
             .max_encoding_message_size(RESPONSE_MAX),
-    )
+    ))
     .add_service(
         WatchServer::from_arc(Arc::clone(&service))
             .max_decoding_message_size(message_max)
             .max_encoding_message_size(RESPONSE_MAX),
     )
-    .add_service(LeaseServer::from_arc(Arc::clone(&service)))
-    .add_service(ClusterServer::from_arc(Arc::clone(&service)))
-    .add_service(AuthServer::from_arc(Arc::clone(&service)))
+    .add_service(WithEtcdStatus(LeaseServer::from_arc(Arc::clone(&service))))
+    .add_service(WithEtcdStatus(ClusterServer::from_arc(Arc::clone(&service))))
+    .add_service(WithEtcdStatus(AuthServer::from_arc(Arc::clone(&service))))
     .add_service(HealthServer::from_arc(Arc::clone(&service)))
-    .add_service(MaintenanceServer::from_arc(Arc::clone(&service)))
+    .add_service(WithEtcdStatus(MaintenanceServer::from_arc(Arc::clone(&service))))
     .add_service(
         BatchServer::from_arc(Arc::clone(&service))
             .max_decoding_message_size(batch::REQUEST_MAX)

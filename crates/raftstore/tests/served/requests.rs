@@ -3,16 +3,24 @@
 use super::members::Members;
 use crate::fixtures::{self, delete, get, txn};
 use futures_util::future::join_all;
+use futures_util::stream;
 use pintle_raftstore::node::{Node, NodeError};
 use pintle_raftstore::raft::{PeerError, Rejection};
 use pintle_storage::Error;
 use pintle_testkit::eventually;
+use pintle_wire::etcdserverpb::kv_client::KvClient;
 use pintle_wire::etcdserverpb::request_op::Request;
-use pintle_wire::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest};
+use pintle_wire::etcdserverpb::watch_client::WatchClient;
+use pintle_wire::etcdserverpb::watch_request::RequestUnion;
+use pintle_wire::etcdserverpb::{
+    DeleteRangeRequest, PutRequest, RangeRequest, WatchCreateRequest, WatchRequest,
+};
 use pintle_wire::pintle::command::{Command, command};
 use pintle_wire::pintle::peer::ProposeRequest;
 use prost::Message;
 use std::time::Duration;
+use tonic::Code;
+use tonic::transport::Endpoint;
 
 fn put(key: &str, lease: i64) -> PutRequest {
     PutRequest { lease, ..fixtures::put(key, "v") }
@@ -176,4 +184,23 @@ async fn a_leader_that_has_resigned_and_stopped_lets_forwarded_writes_be_repeate
     let error = former.propose_for_peer(ProposeRequest { command }).await.unwrap_err();
 
     assert!(matches!(error, PeerError::Rejected(Rejection::NotLeader(_))), "{error:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_message_above_the_limit_gets_the_status_of_etcd() {
+    let members = Members::start_single().await;
+    let channel = Endpoint::from_shared(members.client_urls().remove(0)).unwrap().connect().await.unwrap();
+    let key = "k".repeat(3 << 20);
+
+    let of_put = KvClient::new(channel.clone()).put(put(&key, 0)).await.unwrap_err();
+
+    let create = WatchCreateRequest { key: key.into(), ..WatchCreateRequest::default() };
+    let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+    let mut responses = WatchClient::new(channel).watch(stream::iter([request])).await.unwrap().into_inner();
+    let of_watch = responses.message().await.unwrap_err();
+
+    for status in [of_put, of_watch] {
+        assert_eq!(status.code(), Code::ResourceExhausted);
+        assert!(status.message().starts_with("grpc: received message larger than max (3145"), "{status}");
+    }
 }

@@ -1,6 +1,7 @@
 //! A watch stream: merges the client's requests and the results of its watches into one sequence of responses.
 
 use super::{event_responses, signed};
+use crate::etcd_api::message_limit::stream_status;
 use crate::etcd_api::{OVERHEAD, Service};
 use crate::key_index::Span;
 use crate::watch::{Coverage, EventBatch, SentRevision, WatchError, WatchOptions, Watcher};
@@ -72,7 +73,7 @@ impl ServerWatchStream {
             }
             tokio::select! {
                 biased;
-                Some(request) = self.requests.next() => self.handle_request(request?),
+                Some(request) = self.requests.next() => self.handle_request(request.map_err(stream_status)?),
                 Some((task, outcome)) = self.tasks.next(), if !self.tasks.is_empty() => {
                     self.handle_outcome(task, outcome)?;
                 }
