@@ -36,7 +36,6 @@ pub mod references;
 mod server_resource;
 pub mod storage_keys;
 pub mod strategy;
-mod ungated_change;
 pub mod validation;
 
 pub use bootstrap::{BootstrapObject, bootstrap};
@@ -45,7 +44,6 @@ pub use document_type::document_type;
 pub use openapi::{Descriptions, OpenApiTypes, descriptions, openapi_types};
 pub use quality_of_service::quality_of_service;
 pub use server_resource::server_resource;
-pub use ungated_change::UngatedChange;
 
 use aws_lc_rs::digest;
 use load::types::Definitions;

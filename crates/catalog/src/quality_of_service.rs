@@ -3,7 +3,7 @@
 use crate::amounts::is_pod_level_resources_set;
 use crate::cells::is_set;
 use crate::feature_gates::{FeatureGates, Gate};
-use pintle_meta::{KubernetesVersion, Map, Quantity, Value};
+use pintle_meta::{Map, Quantity, UngatedChange, Value};
 use std::slice;
 
 /// Resources that decide the class.
@@ -31,7 +31,7 @@ pub fn quality_of_service(pod: &Value, gates: FeatureGates) -> &'static str {
     let requirements = owners.into_iter().flatten().map(|owner| &owner["resources"]);
 
     // The results differ only for invalid amounts: negative ones, and requests above their limits.
-    if gates.version() >= KubernetesVersion::new(37) {
+    if UngatedChange::QosClassComparesEachContainer.applies(gates) {
         common_class(requirements)
     } else {
         class_of_sums(requirements)

@@ -8,7 +8,7 @@ use crate::parse::{self, Limits, Macros, ParseOptions};
 use crate::program::Program;
 use crate::source::CompileError;
 use crate::types::Type;
-use pintle_meta::{EffectiveVersion, KubernetesVersion, Str};
+use pintle_meta::{EffectiveVersion, KubernetesVersion, Str, UngatedChange};
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, LazyLock};
 
@@ -193,9 +193,6 @@ pub(crate) fn is_mixed_comparison(function: &str, overload: &Overload) -> bool {
         && overload.arguments.first() != overload.arguments.get(1)
 }
 
-/// First version whose cel-go reads field names in backticks, and lacks `duration(int)`.
-const CEL_GO_0_29: KubernetesVersion = KubernetesVersion::new(37);
-
 /// Which libraries and syntax an expression can use. A stored one can use all. A new one can use only the libraries of
 /// the oldest Kubernetes version that must be able to run it, and has to pass the checks that earlier releases lacked.
 ///
@@ -227,7 +224,8 @@ impl Compatibility {
         let mut limit = Limit {
             missing_overloads: HashSet::new(),
             marks: HashSet::new(),
-            has_backticks: version.emulation.max(version.min_compatibility) >= CEL_GO_0_29,
+            has_backticks: UngatedChange::CelReadsBackticks
+                .applies(version.emulation.max(version.min_compatibility)),
             stored: stored.into_iter().map(|text| Str::from(text.trim())).collect(),
         };
 
@@ -238,7 +236,7 @@ impl Compatibility {
             // There can be space around the dot of a name such as `lists.range`.
             limit.marks.extend(name.rsplit('.').next().map(Str::from));
         }
-        if version.emulation >= CEL_GO_0_29 {
+        if UngatedChange::CelLacksDurationOfInt.applies(version.emulation) {
             limit.missing_overloads.insert("int64_to_duration");
             limit.marks.insert("duration".into());
         }

@@ -18,6 +18,7 @@ pub mod selector;
 pub mod status;
 pub mod strfmt;
 pub mod time;
+mod ungated_change;
 pub mod url;
 pub mod value;
 
@@ -29,4 +30,5 @@ pub use quantity::Quantity;
 pub use resource_version::ResourceVersion;
 pub use selector::{FieldSelector, LabelSelector};
 pub use status::{Reason, Status};
+pub use ungated_change::UngatedChange;
 pub use value::{List, Map, Str, Value};

@@ -72,6 +72,12 @@ impl FeatureGates {
     }
 }
 
+impl From<FeatureGates> for KubernetesVersion {
+    fn from(gates: FeatureGates) -> KubernetesVersion {
+        gates.version()
+    }
+}
+
 /// Index of the word that has the bit of a gate, and the mask of that bit.
 fn position(gate: impl FeatureGate) -> (usize, u64) {
     let index = gate.index();

@@ -7,7 +7,7 @@ use crate::resource::{Resource, ScalePaths, Version, View};
 use crate::types::Struct;
 use crate::validation::object_meta;
 use pintle_meta::selector::LabelSelector;
-use pintle_meta::{FieldError, GroupVersionKind, KubernetesVersion, Map, Object, Str, Value, names};
+use pintle_meta::{FieldError, GroupVersionKind, Map, Object, Str, UngatedChange, Value, names};
 
 /// Metadata fields that a Scale has.
 const METADATA_FIELDS: [&str; 5] = ["name", "namespace", "uid", "resourceVersion", "creationTimestamp"];
@@ -48,7 +48,7 @@ pub fn has_replicas(paths: &ScalePaths, object: &Value) -> bool {
 /// Upstream: autoscaling.ValidateScale
 pub fn validate(scale: &Value, gates: FeatureGates) -> Vec<FieldError> {
     let mut errors = object_meta::validate(scale, true, names::name_is_dns_subdomain, gates.version());
-    if gates.version() >= KubernetesVersion::new(37) {
+    if UngatedChange::ScaleMetadataIsIgnored.applies(gates) {
         // The rest of a Scale's metadata is never stored.
         errors.retain(|error| error.path.starts_with("metadata.managedFields"));
     }

@@ -3,9 +3,8 @@
 //! namespaces. Since Kubernetes 1.37, NamespaceLifecycle allows all updates, so that finalizers can be removed.
 
 use crate::{Attributes, Lister, Mutates, Operation, Rejection, Validates, WatchedResource};
-use pintle_catalog::UngatedChange;
 use pintle_meta::status::Cause;
-use pintle_meta::{GroupResource, Status, Value};
+use pintle_meta::{GroupResource, Status, UngatedChange, Value};
 use std::sync::Arc;
 
 /// Namespaces that can't be deleted.

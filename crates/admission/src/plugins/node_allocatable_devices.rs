@@ -2,11 +2,10 @@
 //! if the kubelets of all its nodes declare support for that.
 
 use crate::{Attributes, Lister, Rejection, WatchedResource};
-use pintle_catalog::UngatedChange;
 use pintle_config::Gate;
 use pintle_meta::field::go_quote;
 use pintle_meta::selector::{LabelOperator, LabelRequirement, LabelSelector};
-use pintle_meta::{Object, Status, Str, Value};
+use pintle_meta::{Object, Status, Str, UngatedChange, Value};
 use std::sync::Arc;
 
 const FEATURE: &str = "DRANodeAllocatableResources";

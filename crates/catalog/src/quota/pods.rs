@@ -9,7 +9,7 @@ use crate::amounts::{
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::quality_of_service::quality_of_service;
 use pintle_meta::time::Time;
-use pintle_meta::{KubernetesVersion, Object, Str, Value};
+use pintle_meta::{Object, Str, UngatedChange, Value};
 use std::collections::{BTreeSet, HashMap};
 
 /// Resources that have a request and a limit in quotas.
@@ -86,7 +86,7 @@ fn effective(pod: &Value, list: &str, gates: FeatureGates) -> ResourceList {
     let is_spec_only = statuses.is_empty() && !is_infeasible;
     let mut amounts = if is_spec_only || !gates.is_enabled(Gate::InPlacePodVerticalScaling) {
         crate::amounts::effective(spec, list)
-    } else if gates.version() >= KubernetesVersion::new(37) {
+    } else if UngatedChange::QuotaOfResizeIsHighestTotal.applies(gates) {
         highest_total(spec, list, &statuses, is_infeasible)
     } else {
         total_of_highest(spec, list, statuses, is_infeasible)

@@ -1,6 +1,6 @@
 //! Validation of SubjectAccessReview and its variants, in authorization.k8s.io.
 
-use pintle_meta::{FieldError, KubernetesVersion, Value, names};
+use pintle_meta::{FieldError, UngatedChange, Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext};
 
 /// Validation of a kind in this group; `None` if only its metadata is validated.
@@ -91,7 +91,7 @@ fn validate_one_kind_of_attributes(
         return;
     }
 
-    errors.push(if ctx.gates.version() >= KubernetesVersion::new(37) {
+    errors.push(if UngatedChange::AccessReviewReportsAttributesAtSpec.applies(ctx.gates) {
         FieldError { path: spec.path(), ..non_resource.invalid(EXACTLY_ONE) }
     } else if resource.is_set() {
         non_resource.invalid("cannot be specified in combination with resourceAttributes")

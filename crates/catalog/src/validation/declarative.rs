@@ -11,7 +11,7 @@ pub(super) use rules::{Rule, driver_name_errors, validate_pool_name, validate_ru
 
 use crate::feature_gates::Gate;
 use kinds::{KindRules, rules_of};
-use pintle_meta::{FieldError, KubernetesVersion, Value};
+use pintle_meta::{FieldError, UngatedChange, Value};
 use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext};
 use std::collections::{HashMap, HashSet};
 
@@ -135,7 +135,7 @@ impl WithBetaRules {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        let has_beta_rules = ctx.gates.version() >= KubernetesVersion::new(37);
+        let has_beta_rules = UngatedChange::DeclarativeBetaRules.applies(ctx.gates);
         if !has_beta_rules || !ctx.gates.is_enabled(Gate::DeclarativeValidationBeta) {
             return;
         }

@@ -1,7 +1,7 @@
 //! Validation of roles and their bindings, in rbac.authorization.k8s.io.
 
 use crate::validation::selectors;
-use pintle_meta::{KubernetesVersion, Value, names};
+use pintle_meta::{UngatedChange, Value, names};
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_label_selector, validate_object_meta,
     validate_object_meta_update,
@@ -176,7 +176,7 @@ impl Validation for Binding {
 
         let role_ref = object.get("roleRef");
         if role_ref.value() != old.get("roleRef").value() {
-            let detail = if ctx.gates.version() >= KubernetesVersion::new(37) {
+            let detail = if UngatedChange::RoleRefIsCalledImmutable.applies(ctx.gates) {
                 "field is immutable"
             } else {
                 "cannot change roleRef"

@@ -7,7 +7,7 @@ use super::{CHARACTER, PATTERN_CHARACTER, Range, functions, runtime};
 use crate::ast::{Call, Comprehension, Element, Entry, ExprId, ExprKind, Literal};
 use crate::check::{Checked, Reference};
 use crate::types::Type;
-use pintle_meta::{KubernetesVersion, Str};
+use pintle_meta::{KubernetesVersion, Str, UngatedChange};
 use std::collections::HashMap;
 
 /// Values of all attributes of a device together.
@@ -224,8 +224,8 @@ impl<'a> Estimator<'a> {
         arg_costs: &[CostEstimate],
     ) -> CallEstimate {
         let arg_cost_sum = arg_costs.iter().fold(Range::default(), |sum, cost| sum.plus(*cost));
-        let is_since_1_37 = self.version >= KubernetesVersion::new(37);
-        if overload == "dra_includes_dyn_dyn" && !is_since_1_37 {
+        let is_revised = UngatedChange::CelCostEstimatesAreRevised.applies(self.version);
+        if overload == "dra_includes_dyn_dyn" && !is_revised {
             return CallEstimate {
                 cost: Range { min: 0, max: DEVICE_VALUES_MAX }.plus(arg_cost_sum),
                 size: None,
@@ -268,7 +268,7 @@ impl<'a> Estimator<'a> {
             }
             ("in_list", _, [_, list]) => with_arg_costs(size(list)),
             ("matches_string", Some(text), [pattern]) | ("matches", None, [text, pattern])
-                if target.is_some() || is_since_1_37 =>
+                if target.is_some() || is_revised =>
             {
                 let text = size(text).plus(Range::fixed(1)).scaled(CHARACTER);
                 with_arg_costs(text.times(size(pattern).scaled(PATTERN_CHARACTER)))

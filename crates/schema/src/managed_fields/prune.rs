@@ -7,7 +7,7 @@ use super::managers::{ManagedFields, ManagedSet};
 use super::shape::{FieldType, Shape, item_element};
 use super::{FieldSet, fields_of};
 use crate::types::{ListType, Struct};
-use pintle_meta::{KubernetesVersion, List, Map, Value};
+use pintle_meta::{KubernetesVersion, List, Map, UngatedChange, Value};
 
 /// Removes from `merged` what only the previous apply, `last_set`, owned. `managers` have the new fields of the
 /// applier.
@@ -187,7 +187,7 @@ fn remove_members(shape: Shape<'_>, map: &Map, set: &FieldSet, version: Kubernet
             if let Some(field_type) = shape.member(name) {
                 let rest = remove_from_value(field_type, value, &node.children, version);
                 let is_emptied = matches!(rest, Value::Map(_) | Value::List(_)) && rest.is_empty();
-                let keeps_empty = matches!(version.minor(), 35 | 36);
+                let keeps_empty = UngatedChange::ApplyKeepsEmptiedCollections.applies(version);
                 *value = if is_emptied && !keeps_empty { Value::Null } else { rest };
             }
             true

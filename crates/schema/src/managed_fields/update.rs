@@ -11,7 +11,7 @@ use super::managers::{self, Entry, ManagedFields, ManagedSet, Manager};
 use super::{FieldSet, unowned};
 use crate::decode;
 use crate::object_meta::set_meta;
-use pintle_meta::{KubernetesVersion, Object, ObjectMut, Str, Value};
+use pintle_meta::{Object, ObjectMut, Str, UngatedChange, Value};
 
 /// Sets the managed fields of `object`, which replaces `live` (a zero document if the object is new).
 ///
@@ -28,7 +28,7 @@ pub fn update(write: &Write<'_>, live: &Value, object: &mut Value) {
     let update = Update { write, writer: write.writer(false), live: &live, object };
     let list = match update.entries_after(requested, stored.clone()) {
         Ok(entries) => managers::to_list(entries),
-        Err(_) if write.kubernetes >= KubernetesVersion::new(37) => stored,
+        Err(_) if UngatedChange::FailedTrackingKeepsManagedFields.applies(write.kubernetes) => stored,
         Err(_) => None,
     };
 

@@ -4,7 +4,7 @@ use super::defaults::Defaults;
 use super::format::Format;
 use super::schema::{AdditionalProperties, Constraints, Contains, ListType, SchemaType, Structural};
 use pintle_meta::regexp::Regexp;
-use pintle_meta::{KubernetesVersion, Str, Value};
+use pintle_meta::{KubernetesVersion, Str, UngatedChange, Value};
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -44,7 +44,7 @@ impl Structural {
         version: KubernetesVersion,
         accepts_unknown_types: bool,
     ) -> Result<Arc<Structural>, String> {
-        let has_bounded_names = version >= KubernetesVersion::new(37);
+        let has_bounded_names = UngatedChange::CelCostOfNamesIsBounded.applies(version);
         let mut compiler = Compiler { accepts_unknown_types, has_bounded_names, ..Compiler::default() };
         compiler.schema(open_api_v3_schema).map(Arc::new)
     }

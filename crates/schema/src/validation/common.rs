@@ -2,7 +2,7 @@
 
 use super::{ErrorList, FieldValue, ValidationContext, object_meta};
 use crate::decode::raw;
-use pintle_meta::{FieldError, KubernetesVersion, Quantity, names};
+use pintle_meta::{FieldError, Quantity, UngatedChange, names};
 use std::collections::HashSet;
 
 /// Metadata of a new object, with the name rule of its kind.
@@ -186,16 +186,16 @@ const MESSAGE_MAX: usize = 32 * 1024;
 ///
 /// Upstream: apimachinery/apis/meta/v1.ValidateConditions
 pub fn validate_conditions(conditions: &FieldValue<'_>, errors: &mut ErrorList) {
-    let is_since_1_37 = errors.version() >= KubernetesVersion::new(37);
+    let is_declarative = UngatedChange::ConditionErrorsAreDeclarative.applies(errors.version());
 
     let mut types = HashSet::new();
     for condition in conditions.items() {
         let ty = condition.get("type");
         if !types.insert(condition.value().text_at(&["type"])) {
-            let path = if is_since_1_37 { condition.path() } else { ty.path() };
+            let path = if is_declarative { condition.path() } else { ty.path() };
             errors.push(FieldError { path, ..ty.duplicate() });
         }
-        validate_condition(&condition, is_since_1_37, errors);
+        validate_condition(&condition, is_declarative, errors);
     }
 }
 

@@ -4,10 +4,9 @@
 
 use crate::dynamic::context::AdmissionContext;
 use parking_lot::Mutex;
-use pintle_catalog::UngatedChange;
 use pintle_context::ObjectRef;
 use pintle_identity::{AUTHENTICATED, MASTERS, User};
-use pintle_meta::{GroupVersion, GroupVersionKind, LabelSelector, Object, Status, Str, Value};
+use pintle_meta::{GroupVersion, GroupVersionKind, LabelSelector, Object, Status, Str, UngatedChange, Value};
 use pintle_resources::{
     Aggregation, EntryMemo, ExtensionClient, ExtensionEvent, ResourceEndpoint, cache_status, decode_entry,
     decoded_size,

@@ -13,10 +13,9 @@ mod token;
 use crate::plugins::certificates::request_subject;
 use crate::{AccessCheck, Attributes, Lister, Mutates, Operation, Rejection};
 use pintle_auth::Evaluation;
-use pintle_catalog::UngatedChange;
 use pintle_config::Gate;
 use pintle_meta::field::go_quote;
-use pintle_meta::{Map, Object, Value};
+use pintle_meta::{Map, Object, UngatedChange, Value};
 
 /// Namespace of the leases of nodes.
 const NODE_LEASES: &str = "kube-node-lease";

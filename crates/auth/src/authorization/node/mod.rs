@@ -18,10 +18,9 @@ mod tests;
 use super::{Attributes, Authorizer, Evaluation, PolicyRule, UserRules};
 use futures_util::future::BoxFuture;
 use node_objects::{NodeObjects, ObjectKind};
-use pintle_catalog::UngatedChange;
 use pintle_config::{FeatureGates, Gate};
 use pintle_identity::User;
-use pintle_meta::{Object, Status};
+use pintle_meta::{Object, Status, UngatedChange};
 use pintle_watchcache::WatchCache;
 
 /// Namespace of the leases of nodes.

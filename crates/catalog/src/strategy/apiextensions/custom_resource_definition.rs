@@ -5,7 +5,7 @@ use crate::cells::{condition, flag_at, joined};
 use crate::custom::{CLEANUP_FINALIZER, set_condition};
 use crate::feature_gates::FeatureGates;
 use crate::fields::{self, at_mut};
-use pintle_meta::{KubernetesVersion, Object, ObjectMut, Value};
+use pintle_meta::{Object, ObjectMut, UngatedChange, Value};
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext, decode};
 
 /// OpenAPI name of the status, which is the same in all versions.
@@ -105,7 +105,7 @@ impl Strategy for CustomResourceDefinition {
     ///
     /// Upstream: customresourcedefinition/tableconvertor.crdConvertor
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
-        if self.gates.version() < KubernetesVersion::new(37) {
+        if !UngatedChange::CrdColumns.applies(self.gates) {
             return Vec::new();
         }
 

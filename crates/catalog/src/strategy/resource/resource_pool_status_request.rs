@@ -3,7 +3,7 @@
 use crate::cells::{age, count_at, is_set};
 use crate::feature_gates::Gate;
 use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
-use pintle_meta::{KubernetesVersion, Value};
+use pintle_meta::{UngatedChange, Value};
 use pintle_schema::{Strategy, ValidationContext};
 
 /// Upstream: resourcepoolstatusrequest.dropDisabledDRAPartitionableDevicesTypeFields
@@ -27,7 +27,7 @@ impl Strategy for ResourcePoolStatusRequest {
     }
 
     fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
-        if ctx.gates.version() < KubernetesVersion::new(37) {
+        if !UngatedChange::PoolStatusHasSummaries.applies(ctx.gates) {
             drop_gated(&SUMMARIES, object, Some(old), ctx.gates);
         }
     }

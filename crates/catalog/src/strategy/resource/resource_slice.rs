@@ -6,7 +6,7 @@ use crate::cells::is_set;
 use crate::feature_gates::Gate;
 use crate::fields::{at_mut, bump_when_unequal, definition, items_mut};
 use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
-use pintle_meta::{GroupVersionKind, KubernetesVersion, Value};
+use pintle_meta::{GroupVersionKind, UngatedChange, Value};
 use pintle_schema::{Strategy, ValidationContext};
 
 const DEVICES: [&str; 2] = ["spec", "devices"];
@@ -54,7 +54,7 @@ impl Strategy for ResourceSlice {
     }
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
-        let (known, unknown) = if ctx.gates.version() >= KubernetesVersion::new(37) {
+        let (known, unknown) = if UngatedChange::NodeAllocatableResourcesHaveOverhead.applies(ctx.gates) {
             (FIELDS_SINCE_1_37, FIELDS_BEFORE_1_37)
         } else {
             (FIELDS_BEFORE_1_37, FIELDS_SINCE_1_37)

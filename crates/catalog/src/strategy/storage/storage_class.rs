@@ -3,7 +3,7 @@
 use crate::cells::{annotated, text_or};
 use crate::feature_gates::FeatureGates;
 use pintle_meta::time::Time;
-use pintle_meta::{KubernetesVersion, Value};
+use pintle_meta::{UngatedChange, Value};
 use pintle_schema::Strategy;
 
 /// Annotations of the default class.
@@ -36,7 +36,11 @@ impl Strategy for StorageClass {
     ///
     /// Upstream: internalversion.getEffectiveDefaultStorageClass
     fn default_rank(&self) -> Option<fn(&Value) -> Option<i64>> {
-        if self.gates.version() >= KubernetesVersion::new(37) { Some(creation_time_of_default) } else { None }
+        if UngatedChange::OnlyEffectiveDefaultClassIsMarked.applies(self.gates) {
+            Some(creation_time_of_default)
+        } else {
+            None
+        }
     }
 }
 

@@ -9,7 +9,7 @@ use crate::feature_gates::FeatureGates;
 use crate::validation::expressions::compatibility;
 use pintle_meta::field::go_quote;
 use pintle_meta::url::Url;
-use pintle_meta::{FieldError, KubernetesVersion, Object, Value};
+use pintle_meta::{FieldError, KubernetesVersion, Object, UngatedChange, Value};
 use pintle_schema::Lookup;
 use pintle_schema::structural::{Format, SchemaType};
 use pintle_schema::validation::{
@@ -82,7 +82,7 @@ impl Validation for CustomResourceDefinition {
 
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
         let mut warnings = format_warnings(object, old, self.gates.min_compatibility_version());
-        if self.gates.version() >= KubernetesVersion::new(37) {
+        if UngatedChange::WarningOfNonScalarSets.applies(self.gates) {
             warnings.extend(set_warnings(object, old));
         }
         warnings

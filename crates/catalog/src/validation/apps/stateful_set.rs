@@ -7,7 +7,7 @@ use super::{
 use crate::feature_gates::Gate;
 use crate::validation::core::{claim_warnings, validate_persistent_volume_claim_spec};
 use crate::validation::pod::{self, PodOptions};
-use pintle_meta::{KubernetesVersion, LabelSelector, Value, names};
+use pintle_meta::{LabelSelector, UngatedChange, Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_annotations, validate_immutable_field,
@@ -54,7 +54,7 @@ impl Validation for StatefulSet {
         let options = PodOptions::new(ctx, Some(&old.get("spec.template.spec")));
         validate_stateful_set_spec(&object.get("spec"), OldSpec::Known(&old.get("spec")), &options, errors);
 
-        if ctx.gates.version() >= KubernetesVersion::new(37) {
+        if UngatedChange::StatefulSetNamesImmutableFields.applies(ctx.gates) {
             for member in IMMUTABLE {
                 validate_immutable_field(&object.get(member), &old.get(member), errors);
             }

@@ -1,6 +1,6 @@
 //! Binding of a pod to a node.
 
-use pintle_meta::{KubernetesVersion, names};
+use pintle_meta::{UngatedChange, names};
 use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext};
 
 /// core Binding. Its metadata is that of the pod.
@@ -20,7 +20,7 @@ impl Validation for Binding {
         }
         if name.text().is_empty() {
             errors.push(name.required(""));
-        } else if is_node && ctx.gates.version() >= KubernetesVersion::new(37) {
+        } else if is_node && UngatedChange::BindingTargetIsNodeName.applies(ctx.gates) {
             errors.extend(name.each_invalid(names::dns1123_subdomain(name.text())));
         }
     }

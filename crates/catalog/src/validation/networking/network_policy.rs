@@ -4,7 +4,7 @@ use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::legacy_cidr_errors;
 use crate::validation::selectors;
 use pintle_meta::net::Cidr;
-use pintle_meta::{KubernetesVersion, Value, names};
+use pintle_meta::{UngatedChange, Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_label_selector, validate_object_meta,
@@ -126,7 +126,7 @@ fn validate_network_policy_port(policy_port: &FieldValue<'_>, gates: FeatureGate
             errors.extend(port.each_invalid(names::port_number(*number)));
             if end_port.is_set() && end_port.int() < *number {
                 // Before 1.37, kube-apiserver shows `port` here.
-                let shown = if gates.version() >= KubernetesVersion::new(37) {
+                let shown = if UngatedChange::EndPortErrorShowsEndPort.applies(gates) {
                     end_port.value()
                 } else {
                     port.value()

@@ -9,7 +9,7 @@ use super::validate_slice;
 use crate::feature_gates::FeatureGates;
 use crate::validation::declarative::{Rule, validate_rules};
 use crate::validation::pod::{validate_csi_driver_name, validate_node_selector};
-use pintle_meta::{KubernetesVersion, Value, names};
+use pintle_meta::{UngatedChange, Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
@@ -39,7 +39,7 @@ pub(super) fn validate_allocation_result(
         validate_pool_name(&result.get("pool"), errors);
         validate_label(&result.get("device"), errors);
         validate_device_binding_parameters(result, errors);
-        if gates.version() >= KubernetesVersion::new(37) {
+        if UngatedChange::AllocatedTolerationsAreValidated.applies(gates) {
             for toleration in result.get("tolerations").items() {
                 validate_device_toleration(&toleration, errors);
             }

@@ -2,7 +2,7 @@
 
 use crate::feature_gates::{FeatureGates, Gate};
 use pintle_meta::quantity::{Format, Scale};
-use pintle_meta::{KubernetesVersion, Quantity, Value};
+use pintle_meta::{Quantity, UngatedChange, Value};
 use pintle_schema::validation::{ErrorList, FieldValue, quantity};
 
 const VALUES_MAX: usize = 10;
@@ -123,7 +123,7 @@ fn validate_request_policy_range(
     let default_path = range.error_path("default");
     let default = default_path.with_value(default.value());
     let default_error = |bound: &FieldValue<'_>, detail: String| {
-        if gates.version() >= KubernetesVersion::new(37) {
+        if UngatedChange::CapacityDefaultHasOwnErrors.applies(gates) {
             default.invalid(detail)
         } else {
             bound.with_value(default.value()).invalid(detail)
@@ -188,7 +188,7 @@ fn validate_steps(
         );
     }
 
-    let needs_int64 = !use_milli && gates.version() >= KubernetesVersion::new(37);
+    let needs_int64 = !use_milli && UngatedChange::CapacityRangeFitsInt64.applies(gates);
     if needs_int64 && !validate_each(fields, int64_error, errors) {
         return;
     }

@@ -5,7 +5,7 @@ use super::selectors::{gates_of_stored_selectors, validate_selectors};
 use super::validate_slice;
 use crate::feature_gates::FeatureGates;
 use crate::validation::pod::is_extended;
-use pintle_meta::{KubernetesVersion, Value};
+use pintle_meta::{UngatedChange, Value};
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta_update,
     validate_object_meta_with_generated_name,
@@ -36,7 +36,7 @@ impl Validation for DeviceClass {
         let is_stored = object.get("spec.selectors").is_equal(&old.get("spec.selectors"));
         let gates = if !is_stored {
             Some(ctx.gates)
-        } else if ctx.gates.version() >= KubernetesVersion::new(37) {
+        } else if UngatedChange::UnchangedDeviceSelectorsAreNotCompiled.applies(ctx.gates) {
             None
         } else {
             Some(gates_of_stored_selectors())

@@ -8,7 +8,7 @@ use crate::validation::declarative::{
     driver_name_errors, optional_name, required_name, unique, validate_immutable, validate_max_items,
     validate_maximum, validate_minimum, validate_pool_name, validate_rules,
 };
-use pintle_meta::{KubernetesVersion, names};
+use pintle_meta::{UngatedChange, names};
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_conditions, validate_immutable_field,
     validate_object_meta, validate_object_meta_update,
@@ -103,7 +103,8 @@ fn validate_status(status: &FieldValue<'_>, gates: FeatureGates, errors: &mut Er
 
     let conditions = status.get("conditions");
     // Since 1.37, only the handwritten validation of conditions reports duplicates.
-    if validate_max_items(&conditions, CONDITIONS_MAX, errors) && gates.version() < KubernetesVersion::new(37)
+    if validate_max_items(&conditions, CONDITIONS_MAX, errors)
+        && !UngatedChange::PoolStatusReportsDuplicateConditionsOnce.applies(gates)
     {
         unique(&conditions, "type", errors);
     }

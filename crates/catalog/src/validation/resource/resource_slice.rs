@@ -8,7 +8,7 @@ use crate::feature_gates::FeatureGates;
 use crate::validation::declarative::forbid_change;
 use crate::validation::pod::validate_csi_driver_name;
 use pintle_meta::field::go_quote;
-use pintle_meta::{KubernetesVersion, Value};
+use pintle_meta::{UngatedChange, Value};
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
     validate_object_meta_update,
@@ -76,8 +76,8 @@ fn validate_resource_slice_spec(
     };
     let max =
         if devices.list().iter().any(has_advanced_features) { ADVANCED_DEVICES_MAX } else { DEVICES_MAX };
-    let is_1_37_or_later = gates.version() >= KubernetesVersion::new(37);
-    let old_devices = if is_1_37_or_later { old.map(|old| old.get("devices")) } else { None };
+    let is_ratcheted = UngatedChange::UnchangedCapacitiesAreRatcheted.applies(gates);
+    let old_devices = if is_ratcheted { old.map(|old| old.get("devices")) } else { None };
     validate_set(&devices, max, errors, by_name, |device, errors| {
         validate_device(device, old_devices.as_ref(), per_device_node_selection, gates, errors)
     });
@@ -89,7 +89,8 @@ fn validate_resource_slice_spec(
     }
 
     let driver = spec.value().text_at(&["driver"]);
-    if is_1_37_or_later && errors.is_empty() && driver.chars().any(char::is_uppercase) {
+    let warns = UngatedChange::WarningOfUpperCaseDriver.applies(gates);
+    if warns && errors.is_empty() && driver.chars().any(char::is_uppercase) {
         let driver = go_quote(driver);
         errors.warn(format!(
             "spec.driver: driver names should be lowercase; {driver} contains uppercase characters"

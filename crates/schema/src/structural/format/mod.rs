@@ -9,7 +9,7 @@ use pintle_meta::net::{Cidr, parse_exact_ip, parse_ip};
 use pintle_meta::regexp::Regexp;
 use pintle_meta::time::Time;
 use pintle_meta::url::Url;
-use pintle_meta::{KubernetesVersion, names, strfmt};
+use pintle_meta::{KubernetesVersion, UngatedChange, names, strfmt};
 use std::sync::LazyLock;
 
 /// `format` of a text. Each also has the name that its documentation in OpenAPI uses.
@@ -127,7 +127,7 @@ impl Format {
     /// Upstream: apiserver/validation.supportedVersionedFormats
     pub fn exists_in(self, version: KubernetesVersion) -> bool {
         match self {
-            Format::LongName | Format::ShortName => version >= KubernetesVersion::new(34),
+            Format::LongName | Format::ShortName => UngatedChange::NameFormats.applies(version),
             _ => true,
         }
     }

@@ -8,7 +8,7 @@ pub use validate::{NameCheck, unqualified_finalizer_errors, validate, validate_u
 
 use crate::validation::ErrorList;
 use pintle_meta::field::{FieldErrorKind, is_printable};
-use pintle_meta::{FieldError, KubernetesVersion, Value, names};
+use pintle_meta::{FieldError, KubernetesVersion, UngatedChange, Value, names};
 
 /// Errors of metadata that the server reports for all kinds, besides those of the kind. `old` is the object
 /// that an update replaces.
@@ -66,7 +66,7 @@ fn managed_fields_errors(metadata: &Value, version: KubernetesVersion) -> ErrorL
 }
 
 fn operation_error(path: String, operation: &str, version: KubernetesVersion) -> FieldError {
-    if version < KubernetesVersion::new(37) {
+    if !UngatedChange::MetadataErrorsAreDeclarative.applies(version) {
         FieldError::invalid(path, &Value::from(operation), "must be `Apply` or `Update`")
     } else if operation.is_empty() {
         FieldError::required(path, "must not be empty")

@@ -3,7 +3,7 @@
 use super::managed_fields_errors;
 use crate::validation::ErrorList;
 use pintle_meta::field::{FieldErrorKind, go_quote};
-use pintle_meta::{FieldError, GroupVersion, KubernetesVersion, Map, Object, Value, names};
+use pintle_meta::{FieldError, GroupVersion, KubernetesVersion, Map, Object, UngatedChange, Value, names};
 use std::collections::{BTreeSet, HashSet};
 
 /// Bytes of all annotations of an object.
@@ -170,13 +170,13 @@ fn owner_reference_errors(metadata: &Value, version: KubernetesVersion) -> Error
 
 /// Upstream: apimachinery/api.validateOwnerReference
 fn validate_owner_reference(reference: &Value, index: usize, version: KubernetesVersion) -> Vec<FieldError> {
-    let is_since_1_37 = version >= KubernetesVersion::new(37);
+    let is_declarative = UngatedChange::MetadataErrorsAreDeclarative.applies(version);
     let path =
-        || if is_since_1_37 { format!("{OWNER_REFERENCES}[{index}]") } else { OWNER_REFERENCES.to_owned() };
+        || if is_declarative { format!("{OWNER_REFERENCES}[{index}]") } else { OWNER_REFERENCES.to_owned() };
     let error = |key: &str, detail: &str| {
         let path = format!("{}.{key}", path());
         match reference.text_at(&[key]) {
-            "" if is_since_1_37 => FieldError::required(path, "must not be empty"),
+            "" if is_declarative => FieldError::required(path, "must not be empty"),
             text => FieldError::invalid(path, &Value::from(text), detail),
         }
     };
@@ -185,7 +185,7 @@ fn validate_owner_reference(reference: &Value, index: usize, version: Kubernetes
     let api_version = reference.text_at(&["apiVersion"]);
     let group_version = GroupVersion::parse(api_version).ok();
     if group_version.as_ref().is_none_or(|gv| gv.version.is_empty()) {
-        let detail = if is_since_1_37 {
+        let detail = if is_declarative {
             "must be <group>/<version> or <version>"
         } else {
             "version must not be empty"

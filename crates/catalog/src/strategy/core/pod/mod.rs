@@ -18,7 +18,7 @@ use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{definition, items_mut, set, set_at};
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{CONTAINER_INPUTS, VOLUME_INPUTS, default_spec, drop_outdated};
-use pintle_meta::{KubernetesVersion, Value};
+use pintle_meta::{UngatedChange, Value};
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
 use std::sync::LazyLock;
 
@@ -174,7 +174,7 @@ fn set_pod_defaults(pod: &mut Value, gates: FeatureGates) {
     // After those of the containers, because the defaults of the pod are their sum.
     resources::default_pod_resources_on_decode(pod, gates);
 
-    if gates.version() >= KubernetesVersion::new(37) {
+    if UngatedChange::NegativeGracePeriodIsDefaulted.applies(gates) {
         correct_negative_grace_period(pod);
     }
     if !is_set(pod, &["spec", "enableServiceLinks"]) {

@@ -6,7 +6,7 @@ use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{definition, items_mut, set};
 use crate::quality_of_service::quality_of_service;
 use crate::strategy::gated_fields::{GatedFields, drop_gated, drop_gated_below, gated};
-use pintle_meta::{KubernetesVersion, Value};
+use pintle_meta::{UngatedChange, Value};
 use std::collections::{HashMap, VecDeque};
 
 const CONDITIONS: [&str; 2] = ["status", "conditions"];
@@ -58,7 +58,7 @@ const FIELDS_KEPT_BY_SPEC: [GatedFields; 3] = [
 /// kept.
 pub(super) fn set_initial(pod: &mut Value, gates: FeatureGates) {
     let requested_class = pod.text_at(&["status", "qosClass"]);
-    let is_computed = requested_class.is_empty() || gates.version() >= KubernetesVersion::new(37);
+    let is_computed = requested_class.is_empty() || UngatedChange::QosClassOfRequestIsIgnored.applies(gates);
     let qos_class = if is_computed { quality_of_service(pod, gates) } else { requested_class };
     let status = Value::from([("phase", "Pending".into()), ("qosClass", qos_class.into())]);
     set_member(pod, &["status"], status);
@@ -89,7 +89,7 @@ pub(super) fn keep_unsent_fields(pod: &mut Value, old: &Value, gates: FeatureGat
     }
 
     preserve_condition_generations(pod, old);
-    if gates.version() >= KubernetesVersion::new(37) {
+    if UngatedChange::PodStatusKeepsUnsentClaims.applies(gates) {
         keep_unsent_claims(pod, old);
     }
 }
@@ -142,6 +142,7 @@ mod tests {
     use super::*;
     use crate::catalog_of;
     use crate::feature_gates::gates_of;
+    use pintle_meta::KubernetesVersion;
     use pintle_meta::value::parse;
     use pintle_schema::decode;
 

@@ -15,7 +15,7 @@ use crate::validation::apps::{
     validate_ratcheted_selector,
 };
 use crate::validation::pod::{PodOptions, with_host_in_context};
-use pintle_meta::{FieldError, KubernetesVersion, LabelSelector, Object, names};
+use pintle_meta::{FieldError, LabelSelector, Object, UngatedChange, names};
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
     validate_object_meta_update,
@@ -64,7 +64,7 @@ impl Validation for Job {
         let options = PodOptions::new(ctx, Some(&old.get("spec.template.spec")));
         let old_selector = old_spec.get("selector");
 
-        if ctx.gates.version() >= KubernetesVersion::new(37) {
+        if UngatedChange::JobUpdateSkipsValidationOfCreate.applies(ctx.gates) {
             validate_object_meta_update(object, old, errors);
             validate_spec_with_selector(&spec, Some(&old_selector), &options, errors);
             validate_spec_changes(object, old, ctx.gates, errors);

@@ -11,7 +11,7 @@ use pintle_meta::field::go_quote;
 use pintle_meta::names::{self, SUBDOMAIN_MAX};
 use pintle_meta::net::Cidr;
 use pintle_meta::value::{check_depth, parse, syntax_error};
-use pintle_meta::{FieldError, FieldErrorKind, KubernetesVersion, Map, Value};
+use pintle_meta::{FieldError, FieldErrorKind, Map, UngatedChange, Value};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_object_meta, validate_object_meta_update,
@@ -168,7 +168,7 @@ fn validate_set_once_fields(
         return;
     }
 
-    if gates.version() >= KubernetesVersion::new(37) {
+    if UngatedChange::ProviderIdErrorNamesTheChange.applies(gates) {
         let change = if provider_id.text().is_empty() { "cleared" } else { "modified" };
         let detail = format!("field cannot be {change} once set");
         errors.push(FieldError::invalid(provider_id.path(), &Value::Null, detail));

@@ -3,7 +3,7 @@
 use super::change::restore_field;
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::quality_of_service::quality_of_service;
-use pintle_meta::{KubernetesVersion, Map, Value};
+use pintle_meta::{Map, UngatedChange, Value};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Resources that can be resized.
@@ -124,7 +124,7 @@ fn forbid_resize_with_node_allocatable_claims(
     gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
-    if gates.version() < KubernetesVersion::new(37) {
+    if !UngatedChange::ResizeWithNodeAllocatableClaims.applies(gates) {
         errors.push(spec.forbidden("pods with node allocatable resource claims cannot be resized"));
     } else if has_pod_resources(spec) && gates.is_enabled(Gate::DRANodeAllocatableResources) {
         let detail = "pods with pod-level resources and node allocatable resource claims cannot be resized";
@@ -243,7 +243,7 @@ fn validate_init_container_resize(
 /// claims cannot be resized.
 fn drop_cpu_memory_updates(owner: &Value, old: &Value, gates: FeatureGates) -> Value {
     let mut munged = owner.clone();
-    if gates.version() < KubernetesVersion::new(37) {
+    if !UngatedChange::ResizeWithContainerClaims.applies(gates) {
         munged.take_at(&["resources", "claims"]);
     }
 

@@ -12,7 +12,7 @@ use super::PodOptions;
 use super::steps::{optional_enum, validate_id};
 use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::pod::steps::{CONTAINERS, REPEATED_MAX, visit_containers};
-use pintle_meta::{KubernetesVersion, Value};
+use pintle_meta::{UngatedChange, Value};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
@@ -31,7 +31,7 @@ pub(super) fn validate_pod_spec_security_context(
     context.get("supplementalGroups").items().for_each(|group| validate_id(&group, errors));
 
     let is_shared = spec.get("shareProcessNamespace");
-    if options.gates.version() >= KubernetesVersion::new(37) {
+    if UngatedChange::HostNamespacesAreFieldsOfPodSpec.applies(options.gates) {
         validate_profiles_and_policies(spec, options, errors);
         validate_share_process_namespace(&is_shared, spec, errors);
     } else {
@@ -141,7 +141,7 @@ fn forbid_privilege_escalation(
 
     let error_count = count_sys_admin(context.value()).min(REPEATED_MAX);
     let is_ratcheted = error_count > 0
-        && options.gates.version() >= KubernetesVersion::new(37)
+        && UngatedChange::SysAdminWithoutEscalationIsRatcheted.applies(options.gates)
         && options.old_matches(has_sys_admin_without_escalation);
     if !is_ratcheted {
         errors.extend((0..error_count).map(|_| conflict("`capabilities.Add` CAP_SYS_ADMIN")));
@@ -321,7 +321,7 @@ pub(super) fn validate_os(spec: &FieldValue<'_>, gates: FeatureGates, errors: &m
         }
         "windows" => {
             let mut pod_fields = LINUX_POD_FIELDS;
-            if gates.version() >= KubernetesVersion::new(37) {
+            if UngatedChange::HostNamespacesAreFieldsOfPodSpec.applies(gates) {
                 // The errors of the security context come first.
                 pod_fields.sort_by_key(|path| !path.starts_with("securityContext."));
             }

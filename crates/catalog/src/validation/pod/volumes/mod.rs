@@ -15,7 +15,7 @@ use super::PodOptions;
 use super::steps::{required, required_name, validate_pull_policy};
 use crate::validation::core::validate_persistent_volume_claim_spec;
 use crate::validation::pod::steps::matches_rule;
-use pintle_meta::{KubernetesVersion, Value, names};
+use pintle_meta::{UngatedChange, Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, quantity, validate_annotations, validate_labels};
 
@@ -176,7 +176,7 @@ fn validate_image_volume_source(source: &FieldValue<'_>, options: &PodOptions<'_
 
 /// Before 1.37 a template may leave it empty, for controllers to set it. Since then only an update may keep it so.
 fn allows_empty_image_reference(options: &PodOptions<'_>) -> bool {
-    if options.gates.version() >= KubernetesVersion::new(37) {
+    if UngatedChange::TemplateNeedsImageVolumeReference.applies(options.gates) {
         options.old_matches(has_empty_image_volume_reference)
     } else {
         !options.is_pod

@@ -9,10 +9,9 @@ use crate::request::write::stages::decode::{defaulted, nested_schema_error};
 use crate::request::write::stages::field_manager::FieldManager;
 use crate::request::write::stages::live::LiveObject;
 use crate::request::write::stages::metadata;
-use pintle_catalog::UngatedChange;
 use pintle_context::Query;
 use pintle_meta::status::{Cause, Details};
-use pintle_meta::{GroupVersionKind, Object, Reason, Status, Value};
+use pintle_meta::{GroupVersionKind, Object, Reason, Status, UngatedChange, Value};
 use pintle_schema::managed_fields::{self, ApplyError, Conflicts};
 use pintle_schema::{decode, object_meta, yaml};
 

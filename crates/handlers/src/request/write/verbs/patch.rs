@@ -11,10 +11,9 @@ use crate::request::write::stages::decode::{
 use crate::request::write::stages::live::{self, LiveObject};
 use crate::request::write::stages::{field_manager, metadata};
 use bytes::Bytes;
-use pintle_catalog::UngatedChange;
 use pintle_context::check_object_name;
 use pintle_meta::value::{parse, to_json};
-use pintle_meta::{FieldError, GroupVersion, ObjectMut, Reason, Status, Value};
+use pintle_meta::{FieldError, GroupVersion, ObjectMut, Reason, Status, UngatedChange, Value};
 use pintle_schema::decode::{self, Decoded};
 use pintle_schema::patch::strict::Shape;
 use pintle_schema::patch::{self, PatchError};

@@ -5,7 +5,7 @@ use super::{STATUSES, containers_by_name};
 use crate::feature_gates::FeatureGates;
 use crate::validation::declarative::unique;
 use crate::validation::pod::{is_huge_page, is_native};
-use pintle_meta::{KubernetesVersion, Quantity, Value, names};
+use pintle_meta::{Quantity, UngatedChange, Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, quantity};
 
@@ -106,7 +106,7 @@ pub(super) fn validate_node_allocatable_resource_claim_status(
     let claims =
         Lookup::of(named.iter().chain(generated).filter_map(|claim| claim["resourceClaimName"].as_str()));
 
-    if gates.version() >= KubernetesVersion::new(37) {
+    if UngatedChange::NodeAllocatableResourcesHaveOverhead.applies(gates) {
         unique(&consumers, "resourceClaimName", errors);
         consumers.items().for_each(|consumer| validate_mapping_and_overhead(&consumer, &claims, errors));
     } else {
@@ -260,7 +260,7 @@ pub(super) fn validate_allocated_resources_status(
 fn extended_requests<'a>(status: &'a Value, spec: &Value, gates: FeatureGates) -> ExtendedRequests<'a> {
     let mut requests = Lookup::new();
     let claim = &status["extendedResourceClaimStatus"];
-    if claim.is_null() || gates.version() < KubernetesVersion::new(37) {
+    if claim.is_null() || !UngatedChange::HealthOfExtendedResourceClaims.applies(gates) {
         return requests;
     }
 
@@ -308,7 +308,7 @@ fn validate_resource_is_requested(
         return;
     }
 
-    let format = if gates.version() >= KubernetesVersion::new(37) {
+    let format = if UngatedChange::ClaimHealthErrorExplainsRequests.applies(gates) {
         "as 'claim:<claimName>/<requestName>' when container.resources.claims[*].request is set \
          or 'claim:<claimName>' when it is empty"
     } else {

@@ -7,7 +7,7 @@ use crate::validation::addresses::{ip_warning, validate_legacy_ip};
 use crate::validation::core::volume_health::validate_pod_volume_health;
 use crate::validation::pod::{uses_restart_rules, validate_id};
 use pintle_meta::net::{is_ipv6, parse_ip};
-use pintle_meta::{FieldError, FieldErrorKind, KubernetesVersion, Value, names};
+use pintle_meta::{FieldError, FieldErrorKind, UngatedChange, Value, names};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue, validate_immutable_field};
 
@@ -366,7 +366,7 @@ fn validate_container_status_users(
 fn validate_uid(uid: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
     const MAX: i64 = u32::MAX as i64;
 
-    if gates.version() < KubernetesVersion::new(37) {
+    if !UngatedChange::ContainerStatusHasAnyLinuxUid.applies(gates) {
         validate_id(uid, errors);
     } else if !(0..=MAX).contains(&uid.int()) {
         errors.push(uid.invalid(names::range_message(0, MAX)));

@@ -4,9 +4,8 @@ mod forward;
 mod links;
 
 use super::{Connect, headers};
-use pintle_catalog::UngatedChange;
 use pintle_meta::field::go_quote;
-use pintle_meta::{Status, Value};
+use pintle_meta::{Status, UngatedChange, Value};
 use pintle_resources::ServicePort;
 use pintle_transport::{Backend, Incoming, Response, authority, is_proxyable, lookup_host};
 use std::net::IpAddr;

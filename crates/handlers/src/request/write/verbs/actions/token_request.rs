@@ -12,11 +12,12 @@ use pintle_auth::{
     Authorized, BoundObject, NewToken, SignError, TokenIssuer, is_webhook_token_request,
     validate_token_request,
 };
-use pintle_catalog::UngatedChange;
 use pintle_config::Gate;
 use pintle_context::{Warnings, check_object_name};
 use pintle_meta::time::Time;
-use pintle_meta::{FieldError, GroupResource, GroupVersion, GroupVersionKind, Object, Status, Value};
+use pintle_meta::{
+    FieldError, GroupResource, GroupVersion, GroupVersionKind, Object, Status, UngatedChange, Value,
+};
 use pintle_resources::ResourceEndpoint;
 use pintle_schema::decode::{set_field, zero};
 use pintle_schema::defaults;
