@@ -29,6 +29,7 @@ mod lists;
 mod membership;
 mod memory;
 mod metrics;
+mod older_versions;
 mod ownership;
 mod protobuf;
 mod runtime_config;

@@ -37,6 +37,8 @@ ungated_changes! {
 
     /// A map or list stays empty when an apply removes its last member. In other versions it becomes `null`.
     ApplyKeepsEmptiedCollections: 35..37;
+    /// A ResourceSlice gets a warning about upper case in the name of its driver.
+    WarningOfUpperCaseDriver: 35..;
 
     // Kubernetes 1.37
 
@@ -145,8 +147,6 @@ ungated_changes! {
     UnsafeDeleteInOneStep: 37..;
     /// A CRD gets a warning about sets whose items are no scalars.
     WarningOfNonScalarSets: 37..;
-    /// A ResourceSlice gets a warning about upper case in the name of its driver.
-    WarningOfUpperCaseDriver: 37..;
 }
 
 #[cfg(test)]
