@@ -62,6 +62,8 @@ ungated_changes! {
     CelLacksDurationOfInt: 37..;
     /// CEL reads field names in backticks.
     CelReadsBackticks: 37..;
+    /// In CEL, a set or a map list differs from a list that repeats one of its items in place of another.
+    CelSetEqualityCountsDuplicates: 37..;
     /// The error about an unknown claim in `allocatedResourcesStatus` says when the name has a request.
     ClaimHealthErrorExplainsRequests: 37..;
     /// An empty type or status of a condition is reported as required, and a duplicate at the item.

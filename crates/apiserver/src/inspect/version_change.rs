@@ -140,7 +140,7 @@ fn unaccepted_fields(resource: &Resource, gates: FeatureGates, object: &Value) -
     let mut prepared = object.clone();
     resource.strategy.prepare_for_create(&mut prepared, &context);
 
-    let mut errors = ErrorList::new();
+    let mut errors = ErrorList::in_version(gates.version());
     let root = FieldValue::root(&prepared, &storage_of(resource).schema);
     resource.validation.validate(&root, &context, &mut errors);
 

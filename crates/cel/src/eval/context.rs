@@ -6,8 +6,8 @@
 use super::EvalError;
 use crate::check::Patterns;
 use crate::value::{Val, take_parsed_bytes};
-use pintle_meta::Str;
 use pintle_meta::regexp::{self, OutOfSteps};
+use pintle_meta::{KubernetesVersion, Str};
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
@@ -30,6 +30,8 @@ const PARSED: usize = 8;
 
 /// State of one evaluation for its functions.
 pub(crate) struct Context<'a> {
+    /// Version whose semantics apply.
+    pub(crate) version: KubernetesVersion,
     patterns: &'a Patterns,
     /// The last regular expression that is not a literal: loops often use the same one in each iteration.
     last_pattern: RefCell<Option<(Str, Arc<regexp::Program>)>>,
@@ -45,7 +47,13 @@ impl<'a> Context<'a> {
         // Discards what this thread has parsed outside of this evaluation.
         take_parsed_bytes();
         let steps_max = cost_limit.saturating_add(1).saturating_mul(STEPS_PER_COST) - 1;
-        Context { patterns, last_pattern: RefCell::new(None), steps: Cell::new(steps_max), steps_max }
+        Context {
+            version: KubernetesVersion::DEFAULT,
+            patterns,
+            last_pattern: RefCell::new(None),
+            steps: Cell::new(steps_max),
+            steps_max,
+        }
     }
 
     /// Lowers the number of steps, before the first one is taken.

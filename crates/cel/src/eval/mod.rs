@@ -13,7 +13,7 @@ use crate::ast::{Element, Entry, ExprId, ExprKind, Field};
 use crate::cost::runtime;
 use crate::program::{Program, Usage};
 use crate::value::{Key, Map, Val};
-use pintle_meta::Str;
+use pintle_meta::{KubernetesVersion, Str};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -27,6 +27,12 @@ pub(crate) type Evaluated<'a> = Result<Val<'a>, EvalError>;
 pub trait Variables<'a> {
     /// Value of a variable; `None` if it does not exist.
     fn get(&self, name: &str) -> Option<Result<Val<'a>, EvalError>>;
+
+    /// Kubernetes version of the server that evaluates. A stored program is compiled once for all versions, so it does
+    /// not know that. It matters only for values with a schema.
+    fn version(&self) -> KubernetesVersion {
+        KubernetesVersion::DEFAULT
+    }
 }
 
 /// Names and values.
@@ -55,6 +61,7 @@ impl<'v, 'a> Evaluation<'v, 'a> {
         limit: u64,
     ) -> (Evaluated<'a>, Usage) {
         let mut context = Context::new(&program.checked.patterns, limit);
+        context.version = variables.version();
         let trial_steps = context::trial_steps_left();
         if let Some(steps) = trial_steps {
             context.limit_steps(steps);

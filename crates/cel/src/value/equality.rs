@@ -6,7 +6,7 @@
 
 use super::{DeclaredKind, Extension, Key, List, ListKind, Map, Timestamp, Val};
 use crate::eval::{Context, EvalError};
-use pintle_meta::Str;
+use pintle_meta::{Str, UngatedChange};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
@@ -287,8 +287,9 @@ fn has_same_items(first: &List<'_>, second: &List<'_>, context: &Context<'_>) ->
         found.insert(*position);
     }
 
-    // A duplicate in `second` must not hide a further value of `first`, as it does before Kubernetes 1.37.
-    Ok(found.len() == index.positions.len())
+    // In earlier versions a duplicate in `second` hides a further value of `first`, and stored rules may rely on that.
+    let counts_duplicates = UngatedChange::CelSetEqualityCountsDuplicates.applies(context.version);
+    Ok(!counts_duplicates || found.len() == index.positions.len())
 }
 
 /// Items of both lists. Sets keep each item once, and in lists with keys the items of `second` replace those of

@@ -165,7 +165,7 @@ impl ErrorList {
         }
     }
 
-    /// Version in whose words the errors of metadata and conditions are added. It never decides what is valid.
+    /// Version of the server whose errors these are. Validation that has no feature gates follows it.
     pub fn version(&self) -> KubernetesVersion {
         self.version
     }

@@ -217,8 +217,36 @@ fn sets_and_map_lists_equal_themselves_in_any_order() {
         &texts,
         &texts,
     );
-    assert_list_rule(&set(json!({"type": "string"})), "self != ['a', 'a']", &texts, &texts);
-    assert_list_rule(&formatted("duration"), "self != oldSelf", &json!(["1m", "2m"]), &json!(["1m", "60s"]));
+}
+
+#[test]
+fn duplicate_hides_an_item_before_1_37() {
+    let set = |item| json!({"x-kubernetes-list-type": "set", "items": item});
+    let port = json!({"type": "object", "properties": {"port": {"type": "integer"}}});
+    let map_list =
+        json!({"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["port"], "items": port});
+
+    for (mut list, other, new, old) in [
+        (set(json!({"type": "string"})), "['a', 'a']", r#"["a","b"]"#, "[]"),
+        (
+            set(json!({"type": "string", "format": "duration"})),
+            "oldSelf",
+            r#"["1m","2m"]"#,
+            r#"["1m","60s"]"#,
+        ),
+        (map_list, "[self[0], self[0]]", r#"[{"port":1},{"port":2}]"#, "[]"),
+    ] {
+        list["type"] = json!("array");
+        list["x-kubernetes-validations"] = json!([{"rule": format!("self == {other}")}]);
+        let rules = ValidationRules::of_value(&schema(&list.to_string()), false).unwrap();
+        let [new, old] = [new, old].map(|text| parse(text.as_bytes()).unwrap());
+
+        for (minor, is_equal) in [(36, true), (37, false)] {
+            let mut errors = ErrorList::in_version(pintle_meta::KubernetesVersion::new(minor));
+            rules.validate(&new, Some(&old), &mut errors);
+            assert_eq!(errors.is_empty(), is_equal, "{other} as 1.{minor}: {errors:?}");
+        }
+    }
 }
 
 /// Asserts that `rule` holds when a list with the schema `list` changes from `old` to `new`.

@@ -6,7 +6,7 @@ use crate::structural::{Changes, OldItems, PathStack, PathStep, SchemaType, Stru
 use crate::validation::{ErrorList, error_size};
 use pintle_cel::{Compatibility, DeclaredKind, DeclaredType, EvalError, Program, Val, Variables, escape};
 use pintle_meta::field::{FieldErrorKind, go_quote};
-use pintle_meta::{FieldError, Str, Value};
+use pintle_meta::{FieldError, KubernetesVersion, Str, Value};
 use std::sync::Arc;
 
 /// Highest cost of all rules of one object.
@@ -239,6 +239,7 @@ struct Walk<'a, 'e> {
 struct Scope<'a> {
     this: Result<Val<'a>, EvalError>,
     old: Option<Result<Val<'a>, EvalError>>,
+    version: KubernetesVersion,
 }
 
 impl<'a> Variables<'a> for Scope<'a> {
@@ -248,6 +249,10 @@ impl<'a> Variables<'a> for Scope<'a> {
             OLD_SELF => self.old.clone(),
             _ => None,
         }
+    }
+
+    fn version(&self) -> KubernetesVersion {
+        self.version
     }
 }
 
@@ -374,12 +379,13 @@ impl<'a> Walk<'a, '_> {
         // A message expression only gets the old value if a rule beside it reads that, and never as an optional one.
         let has_transition_rule = rules.rules.iter().any(|rule| rule.uses_old_self);
         let old_value = if has_transition_rule { old.map(|old| ty.read(old)) } else { None };
-        let strict = Scope { this: ty.read(value), old: old_value.clone() };
+        let strict = Scope { version: self.errors.version(), this: ty.read(value), old: old_value.clone() };
         let optional = match old_value {
             None => Ok(Val::Optional(None)),
             Some(old) => old.map(|old| Val::Optional(Some(Arc::new(old)))),
         };
-        let optional = Scope { this: strict.this.clone(), old: Some(optional) };
+        let optional =
+            Scope { version: self.errors.version(), this: strict.this.clone(), old: Some(optional) };
 
         for rule in &rules.rules {
             let program = match &rule.program {

@@ -148,8 +148,8 @@ impl Walker<'_> {
 
     /// Errors of the rules that a default breaks, as a new value and as one that does not change.
     fn validate_rules(&mut self, field: &FieldValue<'_>, rules: &ValidationRules, default: &Value) {
-        let mut as_new = ErrorList::new();
-        let mut as_unchanged = ErrorList::new();
+        let mut as_new = ErrorList::in_version(self.errors.version());
+        let mut as_unchanged = ErrorList::in_version(self.errors.version());
         let left_as_new = rules.validate_within(self.budget, default, None, &mut as_new);
         // Warnings are about values that have not changed, which the other run reports as errors.
         let left_as_unchanged = rules.validate_within(self.budget, default, Some(default), &mut as_unchanged);
