@@ -135,7 +135,7 @@ impl Compiler {
         // These are derived from the compiled children, so they come last.
         structural.contains = contains(&structural);
         structural.has_rules = has_rules(&structural);
-        structural.key_positions = structural.list_map_keys.iter().cloned().zip(0..).collect();
+        structural.key_names = structural.list_map_keys.iter().cloned().collect();
         structural.defaults = Defaults::of(&structural);
 
         self.depth -= 1;

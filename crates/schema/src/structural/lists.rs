@@ -116,8 +116,9 @@ fn validate_list_map(schema: &Structural, list: &[Value], path: &PathStack<'_>, 
         // The members are walked, because a schema can have far more keys than an item has members.
         let members = item.as_map().into_iter().flat_map(|map| map.iter());
         let mut keys: Vec<(&Str, &Value)> =
-            members.filter(|(name, _)| schema.key_positions.contains_key(*name)).collect();
-        keys.sort_by_key(|(name, _)| schema.key_positions[*name]);
+            members.filter(|(name, _)| schema.key_names.contains(*name)).collect();
+        // Go prints the members of a map in the order of their names.
+        keys.sort_by_key(|(name, _)| *name);
         Value::Map(keys.into_iter().map(|(name, value)| (name.clone(), value.clone())).collect())
     };
 

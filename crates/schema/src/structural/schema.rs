@@ -6,7 +6,7 @@ use pintle_cel::DeclaredType;
 use pintle_meta::regexp::Regexp;
 use pintle_meta::{Str, Value};
 use std::cmp::Ordering;
-use std::collections::HashMap;
+use std::collections::HashSet;
 use std::sync::{Arc, OnceLock};
 
 /// Schema of a value. Items and properties are shared, so that others can refer to a part of the schema.
@@ -44,8 +44,8 @@ pub struct Structural {
     pub(crate) has_bounded_names: bool,
     /// Type of the values in expressions, when it is first needed. The types of the schemas above share it.
     pub(crate) declared_type: OnceLock<Option<DeclaredType>>,
-    /// Position of each name in `list_map_keys`.
-    pub(super) key_positions: HashMap<Str, usize>,
+    /// The names in `list_map_keys`, for lookups.
+    pub(super) key_names: HashSet<Str>,
     /// What defaults add to a value.
     pub(super) defaults: Defaults,
     /// Whether this schema or one below it has a default, a set or map list, or an embedded object.
