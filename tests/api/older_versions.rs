@@ -1,6 +1,7 @@
 //! Requests that tell 1.34, 1.35 and 1.36 apart although no gate decides them. The responses were read from the
 //! sources of each version.
 
+use crate::fixtures::{CRDS, PODS, crd_version, crd_with_versions};
 use pintle_tests::Cluster;
 use serde_json::json;
 
@@ -12,10 +13,15 @@ async fn responses_are_those_of_the_version() {
         let mut cluster = Cluster::in_memory(&[
             &format!("--emulated-version=1.{minor}"),
             "--disable-admission-plugins=ServiceAccount",
+            "--feature-gates=ContainerRestartRules=true,DRAPartitionableDevices=true",
         ])
         .await;
 
         upper_case_driver(&mut cluster, minor).await;
+        init_containers(&mut cluster, minor).await;
+        counters(&mut cluster, minor).await;
+        claims(&mut cluster, minor).await;
+        numbers(&mut cluster, minor).await;
     }
 }
 
@@ -27,4 +33,75 @@ async fn upper_case_driver(cluster: &mut Cluster, minor: u8) {
     let reply = cluster.send_once("POST", SLICES, &slice).await;
     assert_eq!(reply.status, 201, "{}", reply.text());
     assert_eq!(reply.headers.contains_key("warning"), minor >= 35, "as 1.{minor}");
+}
+
+async fn init_containers(cluster: &mut Cluster, minor: u8) {
+    let pod = |name: &str, field: &str, value| {
+        let init = json!({"name": "init", "image": "i", field: value});
+        let spec = json!({"initContainers": [init], "containers": [{"name": "c", "image": "i"}]});
+        json!({"metadata": {"name": name}, "spec": spec})
+    };
+
+    let resized =
+        pod("a", "resizePolicy", json!([{"resourceName": "memory", "restartPolicy": "RestartContainer"}]));
+    assert_eq!(
+        cluster.status("POST", PODS, &resized).await,
+        if minor < 36 { 201 } else { 422 },
+        "as 1.{minor}"
+    );
+
+    let rule = json!({"action": "Restart", "exitCodes": {"operator": "In", "values": [1]}});
+    let without_policy = pod("b", "restartPolicyRules", json!([rule]));
+    assert_eq!(cluster.status("POST", PODS, &without_policy).await, if minor < 35 { 201 } else { 422 });
+
+    let path = format!("{PODS}/c/status");
+    let status = |state| json!({"status": {"initContainerStatuses": [{"name": "init", "state": state}]}});
+    cluster.ok("POST", PODS, &pod("c", "restartPolicy", json!("Never"))).await;
+    cluster.ok("PATCH", &path, &status(json!({"terminated": {"exitCode": 1}}))).await;
+    let running = status(json!({"terminated": null, "running": {}}));
+    assert_eq!(cluster.status("PATCH", &path, &running).await, if minor < 35 { 200 } else { 422 });
+}
+
+async fn counters(cluster: &mut Cluster, minor: u8) {
+    let counters = json!({"memory": {"value": "1"}});
+    let slice = |name: &str, device_count: usize, sets: &[&str]| {
+        let consumed = ["a", "b", "c"].map(|set| json!({"counterSet": set, "counters": counters}));
+        let device = |number| json!({"name": format!("d{number}"), "consumesCounters": consumed});
+        json!({"metadata": {"name": name}, "spec": {
+            "driver": "gpu", "nodeName": "n", "pool": {"name": "p", "resourceSliceCount": 1},
+            "sharedCounters": Vec::from_iter(sets.iter().map(|set| json!({"name": set, "counters": counters}))),
+            "devices": Vec::from_iter((0..device_count).map(device)),
+        }})
+    };
+
+    let together = slice("together", 100, &["a", "b", "c"]);
+    assert_eq!(cluster.status("POST", SLICES, &together).await, if minor < 35 { 201 } else { 422 });
+
+    let message = cluster.error(422, "POST", SLICES, &slice("dangling", 1, &["a", "b"])).await;
+    assert_eq!(message.contains("must reference a counterSet"), minor < 35, "{message}");
+}
+
+async fn claims(cluster: &mut Cluster, minor: u8) {
+    let request =
+        json!({"name": "r", "exactly": {"deviceClassName": "c", "tolerations": [{"operator": "Exists"}]}});
+    let devices = json!({"requests": [request], "constraints": [{"distinctAttribute": "a.io/b"}]});
+    let claim = json!({"metadata": {"name": "a"}, "spec": {"devices": devices}});
+
+    // Both gates are off before 1.36. A constraint that has lost its only field is invalid.
+    let reply =
+        cluster.send_once("POST", "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims", &claim).await;
+    assert_eq!(reply.status, if minor == 35 { 422 } else { 201 }, "{}", reply.text());
+    assert_eq!(reply.text().contains(r#""tolerations":"#), minor != 35, "{}", reply.text());
+}
+
+async fn numbers(cluster: &mut Cluster, minor: u8) {
+    const TABS: &str = "/apis/example.com/v1/tabs";
+    let schema = json!({"type": "object", "properties": {"size": {"type": "integer", "format": "int32"}}});
+    cluster
+        .ok("POST", CRDS, &crd_with_versions("tabs", "Cluster", "Tab", &[crd_version("v1", &schema)]))
+        .await;
+    cluster.server.until(TABS, 200).await;
+
+    let tab = json!({"apiVersion": "example.com/v1", "kind": "Tab", "metadata": {"name": "a"}, "size": 1_u64 << 32});
+    assert_eq!(cluster.status("POST", TABS, &tab).await, if minor < 36 { 201 } else { 422 }, "as 1.{minor}");
 }

@@ -35,10 +35,33 @@ ungated_changes! {
 
     // Kubernetes 1.35
 
+    /// A ResourceClaim keeps its `allocationTimestamp` while DRADeviceBindingConditions is off.
+    AllocationTimestampIsUngated: 35..;
     /// A map or list stays empty when an apply removes its last member. In other versions it becomes `null`.
     ApplyKeepsEmptiedCollections: 35..37;
+    /// A ResourceClaim loses its `tolerations` and `distinctAttribute` while their gates are off.
+    ClaimsDropAllDisabledFields: 35..;
+    /// A ResourceSlice has either counter sets or devices, and each list has its own limit. Before, devices consume the
+    /// counters of their own slice, and the limits are those of totals.
+    CountersAreInOwnSlices: 35..;
+    /// An init container can't leave the terminated state against its own restart policy, even if that of the Pod
+    /// allows it.
+    InitContainerPolicyForbidsRestart: 35..;
+    /// An init container with `restartPolicyRules` needs a `restartPolicy`.
+    InitContainerRulesNeedPolicy: 35..;
     /// A ResourceSlice gets a warning about upper case in the name of its driver.
     WarningOfUpperCaseDriver: 35..;
+
+    // Kubernetes 1.36
+
+    /// An init container that is no sidecar can't have the resize policy `RestartContainer`.
+    InitContainerResizeCannotRestart: 36..;
+    /// A number in a custom object must be in the range of its type and its format, such as `int32`.
+    NumbersHaveRangeOfFormat: 36..;
+    /// A DeviceTaintRule whose effect changes gets a new `timeAdded`, unless the client sets one.
+    TaintEffectRenewsTimeAdded: 36..;
+    /// An update of a VolumeAttachment validates the names of its attacher and its volume, as a create does.
+    VolumeAttachmentUpdateValidatesNames: 36..;
 
     // Kubernetes 1.37
 

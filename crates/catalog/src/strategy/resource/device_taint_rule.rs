@@ -2,8 +2,8 @@
 
 use crate::cells::{age, is_set};
 use crate::fields::{at_mut, definition, set};
-use pintle_meta::Value;
 use pintle_meta::time::Time;
+use pintle_meta::{UngatedChange, Value};
 use pintle_schema::{Strategy, ValidationContext};
 
 const TAINT: [&str; 2] = ["spec", "taint"];
@@ -25,7 +25,8 @@ impl Strategy for DeviceTaintRule {
 
     /// A changed effect gets a new time, unless the client sets one.
     fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
-        if object.at(&EFFECT) != old.at(&EFFECT) && object.at(&ADDED) == old.at(&ADDED) {
+        let renews_time = UngatedChange::TaintEffectRenewsTimeAdded.applies(ctx.gates);
+        if renews_time && object.at(&EFFECT) != old.at(&EFFECT) && object.at(&ADDED) == old.at(&ADDED) {
             object.take_at(&ADDED);
         }
         self.prepare_for_create(object, ctx);

@@ -3,10 +3,10 @@
 
 use super::convert;
 use crate::cells::is_set;
-use crate::feature_gates::Gate;
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields;
 use crate::strategy::gated_fields::{GatedFields, drop_gated, drop_gated_below, gated};
-use pintle_meta::{Str, Value};
+use pintle_meta::{Str, UngatedChange, Value};
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
 use std::collections::HashSet;
 
@@ -31,14 +31,17 @@ impl Strategy for ResourceClaim {
     }
 
     fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
-        drop_gated_below(&["spec"], &SPEC_FIELDS, object, None, ctx.gates);
+        drop_gated_below(&["spec"], spec_fields(ctx.gates), object, None, ctx.gates);
     }
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
-        drop_gated_below(&["spec"], &SPEC_FIELDS, object, Some(old), ctx.gates);
+        drop_gated_below(&["spec"], spec_fields(ctx.gates), object, Some(old), ctx.gates);
     }
 
     fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        if !UngatedChange::AllocationTimestampIsUngated.applies(ctx.gates) {
+            drop_gated(&ALLOCATION_TIMESTAMP, object, Some(old), ctx.gates);
+        }
         drop_gated(&STATUS_FIELDS, object, Some(old), ctx.gates);
         drop_deallocated_status_devices(object, old);
     }
@@ -70,11 +73,11 @@ impl Strategy for ResourceClaimTemplate {
     }
 
     fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
-        drop_gated_below(&["spec", "spec"], &SPEC_FIELDS, object, None, ctx.gates);
+        drop_gated_below(&["spec", "spec"], spec_fields(ctx.gates), object, None, ctx.gates);
     }
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
-        drop_gated_below(&["spec", "spec"], &SPEC_FIELDS, object, Some(old), ctx.gates);
+        drop_gated_below(&["spec", "spec"], spec_fields(ctx.gates), object, Some(old), ctx.gates);
     }
 
     fn convert(&self, from: &str, to: &str, object: &mut Value) {
@@ -186,6 +189,34 @@ pub(super) const SPEC_FIELDS: [GatedFields; 5] = [
     ),
     gated(Gate::DRAPrioritizedList, &["devices.requests.*.firstAvailable"]),
 ];
+
+/// [`SPEC_FIELDS`] of a version that overlooks `tolerations` and `distinctAttribute`.
+const SPEC_FIELDS_OF_1_34: [GatedFields; 3] = [
+    gated(Gate::DRAAdminAccess, &["devices.requests.*.exactly?.adminAccess"]),
+    gated(Gate::DRAConsumableCapacity, &[EXACT_CAPACITY, ALTERNATIVE_CAPACITY]).kept_by(&[
+        EXACT_CAPACITY,
+        ALTERNATIVE_CAPACITY,
+        "devices.constraints.*.distinctAttribute",
+    ]),
+    gated(Gate::DRAPrioritizedList, &["devices.requests.*.firstAvailable"]),
+];
+const EXACT_CAPACITY: &str = "devices.requests.*.exactly?.capacity";
+const ALTERNATIVE_CAPACITY: &str = "devices.requests.*.firstAvailable.*.capacity";
+
+fn spec_fields(gates: FeatureGates) -> &'static [GatedFields] {
+    if UngatedChange::ClaimsDropAllDisabledFields.applies(gates) {
+        &SPEC_FIELDS
+    } else {
+        &SPEC_FIELDS_OF_1_34
+    }
+}
+
+/// Field of the status that only 1.34 drops.
+const ALLOCATION_TIMESTAMP: [GatedFields; 1] =
+    [gated(Gate::DRADeviceBindingConditions, &["status.allocation.allocationTimestamp"]).kept_by(&[
+        "status.allocation.allocationTimestamp",
+        "status.allocation.devices.results.*.bindingConditions|bindingFailureConditions",
+    ])];
 
 const ALLOCATED_ACCESS: &str = "status.allocation.devices.results.*.adminAccess";
 const ALLOCATED_SHARES: &str = "status.allocation.devices.results.*.shareID|consumedCapacity";

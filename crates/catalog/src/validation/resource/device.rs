@@ -2,12 +2,12 @@
 
 use super::allocation::validate_device_binding_parameters;
 use super::capacity::validate_device_capacity;
+use super::counters::validate_counter_consumptions;
 use super::names::{validate_label, validate_qualified_name};
-use super::resource_slice::validate_named_counters;
 use super::taints::validate_device_taint;
-use super::{validate_map, validate_set, validate_slice};
+use super::{validate_map, validate_slice};
 use crate::feature_gates::FeatureGates;
-use crate::validation::declarative::{Rule, validate_rules, validate_union};
+use crate::validation::declarative::validate_union;
 use crate::validation::pod::{is_huge_page, is_native, validate_node_selector};
 use pintle_meta::{Map, Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue, quantity};
@@ -17,9 +17,6 @@ const MEMBERS_MAX: usize = 32;
 /// Values of all attributes together.
 const VALUES_MAX: usize = 48;
 const TAINTS_MAX: usize = 16;
-const CONSUMPTIONS_MAX: usize = 2;
-const COMPATIBILITY_GROUPS: &[Rule] =
-    &[Rule::MaxItems(2), Rule::Unique(""), Rule::EachItem(&[Rule::Format(names::dns1123_label)])];
 
 /// `per_device_node_selection`: each device of the slice has its own node selection. A device may keep the errors
 /// of capacities that it has in `old_devices`.
@@ -60,13 +57,7 @@ pub(super) fn validate_device(
     }
 
     validate_slice(&device.get("taints"), TAINTS_MAX, errors, validate_device_taint);
-    validate_set(
-        &device.get("consumesCounters"),
-        CONSUMPTIONS_MAX,
-        errors,
-        counter_set,
-        validate_counter_consumption,
-    );
+    validate_counter_consumptions(&device.get("consumesCounters"), gates, errors);
 
     validate_device_node_selection(device, per_device_node_selection, errors);
     validate_device_binding_parameters(device, errors);
@@ -100,16 +91,6 @@ fn validate_node_resource_mapping(
         errors.push(multiplier.invalid("must be positive"));
     }
     validate_capacity_key(&mapping.get("capacityKey"), capacities, errors);
-}
-
-fn counter_set(consumption: &Value) -> &str {
-    consumption.text_at(&["counterSet"])
-}
-
-/// Upstream: resource.validateDeviceCounterConsumption
-fn validate_counter_consumption(consumption: &FieldValue<'_>, errors: &mut ErrorList) {
-    validate_named_counters(&consumption.get("counterSet"), &consumption.get("counters"), errors);
-    validate_rules(&consumption.get("compatibilityGroups"), None, COMPATIBILITY_GROUPS, errors);
 }
 
 fn validate_device_node_selection(

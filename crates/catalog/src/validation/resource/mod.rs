@@ -4,6 +4,7 @@
 
 mod allocation;
 mod capacity;
+mod counters;
 mod device;
 mod device_class;
 mod device_taint_rule;

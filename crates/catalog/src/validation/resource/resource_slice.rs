@@ -1,9 +1,10 @@
 //! ResourceSlice.
 
 use super::allocation::validate_skip_node_operations;
+use super::counters::{validate_counter_sets, validate_counters_within_slice};
 use super::device::{has_lists, validate_device, validate_node_selection};
-use super::names::{validate_label, validate_label_key, validate_pool_name};
-use super::{by_name, validate_map, validate_set};
+use super::names::validate_pool_name;
+use super::{by_name, validate_set};
 use crate::feature_gates::FeatureGates;
 use crate::validation::declarative::forbid_change;
 use crate::validation::pod::validate_csi_driver_name;
@@ -18,9 +19,6 @@ use pintle_schema::validation::{
 const DEVICES_MAX: usize = 128;
 /// Devices of a slice if one of them has taints or lists of values, or consumes counters.
 const ADVANCED_DEVICES_MAX: usize = 64;
-const COUNTER_SETS_MAX: usize = 8;
-/// Counters of a set, or that a device consumes from it.
-const COUNTERS_MAX: usize = 32;
 
 /// resource.k8s.io ResourceSlice.
 #[derive(Debug)]
@@ -66,7 +64,8 @@ fn validate_resource_slice_spec(
 
     let shared_counters = spec.get("sharedCounters");
     let devices = spec.get("devices");
-    if shared_counters.is_set() && devices.is_set() {
+    let has_counters_apart = UngatedChange::CountersAreInOwnSlices.applies(gates);
+    if has_counters_apart && shared_counters.is_set() && devices.is_set() {
         let detail = "only one of `sharedCounters` or `devices` is allowed";
         errors.push(spec.with_value(&Value::from("")).invalid(detail));
     }
@@ -74,14 +73,21 @@ fn validate_resource_slice_spec(
     let has_advanced_features = |device: &Value| {
         ["taints", "consumesCounters"].iter().any(|member| device.get(member).is_some()) || has_lists(device)
     };
-    let max =
-        if devices.list().iter().any(has_advanced_features) { ADVANCED_DEVICES_MAX } else { DEVICES_MAX };
+    let has_lower_limit = has_counters_apart && devices.list().iter().any(has_advanced_features);
+    let max = if has_lower_limit { ADVANCED_DEVICES_MAX } else { DEVICES_MAX };
     let is_ratcheted = UngatedChange::UnchangedCapacitiesAreRatcheted.applies(gates);
     let old_devices = if is_ratcheted { old.map(|old| old.get("devices")) } else { None };
     validate_set(&devices, max, errors, by_name, |device, errors| {
         validate_device(device, old_devices.as_ref(), per_device_node_selection, gates, errors)
     });
-    validate_set(&shared_counters, COUNTER_SETS_MAX, errors, by_name, validate_counter_set);
+
+    // A stored slice can have the form of a later version, and its metadata must stay writable.
+    let is_changed = |member: &str| old.is_none_or(|old| !spec.get(member).is_equal(&old.get(member)));
+    if !has_counters_apart && (is_changed("devices") || is_changed("sharedCounters")) {
+        validate_counters_within_slice(spec, errors);
+    }
+
+    validate_counter_sets(&shared_counters, gates, errors);
     validate_partition_type_attribute(spec, errors);
     validate_skip_node_operations(&spec.get("skipNodeOperations"), errors);
     if let Some(old) = old {
@@ -147,29 +153,6 @@ fn validate_resource_pool(field: &FieldValue<'_>, errors: &mut ErrorList) {
     if generation.int() < 0 {
         errors.push(generation.invalid("must be greater than or equal to zero"));
     }
-}
-
-/// Upstream: resource.validateCounterSet
-fn validate_counter_set(set: &FieldValue<'_>, errors: &mut ErrorList) {
-    validate_named_counters(&set.get("name"), &set.get("counters"), errors);
-}
-
-/// Name of a counter set, and the counters that it has or that a device consumes from it.
-pub(super) fn validate_named_counters(
-    name: &FieldValue<'_>,
-    counters: &FieldValue<'_>,
-    errors: &mut ErrorList,
-) {
-    if name.is_empty() {
-        errors.push(name.required(""));
-    } else {
-        validate_label(name, errors);
-    }
-
-    if counters.is_empty() {
-        errors.push(counters.required(""));
-    }
-    validate_map(counters, COUNTERS_MAX, errors, validate_label_key, |_, _| {});
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use crate::validation::core::validate_inline_volume_spec;
 use crate::validation::pod::validate_csi_driver_name;
-use pintle_meta::names;
+use pintle_meta::{UngatedChange, names};
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_immutable_field, validate_object_meta,
 };
@@ -19,20 +19,7 @@ pub(super) struct VolumeAttachment;
 impl Validation for VolumeAttachment {
     /// Upstream: storage.ValidateVolumeAttachment, storage.validateVolumeAttachmentSpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        validate_object_meta(object, ctx, errors);
-
-        let spec = object.get("spec");
-        validate_csi_driver_name(&spec.get("attacher"), errors);
-        validate_volume_attachment_source(&spec.get("source"), errors);
-        let node_name = spec.get("nodeName");
-        errors.extend(node_name.each_invalid(names::dns1123_subdomain(node_name.text())));
-
-        validate_volume_attachment_status(&object.get("status"), errors);
-
-        let volume_name = spec.get("source.persistentVolumeName");
-        if volume_name.is_set() {
-            errors.extend(volume_name.each_invalid(names::dns1123_subdomain(volume_name.text())));
-        }
+        validate_volume_attachment(object, true, ctx, errors);
     }
 
     /// The same rules for all subresources.
@@ -45,8 +32,35 @@ impl Validation for VolumeAttachment {
         ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
-        self.validate(object, ctx, errors);
+        let validates_names = UngatedChange::VolumeAttachmentUpdateValidatesNames.applies(ctx.gates);
+        validate_volume_attachment(object, validates_names, ctx, errors);
         validate_immutable_field(&object.get("spec"), &old.get("spec"), errors);
+    }
+}
+
+/// Without `validates_names`, the attacher and the volume can have any name, as v1beta1 allowed.
+fn validate_volume_attachment(
+    object: &FieldValue<'_>,
+    validates_names: bool,
+    ctx: &ValidationContext<'_>,
+    errors: &mut ErrorList,
+) {
+    validate_object_meta(object, ctx, errors);
+
+    let spec = object.get("spec");
+    let attacher = spec.get("attacher");
+    if validates_names || attacher.is_empty() {
+        validate_csi_driver_name(&attacher, errors);
+    }
+    validate_volume_attachment_source(&spec.get("source"), errors);
+    let node_name = spec.get("nodeName");
+    errors.extend(node_name.each_invalid(names::dns1123_subdomain(node_name.text())));
+
+    validate_volume_attachment_status(&object.get("status"), errors);
+
+    let volume_name = spec.get("source.persistentVolumeName");
+    if validates_names && volume_name.is_set() {
+        errors.extend(volume_name.each_invalid(names::dns1123_subdomain(volume_name.text())));
     }
 }
 
@@ -89,7 +103,9 @@ fn validate_volume_attachment_status(status: &FieldValue<'_>, errors: &mut Error
 
 #[cfg(test)]
 mod tests {
-    use crate::validation::testing::{check_create, check_update};
+    use crate::validation::testing::{
+        check_create, check_update, check_update_with, context_as, update_errors,
+    };
     use pintle_testkit::{json_text, quoted};
 
     const KIND: &str = "storage.k8s.io/v1/VolumeAttachment";
@@ -139,5 +155,12 @@ mod tests {
             "status.attachError.errorCode: Invalid value: -1: must be between 0 and 2147483647, inclusive",
         ];
         check_update(KIND, "status", VALID, &long, &errors);
+    }
+
+    #[test]
+    fn update_keeps_an_invalid_attacher_before_1_36() {
+        let stored = VALID.replace("D.example.com", "example.com/d");
+        check_update_with(context_as(35), KIND, &stored, &stored, &[]);
+        assert_eq!(update_errors(KIND, &stored, &stored).len(), 1);
     }
 }

@@ -13,7 +13,7 @@ use super::format::Format;
 use super::schema::{Constraints, SchemaType, Structural};
 use crate::validation::{ErrorList, FieldValue, error_size};
 use pintle_meta::field::FieldErrorKind;
-use pintle_meta::{FieldError, KubernetesVersion, Value};
+use pintle_meta::{FieldError, KubernetesVersion, UngatedChange, Value};
 use std::collections::HashSet;
 use std::fmt;
 
@@ -95,6 +95,7 @@ fn run(
         prefix,
         of_default: shared_checks.is_some(),
         min_compatibility,
+        checks_ranges: UngatedChange::NumbersHaveRangeOfFormat.applies(errors.version()),
         checks_left: shared_checks.as_ref().map_or(CHECKS_MAX, |checks| checks.0),
         bytes_left: ERROR_BYTES_MAX,
         changes: Changes::default(),
@@ -128,6 +129,8 @@ struct Validator<'a> {
     of_default: bool,
     /// Only the formats of this Kubernetes version are checked.
     min_compatibility: KubernetesVersion,
+    /// Whether numbers must be in the range of their type and format.
+    checks_ranges: bool,
     /// 0 after validation has stopped.
     checks_left: u64,
     bytes_left: usize,
@@ -269,8 +272,12 @@ impl<'a> Validator<'a> {
 
     /// Format by which a value is checked, or "".
     fn format<'b>(&self, constraints: &'b Constraints) -> &'b str {
-        let is_checked = self.of_default
-            || constraints.checked_format.is_some_and(|format| format.exists_in(self.min_compatibility));
+        let is_known = match constraints.checked_format {
+            Some(Format::Number) => self.checks_ranges,
+            Some(format) => format.exists_in(self.min_compatibility),
+            None => false,
+        };
+        let is_checked = self.of_default || is_known;
         if is_checked { &constraints.format } else { "" }
     }
 }

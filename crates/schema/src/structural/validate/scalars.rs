@@ -223,7 +223,7 @@ impl Validator<'_> {
     ) {
         let constraints = schema.constraints.as_deref();
         let ty = match self.types(schema) {
-            [ty @ (SchemaType::Integer | SchemaType::Number)] => Some(*ty),
+            [ty @ (SchemaType::Integer | SchemaType::Number)] if self.checks_ranges => Some(*ty),
             _ => None,
         };
         let format = match (ty, constraints.map_or("", |constraints| constraints.format.as_str())) {

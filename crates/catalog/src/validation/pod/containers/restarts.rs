@@ -3,7 +3,7 @@
 use crate::feature_gates::Gate;
 use crate::validation::pod::PodOptions;
 use crate::validation::pod::steps::{optional_enum, required_enum};
-use pintle_meta::Value;
+use pintle_meta::{UngatedChange, Value};
 use pintle_schema::Lookup;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
@@ -37,7 +37,9 @@ pub(super) fn validate_init_container_restart_policy(
     let policy = container.get("restartPolicy");
     let rules = container.get("restartPolicyRules");
 
-    require_policy_for_rules(&policy, &rules, errors);
+    if UngatedChange::InitContainerRulesNeedPolicy.applies(options.gates) {
+        require_policy_for_rules(&policy, &rules, errors);
+    }
     if policy.text() == "Always" && !rules.is_empty() && !may_restart_all(options) {
         let detail = "restartPolicyRules are not allowed for init containers with restart policy Always";
         errors.push(rules.forbidden(detail));
@@ -174,6 +176,10 @@ pub(super) fn forbid_restart_on_resize(
     options: &PodOptions<'_>,
     errors: &mut ErrorList,
 ) {
+    if !UngatedChange::InitContainerResizeCannotRestart.applies(options.gates) {
+        return;
+    }
+
     for policy in container.get("resizePolicy").items() {
         let restart_policy = policy.get("restartPolicy");
         if restart_policy.text() == "RestartContainer"

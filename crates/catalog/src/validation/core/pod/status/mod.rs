@@ -262,6 +262,8 @@ struct RestartRules<'a> {
     policy: &'a str,
     /// The policy of the pod also applies to containers that its spec lacks.
     covers_unknown: bool,
+    /// The policy of the pod allows a restart, whatever that of the container says.
+    overrides_container: bool,
     /// Containers by name.
     containers: Lookup<&'a str, &'a Value>,
 }
@@ -273,6 +275,7 @@ impl<'a> RestartRules<'a> {
                 restarts_all: false,
                 policy: "Never",
                 covers_unknown: false,
+                overrides_container: false,
                 containers: Lookup::new(),
             };
         }
@@ -286,6 +289,8 @@ impl<'a> RestartRules<'a> {
             policy: spec.value().text_at(&["restartPolicy"]),
             covers_unknown: !gates.is_enabled(Gate::ContainerRestartRules)
                 && !uses_restart_rules(spec.value()),
+            overrides_container: list == "initContainers"
+                && !UngatedChange::InitContainerPolicyForbidsRestart.applies(gates),
             containers: containers_by_name(spec.value(), &[list]),
         }
     }
@@ -308,11 +313,12 @@ impl<'a> RestartRules<'a> {
         }
 
         let policy = if has_policy { container_policy } else { self.policy };
-        match policy {
+        let restarts_by = |policy: &str| match policy {
             "OnFailure" => code != 0,
             "Never" => false,
             _ => true,
-        }
+        };
+        restarts_by(policy) || (self.overrides_container && restarts_by(self.policy))
     }
 }
 
