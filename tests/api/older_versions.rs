@@ -105,3 +105,60 @@ async fn numbers(cluster: &mut Cluster, minor: u8) {
     let tab = json!({"apiVersion": "example.com/v1", "kind": "Tab", "metadata": {"name": "a"}, "size": 1_u64 << 32});
     assert_eq!(cluster.status("POST", TABS, &tab).await, if minor < 36 { 201 } else { 422 }, "as 1.{minor}");
 }
+
+#[tokio::test]
+async fn taint_rule_of_1_34_selects_by_class_and_expression() {
+    const RULES: &str = "/apis/resource.k8s.io/v1alpha3/devicetaintrules";
+    let mut cluster = Cluster::in_memory(&[
+        "--emulated-version=1.34",
+        "--feature-gates=DRADeviceTaints=true",
+        "--runtime-config=resource.k8s.io/v1alpha3=true",
+    ])
+    .await;
+    let rule = |class: &str, expression: &str| {
+        let selector = json!({"deviceClassName": class, "selectors": [{"cel": {"expression": expression}}]});
+        let taint = json!({"key": "broken", "effect": "NoExecute"});
+        json!({"metadata": {"name": "a"}, "spec": {"deviceSelector": selector, "taint": taint}})
+    };
+
+    let message = cluster.error(422, "POST", RULES, &rule("GPU", "device.")).await;
+    assert!(
+        message.contains("deviceClassName: Invalid") && message.contains("expression: Invalid"),
+        "{message}"
+    );
+
+    cluster.ok("POST", RULES, &rule("gpu", "true")).await;
+    let stored = cluster.server.get(&format!("{RULES}/a")).await;
+    let selector =
+        r#""deviceSelector":{"deviceClassName":"gpu","selectors":[{"cel":{"expression":"true"}}]}"#;
+    assert!(stored.text().contains(selector), "{}", stored.text());
+    assert!(
+        cluster
+            .server
+            .get("/openapi/v3/apis/resource.k8s.io/v1alpha3")
+            .await
+            .text()
+            .contains("deviceClassName")
+    );
+}
+
+#[tokio::test]
+async fn pod_of_1_35_has_a_workload_reference_with_its_gate() {
+    let pod = |group: &str| {
+        let reference = json!({"name": "w", "podGroup": group});
+        json!({"metadata": {"name": "a"}, "spec": {"containers": [{"name": "c", "image": "i"}], "workloadRef": reference}})
+    };
+
+    for is_enabled in [false, true] {
+        let gate = format!("--feature-gates=GenericWorkload={is_enabled}");
+        let flags = ["--emulated-version=1.35", "--disable-admission-plugins=ServiceAccount", &gate];
+        let mut cluster = Cluster::in_memory(&flags).await;
+
+        let invalid = cluster.status("POST", &format!("{PODS}?dryRun=All"), &pod("A")).await;
+        assert_eq!(invalid, if is_enabled { 422 } else { 201 });
+
+        cluster.ok("POST", PODS, &pod("g")).await;
+        let stored = cluster.ok("GET", &format!("{PODS}/a"), "").await;
+        assert_eq!(stored.text_at(&["spec", "workloadRef", "podGroup"]), if is_enabled { "g" } else { "" });
+    }
+}

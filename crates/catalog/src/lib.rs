@@ -49,13 +49,15 @@ use aws_lc_rs::digest;
 use load::types::Definitions;
 use pintle_meta::{GroupVersionKind, KubernetesVersion, Str, base64};
 use pintle_schema::{Resource, Struct};
+use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, OnceLock};
 
-/// Oldest release in `data/input/releases.facts`. Earlier versions have its types.
+/// Oldest release in `data/input/releases.facts`. Earlier versions have its types, and the fields in
+/// `data/removed/fields.facts`.
 const OLDEST_RELEASE: KubernetesVersion = KubernetesVersion::new(36);
-/// Number of releases in that file.
-const RELEASES: usize = (KubernetesVersion::NEWEST.minor() - OLDEST_RELEASE.minor()) as usize + 1;
+/// Number of versions that a server can be.
+const RELEASES: usize = (KubernetesVersion::NEWEST.minor() - KubernetesVersion::OLDEST.minor()) as usize + 1;
 
 /// Built-in types and resources, with the fields, subresources and columns of one Kubernetes release. The catalogs of
 /// all releases have the same kinds and API versions.
@@ -79,16 +81,19 @@ pub fn catalog() -> &'static Catalog {
 pub fn catalog_of(version: KubernetesVersion) -> &'static Catalog {
     static CATALOGS: [OnceLock<Catalog>; RELEASES] = [const { OnceLock::new() }; RELEASES];
 
-    let release = version.clamp(OLDEST_RELEASE, KubernetesVersion::NEWEST);
-    let index = usize::from(release.minor() - OLDEST_RELEASE.minor());
+    let release = version.clamp(KubernetesVersion::OLDEST, KubernetesVersion::NEWEST);
+    let index = usize::from(release.minor() - KubernetesVersion::OLDEST.minor());
     CATALOGS[index].get_or_init(|| Catalog::load(release))
 }
 
 impl Catalog {
     fn load(release: KubernetesVersion) -> Catalog {
-        let types = include_str!(concat!(env!("OUT_DIR"), "/types.facts"));
+        let mut types = Cow::Borrowed(include_str!(concat!(env!("OUT_DIR"), "/types.facts")));
+        if release < OLDEST_RELEASE {
+            types += include_str!("../data/removed/fields.facts");
+        }
         let overlay = include_str!(concat!(env!("OUT_DIR"), "/overlay.facts"));
-        let definitions = Definitions::read(types, overlay, release);
+        let definitions = Definitions::read(&types, overlay, release);
 
         let (groups, resources) =
             load::resources::read(include_str!("../data/resources.facts"), &definitions, release);

@@ -222,7 +222,10 @@ impl Types {
     fn read() -> Types {
         let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("data");
         let mut facts = files(&data.join("types"));
-        facts.extend([data.join("configuration.facts"), data.join("removed/types.facts")]);
+        facts.extend(
+            ["configuration.facts", "removed/fields.facts", "removed/types.facts"]
+                .map(|name| data.join(name)),
+        );
         let text: String = facts.iter().map(|file| fs::read_to_string(file).unwrap()).collect();
 
         let mut structs: HashMap<String, BTreeSet<(String, String)>> = HashMap::new();
@@ -230,7 +233,7 @@ impl Types {
         for line in text.lines() {
             let words: Vec<&str> = line.split(' ').collect();
             match words[..] {
-                ["struct", name, ..] => current = name,
+                ["amend" | "struct", name, ..] => current = name,
                 ["", "", "inline" | "printed", ..] => {}
                 ["", "", name, ty, ..] => {
                     structs.entry(current.to_owned()).or_default().insert((name.to_owned(), ty.to_owned()));

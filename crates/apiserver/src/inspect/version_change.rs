@@ -144,8 +144,9 @@ fn unaccepted_fields(resource: &Resource, gates: FeatureGates, object: &Value) -
     let root = FieldValue::root(&prepared, &storage_of(resource).schema);
     resource.validation.validate(&root, &context, &mut errors);
 
-    let mut fields: BTreeSet<String> =
-        errors.into_vec().iter().map(|error| without_keys(&error.path)).collect();
+    // Some errors of custom objects have no path.
+    let paths = errors.iter().map(|error| if error.path == "<nil>" { "a value" } else { &error.path });
+    let mut fields: BTreeSet<String> = paths.map(without_keys).collect();
     add_dropped(object, &prepared, "", &mut fields);
     fields
 }
@@ -280,5 +281,17 @@ mod tests {
 
         assert!(change(36, 35).removed_apis().contains(&policies.map(str::to_owned)));
         assert!(change(35, 36).removed_apis().is_empty());
+    }
+
+    #[test]
+    fn taint_rule_counts_if_the_new_version_lacks_its_selector() {
+        let mut config = RuntimeConfig::default();
+        config.set("api/alpha", true).unwrap();
+        let [old, new] = [34, 35].map(|minor| gates(minor).with(Gate::DRADeviceTaints, true));
+        let spec = json!({"deviceSelector": {"deviceClassName": "gpu"}});
+        let rule = json!({"apiVersion": "resource.k8s.io/v1alpha3", "kind": "DeviceTaintRule", "spec": spec});
+
+        let expected = ValueRemark::NoLongerAccepted("spec.deviceSelector.deviceClassName".to_owned());
+        assert_eq!(remarks_on(&VersionChange::new(&config, old, new), &rule), [expected]);
     }
 }

@@ -6,6 +6,7 @@
 //!   inline GONAME NUMBER TYPE
 //!   JSONNAME TYPE NUMBER|- FLAG...
 //!   printed GONAME[=ZERO],...      names in errors, if they differ from the fields above
+//! amend NAME [JSONNAME]            the next members belong to an earlier struct, before this field or at its end
 //! ```
 //! TYPE is a scalar, a special name, `@STRUCT`, `[]TYPE`, `[]*TYPE` or `map:TYPE`; the flags are below. The
 //! overlay adds what published schemas do not contain; its format is in `overlay`. In both, a line may
@@ -100,20 +101,27 @@ impl Definitions {
 fn split(text: &str, release: KubernetesVersion) -> Vec<Lines<'_>> {
     let mut package = "";
     let mut struct_lines: Vec<Lines<'_>> = Vec::new();
+    // Index of the current struct, and that of its next member.
+    let (mut current, mut position) = (0, 0);
+
     for whole in text.lines() {
         let Some(line) = release.select_line(whole) else {
-            if let Some(lines) = struct_lines.last_mut() {
+            if let Some(lines) = struct_lines.get_mut(current) {
                 lines.other_members.extend(whole.strip_prefix("  "));
             }
             continue;
         };
 
         if let Some(member) = line.strip_prefix("  ") {
-            struct_lines.last_mut().expect("members follow a struct").members.push(member);
+            struct_lines[current].members.insert(position, member);
+            position += 1;
+        } else if let Some(place) = line.strip_prefix("amend ") {
+            (current, position) = find_amended(&struct_lines, package, place);
         } else if let Some(name) = line.strip_prefix("package ") {
             package = name;
         } else if let Some(name) = line.strip_prefix("struct ") {
             let (name, atomic) = name.strip_suffix(" atomic").map_or((name, false), |name| (name, true));
+            (current, position) = (struct_lines.len(), 0);
             struct_lines.push(Lines {
                 package,
                 name,
@@ -124,6 +132,17 @@ fn split(text: &str, release: KubernetesVersion) -> Vec<Lines<'_>> {
         }
     }
     struct_lines
+}
+
+/// Index of the struct that a line `amend` names, and the index at which it gets further members.
+fn find_amended(struct_lines: &[Lines<'_>], package: &str, place: &str) -> (usize, usize) {
+    let (name, next_field) = place.split_once(' ').unwrap_or((place, ""));
+    let index = struct_lines.iter().position(|lines| lines.package == package && lines.name == name);
+    let index = index.unwrap_or_else(|| panic!("no facts of {package}.{name}"));
+
+    let members = &struct_lines[index].members;
+    let position = members.iter().position(|member| member.split(' ').next() == Some(next_field));
+    (index, position.unwrap_or(members.len()))
 }
 
 fn lay_out<'a>(

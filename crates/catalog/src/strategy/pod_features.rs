@@ -11,7 +11,7 @@ use std::collections::HashSet;
 const CONTAINERS: [&str; 3] = ["containers", "initContainers", "ephemeralContainers"];
 
 /// Upstream: pod.dropDisabledFields
-const FIELDS: [GatedFields; 18] = [
+const FIELDS: [GatedFields; 19] = [
     gated(
         Gate::AtomicWriteVolumeUserFields,
         &[
@@ -36,6 +36,7 @@ const FIELDS: [GatedFields; 18] = [
            grpc.mode"],
     ),
     gated(Gate::GenericWorkload, &["schedulingGroup"]),
+    gated(Gate::GenericWorkload, &["workloadRef"]),
     gated(
         Gate::H2CContainerProbe,
         &[

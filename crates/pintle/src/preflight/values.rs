@@ -254,8 +254,8 @@ fn explain(remark: &ValueRemark, own: KubernetesVersion) -> Option<(Severity, St
         ValueRemark::NoLongerAccepted(field) => (
             Severity::Warning,
             format!("Kubernetes {own} would reject or drop {field} in a new object"),
-            "the stored objects stay as they are. Change the manifests and templates from which they are \
-             created, or keep the feature with --feature-gates",
+            "the stored objects stay, but clients no longer see a field that this version lacks. Change the objects, \
+             and the manifests and templates from which they are created, or keep the feature with --feature-gates",
         ),
         ValueRemark::NoLongerApplied(requests) => (
             Severity::Warning,

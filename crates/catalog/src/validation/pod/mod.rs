@@ -125,6 +125,7 @@ pub(super) fn validate_pod_spec(
 
     security::validate_os(spec, options.gates, errors);
     validate_scheduling_group(&spec.get("schedulingGroup"), errors);
+    validate_workload_reference(&spec.try_get("workloadRef"), errors);
     validate_eviction_responders(spec, errors);
     containers::validate_file_key_ref_volumes(spec, errors);
 }
@@ -136,6 +137,20 @@ fn validate_scheduling_group(group: &FieldValue<'_>, errors: &mut ErrorList) {
         matches_rule(&name, names::dns1123_subdomain, errors);
     } else if group.is_set() {
         errors.push(name.invalid("must specify one of: `podGroupName`"));
+    }
+}
+
+/// `workloadRef`, which only 1.35 has.
+fn validate_workload_reference(reference: &FieldValue<'_>, errors: &mut ErrorList) {
+    if !reference.is_set() {
+        return;
+    }
+
+    matches_rule(&reference.get("name"), names::dns1123_subdomain, errors);
+    matches_rule(&reference.get("podGroup"), names::dns1123_label, errors);
+    let replica_key = reference.get("podGroupReplicaKey");
+    if !replica_key.is_empty() {
+        matches_rule(&replica_key, names::dns1123_label, errors);
     }
 }
 

@@ -1,8 +1,11 @@
 //! DeviceTaintRule.
 
 use super::names::{validate_label, validate_pool_name};
+use super::selectors::{gates_of_stored_selectors, validate_selectors};
 use super::taints;
+use crate::feature_gates::FeatureGates;
 use crate::validation::pod::validate_csi_driver_name;
+use pintle_meta::{Value, names};
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, validate_conditions, validate_object_meta,
     validate_object_meta_update,
@@ -18,7 +21,7 @@ impl Validation for DeviceTaintRule {
     /// Upstream: resource.ValidateDeviceTaintRule
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         validate_object_meta(object, ctx, errors);
-        validate_device_taint_selector(&object.get("spec.deviceSelector"), errors);
+        validate_device_taint_selector(&object.get("spec.deviceSelector"), None, ctx.gates, errors);
         taints::validate_device_taint(&object.get("spec.taint"), errors);
     }
 
@@ -40,7 +43,11 @@ impl Validation for DeviceTaintRule {
             return;
         }
 
-        validate_device_taint_selector(&object.get("spec.deviceSelector"), errors);
+        let selector = object.get("spec.deviceSelector");
+        let is_stored = selector.value()["selectors"] == old.value()["spec"]["deviceSelector"]["selectors"];
+        let gates = if is_stored { gates_of_stored_selectors() } else { ctx.gates };
+        validate_device_taint_selector(&selector, Some(old.value()), gates, errors);
+
         taints::validate_key_and_value(&object.get("spec.taint"), errors);
         // A newer server may have stored an effect that this one does not know.
         let effect = object.get("spec.taint.effect");
@@ -50,8 +57,19 @@ impl Validation for DeviceTaintRule {
     }
 }
 
+/// Only 1.34 has `deviceClassName` and `selectors`, whose expressions are compiled with `gates`.
+///
 /// Upstream: resource.validateDeviceTaintSelector
-fn validate_device_taint_selector(selector: &FieldValue<'_>, errors: &mut ErrorList) {
+fn validate_device_taint_selector(
+    selector: &FieldValue<'_>,
+    old: Option<&Value>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
+    let class = selector.try_get("deviceClassName");
+    if class.is_set() {
+        errors.extend(class.each_invalid(names::dns1123_subdomain(class.text())));
+    }
     if selector.get("driver").is_set() {
         validate_csi_driver_name(&selector.get("driver"), errors);
     }
@@ -61,4 +79,5 @@ fn validate_device_taint_selector(selector: &FieldValue<'_>, errors: &mut ErrorL
     if selector.get("device").is_set() {
         validate_label(&selector.get("device"), errors);
     }
+    validate_selectors(&selector.try_get("selectors"), old, gates, errors);
 }
