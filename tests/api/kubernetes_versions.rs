@@ -131,6 +131,36 @@ async fn older_version_hides_and_keeps_a_field_of_the_newer() {
 }
 
 #[tokio::test]
+async fn apply_through_the_older_version_leaves_a_newer_field_to_its_manager() {
+    const TEMPLATE: &str = "/api/v1/namespaces/default/podtemplates/a";
+    let data = Directory::new();
+    let storage = format!("--embedded-storage={}", data.path().display());
+    let newer = [storage.as_str(), "--emulated-version=1.37", "--feature-gates=EmptyDirVolumeMode=true"];
+
+    // Returns the object as that server shows it.
+    let apply_through = async |flags: &[&str], names: &[&str], empty_dir: serde_json::Value| {
+        let volumes = Vec::from_iter(names.iter().map(|name| json!({"name": name, "emptyDir": empty_dir})));
+        let spec = json!({"containers": [{"name": "c", "image": "i"}], "volumes": volumes});
+        let template = json!({"apiVersion": "v1", "kind": "PodTemplate", "metadata": {"name": "a"}, "template": {"spec": spec}});
+
+        let server = Apiserver::ready(flags).await;
+        let headers = [("authorization", TOKEN), ("content-type", "application/apply-patch+yaml")];
+        let apply = request("PATCH", &format!("{TEMPLATE}?fieldManager=m"), &headers, template.to_string());
+        let applied = server.connect(Protocol::H2).await.send(apply).await.unwrap().text().to_owned();
+        server.stop().await;
+        assert!(applied.contains("managedFields"), "{applied}");
+        applied
+    };
+
+    apply_through(&newer, &["kept", "removed"], json!({"medium": "Memory", "mode": 448})).await;
+    let older = apply_through(&[&storage], &["kept"], json!({"medium": "Memory"})).await;
+    assert!(older.contains("f:mode") && !older.contains("removed"), "{older}");
+
+    let last = apply_through(&newer, &["kept"], json!({"medium": "Memory"})).await;
+    assert!(!last.contains("mode"), "{last}");
+}
+
+#[tokio::test]
 async fn latest_pod_security_and_formats_are_those_of_the_version() {
     let labels = json!({"pod-security.kubernetes.io/enforce": "baseline"});
     let namespace = json!({"metadata": {"name": "baseline", "labels": labels}});

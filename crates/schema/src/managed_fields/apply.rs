@@ -11,6 +11,8 @@ use super::compare::{self, NewDocument};
 use super::managers::{ManagedFields, ManagedSet, Manager};
 use super::merge::merge;
 use super::prune::prune;
+use super::shape::Shape;
+use super::unknown::unknown_fields;
 use super::update::created;
 use super::{Comparison, FieldSet, PathElement, fields_of, unowned};
 use crate::decode::sorted;
@@ -140,6 +142,16 @@ fn merge_and_prune(
             .map_err(|error| error.within("failed to prune fields"))?,
         _ => document,
     };
+
+    // After the pruning, so that these fields don't keep the structs around them. An apply that has dropped no field
+    // needs no search.
+    if let Some(last_set) = last_set.filter(|last_set| last_set.api_version == write.api_version)
+        && let Some(current) = managers.0.get_mut(&writer)
+        && !last_set.fields.is_subset(&current.fields)
+    {
+        let unknown = unknown_fields(Shape::Struct(write.schema), &document, &last_set.fields);
+        current.fields = std::mem::take(&mut current.fields).union(unknown);
+    }
 
     let changed = ChangedFields::between(write.schema, live.document, &document, NewDocument::Merged)?;
     let changes = Changes {

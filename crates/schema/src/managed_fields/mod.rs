@@ -26,6 +26,7 @@ mod prune;
 mod reconcile;
 mod set;
 mod shape;
+mod unknown;
 mod update;
 mod versions;
 
