@@ -22,6 +22,7 @@ async fn responses_are_those_of_the_version() {
         counters(&mut cluster, minor).await;
         claims(&mut cluster, minor).await;
         numbers(&mut cluster, minor).await;
+        binding_with_invalid_metadata(&mut cluster, minor).await;
     }
 }
 
@@ -104,6 +105,27 @@ async fn numbers(cluster: &mut Cluster, minor: u8) {
 
     let tab = json!({"apiVersion": "example.com/v1", "kind": "Tab", "metadata": {"name": "a"}, "size": 1_u64 << 32});
     assert_eq!(cluster.status("POST", TABS, &tab).await, if minor < 36 { 201 } else { 422 }, "as 1.{minor}");
+}
+
+/// The fix of 1.37.3 applies to all versions. 1.34 ignores the labels of a Binding.
+async fn binding_with_invalid_metadata(cluster: &mut Cluster, minor: u8) {
+    let spec = json!({"containers": [{"name": "c", "image": "i"}]});
+    let half = "x".repeat(200 * 1024);
+    cluster
+        .ok("POST", PODS, &json!({"metadata": {"name": "bound", "annotations": {"a": half}}, "spec": spec}))
+        .await;
+
+    let path = format!("{PODS}/bound/binding?dryRun=All");
+    for (field, entries, expected) in [
+        ("labels", json!({"rack": "row 7"}), if minor < 35 { 201 } else { 422 }),
+        ("annotations", json!({"a b": ""}), 422),
+        ("annotations", json!({"b": half}), 422),
+        ("annotations", json!({"controller.kubernetes.io/pod-deletion-cost": "high"}), 422),
+        ("annotations", json!({"a": half, "b": "row 7"}), 201),
+    ] {
+        let binding = json!({"metadata": {"name": "bound", field: entries}, "target": {"name": "n"}});
+        assert_eq!(cluster.status("POST", &path, &binding).await, expected, "{field} as 1.{minor}");
+    }
 }
 
 #[tokio::test]

@@ -11,8 +11,8 @@ use crate::request::write::stages::validating_admission::{self, AdmissionPermit}
 use crate::request::write::stages::{metadata, prepare};
 use pintle_config::{FeatureGates, Gate};
 use pintle_context::check_object_name;
-use pintle_meta::{Map, Object, ObjectMut, Status, Value};
-use pintle_schema::validation::{ErrorList, FieldValue};
+use pintle_meta::{FieldError, Map, Object, ObjectMut, Status, Value};
+use pintle_schema::validation::{ErrorList, FieldValue, validate_labels};
 
 /// Node of a pod, and what else a Binding sets.
 struct Binding {
@@ -77,8 +77,49 @@ fn bound(ctx: &WriteContext, binding: &Binding, pod: &Value) -> Result<Value, St
         return Err(Status::conflict(&bindings, pod.name(), &why));
     }
 
-    let pod = binding.applied_to(pod, &ctx.now(), ctx.server.config.feature_gates);
-    Ok(prepare::canonical(ctx, pod))
+    let changed = binding.applied_to(pod, &ctx.now(), ctx.server.config.feature_gates);
+    let changed = prepare::canonical(ctx, changed);
+
+    let errors = copied_metadata_errors(ctx, binding, &changed, pod);
+    if !errors.is_empty() {
+        return Err(Status::invalid("", "Pod", pod.name(), &errors));
+    }
+    Ok(changed)
+}
+
+/// Errors of the labels and annotations that the Binding gives to `pod`. If they were stored, every later write of the
+/// pod would fail. kube-apiserver rejects them since 1.37.3.
+fn copied_metadata_errors(
+    ctx: &WriteContext,
+    binding: &Binding,
+    pod: &Value,
+    old: &Value,
+) -> Vec<FieldError> {
+    let context = ctx.validation_context();
+    let schema = ctx.endpoint.document_schema();
+    let root = FieldValue::root(pod, schema);
+    let mut errors = ErrorList::in_version(context.gates.version());
+
+    if !binding.labels.is_empty() && context.gates.is_enabled(Gate::PodTopologyLabelsAdmission) {
+        validate_labels(&root.get("metadata.labels"), &mut errors);
+    }
+
+    // Some annotations have rules that depend on the spec, so the whole pod is validated. Schedulers rarely send any.
+    if !binding.annotations.is_empty() {
+        // Only the annotations differ, because an update may not set the node.
+        let mut before = pod.clone();
+        before.set_meta("annotations", old.annotations().cloned().unwrap_or_default());
+
+        let mut all = ErrorList::in_version(context.gates.version());
+        ctx.endpoint.resource.validation.validate_update(
+            &root,
+            &FieldValue::root(&before, schema),
+            &context,
+            &mut all,
+        );
+        errors.extend(all.into_iter().filter(|error| error.path.starts_with("metadata.annotations")));
+    }
+    errors.into_vec()
 }
 
 fn not_bindable(pod: &Value) -> Option<String> {
