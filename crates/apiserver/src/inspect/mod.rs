@@ -2,6 +2,7 @@
 //! `pintle preflight`. Remarks never quote a value, which may be a secret. So they leave out the texts of
 //! decoding errors.
 
+mod permissions;
 mod uncompiled;
 mod version_change;
 
@@ -67,6 +68,8 @@ pub enum ValueRemark {
     NoLongerAccepted(String),
     /// It is a policy or a webhook configuration that the new Kubernetes version skips for these requests.
     NoLongerApplied(String),
+    /// It is a role that no longer suffices in the new Kubernetes version, for this reason.
+    NoLongerSufficient(&'static str),
     /// It is a Node, whose kubelet has this version.
     KubeletVersion(String),
     /// It has this `apiVersion`, which is not the storage version.

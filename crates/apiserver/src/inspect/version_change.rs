@@ -1,9 +1,9 @@
-//! What a server accepts as one Kubernetes version, but not as another: APIs, fields of objects, and the rules of
-//! admission that it applies.
+//! What a server accepts as one Kubernetes version, but not as another: APIs, fields of objects, the rules of
+//! admission that it applies, and the permissions that suffice.
 //!
 //! There is no list of such fields. The server's own strategies and validation judge each object as both versions.
 
-use super::{ValueRemark, decode_object, storage_of};
+use super::{ValueRemark, decode_object, permissions, storage_of};
 use pintle_catalog::validation::excluded_resources_named_by_rule;
 use pintle_catalog::{catalog, server_resource};
 use pintle_config::{FeatureGates, Gate, RuntimeConfig};
@@ -44,6 +44,11 @@ impl VersionChange {
         self.old.served.difference(&self.new.served).cloned().collect()
     }
 
+    /// Descriptions of the requests that need a further permission in the new version.
+    pub fn added_permissions(&self) -> impl Iterator<Item = &'static str> + use<> {
+        permissions::added(self.old.gates, self.new.gates).map(|further| further.description)
+    }
+
     /// Remarks on a decrypted value.
     pub(super) fn remarks(&self, resource: &Resource, bytes: &[u8]) -> Vec<ValueRemark> {
         let Some(old) = self.old.serving(resource) else { return Vec::new() };
@@ -66,7 +71,31 @@ impl VersionChange {
         let unaccepted = after.difference(&before).cloned().map(ValueRemark::NoLongerAccepted);
 
         let skipped = self.skipped_requests(resource, &new_object);
-        unaccepted.chain(skipped.into_iter().map(ValueRemark::NoLongerApplied)).collect()
+        let skipped = skipped.into_iter().map(ValueRemark::NoLongerApplied);
+
+        let insufficient = self.insufficient_rules(resource, &new_object);
+        unaccepted
+            .chain(skipped)
+            .chain(insufficient.into_iter().map(ValueRemark::NoLongerSufficient))
+            .collect()
+    }
+
+    /// Reasons why a role allows requests only in the old version.
+    fn insufficient_rules(&self, resource: &Resource, object: &Value) -> Vec<&'static str> {
+        if resource.group != "rbac.authorization.k8s.io" || permissions::is_maintained(object) {
+            return Vec::new();
+        }
+
+        let missing = permissions::added(self.old.gates, self.new.gates)
+            .filter(|further| further.is_missing_in(object));
+        let mut reasons = Vec::from_iter(missing.map(|further| further.description));
+
+        let gate = Gate::ConstrainedImpersonation;
+        let ends_constraints = self.old.gates.is_enabled(gate) && !self.new.gates.is_enabled(gate);
+        if ends_constraints && permissions::constrains_impersonation(object) {
+            reasons.push("the verbs of constrained impersonation grant nothing");
+        }
+        reasons
     }
 
     /// Requests to which only the old version applies a policy or a webhook configuration.
@@ -293,5 +322,35 @@ mod tests {
 
         let expected = ValueRemark::NoLongerAccepted("spec.deviceSelector.deviceClassName".to_owned());
         assert_eq!(remarks_on(&VersionChange::new(&config, old, new), &rule), [expected]);
+    }
+
+    #[test]
+    fn role_counts_if_its_requests_need_a_further_permission() {
+        let rule = |group: &str, resource: &str, verb: &str| json!({"apiGroups": [group], "resources": [resource], "verbs": [verb]});
+        let exec = |verb| rule("", "pods/exec", verb);
+        let status = rule("resource.k8s.io", "resourceclaims/status", "patch");
+        let driver = rule("resource.k8s.io", "resourceclaims/driver", "associated-node:patch");
+
+        for (old, new, rules, expected) in [
+            (34, 35, json!([exec("get")]), 1),
+            (34, 35, json!([exec("get"), rule("", "pods/attach", "create")]), 1),
+            (34, 35, json!([exec("get"), rule("*", "*", "create")]), 0),
+            (34, 35, json!([exec("*")]), 0),
+            (34, 35, json!([rule("*", "*", "get")]), 0),
+            (35, 36, json!([exec("get")]), 0),
+            (35, 36, json!([status]), 1),
+            (35, 36, json!([status, driver]), 0),
+            (36, 35, json!([status]), 0),
+            (36, 35, json!([rule("authentication.k8s.io", "users", "impersonate:user-info")]), 1),
+        ] {
+            let mut role = json!({
+                "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": "a"}, "rules": rules,
+            });
+            let change = change(old, new);
+            assert_eq!(remarks_on(&change, &role).len(), expected, "{rules} from 1.{old} to 1.{new}");
+
+            role["metadata"]["labels"] = json!({"kubernetes.io/bootstrapping": "rbac-defaults"});
+            assert_eq!(remarks_on(&change, &role), []);
+        }
     }
 }

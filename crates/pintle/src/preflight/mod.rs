@@ -180,7 +180,7 @@ fn check_apiserver(
         return Ok(());
     };
     let change =
-        old_version.and_then(|old| check_removed_apis(&flags.with_version(old), &options, &running, report));
+        old_version.and_then(|old| check_requests(&flags.with_version(old), &options, &running, report));
     let storage = options.storage.clone();
 
     let Some(config) = dry_run::check(options, report)? else {
@@ -201,8 +201,9 @@ fn version_of_manifest(command: &ContainerCommand, flags: &Flags) -> Option<Kube
     Some(flags.emulated_version().map_or(program, |emulated| emulated.min(program)))
 }
 
-/// Reports the requested APIs that only a server with the `old` flags has. Returns the change from that server.
-fn check_removed_apis(
+/// Reports the requested APIs that only a server with the `old` flags has, and the permissions that only the new one
+/// needs. Returns the change from the old server.
+fn check_requests(
     old: &Flags,
     new: &Options,
     running: &[RunningServer],
@@ -220,6 +221,10 @@ fn check_removed_apis(
     let removed = change.removed_apis();
     for server in running {
         requests::check(server, &removed, Sources.since_epoch(), report);
+    }
+    for permission in change.added_permissions() {
+        let help = "roles that name these subresources are checked; check other roles and other authorizers yourself";
+        report.note(Area::Requests, format!("in the new version, {permission}"), help);
     }
     Some(change)
 }

@@ -263,6 +263,11 @@ fn explain(remark: &ValueRemark, own: KubernetesVersion) -> Option<(Severity, St
             "make sure that the cluster does not depend on it. Policies need the feature gate \
              MutatingAdmissionPolicy=true, and webhooks ExcludeAdmissionWebhookVirtualResources=false",
         ),
+        ValueRemark::NoLongerSufficient(reason) => (
+            Severity::Warning,
+            format!("in Kubernetes {own}, {reason}"),
+            "if the subjects of these roles make such requests, grant them the permission before the change",
+        ),
         ValueRemark::OtherVersion(version) => (
             Severity::Note,
             format!("stored as {version}"),
