@@ -5,6 +5,7 @@ use crate::support::{etcdctl_command, has_etcdctl};
 use pintle_storage::Storage;
 use pintle_tests::member::start_single;
 use pintle_tests::{Directory, Etcd, Planned, WebhookServer, pintle};
+use serde_json::json;
 use std::path::PathBuf;
 
 const AUDIT_EVERYTHING: &str = "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}";
@@ -60,6 +61,30 @@ async fn endpoint_without_the_objects_is_reported() {
 
     let expected = format!("the endpoint {} has none of the objects", empty.clients[0]);
     assert_messages(&report, "warning", &[&expected]);
+}
+
+#[tokio::test]
+async fn plugins_without_which_no_server_becomes_ready_must_respond() {
+    if !Etcd::is_installed() {
+        return;
+    }
+
+    let installation = Installation::start().await;
+    let kms =
+        json!({"apiVersion": "v2", "name": "a", "endpoint": format!("unix://{}", installation.path("kms"))});
+    let encryption = json!({
+        "apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration",
+        "resources": [{"resources": ["secrets"], "providers": [{"kms": kms}]}],
+    });
+    installation.files.write("encryption.json", &encryption.to_string());
+
+    let flags = [
+        "--encryption-provider-config=encryption.json",
+        "--service-account-issuer=https://issuer.example",
+        &format!("--service-account-signing-endpoint=@{}", installation.path("signer")),
+    ];
+    let report = report(&installation.preflight(&["--output=json"], &flags).await);
+    assert_messages(&report, "error", &["a KMS plugin is not healthy", "has not sent its keys"]);
 }
 
 #[test]

@@ -10,6 +10,7 @@ pub use version_change::VersionChange;
 
 use crate::StartError;
 use bytes::Bytes;
+use pintle_auth::ExternalSigner;
 use pintle_catalog::custom::{self, CrdSource};
 use pintle_catalog::storage_keys::placement_keys::{FENCES, RECORDS};
 use pintle_catalog::storage_keys::{AUTHORS, MASTER_LEASES, PEER_LEASES, RANGES, REVOCATIONS};
@@ -97,6 +98,21 @@ impl ValueInspector {
             inspector.add(Arc::new(server_resource(resource, config.feature_gates)));
         }
         Ok(inspector)
+    }
+
+    /// Errors of the KMS plugins and of the external token signer. A server starts without them, but never becomes
+    /// ready.
+    pub async fn unavailable_plugins(&self, config: &Config) -> Vec<String> {
+        let mut errors = Vec::new();
+        if let Some(Err(error)) = self.encryption.health() {
+            errors.push(format!("a KMS plugin is not healthy: {error}"));
+        }
+        if let Some(socket) = &config.authentication.service_accounts.signing_endpoint
+            && let Err(error) = ExternalSigner::probe(socket).await
+        {
+            errors.push(format!("--service-account-signing-endpoint has not sent its keys: {error}"));
+        }
+        errors
     }
 
     /// Prefix of the keys of CRDs, which must be inspected before their objects.

@@ -36,6 +36,12 @@ pub(super) fn check(
         report.not_checked("stored values");
         return Ok(());
     };
+    for error in runtime.block_on(inspector.unavailable_plugins(config)) {
+        let help =
+            "Pintle would not become ready; start the plugin, and run this command where the API server runs";
+        report.error(Area::Files, error, help);
+    }
+
     let mut scan = Scan { inspector, runtime: runtime.handle(), remarks: BTreeMap::new(), values: 0 };
 
     let used = if snapshots.is_empty() {

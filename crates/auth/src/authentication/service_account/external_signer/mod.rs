@@ -95,6 +95,18 @@ impl ExternalSigner {
         ExternalSigner { client, keys, fetch_requests, _refresh: task }
     }
 
+    /// Fetches the keys of the signer at `socket` once.
+    ///
+    /// # Errors
+    /// Whatever would keep a server with this signer from becoming ready.
+    pub async fn probe(socket: &Path) -> Result<(), SignerError> {
+        let (keys, _) = watch::channel(None);
+        let (_, requests) = mpsc::channel(1);
+        let refresh =
+            Refresh { client: SignerClient::new(socket), keys, requests, configured_expiration: None };
+        refresh.fetch_in_time().await.map(drop)
+    }
+
     /// Whether it has sent its keys. No token is issued or accepted before.
     pub fn is_ready(&self) -> bool {
         self.keys.borrow().is_some()

@@ -38,7 +38,7 @@ impl Refresh {
         let mut waiting = Vec::new();
 
         loop {
-            let fetched = timeout(FETCH_TIMEOUT, self.fetch()).await.unwrap_or(Err(SignerError::TimedOut));
+            let fetched = self.fetch_in_time().await;
             counter!("apiserver_externaljwt_fetch_keys_request_total", "code" => code_label(&fetched))
                 .increment(1);
             log_outage(outage.record(&fetched));
@@ -60,6 +60,10 @@ impl Refresh {
             let _requested_or_due =
                 timeout_at(next_fetch, self.requests.recv_many(&mut waiting, WAITING_MAX)).await;
         }
+    }
+
+    pub(super) async fn fetch_in_time(&self) -> Result<SignerKeys, SignerError> {
+        timeout(FETCH_TIMEOUT, self.fetch()).await.unwrap_or(Err(SignerError::TimedOut))
     }
 
     async fn fetch(&self) -> Result<SignerKeys, SignerError> {
