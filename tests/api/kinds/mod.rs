@@ -5,6 +5,7 @@ mod conversions;
 mod devices;
 mod life;
 mod metadata;
+mod network_policies;
 mod paths;
 mod spec_and_status;
 

@@ -3,7 +3,8 @@
 //! ```text
 //! package NAME
 //! STRUCT.JSONNAME JSON        default that is not published
-//! empty STRUCT.JSONNAME       list or map that is compared with nil: empty and missing differ until it is stored
+//! empty STRUCT.JSONNAME       list or map that is compared with nil: empty and missing differ until it is stored;
+//!                             for a label selector, all those in it
 //! ```
 //! Lines that begin with `#` are comments.
 

@@ -69,8 +69,10 @@ impl Definitions {
     ) -> Definitions {
         let mut overlay = Overlay::read(overlay, release);
         let mut struct_lines = split(text, release);
-        // First, because claim templates copy its fields.
-        struct_lines.sort_by_key(|lines| lines.name != "ObjectMeta");
+        // These come first, because other types copy their fields.
+        struct_lines.sort_by_key(|lines| {
+            !matches!(lines.name, "LabelSelector" | "LabelSelectorRequirement" | "ObjectMeta")
+        });
 
         // Types refer to each other, so all of them are created before any gets its fields.
         structs.extend(struct_lines.iter().map(|lines| {
@@ -175,8 +177,7 @@ fn lay_out<'a>(
             let mut field = field(name, ty, number, words, lines.package, structs);
             field.implied = overlay.take(lines.package, lines.name, name);
             if overlay.take_empty(lines.package, lines.name, name) {
-                assert_eq!(field.omit, Omit::Empty, "{}.{name} is printed when it is empty", lines.name);
-                field.omit = Omit::Nil;
+                keep_empty(&mut field);
             }
             if name == "metadata" && CLAIM_TEMPLATES.contains(&lines.name) {
                 field.ty = with_empty_lists(field.ty.as_struct().expect("metadata is a struct"));
@@ -188,14 +189,36 @@ fn lay_out<'a>(
     ty.lay_out(fields, inlines);
 }
 
+/// Makes empty and missing differ until they are stored: for a list or a map, or for all those in a label selector.
+fn keep_empty(field: &mut Field) {
+    let Some(selector) = field.ty.as_struct() else {
+        assert_eq!(field.omit, Omit::Empty, "{} is printed when it is empty", field.name);
+        field.omit = Omit::Nil;
+        return;
+    };
+
+    field.ty = with_changed_fields(selector, |member| {
+        member.omit = Omit::Nil;
+        if let Type::List(list) = &member.ty {
+            let item = with_empty_lists(list.item.as_struct().expect("requirements are structs"));
+            member.ty =
+                Type::List(Arc::new(ListType { item, list_marker: list.list_marker.clone(), ..**list }));
+        }
+    });
+}
+
 /// Copy of a type in which empty and missing lists differ until they are stored.
 fn with_empty_lists(ty: &Struct) -> Type {
-    let mut fields = ty.fields().to_vec();
-    for field in &mut fields {
+    with_changed_fields(ty, |field| {
         if matches!(field.ty, Type::List(_)) {
             field.omit = Omit::Nil;
         }
-    }
+    })
+}
+
+fn with_changed_fields(ty: &Struct, change: impl FnMut(&mut Field)) -> Type {
+    let mut fields = ty.fields().to_vec();
+    fields.iter_mut().for_each(change);
 
     let copy = Struct::new(ty.go_name.clone(), ty.go_type.clone(), ty.openapi_name.clone(), ty.atomic);
     copy.lay_out(fields, Vec::new());
