@@ -172,6 +172,9 @@ ungated_changes! {
     UnsafeDeleteInOneStep: 37..;
     /// A CRD gets a warning about sets whose items are no scalars.
     WarningOfNonScalarSets: 37..;
+    /// The latency of watch events is measured for each resource, the histogram of initial events has more buckets, and
+    /// the counts of events are beta.
+    WatchMetricsAreRevised: 37..;
 }
 
 #[cfg(test)]

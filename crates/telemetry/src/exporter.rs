@@ -2,7 +2,7 @@
 
 use crate::expiry::Expiring;
 use crate::selection::MetricSelection;
-use crate::storage::{BucketStorage, Buckets};
+use crate::storage::{BucketStorage, Buckets, SharedBuckets};
 use crate::text::{self, Description, Value};
 use metrics::{
     Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SetRecorderError, SharedString, Unit,
@@ -24,6 +24,7 @@ pub struct Exporter(Arc<Shared>);
 
 struct Shared {
     registry: Registry<Key, BucketStorage>,
+    buckets: SharedBuckets,
     descriptions: Mutex<HashMap<String, Description>>,
     hooks: Mutex<Vec<Weak<Observe>>>,
     selection: OnceLock<MetricSelection>,
@@ -39,14 +40,20 @@ pub struct ScrapeHook {
 impl Exporter {
     /// Creates an exporter. Histograms that `buckets` does not name have Prometheus' default buckets.
     pub fn new(buckets: impl IntoIterator<Item = Buckets>) -> Exporter {
-        let registry = Registry::new(BucketStorage(buckets.into_iter().collect()));
+        let buckets = Arc::new(Mutex::new(buckets.into_iter().collect()));
         Exporter(Arc::new(Shared {
-            registry,
+            registry: Registry::new(BucketStorage(Arc::clone(&buckets))),
+            buckets,
             descriptions: Mutex::default(),
             hooks: Mutex::default(),
             selection: OnceLock::new(),
             expiring: Mutex::default(),
         }))
+    }
+
+    /// Replaces the bounds of a histogram, for the series that are created from now on.
+    pub(crate) fn set_buckets(&self, name: &'static str, bounds: &'static [f64]) {
+        self.0.buckets.lock().insert(name, bounds);
     }
 
     /// Makes this the recorder of the process. Handles that were created before record nothing.

@@ -16,7 +16,9 @@ mod sharded;
 mod storage;
 mod text;
 
-pub use apiserver::{ConfigReloads, describe_metrics, histogram_buckets, metric_labels};
+pub use apiserver::{
+    ConfigReloads, describe_metrics, histogram_buckets, metric_labels, revise_watch_metrics,
+};
 pub use exporter::{Exporter, ScrapeHook};
 pub use selection::MetricSelection;
 pub use storage::Buckets;

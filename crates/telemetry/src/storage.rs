@@ -3,6 +3,7 @@
 use crate::sharded::Sharded;
 use metrics::{CounterFn, GaugeFn, HistogramFn, Key};
 use metrics_util::registry::Storage;
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,7 +16,10 @@ const DEFAULT_BOUNDS: &[f64] = &[0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 
 
 /// Creates the values of new series. It has the bounds of each histogram by name.
 #[derive(Debug)]
-pub(crate) struct BucketStorage(pub(crate) HashMap<&'static str, &'static [f64]>);
+pub(crate) struct BucketStorage(pub(crate) SharedBuckets);
+
+/// Bounds of each histogram by name.
+pub(crate) type SharedBuckets = Arc<Mutex<HashMap<&'static str, &'static [f64]>>>;
 
 impl Storage<Key> for BucketStorage {
     type Counter = Arc<ShardedCounter>;
@@ -32,7 +36,7 @@ impl Storage<Key> for BucketStorage {
     }
 
     fn histogram(&self, key: &Key) -> Self::Histogram {
-        let bounds = self.0.get(key.name()).copied().unwrap_or(DEFAULT_BOUNDS);
+        let bounds = self.0.lock().get(key.name()).copied().unwrap_or(DEFAULT_BOUNDS);
         Arc::new(BucketHistogram::new(bounds))
     }
 }

@@ -126,6 +126,37 @@ async fn random_requests_create_no_series() {
 }
 
 #[tokio::test]
+async fn metrics_of_watches_are_those_of_the_version() {
+    for (version, is_revised) in [("1.36", false), ("1.37", true)] {
+        let server = Apiserver::in_memory(&[&format!("--emulated-version={version}")]).await;
+        let mut client = server.connect(Protocol::H2).await;
+        let query =
+            "watch=1&sendInitialEvents=true&allowWatchBookmarks=true&resourceVersionMatch=NotOlderThan";
+        let watch = request("GET", &format!("{CONFIG_MAPS}?{query}"), &[("authorization", TOKEN)], "");
+        let mut events = client.open(watch).await.unwrap().into_body();
+        let mut read_event = async || {
+            while !events.frame().await.unwrap().unwrap().into_data().unwrap().ends_with(b"\n") {}
+        };
+
+        // The first event is the bookmark after the initial ones.
+        read_event().await;
+        server.create(CONFIG_MAPS, &named("a")).await;
+        read_event().await;
+
+        let metrics = server.get("/metrics").await;
+        let text = metrics.text();
+        let longest =
+            |line: &str| line.starts_with("apiserver_watch_list_duration") && line.contains(r#"le="300""#);
+        assert_eq!(text.lines().any(longest), is_revised);
+        assert_eq!(text.contains("apiserver_watch_events_total [BETA]"), is_revised);
+        assert_eq!(text.contains("apiserver_watch_events_dispatch_duration_seconds_count"), is_revised);
+
+        drop((events, client));
+        server.stop().await;
+    }
+}
+
+#[tokio::test]
 async fn open_watches_and_their_latency_are_measured() {
     let server = Apiserver::in_memory(&[]).await;
     let mut client = server.connect(Protocol::H2).await;

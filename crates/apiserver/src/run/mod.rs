@@ -35,11 +35,12 @@ use pintle_handlers::{
     AccessControl, Allocations, Apis, Flows, Lifecycle, Monitoring, Network, RequestHandler, Server,
     ServerStorage, ShutdownSignals,
 };
+use pintle_meta::UngatedChange;
 use pintle_resources::{Aggregation, ClusterServices, indexed_field};
 use pintle_schema::resource::Storage as ResourceStorage;
 use pintle_sources::Sources;
 use pintle_storage::{Storage, StorageClusters};
-use pintle_telemetry::{ConfigReloads, Exporter, describe_metrics};
+use pintle_telemetry::{ConfigReloads, Exporter, describe_metrics, revise_watch_metrics};
 use pintle_tls::TlsError;
 use pintle_transport::{KubeconfigError, Kubelets, ServeOptions, ShutdownPhases, UpgradedConnections};
 use pintle_watchcache::{Config as CacheConfig, ResourceConfig, SeparatePrefix, WatchCache};
@@ -163,6 +164,10 @@ async fn start_and_serve(
     let storage = storage.map(|cluster| encryption.wrap(cluster));
 
     describe_metrics();
+    if UngatedChange::WatchMetricsAreRevised.applies(config.feature_gates) {
+        revise_watch_metrics(&exporter);
+    }
+
     let tls = server_tls::server_tls(
         &config.tls,
         &config.serving,

@@ -267,6 +267,16 @@ impl EndpointMetrics {
         })
     }
 
+    /// Time from the arrival of a change in the watch cache until a watch of this resource sends it.
+    pub fn watch_dispatch(&self) -> Histogram {
+        let labels = vec![
+            Label::new("group", self.group.clone()),
+            Label::new("resource", self.resource.clone()),
+            Label::from_static_parts("stage", "total"),
+        ];
+        histogram!("apiserver_watch_events_dispatch_duration_seconds", labels)
+    }
+
     /// Records how long the initial events of a watch took.
     pub fn watch_listed(&self, scope: Scope, duration: Duration) {
         let labels = with(&self.watch_labels(), [Label::from_static_parts("scope", scope.text())]);

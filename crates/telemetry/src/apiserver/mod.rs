@@ -10,4 +10,4 @@ mod descriptors;
 mod tests;
 
 pub use config_reload::ConfigReloads;
-pub use descriptors::{describe_metrics, histogram_buckets, metric_labels};
+pub use descriptors::{describe_metrics, histogram_buckets, metric_labels, revise_watch_metrics};

@@ -3,6 +3,7 @@
 use crate::server::{CommitTimes, Server};
 use metrics::{Counter, Gauge, Histogram, Label, gauge};
 use pintle_context::{MeasuredRequest, Received, Scope};
+use pintle_meta::UngatedChange;
 use pintle_resources::ResourceEndpoint;
 use pintle_storage::{ClusterIndex, Revision};
 use pintle_transport::{ChangeOrigin, UnsentChanges};
@@ -15,6 +16,10 @@ pub(super) struct WatchMetrics {
     request: Arc<MeasuredRequest>,
     /// Number and sizes of events. Their series exist from the first event on.
     events: Option<(Counter, Histogram)>,
+    /// Whether this Kubernetes version has `dispatch`.
+    measures_dispatch: bool,
+    /// Latency of events. Its series exists from the first change on.
+    dispatch: Option<Histogram>,
     scope: Scope,
     /// Earlier changes are those that the client requested, and not late.
     started: Instant,
@@ -51,6 +56,8 @@ impl WatchMetrics {
         WatchMetrics {
             request: Arc::clone(&received.measured),
             events: None,
+            measures_dispatch: UngatedChange::WatchMetricsAreRevised.applies(server.config.feature_gates),
+            dispatch: None,
             scope,
             started: Instant::now(),
             cluster,
@@ -81,6 +88,12 @@ impl WatchMetrics {
         }
 
         let Some(received) = received.filter(|received| *received >= self.started) else { return };
+        if self.measures_dispatch
+            && let Some(endpoint) = self.request.endpoint.get()
+        {
+            self.dispatch.get_or_insert_with(|| endpoint.watch_dispatch()).record(received.elapsed());
+        }
+
         match self.commits.get(self.cluster, revision) {
             Some(committed) => self.unsent.add(ChangeOrigin::Commit, committed),
             None => self.unsent.add(ChangeOrigin::Cache, received),

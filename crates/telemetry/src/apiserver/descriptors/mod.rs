@@ -10,6 +10,7 @@ mod requests;
 mod server;
 mod storage;
 
+use crate::Exporter;
 use MetricType::{Counter, CounterFromStart, Gauge, Histogram};
 use Stability::{Alpha, Beta, Stable};
 use metrics::{counter, describe_counter, describe_gauge, describe_histogram};
@@ -106,7 +107,19 @@ pub fn metric_labels() -> Vec<(&'static str, &'static [&'static str])> {
 
 /// Describes all metrics to the exporter. Help texts begin with the stability, as in kube-apiserver.
 pub fn describe_metrics() {
-    for Descriptor { name, metric_type, stability, help, .. } in descriptors().copied() {
+    describe(descriptors().copied());
+}
+
+/// Gives the metrics of watches the stability and the buckets of Kubernetes 1.37. Call it after [`describe_metrics`].
+pub fn revise_watch_metrics(exporter: &Exporter) {
+    let promoted = descriptors().filter(|descriptor| requests::BETA_SINCE_1_37.contains(&descriptor.name));
+    describe(promoted.map(|descriptor| Descriptor { stability: Some(Beta), ..*descriptor }));
+
+    exporter.set_buckets("apiserver_watch_list_duration_seconds", requests::WATCH_LIST_SECONDS_SINCE_1_37);
+}
+
+fn describe(descriptors: impl Iterator<Item = Descriptor>) {
+    for Descriptor { name, metric_type, stability, help, .. } in descriptors {
         let help = match stability {
             Some(Stable) => format!("[STABLE] {help}"),
             Some(Beta) => format!("[BETA] {help}"),

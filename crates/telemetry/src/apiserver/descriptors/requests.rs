@@ -14,11 +14,20 @@ const SLI_SECONDS: &[f64] = &[
 ];
 const WATCH_LIST_SECONDS: &[f64] =
     &[0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 2.0, 4.0, 6.0, 8.0, 10.0, 15.0, 20.0, 30.0, 45.0, 60.0];
+pub(super) const WATCH_LIST_SECONDS_SINCE_1_37: &[f64] = &[
+    0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.25, 1.5, 2.0, 3.0, 4.0, 5.0, 6.0, 8.0, 10.0, 15.0, 20.0, 30.0,
+    45.0, 60.0, 90.0, 120.0, 180.0, 300.0,
+];
+const DISPATCH_SECONDS: &[f64] =
+    &[0.0001, 0.0005, 0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0];
 const RESPONSE_BYTES: &[f64] = &[1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9];
 const WATCH_EVENT_BYTES: &[f64] = &[1024.0, 2048.0, 4096.0, 8192.0, 16384.0, 32768.0, 65536.0, 131_072.0];
 /// From a tenth of a millisecond: most changes reach a socket in less than one.
 const WATCH_LATENCY_SECONDS: &[f64] =
     &[0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
+
+pub(super) const BETA_SINCE_1_37: [&str; 2] =
+    ["apiserver_watch_events_sizes", "apiserver_watch_events_total"];
 
 pub(super) const DESCRIPTORS: &[Descriptor] = &[
     new(
@@ -101,6 +110,7 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
         Alpha,
         "Connections whose TLS handshake failed.",
     ),
+    new("apiserver_watch_events_dispatch_duration_seconds", Histogram(DISPATCH_SECONDS), Alpha, "Time from the arrival of a change in the watch cache until a watch sends it. Only as Kubernetes 1.37.").with_labels(&["group", "resource", "stage"]),
     new(
         "apiserver_watch_events_sizes",
         Histogram(WATCH_EVENT_BYTES),
