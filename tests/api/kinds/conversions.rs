@@ -46,17 +46,31 @@ async fn wrong_type_in_nested_schema_of_crd_is_rejected() {
     let valid = crd(&json!({"type": "array", "items": {"type": "object", "additionalProperties": true}}));
     assert_eq!(connection.post(CRDS, valid).await.status, 201);
 
-    for (property, error) in [
+    // Go converts the results of two kinds of patches by reflection, so their errors have shorter paths.
+    for (property, error, short_error) in [
         (
             json!({"type": "array", "items": {"type": "array", "items": {"type": "string", "maxLength": "1"}}}),
             "JSONSchemaProps.spec.versions.schema.openAPIV3Schema.properties.items.items.maxLength of type int64",
+            "json: cannot unmarshal string into Go struct field JSONSchemaProps.items.maxLength of type int64",
         ),
-        (json!({"type": "object", "additionalProperties": "a"}), "boolean or JSON schema expected"),
+        (
+            json!({"type": "object", "additionalProperties": "a"}),
+            "boolean or JSON schema expected",
+            "boolean or JSON schema expected",
+        ),
     ] {
-        for (method, path, content_type, status) in [
-            ("POST", CRDS.to_owned(), "application/json", 400),
-            ("PATCH", object.clone(), "application/merge-patch+json", 422),
-            ("PATCH", format!("{object}?fieldManager=a&force=true"), "application/apply-patch+yaml", 500),
+        let apply_error = format!("Kind=CustomResourceDefinition: {short_error}");
+        for (method, path, content_type, status, error) in [
+            ("POST", CRDS.to_owned(), "application/json", 400, error),
+            ("PATCH", object.clone(), "application/merge-patch+json", 422, error),
+            ("PATCH", object.clone(), "application/strategic-merge-patch+json", 422, short_error),
+            (
+                "PATCH",
+                format!("{object}?fieldManager=a&force=true"),
+                "application/apply-patch+yaml",
+                500,
+                apply_error.as_str(),
+            ),
         ] {
             let write = request(method, &path, &[("content-type", content_type)], crd(&property));
             let reply = connection.send(write).await.unwrap();

@@ -79,7 +79,8 @@ pub(crate) fn conversion_error(endpoint: &ResourceEndpoint, document: &Value) ->
     if *endpoint.view() != View::Whole {
         return None;
     }
-    nested_schema_error(endpoint, document).or_else(|| endpoint.resource.strategy.conversion_error(document))
+    nested_schema_error(endpoint, document, PathStart::Document)
+        .or_else(|| endpoint.resource.strategy.conversion_error(document))
 }
 
 /// Decodes the result of a JSON or merge patch that has set another version of the built-in kind, and
@@ -356,6 +357,16 @@ fn with_expected_type(mut value: Value, expected: &Expected<'_>) -> Value {
     value
 }
 
+/// Where the field path in the error about a nested schema begins.
+#[derive(Clone, Copy)]
+pub(crate) enum PathStart {
+    /// Go decodes the whole document from JSON.
+    Document,
+    /// Go converts the result of an apply or a strategic merge patch by reflection, and decodes only the outermost
+    /// nested schema from JSON.
+    NestedSchema,
+}
+
 /// Go's error for the first value of the wrong type in the nested schemas of a CRD, such as `items` and
 /// `additionalProperties`, in a document of `endpoint`.
 ///
@@ -363,21 +374,30 @@ fn with_expected_type(mut value: Value, expected: &Expected<'_>) -> Value {
 /// client in Go could list CRDs any more.
 ///
 /// Upstream: v1.JSONSchemaPropsOrArray.UnmarshalJSON, v1.JSONSchemaPropsOrBool.UnmarshalJSON
-pub(crate) fn nested_schema_error(endpoint: &ResourceEndpoint, document: &Value) -> Option<String> {
+pub(crate) fn nested_schema_error(
+    endpoint: &ResourceEndpoint,
+    document: &Value,
+    start: PathStart,
+) -> Option<String> {
     if endpoint.document_kind().group != "apiextensions.k8s.io" {
         return None;
     }
 
-    check_struct(endpoint.document_schema(), document, &mut Vec::new()).err()
+    check_struct(endpoint.document_schema(), document, start, &mut Vec::new()).err()
 }
 
 /// `path` has the names of the fields that lead to `value`.
-fn check_struct<'a>(ty: &'a Struct, value: &Value, path: &mut Vec<&'a str>) -> Result<(), String> {
+fn check_struct<'a>(
+    ty: &'a Struct,
+    value: &Value,
+    start: PathStart,
+    path: &mut Vec<&'a str>,
+) -> Result<(), String> {
     let Some(members) = value.as_map() else { return Ok(()) };
     for (name, member) in members.iter() {
         let Some((_, field)) = ty.field(name) else { continue };
         path.push(field.name.as_str());
-        check_value(ty, &field.ty, member, path)?;
+        check_value(ty, &field.ty, member, start, path)?;
         path.pop();
     }
     Ok(())
@@ -388,20 +408,25 @@ fn check_value<'a>(
     owner: &'a Struct,
     ty: &'a Type,
     value: &Value,
+    start: PathStart,
     path: &mut Vec<&'a str>,
 ) -> Result<(), String> {
     match (ty, value) {
-        (Type::Struct(ty), _) => check_struct(ty, value, path),
+        (Type::Struct(ty), _) => check_struct(ty, value, start, path),
         (Type::List(list), Value::List(items)) => {
-            items.iter().try_for_each(|item| check_value(owner, &list.item, item, path))
+            items.iter().try_for_each(|item| check_value(owner, &list.item, item, start, path))
         }
         (Type::Map(map), Value::Map(members)) => {
-            members.iter().try_for_each(|(_, member)| check_value(owner, &map.value, member, path))
+            members.iter().try_for_each(|(_, member)| check_value(owner, &map.value, member, start, path))
         }
         (Type::Special(Special::SchemaOrArray | Special::SchemaOrBool), Value::Map(_)) => {
-            let outer = format!("JSONSchemaProps.{}", path.join("."));
+            let path = match start {
+                PathStart::Document => path,
+                PathStart::NestedSchema => &mut Vec::new(),
+            };
+            let outer = [&["JSONSchemaProps"], path.as_slice()].concat().join(".");
             let decoded = decode::nested(value.clone(), owner, &outer).map_err(|error| error.to_string())?;
-            check_struct(owner, &decoded.value, path)
+            check_struct(owner, &decoded.value, PathStart::Document, path)
         }
         (Type::Special(Special::SchemaOrBool), _) if !matches!(value, Value::Null | Value::Bool(_)) => {
             Err("boolean or JSON schema expected".to_owned())

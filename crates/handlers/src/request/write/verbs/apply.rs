@@ -5,7 +5,7 @@ use crate::request::write::attempt::UpdatedObjectInfo;
 use crate::request::write::context::WriteContext;
 use crate::request::write::context::options::{FieldValidation, WriteOptions};
 use crate::request::write::scale;
-use crate::request::write::stages::decode::{defaulted, nested_schema_error};
+use crate::request::write::stages::decode::{PathStart, defaulted, nested_schema_error};
 use crate::request::write::stages::field_manager::FieldManager;
 use crate::request::write::stages::live::LiveObject;
 use crate::request::write::stages::metadata;
@@ -136,8 +136,8 @@ fn applied(
 
 /// Decodes a merged document and sets its defaults.
 fn decode_merged(ctx: &WriteContext, merged: Value, config: &Value) -> Result<Value, Status> {
-    let decoded = match nested_schema_error(&ctx.endpoint, &merged) {
-        Some(error) => Err(format!("error decoding from json: {error}")),
+    let decoded = match nested_schema_error(&ctx.endpoint, &merged, PathStart::NestedSchema) {
+        Some(error) => Err(error),
         None => {
             decode::unstructured(merged, ctx.endpoint.document_schema()).map_err(|error| error.to_string())
         }

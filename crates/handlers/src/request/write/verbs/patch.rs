@@ -6,7 +6,7 @@ use crate::request::write::context::WriteContext;
 use crate::request::write::context::options::{FieldValidation, OptionsKind, WriteOptions};
 use crate::request::write::scale;
 use crate::request::write::stages::decode::{
-    conversion_error, defaulted, has_type, no_conversion, other_version,
+    PathStart, conversion_error, defaulted, has_type, nested_schema_error, no_conversion, other_version,
 };
 use crate::request::write::stages::live::{self, LiveObject};
 use crate::request::write::stages::{field_manager, metadata};
@@ -189,6 +189,12 @@ fn decode_patched(ctx: &WriteContext, patch: &Patch, patched: &Value) -> Result<
         decode::value(patched.clone(), schema)
     };
     let decoded = decoded.map_err(|error| invalid_patch(patch, patched, &error.to_string()))?;
+
+    if is_strategic
+        && let Some(why) = nested_schema_error(&ctx.endpoint, &decoded.value, PathStart::NestedSchema)
+    {
+        return Err(invalid_patch(patch, patched, &why));
+    }
 
     match conversion_error(&ctx.endpoint, &decoded.value) {
         None => Ok(decoded),
