@@ -19,9 +19,9 @@ use std::cell::Cell;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-const PATH: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+pub(crate) const PATH: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 /// API group of all CRDs of this program.
-const GROUP: &str = "load.example.com";
+pub(crate) const GROUP: &str = "load.example.com";
 /// Interval between two polls of a CRD that is not established yet.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Time limit for a CRD to be established.

@@ -1,7 +1,9 @@
-//! Latency of `/livez` while the largest objects that the API accepts are written and listed.
+//! Latency of `/livez` while the largest objects that the API accepts are written and listed, or while small
+//! requests compute for long.
 
 use crate::args::positive;
 use crate::client::Client;
+use crate::expensive::{Expense, Generator};
 use crate::failure::Failure;
 use crate::measure::{Measured, Meter, measure};
 use crate::namespaces::make_namespaces;
@@ -10,12 +12,13 @@ use bytes::Bytes;
 use clap::Args;
 use clap::builder::RangedU64ValueParser;
 use futures_util::future::try_join_all;
+use http::StatusCode;
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
 use pintle_soak::Call;
 use pintle_soak::media_type::{APPLY, JSON, JSON_PATCH, MERGE_PATCH, STRATEGIC_PATCH};
 use pintle_transport::ApiEndpoint;
-use std::cell::Cell;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
@@ -46,6 +49,15 @@ pub(crate) struct Livez {
     /// MiB
     #[arg(long, default_value_t = 70_000, value_parser = RangedU64ValueParser::<usize>::new().range(1..=1_000_000))]
     pub(crate) keys: usize,
+    /// Send small requests with these expenses, in place of those with the largest objects
+    #[arg(long, value_delimiter = ',', value_name = "EXPENSES")]
+    pub(crate) expensive: Vec<Expense>,
+    /// Number of clients that send expensive requests
+    #[arg(long, default_value_t = 16, requires = "expensive")]
+    pub(crate) clients: usize,
+    /// Seed of the expensive requests
+    #[arg(long, default_value_t = 1, requires = "expensive")]
+    pub(crate) seed: u64,
 }
 
 /// Client that repeats the same requests in turn.
@@ -53,36 +65,42 @@ struct Worker {
     name: &'static str,
     client: Client,
     calls: Vec<Call>,
+    /// Statuses of errors that it expects.
+    tolerated: &'static [StatusCode],
     count: u64,
     slowest: Duration,
 }
 
-/// Probes `/livez` during requests with large objects.
+/// Probes `/livez` during requests with large objects, or during expensive ones.
 ///
 /// # Errors
 /// If the server can't be reached, rejects an object, or a probe exceeds the maximum latency.
 pub(crate) async fn run(args: &Livez, endpoint: &ApiEndpoint, pids: &[u32]) -> Result<Measured, Failure> {
     let mut prober = Client::connect(endpoint).await?;
     let namespace = make_namespaces(&mut prober, 1).await?.remove(0);
-    let mut workers = create_workers(endpoint, &namespace, args.keys).await?;
+    let (mut workers, title) = if args.expensive.is_empty() {
+        (create_workers(endpoint, &namespace, args.keys).await?, "requests with the largest objects")
+    } else {
+        (create_expensive_workers(args, endpoint, &namespace).await?, "expensive requests")
+    };
 
     let meter = Meter::new();
-    let is_over = Cell::new(false);
     let load = async {
-        let probes = async {
-            let probed = probe(&mut prober, &meter, Duration::from_secs_f64(args.seconds)).await;
-            is_over.set(true);
-            probed
-        };
-        let requests = try_join_all(workers.iter_mut().map(|worker| worker.repeat(&is_over)));
-        tokio::try_join!(probes, requests).map(|_| ())
+        tokio::select! {
+            probed = probe(&mut prober, &meter, Duration::from_secs_f64(args.seconds)) => probed,
+            failed = try_join_all(workers.iter_mut().map(Worker::repeat)) => failed.map(drop),
+        }
     };
-    let title = "GET /livez during requests with the largest objects".to_owned();
-    let mut measured = measure(title, "probes", pids, &meter, load).await?;
+    let mut measured = measure(format!("GET /livez during {title}"), "probes", pids, &meter, load).await?;
 
+    let mut totals = BTreeMap::<_, (u64, Duration)>::new();
     for worker in &workers {
-        let slowest = worker.slowest.as_secs_f64() * 1000.0;
-        measured.facts.push((worker.name, format!("{} requests, slowest {slowest:.0} ms", worker.count)));
+        let (count, slowest) = totals.entry(worker.name).or_default();
+        *count += worker.count;
+        *slowest = worker.slowest.max(*slowest);
+    }
+    for (name, (count, slowest)) in totals {
+        measured.facts.push((name, format!("{count} requests, slowest {} ms", slowest.as_millis())));
     }
 
     if Duration::from_micros(measured.latencies.max()) > Duration::from_millis(args.latency_max) {
@@ -117,6 +135,25 @@ async fn create_workers(
     Ok(workers)
 }
 
+/// Connects the clients with expensive requests, and one whose small writes they must not stop.
+async fn create_expensive_workers(
+    args: &Livez,
+    endpoint: &ApiEndpoint,
+    namespace: &str,
+) -> Result<Vec<Worker>, Failure> {
+    let config_maps = format!("/api/v1/namespaces/{namespace}/configmaps?dryRun=All");
+    let create = Call::create(config_maps, r#"{"metadata":{"name":"small"}}"#);
+    let mut small = Worker::connect(endpoint, "small writes", vec![create]).await?;
+    let mut generator = Generator::set_up(&mut small.client, namespace, args.seed).await?;
+
+    let mut workers = vec![small];
+    for expense in args.expensive.iter().cycle().take(args.clients) {
+        let worker = Worker::connect(endpoint, expense.name(), vec![generator.request(*expense)]).await?;
+        workers.push(Worker { tolerated: &[StatusCode::UNPROCESSABLE_ENTITY], ..worker });
+    }
+    Ok(workers)
+}
+
 async fn probe(client: &mut Client, meter: &Meter, duration: Duration) -> Result<(), Failure> {
     let livez = Call::get("/livez");
     let mut ticks = interval(PROBE_INTERVAL);
@@ -147,17 +184,14 @@ impl Worker {
         calls: Vec<Call>,
     ) -> Result<Worker, Failure> {
         let client = Client::connect(endpoint).await?;
-        Ok(Worker { name, client, calls, count: 0, slowest: Duration::ZERO })
+        Ok(Worker { name, client, calls, tolerated: &[], count: 0, slowest: Duration::ZERO })
     }
 
-    async fn repeat(&mut self, is_over: &Cell<bool>) -> Result<(), Failure> {
+    /// Ends only with an error.
+    async fn repeat(&mut self) -> Result<(), Failure> {
         for call in self.calls.iter().cycle() {
-            if is_over.get() {
-                break;
-            }
-
             let sent_at = Instant::now();
-            self.client.must(call).await?;
+            self.client.tolerate(self.tolerated, call).await?;
             self.count += 1;
             self.slowest = self.slowest.max(sent_at.elapsed());
         }

@@ -14,6 +14,7 @@ mod compare;
 mod control_plane;
 mod crds;
 mod encoding;
+mod expensive;
 mod failure;
 mod fanout;
 mod flood_bench;
@@ -101,7 +102,7 @@ enum Work {
     Watch(Fanout),
     /// Keep watches open without events
     Idle(Idle),
-    /// Probe /livez during requests with the largest objects that the API accepts
+    /// Probe /livez during requests with the largest objects that the API accepts, or during expensive small ones
     Livez(Livez),
     /// Create objects, and keep them
     Fill(Requests),

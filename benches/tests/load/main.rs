@@ -89,6 +89,28 @@ async fn all_types_of_load_count_their_requests() {
     server.stop().await;
 }
 
+/// A server that ran these requests on its workers would respond to at most about one probe for each of them.
+#[tokio::test]
+async fn expensive_requests_stop_neither_probes_nor_small_writes() {
+    let server = Server::start();
+    let clients = 8 * std::thread::available_parallelism().unwrap().get().clamp(2, 4);
+
+    for (seed, expense) in
+        ["selectors", "patches", "aliases", "defaults", "cel", "patterns"].iter().enumerate()
+    {
+        let arguments = format!(
+            "livez --expensive {expense} --clients {clients} --seed {seed} --seconds 2 --latency-max 60000"
+        );
+        let results = run(&server, &arguments).await;
+        let requests = |name: &str| -> i64 {
+            results.text_at(&["facts", name]).split(' ').next().unwrap().parse().unwrap()
+        };
+
+        let least = 3 * (1 + requests(expense));
+        assert!(count(&results) > least && requests("small writes") > least, "{results:?}");
+    }
+}
+
 #[tokio::test]
 async fn namespaces_and_crds_of_others_are_neither_used_nor_deleted() {
     const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";

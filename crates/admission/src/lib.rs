@@ -33,8 +33,8 @@ pub use access_check::AccessCheck;
 pub use attributes::{Attributes, Operation};
 pub use configuration_file::AdmissionConfigError;
 pub use dynamic::{
-    CompileError, ManifestError, ManifestLoad, ManifestNames, WebhookState, compile_errors, run_expressions,
-    type_warnings, webhook_type,
+    CompileError, ManifestError, ManifestLoad, ManifestNames, WebhookState, compile_errors, type_warnings,
+    webhook_type,
 };
 pub use lister::{Call, CallResult, Finding, Lister};
 pub use lister_snapshot::WatchedResource;

@@ -20,7 +20,7 @@ pub use authentication::{
     JwtAuthenticators, JwtIssuer, TOKEN_PROTOCOL, TokenAuthenticator, TokenError, TokenFile, TokenFileError,
     TokenUser, TokenWebhook, Tokens, Unauthenticated, authenticate, review_token,
 };
-pub use authorization::impersonation::{LastModes, associated_node, impersonate, wanted_user};
+pub use authorization::impersonation::{Acting, LastModes, associated_node, impersonate, wanted_user};
 pub use authorization::{
     Abac, AlwaysDeny, Attributes, Authorization, AuthorizationFile, AuthorizationFileError, Authorized,
     Authorizer, AuthorizerError, AuthorizerFactory, ConfiguredAuthorizer, Decision, Evaluation,

@@ -29,7 +29,7 @@ mod value;
 
 pub use cost::estimate::{CostEstimate, Node, SizeEstimate, SizeOf};
 pub use environment::{Compatibility, Environment};
-pub use eval::{EvalError, Variables, try_within};
+pub use eval::{EvalError, Variables};
 pub use program::{CALL_COST_MAX, INSTANTIATION_FAILED, Program, Usage};
 pub use reserved::is_reserved;
 pub use shard_selector::{InvalidShardSelector, ShardField, ShardSelector};

@@ -16,8 +16,10 @@ pub struct Flow {
     pub distinguisher: String,
     /// Whether the level is of type `Exempt`.
     pub is_exempt: bool,
-    /// CPU time of the flow.
+    /// CPU time of the flow on the workers of tokio.
     pub cpu: CpuAccount,
+    /// CPU time of the flow on the request threads.
+    pub(crate) thread_cpu: CpuAccount,
     /// Memory of the flow.
     pub memory: MemoryAccount,
     pub(crate) seats: SeatAccount,
@@ -33,6 +35,7 @@ impl Flow {
             distinguisher: distinguisher.to_owned(),
             is_exempt,
             cpu: CpuAccount::default(),
+            thread_cpu: CpuAccount::default(),
             memory: MemoryAccount::default(),
             seats: SeatAccount::default(),
             shares: AtomicU32::new(shares),

@@ -24,7 +24,7 @@ pub use kubelet::{Backend, KubeletAddress, Kubelets, Unreachable};
 pub use server::{
     Body, BodyError, ChangeOrigin, ClientConnection, DISCARDED_MAX, Handler, Handover, Incoming, Listener,
     LongRunning, LongTarget, MovableConnections, ProxiedResponse, Response, ServeOptions, ShutdownPhases,
-    UnsentChanges, UpgradedConnection, UpgradedConnections, serve, serve_connection, yield_to_connection,
+    UnsentChanges, UpgradedConnection, UpgradedConnections, serve, serve_connection,
 };
 pub use settings::{Connecting, Connections, Egress, EgressSelector, KubeletClient, Network, TcpProxy};
 pub use spdy::{SPDY_PROTOCOL, SpdyFrame, SpdyReader, SpdyWriter};

@@ -2,7 +2,6 @@
 //! a preliminary one; then the authorizers decide, and the evaluation is repeated.
 
 use super::context::AdmissionContext;
-use super::workload::run_expressions;
 use parking_lot::Mutex;
 use pintle_auth::{Attributes, Decision};
 use pintle_cel::{self as cel, Authorizer, ResourceAttributes};
@@ -63,7 +62,7 @@ impl AdmissionContext<'_> {
     /// checks.
     pub(super) async fn with_decisions<T>(&self, evaluate: impl Fn() -> T) -> T {
         loop {
-            let outcome = run_expressions(&evaluate).await;
+            let outcome = evaluate();
             let Some(checks) = self.checks.0.get() else { return outcome };
             let Some(check) = checks.lock().pending.take() else { return outcome };
 

@@ -27,7 +27,6 @@ mod policy;
 mod reinvocation;
 mod source;
 mod webhook;
-mod workload;
 
 pub use expression::CompileError;
 pub use manifests::{ManifestError, ManifestLoad, ManifestNames};
@@ -36,7 +35,6 @@ pub use policy::type_warnings;
 pub(super) use reinvocation::Reinvocation;
 pub use source::compile_errors;
 pub use webhook::WebhookState;
-pub use workload::run_expressions;
 
 use super::configuration_file::ConfigurationFile;
 use super::{AdmissionConfigError, AdmissionRequest, Operation};

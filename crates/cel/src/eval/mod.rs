@@ -7,7 +7,6 @@ mod context;
 
 pub(crate) use call::dispatch;
 pub(crate) use context::Context;
-pub use context::try_within;
 
 use crate::ast::{Element, Entry, ExprId, ExprKind, Field};
 use crate::cost::runtime;
@@ -62,20 +61,15 @@ impl<'v, 'a> Evaluation<'v, 'a> {
     ) -> (Evaluated<'a>, Usage) {
         let mut context = Context::new(&program.checked.patterns, limit);
         context.version = variables.version();
-        let trial_steps = context::trial_steps_left();
-        if let Some(steps) = trial_steps {
-            context.limit_steps(steps);
-        }
 
         let mut evaluation = Evaluation { program, variables, locals: Vec::new(), cost: 0, limit, context };
         let result = evaluation.expression(program.checked.ast.root);
         let is_stopped = matches!(result, Err(EvalError::CostLimit));
-        context::spend_in_trial(if is_stopped { u64::MAX } else { evaluation.context.steps_taken() });
 
         let usage = Usage {
             cost: evaluation.cost,
             cost_of_steps: evaluation.context.cost_of_steps(),
-            is_out_of_steps: trial_steps.is_none() && is_stopped && evaluation.context.is_out_of_steps(),
+            is_out_of_steps: is_stopped && evaluation.context.is_out_of_steps(),
         };
         (result, usage)
     }

@@ -128,7 +128,7 @@ impl BodyCpu {
     ) -> Poll<T> {
         let now = Instant::now();
         let end = ready!(self.poll_slice(now, context));
-        let polled = slice::run(now, end, true, || poll(context));
+        let polled = slice::run(now, end, || poll(context));
         self.usage.add_cpu_time(polled.cost);
 
         if let Phase::InTurn { .. } = self.phase {

@@ -1,8 +1,8 @@
-//! Runs requests and TLS handshakes in turns.
+//! Runs requests and TLS handshakes in turns, on the workers of tokio.
 
 use super::SLICE;
 use super::account::CpuAccount;
-use super::queue::{Lane, Pool, Ticket};
+use super::queue::{Lane, Ticket};
 use super::scheduler::CpuScheduler;
 use super::slice::{self, Polled};
 use crate::{Flow, RequestUsage, Wait};
@@ -11,11 +11,10 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
-use tokio::task::block_in_place;
 use tokio::time::Instant;
 
 /// Estimate of what a poll costs outside of it: in the runtime, the connection and the scheduler.
-const POLL_OVERHEAD: Duration = Duration::from_micros(5);
+pub(super) const POLL_OVERHEAD: Duration = Duration::from_micros(5);
 
 /// Runs the stages of one request.
 #[derive(Debug)]
@@ -65,7 +64,6 @@ impl CpuScheduler {
             turns: Turns::default(),
             lane: Lane::Short,
             interrupted: None,
-            cohort_time: None,
             has_run_in_flow: false,
         };
         poll_fn(move |context| run.poll(work.as_mut(), context))
@@ -82,25 +80,15 @@ struct Run<'a> {
     lane: Lane,
     /// End of a slice that tokio's budget has interrupted.
     interrupted: Option<Instant>,
-    /// What is left of a slice in which the request has yielded to its cohort.
-    cohort_time: Option<Duration>,
     /// Whether the request has had a turn of its flow.
     has_run_in_flow: bool,
 }
 
 /// Permission for the next poll.
 struct Start {
-    turn: Turn,
     /// End of the slice.
     end: Instant,
     is_on_allowance: bool,
-    has_cohort: bool,
-}
-
-impl Start {
-    fn inline(end: Instant) -> Start {
-        Start { turn: Turn::Inline, end, is_on_allowance: false, has_cohort: false }
-    }
 }
 
 impl Run<'_> {
@@ -108,22 +96,12 @@ impl Run<'_> {
         let mut now = Instant::now();
         loop {
             let start = ready!(self.poll_start(now, context));
-            // Without blocking threads, an announcement of long polls has nothing to wait for.
-            let expects_long_polls = self.lane == Lane::Long || !self.scheduler.supports_blocking();
-
-            let poll = || {
-                if start.has_cohort {
-                    slice::join_cohort();
-                }
-                work.as_mut().poll(context)
-            };
-
-            let polled = start.turn.run(|| slice::run(now, start.end, expects_long_polls, poll));
+            let polled = slice::run(now, start.end, || work.as_mut().poll(context));
 
             self.charge(&polled, &start);
-            self.choose_lane(&polled, &start, expects_long_polls);
-            if polled.has_yielded_to_cohort && self.lane == Lane::Short {
-                self.cohort_time = (start.end - now).checked_sub(polled.cost + POLL_OVERHEAD);
+            if polled.has_more {
+                self.lane = Lane::Sliced;
+                self.interrupted = Some(start.end);
             }
 
             if polled.result.is_ready() || !polled.needs_turn {
@@ -141,32 +119,22 @@ impl Run<'_> {
         if let Some(end) = self.interrupted.take()
             && now < end
         {
-            return Poll::Ready(Start::inline(end));
-        }
-        if let Some(time) = self.cohort_time.take() {
-            return Poll::Ready(Start { has_cohort: true, ..Start::inline(now + time) });
+            return Poll::Ready(Start { end, is_on_allowance: false });
         }
 
-        let payer = Payer::flow_or(self.account, self.usage);
-        let end = now + SLICE;
-        if self.may_use_allowance(payer.account) {
-            return Poll::Ready(Start { is_on_allowance: true, ..Start::inline(end) });
+        let is_on_allowance = self.may_use_allowance();
+        if !is_on_allowance {
+            let payer = Payer::flow_or(self.account, self.usage);
+            ready!(self.turns.poll_next(self.scheduler, payer, self.lane, now, context));
         }
-
-        let has_waited = self.turns.is_waiting();
-        let turn = ready!(self.turns.poll_next(self.scheduler, payer, self.lane, now, context));
-
-        let is_short = self.lane == Lane::Short && matches!(turn, Turn::Inline);
-        let has_cohort = has_waited && is_short && payer.account.is_crowded();
-        Poll::Ready(Start { turn, end, is_on_allowance: false, has_cohort })
+        Poll::Ready(Start { end: now + SLICE, is_on_allowance })
     }
 
     /// After its wait for storage, a short request has little left to do: the queue would cost about as much.
-    fn may_use_allowance(&self, account: &CpuAccount) -> bool {
+    fn may_use_allowance(&self) -> bool {
         self.has_run_in_flow
             && self.lane == Lane::Short
             && !self.turns.is_waiting()
-            && !account.has_long_polls()
             && self.scheduler.has_allowance()
     }
 
@@ -184,21 +152,8 @@ impl Run<'_> {
         // The poll may have set the flow.
         let Payer { account, shares, .. } = Payer::flow_or(self.account, self.usage);
         let is_busy = self.scheduler.charge(account, shares, cost, polled.ended);
-        // A large write says nothing about the other requests of its flow, such as Lease renewals.
-        if is_busy && self.lane != Lane::Long {
-            account.record_poll(polled.cost, polled.is_long);
-        }
-    }
-
-    fn choose_lane<T>(&mut self, polled: &Polled<T>, start: &Start, expected_long_polls: bool) {
-        if polled.expects_long_polls && !expected_long_polls {
-            self.lane = Lane::Long;
-        } else if polled.has_more && self.lane != Lane::Long {
-            self.lane = Lane::Sliced;
-            // A flow with long polls needs a blocking thread, which only a new turn gives it.
-            if !Payer::flow_or(self.account, self.usage).account.has_long_polls() {
-                self.interrupted = Some(start.end);
-            }
+        if is_busy {
+            account.record_cost(polled.cost);
         }
     }
 }
@@ -207,6 +162,10 @@ impl Run<'_> {
 const UNIDENTIFIED_SHARES: u32 = 20;
 /// Least shares of an exempt flow, whose level has none by default: those of the largest suggested level.
 const EXEMPT_SHARES: u32 = 100;
+
+pub(super) fn shares_of(flow: &Flow) -> u32 {
+    if flow.is_exempt { flow.shares().max(EXEMPT_SHARES) } else { flow.shares() }
+}
 
 /// Who pays for a turn.
 #[derive(Clone, Copy, Debug)]
@@ -219,8 +178,7 @@ pub(super) struct Payer<'a> {
 
 impl<'a> Payer<'a> {
     pub(super) fn flow(flow: &'a Flow, usage: &'a Arc<RequestUsage>) -> Payer<'a> {
-        let shares = if flow.is_exempt { flow.shares().max(EXEMPT_SHARES) } else { flow.shares() };
-        Payer { account: &flow.cpu, shares, usage: Some(usage) }
+        Payer { account: &flow.cpu, shares: shares_of(flow), usage: Some(usage) }
     }
 
     /// The flow of the request if it has one, else `account`.
@@ -256,24 +214,20 @@ impl Turns {
         lane: Lane,
         now: Instant,
         context: &mut Context<'_>,
-    ) -> Poll<Turn> {
+    ) -> Poll<()> {
         if let Some(waiter) = &mut self.waiter {
-            let turn = ready!(waiter.poll_turn(payer.shares, context));
+            ready!(waiter.poll_turn(payer.shares, context));
             self.waiter = None;
-            return Poll::Ready(turn);
+            return Poll::Ready(());
         }
 
         let began = *self.began.get_or_insert(now);
-        // A long poll needs a blocking thread, which only a waiter can get, also on an idle server.
-        if lane != Lane::Long && scheduler.may_run(payer.account, now) {
-            return Poll::Ready(Turn::Inline);
+        if scheduler.may_run(payer.account, now) {
+            return Poll::Ready(());
         }
 
-        // Work that ends after a few polls keeps its rank: it may hold a quota, or an object that gets
-        // outdated. Work in slices goes to the end of its lane.
-        let since = if matches!(lane, Lane::Short | Lane::Long) { began } else { now };
         let ticket = scheduler.update_and_dispatch(|state| {
-            let ticket = state.queue.ticket(lane, scheduler.since_start(since));
+            let ticket = state.queue.ticket(lane, scheduler.since_start(lane.rank(began, now)));
             state.queue.insert(payer.account, payer.shares, ticket, context.waker().clone());
             ticket
         });
@@ -302,33 +256,16 @@ struct Waiter {
 }
 
 impl Waiter {
-    fn poll_turn(&mut self, shares: u32, context: &mut Context<'_>) -> Poll<Turn> {
-        let pool =
-            if self.scheduler.supports_blocking() { self.ticket.lane.pool(&self.account) } else { None };
-
+    fn poll_turn(&mut self, shares: u32, context: &mut Context<'_>) -> Poll<()> {
         self.has_left = self.scheduler.update(|state| {
-            // A blocking thread is only taken now, because a waiter that was woken may never be polled.
-            let lacks_thread = pool.is_some_and(|pool| state.free_blocking[pool as usize] == 0);
-            if lacks_thread || state.queue.contains(&self.account, self.ticket) {
+            let is_waiting = state.queue.contains(&self.account, self.ticket);
+            if is_waiting {
                 state.queue.insert(&self.account, shares, self.ticket, context.waker().clone());
-                return false;
             }
-
-            if let Some(pool) = pool {
-                state.free_blocking[pool as usize] -= 1;
-            }
-            true
+            !is_waiting
         });
 
-        if !self.has_left {
-            self.scheduler.add_dispatcher();
-            return Poll::Pending;
-        }
-
-        Poll::Ready(match pool {
-            Some(pool) => Turn::Blocking(BlockingPermit { scheduler: self.scheduler.clone(), pool }),
-            None => Turn::Inline,
-        })
+        if self.has_left { Poll::Ready(()) } else { Poll::Pending }
     }
 }
 
@@ -340,36 +277,5 @@ impl Drop for Waiter {
         if let Some(usage) = &self.usage {
             usage.add_wait(Wait::Queue, self.since.elapsed());
         }
-    }
-}
-
-/// Permission for one poll, for which a request waits.
-#[derive(Debug)]
-pub(super) enum Turn {
-    /// On a thread of the runtime.
-    Inline,
-    /// On a thread whose other tasks move to a new one.
-    Blocking(BlockingPermit),
-}
-
-impl Turn {
-    pub(super) fn run<T>(&self, poll: impl FnOnce() -> T) -> T {
-        match self {
-            Turn::Inline => poll(),
-            Turn::Blocking(_permit) => block_in_place(poll),
-        }
-    }
-}
-
-/// One of the long polls that may run at a time.
-#[derive(Debug)]
-pub(super) struct BlockingPermit {
-    scheduler: CpuScheduler,
-    pool: Pool,
-}
-
-impl Drop for BlockingPermit {
-    fn drop(&mut self) {
-        self.scheduler.update_and_dispatch(|state| state.free_blocking[self.pool as usize] += 1);
     }
 }

@@ -1,7 +1,6 @@
 //! The slice that runs on this thread, and the calls by which the work in it cooperates. They also work
 //! outside of the scheduler, as in the server's own controllers.
 
-use super::LONG_POLL;
 use rustix::time::{ClockId, clock_gettime};
 use std::cell::Cell;
 use std::future::poll_fn;
@@ -22,15 +21,11 @@ thread_local! {
 #[derive(Clone, Copy, Debug)]
 struct Slice {
     end: Instant,
-    last_check: Instant,
-    /// Longest time between two checks.
-    longest_step: Duration,
     items: u32,
     has_more: bool,
     needs_turn: bool,
     has_cohort: bool,
     has_yielded_to_cohort: bool,
-    expects_long_polls: bool,
     blocking_time: Duration,
 }
 
@@ -41,8 +36,6 @@ pub(super) struct Polled<T> {
     pub(super) ended: Instant,
     /// CPU time, with that of blocking work whose result the poll has taken.
     pub(super) cost: Duration,
-    /// Whether the poll ran for long without a chance to end its slice.
-    pub(super) is_long: bool,
     /// Number of calls of [`check_slice`].
     pub(super) items: u32,
     /// Whether the work has stopped for the sake of others, and not because it waits for something.
@@ -51,7 +44,6 @@ pub(super) struct Polled<T> {
     pub(super) needs_turn: bool,
     /// Whether the work has stopped between two stages, and has woken itself.
     pub(super) has_yielded_to_cohort: bool,
-    pub(super) expects_long_polls: bool,
 }
 
 /// Restores the outer slice, also after a panic.
@@ -64,22 +56,14 @@ impl Drop for Restore {
 }
 
 /// Polls work from `now`, in a slice that lasts until `end`.
-pub(super) fn run<T>(
-    now: Instant,
-    end: Instant,
-    expects_long_polls: bool,
-    poll: impl FnOnce() -> Poll<T>,
-) -> Polled<T> {
+pub(super) fn run<T>(now: Instant, end: Instant, poll: impl FnOnce() -> Poll<T>) -> Polled<T> {
     let slice = Slice {
         end,
-        last_check: now,
-        longest_step: Duration::ZERO,
         items: 0,
         has_more: false,
         needs_turn: false,
         has_cohort: false,
         has_yielded_to_cohort: false,
-        expects_long_polls,
         blocking_time: Duration::ZERO,
     };
     let _restore = Restore(CURRENT.replace(Some(slice)));
@@ -90,18 +74,14 @@ pub(super) fn run<T>(
     let cost = stopwatch.stop(ended);
 
     let slice = CURRENT.get().expect("only the end of a slice removes it");
-    let longest_step = slice.longest_step.max(ended - slice.last_check);
     Polled {
         result,
         ended,
         cost: cost + slice.blocking_time,
-        // Steps are wall time. The CPU time shows that the thread was not just descheduled.
-        is_long: cost >= LONG_POLL && longest_step >= LONG_POLL,
         items: slice.items,
         has_more: slice.has_more || !has_budget_remaining(),
         needs_turn: slice.needs_turn,
         has_yielded_to_cohort: slice.has_yielded_to_cohort,
-        expects_long_polls: slice.expects_long_polls,
     }
 }
 
@@ -117,11 +97,8 @@ fn update<T>(change: impl FnOnce(&mut Slice) -> T) -> Option<T> {
 /// then yields at its next `consume_budget`. So it also works in callbacks, which can't yield themselves.
 pub fn check_slice() {
     let is_over = update(|slice| {
-        let now = Instant::now();
-        slice.longest_step = slice.longest_step.max(now - slice.last_check);
-        slice.last_check = now;
         slice.items = slice.items.saturating_add(1);
-        now >= slice.end
+        Instant::now() >= slice.end
     });
 
     if is_over == Some(true) {
@@ -175,29 +152,27 @@ pub(super) fn join_cohort() {
     update(|slice| slice.has_cohort = true);
 }
 
-/// Records the end of a stage. Returns whether the poll has to yield to a cohort.
-pub(super) fn end_stage() -> bool {
-    let has_to_yield = update(|slice| {
+/// Call this between two stages of a request. If it has a cohort, the others run the first stage before it begins
+/// the second. Otherwise this returns at once. docs/decisions/cohorts.md has the reason.
+pub async fn yield_to_cohort() {
+    let has_cohort = update(|slice| {
         slice.has_yielded_to_cohort = slice.has_cohort;
         slice.has_cohort
     });
-    has_to_yield == Some(true)
-}
 
-/// Whether [`expect_long_polls`] would return at once.
-pub fn are_long_polls_expected() -> bool {
-    CURRENT.get().is_none_or(|slice| slice.expects_long_polls)
-}
+    if has_cohort != Some(true) {
+        return;
+    }
 
-/// Announces that the rest of the request has long polls. Returns when it may block its thread.
-pub async fn expect_long_polls() {
+    // Its thread expects the wake-up within this poll. tokio's `yield_now` may put it off.
+    let mut has_yielded = false;
     poll_fn(|context| {
-        let was_expected = update(|slice| std::mem::replace(&mut slice.expects_long_polls, true));
-        if was_expected == Some(false) {
-            // This poll still blocks the other tasks of the thread; the next one does not.
-            return yield_while_busy(context);
+        if std::mem::replace(&mut has_yielded, true) {
+            return Poll::Ready(());
         }
-        Poll::Ready(())
+
+        context.waker().wake_by_ref();
+        Poll::Pending
     })
     .await;
 }

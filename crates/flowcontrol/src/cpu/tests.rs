@@ -7,16 +7,13 @@ use parking_lot::Mutex;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::sync::mpsc::sync_channel;
 use std::task::{Context, Poll, Waker};
 use tokio::sync::Notify;
 use tokio::task::coop::consume_budget;
 use tokio::task::{JoinSet, yield_now};
 use tokio::time::{Instant, advance};
 
-const HANG_TIMEOUT: Duration = Duration::from_secs(120);
-
-fn flow(name: &str) -> Arc<Flow> {
+pub(super) fn flow(name: &str) -> Arc<Flow> {
     Arc::new(Flow::new("schema", "level", name, false, 10))
 }
 
@@ -45,7 +42,7 @@ async fn flooded() -> (CpuScheduler, Arc<Flow>) {
     (cpu, flood)
 }
 
-fn poll_once<F: Future>(work: Pin<&mut F>) -> Poll<F::Output> {
+pub(super) fn poll_once<F: Future>(work: Pin<&mut F>) -> Poll<F::Output> {
     work.poll(&mut Context::from_waker(Waker::noop()))
 }
 
@@ -53,7 +50,7 @@ fn waiters(cpu: &CpuScheduler) -> usize {
     cpu.update(|state| state.queue.len())
 }
 
-fn spin(time: Duration) {
+pub(super) fn spin(time: Duration) {
     let end = thread_cpu_time() + time;
     while thread_cpu_time() < end {}
 }
@@ -84,13 +81,10 @@ async fn request_waits_when_it_gets_a_heavy_flow() {
     assert!(poll_once(request.as_mut()).is_pending());
     assert!(poll_once(request.as_mut()).is_pending());
     assert!(!cpu.is_contended());
-    assert!(!cpu.overtakes(&flow("other").cpu));
 
     // The clock moves before any other task runs.
     let _ = poll_once(pin!(advance(Duration::from_millis(10))));
     assert!(cpu.is_contended());
-    assert!(cpu.overtakes(&flow("other").cpu));
-    assert!(!cpu.overtakes(&flood.cpu));
 
     request.await;
     assert!(!cpu.is_contended());
@@ -117,64 +111,6 @@ async fn other_tasks_and_those_that_they_wake_go_before_a_flood() {
 
     tasks.join_all().await;
     assert_eq!(order.lock()[..2], ["storage", "flood"]);
-}
-
-/// Order in which concurrent requests of a heavy flow run their two stages.
-async fn order_of_stages(requests: usize) -> String {
-    let (cpu, flood) = flooded().await;
-    let order = Arc::new(Mutex::new(String::new()));
-
-    let mut tasks = JoinSet::new();
-    for _ in 0..requests {
-        let order = Arc::clone(&order);
-        tasks.spawn(request(&cpu, &usage_of(&flood), async move {
-            order.lock().push('1');
-            yield_to_cohort().await;
-            order.lock().push('2');
-        }));
-    }
-    tasks.join_all().await;
-
-    order.lock().clone()
-}
-
-#[tokio::test(start_paused = true)]
-async fn requests_that_have_waited_together_run_each_stage_in_a_row() {
-    assert_eq!(order_of_stages(2).await, "1212");
-    assert_eq!(order_of_stages(4).await, "11112222");
-}
-
-#[tokio::test(start_paused = true)]
-async fn request_that_has_not_waited_has_no_cohort() {
-    let (cpu, _flood) = flooded().await;
-    let light = flow("light");
-    light.cpu.set_crowded(true);
-
-    assert!(poll_once(pin!(request(&cpu, &usage_of(&light), yield_to_cohort()))).is_ready());
-}
-
-#[tokio::test(start_paused = true)]
-async fn yields_to_a_cohort_do_not_extend_the_slice() {
-    let (cpu, flood) = flooded().await;
-    let mut tasks = JoinSet::new();
-    for _ in 0..4 {
-        tasks.spawn(request(&cpu, &usage_of(&flood), async {
-            let mut yields = 0;
-            while yields < 1000 {
-                let mut next_stage = pin!(yield_to_cohort());
-                let polled = poll_fn(|context| Poll::Ready(next_stage.as_mut().poll(context))).await;
-                if polled.is_ready() {
-                    break;
-                }
-                yields += 1;
-                yield_now().await;
-            }
-            yields
-        }));
-    }
-
-    // Each poll is charged with a hundredth of a slice.
-    assert_eq!(tasks.join_all().await, [101; 4]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -207,49 +143,13 @@ async fn requests_that_go_on_after_a_wait_skip_the_queue_for_one_slice() {
     assert_eq!(waiters(&cpu), requests.len());
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn turn_that_is_never_taken_and_a_panic_delay_nobody() {
-    let cpu = CpuScheduler::for_current_runtime();
-    let usage = usage_of(&flow("writer"));
-
-    let mut stuck = Box::pin(request(&cpu, &usage, expect_long_polls()));
-    assert!(poll_once(stuck.as_mut()).is_pending());
+#[tokio::test(start_paused = true)]
+async fn turn_that_is_never_taken_delays_nobody() {
+    let (cpu, flood) = flooded().await;
+    let mut stuck = pin!(request(&cpu, &usage_of(&flood), async {}));
     assert!(poll_once(stuck.as_mut()).is_pending());
 
-    let mut tasks = JoinSet::new();
-    tasks.spawn(request(&cpu, &usage, async {
-        expect_long_polls().await;
-        panic!("on purpose");
-    }));
-    assert!(tasks.join_next().await.unwrap().unwrap_err().is_panic());
-
-    let last = request(&cpu, &usage, expect_long_polls());
-    tokio::time::timeout(HANG_TIMEOUT, last).await.unwrap();
-}
-
-/// Blocks this thread until another task has run.
-fn wait_for_other_task() {
-    let (sender, receiver) = sync_channel(1);
-    let mut others = JoinSet::new();
-    others.spawn(async move { sender.send(()) });
-    receiver.recv_timeout(HANG_TIMEOUT).unwrap();
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn long_polls_run_one_at_a_time_and_block_no_other_task() {
-    let cpu = CpuScheduler::for_current_runtime();
-    let running = Arc::new(Mutex::new(()));
-    let mut tasks = JoinSet::new();
-
-    for user in ["a", "b", "c", "d"] {
-        let running = Arc::clone(&running);
-        tasks.spawn(request(&cpu, &usage_of(&flow(user)), async move {
-            expect_long_polls().await;
-            let _alone = running.try_lock().unwrap();
-            wait_for_other_task();
-        }));
-    }
-    tasks.join_all().await;
+    request(&cpu, &usage_of(&flood), async {}).await;
 }
 
 /// Adds a waiter that goes last. While it waits, the server is busy and the flow is not light.
@@ -258,67 +158,6 @@ fn add_waiter(cpu: &CpuScheduler, flow: &Flow) {
         let ticket = state.queue.ticket(queue::Lane::Short, u64::MAX);
         state.queue.insert(&flow.cpu, 10, ticket, Waker::noop().clone());
     });
-}
-
-/// A flow whose next request runs as blocking work.
-fn flow_with_long_polls(cpu: &CpuScheduler) -> Arc<Flow> {
-    let flood = flow("flood");
-    add_waiter(cpu, &flood);
-    for _ in 0..4 {
-        flood.cpu.record_poll(Duration::from_millis(2), true);
-    }
-    flood
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn flow_that_had_long_polls_blocks_no_other_task() {
-    let cpu = CpuScheduler::for_current_runtime();
-    let flood = flow_with_long_polls(&cpu);
-
-    let work = request(&cpu, &usage_of(&flood), async { wait_for_other_task() });
-    JoinSet::from_iter([work]).join_all().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn flow_that_had_long_polls_does_not_wait_for_a_large_write() {
-    let cpu = CpuScheduler::for_current_runtime();
-    let scheduler = cpu.clone();
-    let write = request(&cpu, &usage_of(&flow("writer")), async move {
-        expect_long_polls().await;
-
-        let (sender, receiver) = sync_channel(1);
-        let usage = usage_of(&flow_with_long_polls(&scheduler));
-        let mut others = JoinSet::new();
-        others.spawn(request(&scheduler, &usage, async move { sender.send(()) }));
-        receiver.recv_timeout(HANG_TIMEOUT).unwrap();
-    });
-    JoinSet::from_iter([write]).join_all().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn large_writes_do_not_make_other_requests_of_their_flow_blocking_work() {
-    let cpu = CpuScheduler::for_current_runtime();
-    let writer = flow("writer");
-    let work = async {
-        expect_long_polls().await;
-        for _ in 0..3 {
-            spin(2 * LONG_POLL);
-            yield_now().await;
-        }
-    };
-
-    request(&cpu, &usage_of(&writer), work).await;
-    assert!(!writer.cpu.has_long_polls());
-}
-
-#[tokio::test]
-async fn poll_is_long_if_it_can_not_end_its_slice() {
-    let now = Instant::now();
-    let polled = slice::run(now, now + SLICE, false, || {
-        spin(2 * LONG_POLL);
-        Poll::Ready(())
-    });
-    assert!(polled.is_long);
 }
 
 #[tokio::test]

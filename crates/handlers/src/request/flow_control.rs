@@ -48,7 +48,7 @@ pub(super) async fn admit(server: &Server, received: &Received, user: &User) -> 
     // Before it queues, where it takes memory, too.
     receive::reserve_memory(received).map_err(|_| Rejection::Memory)?;
 
-    let is_busy = || server.flows.cpu.is_contended() || server.flows.memory.is_tight();
+    let is_busy = || server.flows.is_contended() || server.flows.memory.is_tight();
     classified.admit(wait_deadline(server, received), is_busy).await
 }
 

@@ -9,7 +9,8 @@
 //!        +-> discovery, openapi, health, version
 //! ```
 //! [`respond_to`] is around them: it opens the audit record once the user is known, and turns every outcome
-//! into a response.
+//! into a response. After flow control, a request moves to a request thread, where it may compute for as long as it
+//! needs.
 
 mod browser_headers;
 mod flow_control;
@@ -34,9 +35,10 @@ use http::header::CONTENT_LENGTH;
 use login::{PendingLogin, authenticate};
 use open_request::OpenRequest;
 use pintle_audit::NotStored;
-use pintle_auth::{Authenticated, Unauthenticated, Unauthorized, authorize, impersonate};
+use pintle_auth::{Acting, Authenticated, Unauthenticated, Unauthorized, authorize, impersonate};
 use pintle_context::{Received, Warnings, handler_span};
 use pintle_flowcontrol::cpu::CpuScheduler;
+use pintle_flowcontrol::priority::Permit;
 use pintle_meta::Status;
 use pintle_transport::{ClientConnection, Handler, Incoming, Response, response};
 use receive::Rejected;
@@ -208,10 +210,9 @@ async fn process(
     warnings: Arc<Warnings>,
 ) -> Result<Response, Status> {
     traced::authenticated(&server, &authenticated).await;
-    let head = Arc::clone(&authenticated.received.head);
-    let stages = Arc::clone(&authenticated.received.stages);
 
     let acting = {
+        let stages = Arc::clone(&authenticated.received.stages);
         let work = pin!(impersonate(
             &server.access.authorization,
             &server.access.impersonation_modes,
@@ -223,10 +224,35 @@ async fn process(
 
     // Before authorization, which may be expensive or call a webhook. The permit lasts until the response
     // begins.
-    let Ok(_permit) = flow_control::admit(&server, &acting.received, &acting.user).await else {
+    let Ok(permit) = flow_control::admit(&server, &acting.received, &acting.user).await else {
         return Ok(flow_control::too_many_requests());
     };
-    server.flows.cpu.enter_flow(&acting.received.usage).await;
+
+    let threads = &server.flows.threads;
+    let usage = Arc::clone(&acting.received.usage);
+    let needs_thread = threads.are_available() && !route::is_plain_read(&server, &acting.received);
+
+    match usage.flow.get() {
+        Some(flow) if needs_thread => {
+            let work = usage.scope(handle(Arc::clone(&server), acting, warnings, permit));
+            threads.spawn(flow, &usage, work.in_current_span()).await
+        }
+        _ => {
+            server.flows.cpu.enter_flow(&usage).await;
+            handle(server, acting, warnings, permit).await
+        }
+    }
+}
+
+/// The stages after flow control. They own the permit, so that a long poll keeps its seat after its client has gone.
+async fn handle(
+    server: Arc<Server>,
+    acting: Acting,
+    warnings: Arc<Warnings>,
+    _permit: Permit,
+) -> Result<Response, Status> {
+    let head = Arc::clone(&acting.received.head);
+    let stages = Arc::clone(&acting.received.stages);
 
     // Before routing, so that a forbidden request does not reveal what exists.
     let authorized = {

@@ -72,7 +72,9 @@ impl OpenRequest {
             Outcome::Completed(Ok(response)) => receive::reserve_for_response(&self.head, response)
                 .unwrap_or_else(|status| respond::status(&self.head, status)),
             // A stage has noticed the deadline before the timer has.
-            Outcome::Completed(Err(status)) if status.code == 504 && self.is_late() => self.timed_out(server),
+            Outcome::Completed(Err(status)) if matches!(status.code, 500 | 504) && self.is_late() => {
+                self.timed_out(server)
+            }
             Outcome::Completed(Err(status)) => respond::status(&self.head, status),
             Outcome::Panicked(message) => self.panicked(&message).await,
             Outcome::TimedOut => self.timed_out(server),

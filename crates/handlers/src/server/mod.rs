@@ -16,10 +16,12 @@ use pintle_admission::Admission;
 use pintle_audit::Audit;
 use pintle_auth::{Authentication, Authorization, LastModes, Rbac};
 use pintle_config::{ConcurrencyConfig, Config};
+use pintle_flowcontrol::Flow;
 use pintle_flowcontrol::accounts::Accounts;
-use pintle_flowcontrol::cpu::CpuScheduler;
+use pintle_flowcontrol::cpu::{CpuScheduler, RequestThreads};
 use pintle_flowcontrol::memory::MemoryBudget;
 use pintle_flowcontrol::priority::{FlowControl, Mode};
+use pintle_meta::value::STACK_SIZE;
 use pintle_meta::{GroupResource, Status, Value};
 use pintle_resources::{
     Aggregation, ClusterServices, Conversions, Crds, Peers, Placements, ResourceEndpoint, ServedResources,
@@ -179,8 +181,10 @@ pub struct AccessControl {
 pub struct Flows {
     /// Flows, seats and queues.
     pub priority: FlowControl,
-    /// Shares CPU time between flows.
+    /// Shares the workers of tokio between flows.
     pub cpu: CpuScheduler,
+    /// Run the handlers of requests.
+    pub threads: RequestThreads,
     /// Memory that requests and connections may take.
     pub memory: Arc<MemoryBudget>,
     /// What clients have cost in the last minutes.
@@ -199,9 +203,20 @@ impl Flows {
         Flows {
             priority: FlowControl::new(mode),
             cpu: CpuScheduler::for_current_runtime(),
+            threads: RequestThreads::for_current_runtime(STACK_SIZE),
             memory: Arc::default(),
             accounts: Accounts::default(),
         }
+    }
+
+    /// Whether requests have been waiting for a processor for a while.
+    pub(crate) fn is_contended(&self) -> bool {
+        self.threads.is_contended() || self.cpu.is_contended()
+    }
+
+    /// Whether the writes of this flow go before requests that have waited for long.
+    pub(crate) fn overtakes(&self, flow: &Flow) -> bool {
+        self.threads.is_light(flow) && self.is_contended()
     }
 }
 

@@ -95,11 +95,6 @@ impl OpenSchema {
         self.rules.get_or_init(|| ValidationRules::compile(self.structural()?)).as_ref()
     }
 
-    /// Whether [`OpenSchema::rules`] returns at once. Otherwise it compiles, or waits for the thread that does.
-    pub fn has_compiled_rules(&self) -> bool {
-        self.rules.get().is_some()
-    }
-
     /// Whether members that the schema does not have are kept.
     pub fn keeps_unknown(&self) -> bool {
         self.keeps_unknown

@@ -32,7 +32,7 @@ pub use body::{Body, BodyError};
 pub use connection::{ClientConnection, Handler, serve_connection};
 pub use handover::{Handover, MovableConnections};
 pub use listener::{Listener, ServeOptions, serve};
-pub use request_body::{DISCARDED_MAX, Incoming, yield_to_connection};
+pub use request_body::{DISCARDED_MAX, Incoming};
 pub use request_target::LongTarget;
 pub use response::{LongRunning, ProxiedResponse, Response};
 pub use shutdown_phases::ShutdownPhases;

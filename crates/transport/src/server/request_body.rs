@@ -75,14 +75,6 @@ impl Incoming {
     }
 }
 
-/// Call this after reading a body of `length` bytes, before computing. The read may have woken its HTTP/2
-/// connection, and tokio keeps a woken task for this thread: all other streams would wait for the handler.
-pub async fn yield_to_connection(length: usize) {
-    if length >= http2::RELEASE_MIN {
-        tokio::task::yield_now().await;
-    }
-}
-
 impl Body for Incoming {
     type Data = Bytes;
     type Error = BodyError;

@@ -34,6 +34,7 @@ const CLIENTS_MAX: usize = 10_000;
 
 /// Request with the user as whom it acts. Only [`impersonate`] creates it.
 #[derive(Debug)]
+#[expect(clippy::manual_non_exhaustive, reason = "other modules of this crate must not create it either")]
 pub struct Acting {
     /// Head of the request; its body is not read yet.
     pub received: Box<Received>,

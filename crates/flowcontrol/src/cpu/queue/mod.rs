@@ -1,18 +1,20 @@
 //! The order of turns: start-time fair queuing between flows, and round robin between the lanes of a flow.
 //! A state machine without clocks, tasks or locks.
 
+mod summary;
 #[cfg(test)]
 mod tests;
+
+pub(super) use summary::QueueSummary;
 
 use super::SLICE;
 use super::account::{CREDIT_MAX, CpuAccount, virtual_cost};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// Most turns in a batch. This limits the harm if they cost much more than the polls before them.
 const BATCH_MAX: usize = 16;
-/// Waiting short requests of one flow, from which they run as a cohort.
-const COHORT_MIN: usize = 3;
 
 /// Kind of work. The lanes of a flow take turns, so that its lists don't delay its own small requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,31 +25,13 @@ pub(super) enum Lane {
     Sliced,
     /// Streamed response bodies.
     Body,
-    /// Requests that have announced long polls.
-    Long,
 }
-
-/// Pool of blocking threads. There are two, so that only large writes wait for large writes, whose polls may
-/// take seconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Pool {
-    /// For requests that have announced long polls.
-    Announced,
-    /// For the other work of accounts that have had long polls.
-    Expected,
-}
-
-/// Number of threads of each [`Pool`].
-pub(super) type PoolThreads = [usize; 2];
 
 impl Lane {
-    /// Pool that a turn needs a thread of; `None` if it is not expected to be a long poll.
-    pub(super) fn pool(self, account: &CpuAccount) -> Option<Pool> {
-        match self {
-            Lane::Short | Lane::Sliced if account.has_long_polls() => Some(Pool::Expected),
-            Lane::Short | Lane::Sliced | Lane::Body => None,
-            Lane::Long => Some(Pool::Announced),
-        }
+    /// Time that is the rank of work which `began` earlier, and enters the queue `now`. Work that ends after a few polls
+    /// keeps its rank: it may hold a quota, or an object that gets outdated. Work in slices goes to the end of its lane.
+    pub(super) fn rank(self, began: Instant, now: Instant) -> Instant {
+        if self == Lane::Short { began } else { now }
     }
 }
 
@@ -57,14 +41,6 @@ pub(super) struct Ticket {
     pub(super) lane: Lane,
     rank: u64,
     number: u64,
-}
-
-/// Turns for one thread: together about one slice.
-#[derive(Debug)]
-pub(super) struct Batch<W> {
-    pub(super) waiters: Vec<W>,
-    /// Blocking threads that they need.
-    pub(super) blocking: PoolThreads,
 }
 
 /// Waiters of type `W`, by flow.
@@ -87,10 +63,8 @@ struct WaitingFlow<W> {
     /// Virtual time when the flow was last sorted, with the expected cost of the turns that it got then.
     position: u64,
     last_lane: Lane,
-    /// Whether [`COHORT_MIN`] short requests have waited at once.
-    was_crowded: bool,
     /// Waiters of each [`Lane`].
-    lanes: [BTreeMap<Ticket, W>; 4],
+    lanes: [BTreeMap<Ticket, W>; 3],
 }
 
 impl<W> FairQueue<W> {
@@ -135,14 +109,7 @@ impl<W> FairQueue<W> {
             let position = account.virtual_time();
             self.order.insert((position, key));
             let account = account.clone();
-            WaitingFlow {
-                account,
-                shares,
-                position,
-                last_lane: Lane::Long,
-                was_crowded: false,
-                lanes: Default::default(),
-            }
+            WaitingFlow { account, shares, position, last_lane: Lane::Body, lanes: Default::default() }
         });
         flow.shares = shares;
 
@@ -150,11 +117,6 @@ impl<W> FairQueue<W> {
         if is_new {
             self.is_last_alone = self.len == 0;
             self.len += 1;
-        }
-
-        if flow.lanes[Lane::Short as usize].len() == COHORT_MIN {
-            flow.was_crowded = true;
-            account.set_crowded(true);
         }
     }
 
@@ -169,14 +131,14 @@ impl<W> FairQueue<W> {
         self.take(account.queue_key(), ticket)
     }
 
-    /// Removes the waiters whose turn it is. They need at most `blocking_max` blocking threads.
-    pub(super) fn next_batch(&mut self, blocking_max: PoolThreads) -> Batch<W> {
-        let mut batch = Batch { waiters: Vec::with_capacity(self.len.min(BATCH_MAX)), blocking: [0; 2] };
+    /// Removes the waiters whose turn it is: short requests that take about `time` together, and at most one that
+    /// runs in slices.
+    pub(super) fn next_batch(&mut self, time: Duration) -> Vec<W> {
+        let mut batch = Vec::with_capacity(self.len.min(BATCH_MAX));
         let mut cost = Duration::ZERO;
-        let mut skipped = Vec::new();
 
-        while cost < SLICE
-            && batch.waiters.len() < BATCH_MAX
+        while cost < time
+            && batch.len() < BATCH_MAX
             && let Some((position, key)) = self.order.pop_first()
         {
             let flow = self.flows.get_mut(&key).expect("each flow of the order has waiters");
@@ -188,12 +150,7 @@ impl<W> FairQueue<W> {
                 continue;
             }
 
-            let has_thread = |pool: Pool| batch.blocking[pool as usize] < blocking_max[pool as usize];
-            let Some(ticket) = flow.next_ticket(has_thread) else {
-                // It stays out of the order until the batch is complete, or the loop would find it again.
-                skipped.push((position, key));
-                continue;
-            };
+            let ticket = flow.next_ticket().expect("each flow of the order has waiters");
 
             // The account is only charged after a turn has run. Until then the flow is sorted by an estimate, so
             // that it does not get the whole batch.
@@ -203,18 +160,18 @@ impl<W> FairQueue<W> {
             self.order.insert((flow.position, key));
             self.clock = self.clock.max(used);
 
-            if let Some(pool) = ticket.lane.pool(&flow.account) {
-                batch.blocking[pool as usize] += 1;
-            } else if self.is_last_alone && ticket.lane == Lane::Short {
+            if self.is_last_alone && ticket.lane == Lane::Short {
                 // It has competed with nobody, so its flow gets new credit. Otherwise a single client that
                 // sends one request after another would pay for the queue with each of them.
                 self.clock = self.clock.max(used.saturating_add(virtual_cost(CREDIT_MAX, flow.shares)));
             }
 
-            batch.waiters.extend(self.take(key, ticket));
+            batch.extend(self.take(key, ticket));
+            if ticket.lane != Lane::Short {
+                break;
+            }
         }
 
-        self.order.extend(skipped);
         batch
     }
 
@@ -225,7 +182,6 @@ impl<W> FairQueue<W> {
 
         if flow.lanes.iter().all(BTreeMap::is_empty) {
             flow.account.set_queue_key(0);
-            flow.account.set_crowded(flow.was_crowded);
             self.order.remove(&(flow.position, key));
             self.flows.remove(&key);
         }
@@ -234,18 +190,9 @@ impl<W> FairQueue<W> {
 }
 
 impl<W> WaitingFlow<W> {
-    /// First ticket of the next lane that can run.
-    fn next_ticket(&self, has_thread: impl Fn(Pool) -> bool) -> Option<Ticket> {
-        const LANES: [Lane; 4] = [Lane::Short, Lane::Sliced, Lane::Body, Lane::Long];
-
-        for step in 1..=LANES.len() {
-            let lane = LANES[(self.last_lane as usize + step) % LANES.len()];
-            if let Some((ticket, _)) = self.lanes[lane as usize].first_key_value()
-                && lane.pool(&self.account).is_none_or(&has_thread)
-            {
-                return Some(*ticket);
-            }
-        }
-        None
+    /// First ticket of the next lane that has one.
+    fn next_ticket(&self) -> Option<Ticket> {
+        let mut lanes = self.lanes.iter().cycle().skip(self.last_lane as usize + 1).take(self.lanes.len());
+        lanes.find_map(|lane| lane.keys().next().copied())
     }
 }

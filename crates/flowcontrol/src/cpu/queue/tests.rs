@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::RngSeed;
 
-const LANES: [Lane; 4] = [Lane::Short, Lane::Sliced, Lane::Body, Lane::Long];
+const LANES: [Lane; 3] = [Lane::Short, Lane::Sliced, Lane::Body];
 
 /// Flow that has `concurrency` requests waiting at all times.
 #[derive(Clone, Debug)]
@@ -50,17 +50,17 @@ impl Model {
     }
 
     fn run_batch(&mut self) -> Vec<usize> {
-        let batch = self.queue.next_batch([1, 1]);
-        assert!(!batch.waiters.is_empty());
+        let batch = self.queue.next_batch(SLICE);
+        assert!(!batch.is_empty());
 
-        for &index in &batch.waiters {
+        for &index in &batch {
             let Flood { cost, shares, .. } = self.floods[index];
             self.accounts[index].charge(cost, shares, self.queue.clock());
             self.accounts[index].record_cost(cost);
             self.used[index] += cost;
             self.enqueue(index);
         }
-        batch.waiters
+        batch
     }
 
     fn run_for(&mut self, time: Duration) {
@@ -94,7 +94,7 @@ enum Step {
     Insert { flow: usize, lane: Lane, rank: u64 },
     Cancel(usize),
     Charge { flow: usize, micros: u64, shares: u32 },
-    Dispatch { blocking_max: PoolThreads },
+    Dispatch,
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -104,7 +104,7 @@ fn step() -> impl Strategy<Value = Step> {
         1 => (0..100_usize).prop_map(Step::Cancel),
         2 => (0..4_usize, 0..5000_u64, any::<u32>())
             .prop_map(|(flow, micros, shares)| Step::Charge { flow, micros, shares }),
-        1 => [0..3_usize, 0..3].prop_map(|blocking_max| Step::Dispatch { blocking_max }),
+        1 => Just(Step::Dispatch),
     ]
 }
 
@@ -155,16 +155,12 @@ proptest! {
                 Step::Charge { flow, micros, shares } => {
                     let cost = Duration::from_micros(micros);
                     accounts[flow].charge(cost, shares, clock);
-                    accounts[flow].record_poll(cost, micros > 1000);
+                    accounts[flow].record_cost(cost);
                 }
-                Step::Dispatch { blocking_max } => {
-                    let can_run = waiting.iter().any(|(ticket, flow): (&Ticket, &usize)| {
-                        ticket.lane.pool(&accounts[*flow]).is_none_or(|pool| blocking_max[pool as usize] > 0)
-                    });
-                    let batch = queue.next_batch(blocking_max);
-                    prop_assert_eq!(batch.waiters.is_empty(), !can_run);
-                    prop_assert!(batch.blocking.iter().zip(&blocking_max).all(|(used, max)| used <= max));
-                    for ticket in batch.waiters {
+                Step::Dispatch => {
+                    let batch = queue.next_batch(SLICE);
+                    prop_assert_eq!(batch.is_empty(), waiting.is_empty());
+                    for ticket in batch {
                         let flow = waiting.remove(&ticket).unwrap();
                         prop_assert!(!queue.contains(&accounts[flow], ticket));
                     }
@@ -175,9 +171,9 @@ proptest! {
         }
 
         while !waiting.is_empty() {
-            let batch = queue.next_batch([1, 1]);
-            prop_assert!(!batch.waiters.is_empty());
-            for ticket in batch.waiters {
+            let batch = queue.next_batch(SLICE);
+            prop_assert!(!batch.is_empty());
+            for ticket in batch {
                 prop_assert!(waiting.remove(&ticket).is_some());
             }
         }
@@ -197,34 +193,32 @@ fn queue_of(account: &CpuAccount, waiters: &[(Lane, u64)]) -> FairQueue<(Lane, u
 
 #[test]
 fn lanes_of_a_flow_take_turns_and_each_has_the_lowest_rank_first() {
-    use Lane::{Body, Long, Short};
-    let waiters = [(Body, 1), (Body, 2), (Body, 3), (Long, 4), (Short, 6), (Short, 5)];
+    use Lane::{Body, Short, Sliced};
+    let waiters = [(Body, 1), (Body, 2), (Body, 3), (Sliced, 4), (Short, 6), (Short, 5)];
     let mut queue = queue_of(&CpuAccount::default(), &waiters);
 
-    let order: Vec<_> = (0..waiters.len()).flat_map(|_| queue.next_batch([1, 1]).waiters).collect();
-    assert_eq!(order, [(Short, 5), (Body, 1), (Long, 4), (Short, 6), (Body, 2), (Body, 3)]);
+    let order: Vec<_> = (0..waiters.len()).flat_map(|_| queue.next_batch(SLICE)).collect();
+    assert_eq!(order, [(Short, 5), (Sliced, 4), (Body, 1), (Short, 6), (Body, 2), (Body, 3)]);
 }
 
 #[test]
 fn only_a_short_request_that_has_waited_alone_gets_new_credit() {
-    let is_light_afterwards = |waiters: &[(Lane, u64)], poll: Duration| {
+    let is_light_afterwards = |waiters: &[(Lane, u64)]| {
         let account = CpuAccount::default();
         let mut queue = queue_of(&account, waiters);
         for _ in 0..10 {
             account.charge(CREDIT_MAX, 10, queue.clock());
-            account.record_poll(poll, poll > SLICE);
+            account.record_cost(SLICE);
         }
 
-        while !queue.next_batch([1, 1]).waiters.is_empty() {}
+        while !queue.next_batch(SLICE).is_empty() {}
         account.charge(CREDIT_MAX, 10, queue.clock());
         account.is_light(queue.clock())
     };
 
-    assert!(is_light_afterwards(&[(Lane::Short, 0)], SLICE));
-    assert!(!is_light_afterwards(&[(Lane::Short, 0); 2], SLICE));
-    assert!(!is_light_afterwards(&[(Lane::Sliced, 0)], SLICE));
-    // Its next long poll would run on a thread of the runtime.
-    assert!(!is_light_afterwards(&[(Lane::Short, 0)], SLICE * 10));
+    assert!(is_light_afterwards(&[(Lane::Short, 0)]));
+    assert!(!is_light_afterwards(&[(Lane::Short, 0); 2]));
+    assert!(!is_light_afterwards(&[(Lane::Sliced, 0)]));
 }
 
 #[test]
@@ -233,6 +227,6 @@ fn batch_has_about_one_slice_of_work() {
         let account = CpuAccount::default();
         account.record_cost(cost);
         let mut queue = queue_of(&account, &[(Lane::Short, 0); 100]);
-        assert_eq!(queue.next_batch([1, 1]).waiters.len(), turns);
+        assert_eq!(queue.next_batch(SLICE).len(), turns);
     }
 }

@@ -20,9 +20,7 @@ use pintle_auth::Unauthenticated;
 use pintle_context::{AuditAnnotations, MeasuredRequest, Query, Received, RequestInfo};
 use pintle_flowcontrol::wait_for_client;
 use pintle_meta::Status;
-use pintle_transport::{
-    ClientConnection, DISCARDED_MAX, Incoming, LongTarget, Response, response, yield_to_connection,
-};
+use pintle_transport::{ClientConnection, DISCARDED_MAX, Incoming, LongTarget, Response, response};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -176,7 +174,6 @@ pub(crate) async fn read_body(body: Incoming, deadline: Option<Instant>) -> Resu
         None => collected.await?,
     };
 
-    yield_to_connection(body.len()).await;
     Ok(body)
 }
 

@@ -14,6 +14,7 @@ pub(crate) use document::{
 pub(crate) use encoder::{ListMeta, ListPage, ResponseEncoder};
 pub(crate) use gzip::{GzipStream, accepts_gzip, compressed, set_gzip_headers};
 pub(crate) use negotiate::{
-    As, DISCOVERY, Format, Negotiated, Route, negotiate, negotiate_kind, negotiate_plain, negotiate_stream,
+    As, DISCOVERY, Format, Negotiated, Route, asks_for_plain_object, negotiate, negotiate_kind,
+    negotiate_plain, negotiate_stream,
 };
 pub(crate) use scheduled::{SchedulesItself, scheduled};

@@ -151,6 +151,18 @@ pub(crate) fn negotiate(
     negotiate_by_clauses(head, with_streams, encodings)
 }
 
+/// Whether a request plainly asks for a whole object in protobuf or compact JSON, as client libraries do. Indentation can
+/// make an object a hundred times as large.
+pub(crate) fn asks_for_plain_object(head: &Parts) -> bool {
+    let accept = accept_header(&head.headers);
+    let format = if matches!(accept, "" | "*/*") { Some(Format::Json) } else { leading_format(accept) };
+    match format {
+        Some(Format::Protobuf) => true,
+        Some(Format::Json) => !is_pretty(head),
+        Some(Format::Yaml) | None => false,
+    }
+}
+
 /// Format that `Accept` names first, if it has no parameters and no other clause can come before it. That is
 /// what client libraries send for whole objects.
 fn leading_format(accept: &str) -> Option<Format> {
@@ -308,6 +320,19 @@ mod tests {
 
     fn head(uri: &str, accept: &str) -> Parts {
         http::Request::get(uri).header("accept", accept).body(()).unwrap().into_parts().0
+    }
+
+    #[test]
+    fn only_protobuf_and_compact_json_are_plain() {
+        for (uri, accept, is_plain) in [
+            ("/", "application/json, */*", true),
+            ("/", "application/vnd.kubernetes.protobuf,application/json", true),
+            ("/?pretty=true", "application/json", false),
+            ("/", "application/yaml", false),
+            ("/", "application/json;as=Table;v=v1;g=meta.k8s.io,application/json", false),
+        ] {
+            assert_eq!(asks_for_plain_object(&head(uri, accept)), is_plain, "{uri} {accept}");
+        }
     }
 
     #[test]

@@ -5,7 +5,6 @@ use crate::request::receive::reserve_for_values;
 use crate::server::Server;
 use pintle_archive::Reader;
 use pintle_auth::{Attributes, Authorized, Decision};
-use pintle_flowcontrol::cpu::expect_long_polls;
 use pintle_history::{Action, Host, NoArchive, Objects, Recent, Source, storage_failure};
 use pintle_identity::User;
 use pintle_meta::value::to_json;
@@ -37,7 +36,6 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
     let Ok(_permit) = server.storage.history.requests.try_acquire() else {
         return Err(Status::too_many_requests("too many requests for history are running", 1));
     };
-    expect_long_polls().await;
 
     let head = Arc::clone(&received.head);
     let query = received.query.clone();

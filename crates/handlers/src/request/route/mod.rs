@@ -29,11 +29,12 @@ mod version;
 
 pub use version::build_info;
 
+use super::respond::asks_for_plain_object;
 use super::{read, write};
 use crate::server::Server;
 use http::Method;
 use pintle_auth::Authorized;
-use pintle_context::{RequestInfo, Warnings};
+use pintle_context::{Received, RequestInfo, Warnings};
 use pintle_meta::{Reason, Status};
 use pintle_resources::{ResourceEndpoint, ServedResources};
 use pintle_schema::resource::{Access, Verb, View};
@@ -42,6 +43,21 @@ use std::sync::Arc;
 
 /// Verbs of the path of one object.
 const OBJECT_VERBS: [Verb; 4] = [Verb::Get, Verb::Update, Verb::Patch, Verb::Delete];
+
+/// Whether a request is a health check, or gets one built-in object as it is stored. Their work grows only with the size
+/// of that object. All other requests run on request threads.
+pub(super) fn is_plain_read(server: &Server, received: &Received) -> bool {
+    let info = &received.info;
+    if info.verb != "get" {
+        return false;
+    }
+    if info.is_resource {
+        return info.subresource.is_empty()
+            && asks_for_plain_object(&received.head)
+            && custom::is_built_in(&server.borrow_served(), info);
+    }
+    health::PATHS.iter().any(|path| info.path.starts_with(path))
+}
 
 /// Responds to an authorized request.
 ///

@@ -22,7 +22,7 @@ mod socket;
 mod tests;
 mod wakeups;
 
-pub(super) use request_pipe::{PipeReader, RELEASE_MIN};
+pub(super) use request_pipe::PipeReader;
 
 use super::connection::{HEAD_LIST_MAX, STREAM_WINDOW};
 use super::connection_drain::ConnectionDrain;

@@ -12,7 +12,7 @@ use std::task::{Context, Poll, Waker};
 
 /// Read bytes of a complete body from which the connection is woken to release them. Fewer wait for the
 /// response.
-pub(in crate::server) const RELEASE_MIN: usize = 16 * 1024;
+const RELEASE_MIN: usize = 16 * 1024;
 
 /// Side of the connection. Dropping it before the end fails the body.
 #[derive(Debug)]

@@ -1,8 +1,4 @@
-//! Context of one write, which its verb and all stages share: the request, its options, its trace, and the size of
-//! its work.
-//!
-//! Some writes are large, or compile something. Their stages can't be cut into slices, so the scheduler runs them as
-//! blocking work.
+//! Context of one write, which its verb and all stages share: the request, its options and its trace.
 
 pub(super) mod options;
 pub(super) mod trace;
@@ -15,11 +11,11 @@ use bytes::Bytes;
 use pintle_admission::{AdmissionRequest, Attributes, Operation};
 use pintle_auth::Authorized;
 use pintle_context::{AuditAnnotations, AuditContext, Query, RequestInfo, Stages, Tracer, Warnings};
-use pintle_flowcontrol::cpu::{self, yield_to_cohort};
+use pintle_flowcontrol::cpu::yield_to_cohort;
 use pintle_identity::User;
 use pintle_meta::{GroupResource, Object, Status, Str, Value, names};
-use pintle_resources::{API_EXTENSIONS_GROUP, ConversionTable, ResourceEndpoint};
-use pintle_schema::resource::{NameRule, Resource, Storage, Version};
+use pintle_resources::{ConversionTable, ResourceEndpoint};
+use pintle_schema::resource::{NameRule, Storage};
 use pintle_schema::validation::object_meta::NameCheck;
 use pintle_schema::validation::{UserInfo, ValidationContext};
 use pintle_transport::{Incoming, Response};
@@ -94,7 +90,7 @@ pub(super) fn begin(
         caller: request.user,
         audit_id: received.audit_id,
         origin: Origin::Client,
-        is_urgent: received.usage.flow.get().is_some_and(|flow| server.flows.cpu.overtakes(&flow.cpu)),
+        is_urgent: received.usage.flow.get().is_some_and(|flow| server.flows.overtakes(flow)),
         listed_key: None,
         conditions: Vec::new(),
         info: received.info,
@@ -117,11 +113,6 @@ pub(super) fn begin(
 impl WriteContext {
     pub(super) async fn read_body(&self, body: Incoming) -> Result<Bytes, Status> {
         let body = self.stages.run("read body", receive::read_body(body, self.deadline)).await?;
-        expect_bytes(body.len()).await;
-        if matches!(self.info.verb.as_str(), "create" | "update" | "patch") {
-            expect_validation(&self.endpoint.resource, self.endpoint.version()).await;
-        }
-
         yield_to_cohort().await;
         Ok(body)
     }
@@ -283,67 +274,5 @@ impl WriteContext {
             NameRule::Label1035 => names::name_is_dns1035_label,
             NameRule::PathSegment | NameRule::Custom => names::name_is_path_segment,
         }
-    }
-}
-
-/// Groups whose objects are validated by compiling their schemas and expressions.
-const COMPILED_GROUPS: [&str; 2] = [API_EXTENSIONS_GROUP, "admissionregistration.k8s.io"];
-
-/// Size from which a body or an object makes a write large, in bytes: some milliseconds of work, so that the
-/// cost of changing threads does not matter.
-const LARGE: usize = 64 * 1024;
-
-/// Announces that the write will process `bytes` bytes. Returns when it may block the thread for as long as
-/// that takes.
-pub(crate) async fn expect_bytes(bytes: usize) {
-    if bytes >= LARGE {
-        cpu::expect_long_polls().await;
-    }
-}
-
-/// Announces that the write will validate an object of `version`. Returns when it may compile what that needs.
-pub(crate) async fn expect_validation(resource: &Resource, version: &Version) {
-    // Concurrent first writes wait for one compilation, so they could occupy any number of workers.
-    let compiles_rules = version.schema.open().is_some_and(|schema| !schema.has_compiled_rules());
-
-    if compiles_rules || COMPILED_GROUPS.contains(&resource.group.as_str()) {
-        cpu::expect_long_polls().await;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use pintle_catalog::custom::{self, CrdSource};
-    use pintle_flowcontrol::cpu::{CpuAccount, CpuScheduler};
-    use pintle_meta::value::parse;
-    use std::pin::pin;
-
-    async fn is_blocking(resource: &Resource) -> bool {
-        let work = async {
-            expect_validation(resource, &resource.versions[0]).await;
-            cpu::are_long_polls_expected()
-        };
-        CpuScheduler::for_current_runtime().run(&CpuAccount::default(), pin!(work)).await
-    }
-
-    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-    async fn only_writes_that_compile_are_blocking_work() {
-        let crd = br#"{"spec": {"group": "example.com", "versions": [{"name": "v1", "storage": true}]},
-            "status": {"acceptedNames": {"plural": "as", "singular": "a", "kind": "A", "listKind": "AList"},
-                "conditions": [{"type": "Established", "status": "True"}]}}"#;
-        let source: CrdSource = Arc::new(|| parse(crd).unwrap());
-        let mut resource = custom::resource(&source(), 1, &source).unwrap();
-
-        // A read compiles only the schema.
-        let schema = resource.versions[0].schema.open().unwrap();
-        assert!(schema.structural().is_none());
-        assert!(is_blocking(&resource).await);
-
-        assert!(schema.rules().is_none());
-        assert!(!is_blocking(&resource).await);
-
-        resource.group = API_EXTENSIONS_GROUP.into();
-        assert!(is_blocking(&resource).await);
     }
 }

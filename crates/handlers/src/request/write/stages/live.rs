@@ -5,7 +5,7 @@
 //!
 //! The stored object is decoded for each write. Decoded objects are not cached, to save memory.
 
-use crate::request::write::context::{self, WriteContext};
+use crate::request::write::context::WriteContext;
 use bytes::Bytes;
 use pintle_meta::{Status, Value};
 use pintle_resources::{cache_status, storage_status, stored_status, undecodable_status};
@@ -62,7 +62,6 @@ pub(crate) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<
     let Some(entry) = found.entry else { return Ok(None) };
 
     let stored = entry.value().map_err(Status::internal)?.clone();
-    context::expect_bytes(stored.len()).await;
     crate::request::receive::reserve_for_object(&ctx.head, &ctx.info, &stored)?;
 
     let revision = entry.mod_revision();
@@ -76,8 +75,6 @@ pub(crate) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<
 /// The object of this name from storage.
 pub(crate) async fn get_stored(ctx: &WriteContext, name: &str) -> Result<Option<LiveObject>, Status> {
     let Some(kv) = read(ctx, name).await? else { return Ok(None) };
-    let size = kv.bytes().map_err(Status::internal)?.len();
-    context::expect_bytes(size).await;
     from_storage(ctx, &kv).await.map(Some)
 }
 

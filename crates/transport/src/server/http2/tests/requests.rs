@@ -3,11 +3,11 @@
 use super::*;
 use crate::server::connection::STREAM_WINDOW;
 use crate::server::request_target::HEAD_MAX;
-use crate::server::{LongTarget, response, yield_to_connection};
+use crate::server::{LongTarget, response};
 use h2::Reason;
 use http::{HeaderMap, HeaderValue, Version};
 use http_body::Body;
-use pintle_http2::{CONTINUATION, DATA, Field, GOAWAY, PAYLOAD_MAX, PING, RST_STREAM};
+use pintle_http2::{CONTINUATION, DATA, Field, GOAWAY, PAYLOAD_MAX, RST_STREAM};
 
 fn post() -> http::request::Builder {
     Request::post("https://a:6443/api?b=c")
@@ -80,32 +80,6 @@ async fn unread_bodies_return_to_the_window_of_the_connection() {
     let (_response, mut body) = client.send(post().body(()).unwrap(), false).await;
     body.send_data(sent.clone(), true).unwrap();
     assert!(server.call().await.request.body_mut().collect().await.unwrap().to_bytes() == sent);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn connection_goes_on_while_a_handler_computes_after_its_body() {
-    let (mut server, mut client) = RawClient::connect().await;
-    client.send(&frame(HEADERS, END_HEADERS, 1, b"\x83\x87\x84")).await;
-    client.send(&frame(DATA, 0, 1, &vec![0; 10_000])).await;
-    client.send(&frame(DATA, END_STREAM, 1, &vec![0; 10_000])).await;
-    client.send(&frame(PING, 0, 0, &[0; 8])).await;
-    client.next_of(PING).await;
-
-    let mut call = server.call().await;
-    let (begin, begun) = tokio::sync::oneshot::channel();
-    let (end, ended) = std::sync::mpsc::sync_channel(1);
-    let handler = TaskTracker::new().spawn(async move {
-        let body = call.request.body_mut().collect().await.unwrap().to_bytes();
-        yield_to_connection(body.len()).await;
-        begin.send(()).unwrap();
-        ended.recv_timeout(Duration::from_secs(60)).expect("the connection answers meanwhile");
-    });
-
-    begun.await.unwrap();
-    client.send(&frame(PING, 0, 0, &[0; 8])).await;
-    client.next_of(PING).await;
-    end.send(()).unwrap();
-    handler.await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]

@@ -2,13 +2,13 @@
 //! could delete objects without a trace, by sending a very short `?timeout=`.
 
 use super::Stored;
-use crate::request::write::context::WriteContext;
+use crate::request::write::context::{Origin, WriteContext};
 use futures_util::future::BoxFuture;
 use pintle_meta::{Str, Value};
-use pintle_storage::{Result, Txn, TxnResponse};
+use pintle_storage::{Error, Reason, Result, Txn, TxnResponse};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tokio_util::task::TaskTracker;
 
 /// How long the response of storage is awaited after the request has ended.
@@ -43,6 +43,12 @@ impl Author {
 
 /// Runs a transaction in the storage cluster of the resource.
 pub(crate) async fn txn(ctx: &WriteContext, txn: Txn, author: Author) -> Result<TxnResponse> {
+    // A long poll goes on after its client has got 504. That client may have looked for the object and not found it.
+    let is_late = ctx.deadline.is_some_and(|deadline| Instant::now() >= deadline);
+    if is_late && ctx.origin == Origin::Client {
+        return Err(Error::NotApplied(Reason::TimedOut));
+    }
+
     if author == Author::Omitted {
         return ctx.view().storage().txn(txn).await;
     }

@@ -87,6 +87,18 @@ async fn delete_whose_response_is_lost_is_not_reported_as_missing() {
 }
 
 #[tokio::test]
+async fn write_is_not_sent_after_its_deadline() {
+    let cluster = Cluster::start().await;
+    let map = cluster.create("configmaps", r#"{"metadata":{"name":"a","namespace":"n"}}"#).await.unwrap();
+    let mut ctx = cluster.context(&cluster.endpoint("configmaps"), &map);
+    ctx.origin = crate::request::write::context::Origin::Client;
+    ctx.deadline = Some(tokio::time::Instant::now());
+
+    assert!(delete::delete_object(&ctx, "a", &DeleteOptions::default()).await.is_err());
+    assert_eq!(cluster.list("configmaps").await.len(), 1);
+}
+
+#[tokio::test]
 async fn dry_run_does_not_succeed_on_an_outdated_cache() {
     let cluster = Cluster::start().await;
     let map = cluster.create("configmaps", r#"{"metadata":{"name":"a","namespace":"n"}}"#).await.unwrap();

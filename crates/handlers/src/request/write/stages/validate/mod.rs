@@ -8,7 +8,6 @@ mod resource_claims;
 use super::live::{self, LiveObject};
 use super::prepare::Prepared;
 use crate::request::write::context::WriteContext;
-use pintle_admission::run_expressions;
 use pintle_auth::{Attributes, Decision};
 use pintle_meta::field::go_quote;
 use pintle_meta::{FieldError, Object, Status, Value};
@@ -108,14 +107,10 @@ pub(crate) async fn create(ctx: &WriteContext, prepared: Prepared) -> Result<Val
     let converted = Validated::new(ctx, storage, &object);
     let has_valid_metadata = metadata_errors.is_empty();
 
-    let validate = || {
-        let mut errors = ErrorList::in_version(version);
-        errors.extend(denied.always.iter().cloned());
-        let root = converted.root(has_valid_metadata);
-        ctx.endpoint.resource.validation.validate(&root, &ctx.validation_context(), &mut errors);
-        errors
-    };
-    let mut errors = run_expressions(validate).await;
+    let mut errors = ErrorList::in_version(version);
+    errors.extend(denied.always.iter().cloned());
+    let root = converted.root(has_valid_metadata);
+    ctx.endpoint.resource.validation.validate(&root, &ctx.validation_context(), &mut errors);
 
     if errors.is_empty() {
         errors.extend(denied.if_valid);
@@ -153,15 +148,11 @@ pub(crate) async fn update(
     };
     let has_valid_metadata = metadata_errors.is_empty();
 
-    let validate = || {
-        let mut errors = ErrorList::in_version(version);
-        errors.extend(metadata_errors.iter().chain(&denied.always).cloned());
-        let root = converted.root(has_valid_metadata);
-        let old = old_converted.root(has_valid_metadata);
-        ctx.endpoint.resource.validation.validate_update(&root, &old, &ctx.validation_context(), &mut errors);
-        errors
-    };
-    let mut errors = run_expressions(validate).await;
+    let mut errors = ErrorList::in_version(version);
+    errors.extend(metadata_errors.iter().chain(&denied.always).cloned());
+    let root = converted.root(has_valid_metadata);
+    let old = old_converted.root(has_valid_metadata);
+    ctx.endpoint.resource.validation.validate_update(&root, &old, &ctx.validation_context(), &mut errors);
 
     if errors.len() == metadata_errors.len() {
         errors.extend(denied.if_valid);

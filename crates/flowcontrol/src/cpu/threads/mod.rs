@@ -1,0 +1,148 @@
+//! Request threads: they run the handlers of requests, so that the workers of tokio stay free for sockets and timers.
+//! docs/decisions/long-work.md has the reasons.
+//!
+//! ```text
+//! request is woken > fair queue > batch of one thread > poll > charge
+//!                        ^                |
+//!                        +---- monitor ---+  takes the rest of the batch from a long poll, and starts another thread
+//! ```
+
+mod monitor;
+mod request;
+mod runner;
+#[cfg(test)]
+mod tests;
+
+use super::queue::{FairQueue, QueueSummary};
+use crate::{Flow, RequestUsage};
+use parking_lot::Mutex;
+use request::{Job, Request};
+use runner::Runner;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::runtime::{Handle, RuntimeFlavor};
+
+/// Expected time of a batch. A longer one makes larger cohorts, and lets the requests of other flows wait longer.
+const BATCH_TIME: Duration = Duration::from_millis(4);
+
+/// The request threads of one server. They start when they are needed, and end when they have been idle for a while.
+#[derive(Clone, Debug)]
+pub struct RequestThreads(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    runtime: Handle,
+    /// Most threads that take work at a time. Threads in long polls don't count.
+    active_max: usize,
+    stack_size: usize,
+    summary: QueueSummary,
+    state: Mutex<State>,
+}
+
+#[derive(Debug)]
+struct State {
+    queue: FairQueue<Job>,
+    /// Threads that run a batch, or are about to take one.
+    active: Vec<Arc<Runner>>,
+    /// Sleeping threads. The last one is woken first, because its stack is still in the processor's cache.
+    idle: Vec<Arc<Runner>>,
+    /// Whether a thread has been woken, and has not looked at the queue yet.
+    is_waking: bool,
+    /// Number of threads that have been replaced, and are still in their long polls.
+    long_polls: usize,
+    has_monitor: bool,
+}
+
+impl RequestThreads {
+    /// As many threads as the current runtime has workers, each with a stack of `stack_size` bytes.
+    ///
+    /// # Panics
+    /// Outside of a runtime.
+    pub fn for_current_runtime(stack_size: usize) -> RequestThreads {
+        let runtime = Handle::current();
+        let active_max = runtime.metrics().num_workers();
+
+        let queue = FairQueue::new();
+        let summary = QueueSummary::of(&queue);
+        let state = Mutex::new(State {
+            queue,
+            active: Vec::new(),
+            idle: Vec::new(),
+            is_waking: false,
+            long_polls: 0,
+            has_monitor: false,
+        });
+        RequestThreads(Arc::new(Shared { runtime, active_max, stack_size, summary, state }))
+    }
+
+    /// Whether the runtime allows request threads. One with a single thread does not: a simulation uses it so that a seed
+    /// determines the order of all work.
+    pub fn are_available(&self) -> bool {
+        self.0.runtime.runtime_flavor() == RuntimeFlavor::MultiThread
+    }
+
+    /// Starts `work` in the turns of `flow`. The result has its output, or continues its panic. Dropping the result
+    /// cancels the work as soon as its current poll has ended.
+    pub fn spawn<F>(
+        &self,
+        flow: &Arc<Flow>,
+        usage: &Arc<RequestUsage>,
+        work: F,
+    ) -> impl Future<Output = F::Output> + use<F>
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        Request::new(self, flow, usage).spawn(work)
+    }
+
+    /// Whether requests have waited for a thread for 10 ms without a break. Takes no lock.
+    pub fn is_contended(&self) -> bool {
+        self.0.summary.is_contended()
+    }
+
+    /// Whether the flow has used no more time than the waiting flows, and none of its requests waits. Takes no lock.
+    pub fn is_light(&self, flow: &Flow) -> bool {
+        flow.thread_cpu.is_light(self.0.summary.clock())
+    }
+
+    /// Queues the next poll of a request.
+    fn enqueue(&self, job: Job) {
+        let mut state = self.0.state.lock();
+        self.insert(&mut state, job);
+        self.provide_thread(&mut state);
+    }
+
+    fn insert(&self, state: &mut State, job: Job) {
+        let request = Arc::clone(job.metadata());
+        let (lane, since) = request.enter_queue(state.queue.len() > 0);
+
+        let ticket = state.queue.ticket(lane, self.0.summary.since_start(since));
+        state.queue.insert(request.account(), request.shares(), ticket, job);
+        self.0.summary.update(&state.queue);
+    }
+
+    /// Makes sure that a thread comes to the queue, if requests wait there.
+    fn provide_thread(&self, state: &mut State) {
+        // A thread that is waking calls this again after it has taken its batch.
+        if state.queue.len() == 0 || state.is_waking {
+            return;
+        }
+
+        if state.active.len() < self.0.active_max
+            && let Some(runner) = state.idle.pop()
+        {
+            runner.wake();
+            state.active.push(runner);
+            state.is_waking = true;
+        } else {
+            self.start_monitor(state);
+        }
+    }
+
+    /// Removes the requests whose turn it is from the queue.
+    fn next_batch(&self, state: &mut State) -> Vec<Job> {
+        let batch = state.queue.next_batch(BATCH_TIME);
+        self.0.summary.update(&state.queue);
+        batch
+    }
+}

@@ -1,0 +1,74 @@
+//! The monitor replaces request threads that are in long polls. It is a task of the runtime, and runs only while
+//! requests wait. So a quiet server does not pay for it.
+
+use super::runner::Runner;
+use super::{RequestThreads, State};
+use crate::cpu::LONG_POLL;
+use std::sync::Once;
+use tokio::time::sleep;
+
+impl RequestThreads {
+    /// Call this when a request has to wait for a poll of another one, or for a new thread.
+    pub(super) fn start_monitor(&self, state: &mut State) {
+        if !state.has_monitor {
+            state.has_monitor = true;
+            // The task needs no owner: it ends when no request waits.
+            drop(self.0.runtime.spawn(self.clone().monitor()));
+        }
+    }
+
+    async fn monitor(self) {
+        loop {
+            self.check_threads();
+            sleep(LONG_POLL).await;
+
+            let mut state = self.0.state.lock();
+            let has_waiters = state.queue.len() > 0 || state.active.iter().any(|runner| runner.has_waiters());
+            if !has_waiters {
+                state.has_monitor = false;
+                return;
+            }
+        }
+    }
+
+    fn check_threads(&self) {
+        let mut state = self.0.state.lock();
+        self.replace_long_polls(&mut state);
+        self.start_threads(&mut state);
+        self.provide_thread(&mut state);
+    }
+
+    fn replace_long_polls(&self, state: &mut State) {
+        for runner in std::mem::take(&mut state.active) {
+            // As long as there is a processor for each long poll, it need not be slower than other work.
+            let lowers_priority = state.long_polls >= self.0.active_max;
+            let Some(waiters) = runner.give_way(lowers_priority) else {
+                state.active.push(runner);
+                continue;
+            };
+
+            state.long_polls += 1;
+            for job in waiters {
+                self.insert(state, job);
+            }
+        }
+    }
+
+    /// Only the monitor starts threads, because a new thread inherits a lowered priority.
+    fn start_threads(&self, state: &mut State) {
+        let wanted = (self.0.active_max - state.active.len()).min(state.queue.len());
+        for _ in state.idle.len()..wanted {
+            match Runner::start(self) {
+                Ok(runner) => state.active.push(runner),
+                Err(error) => {
+                    // The monitor tries again in a few milliseconds, and must not fill the log.
+                    static WARNING: Once = Once::new();
+                    WARNING.call_once(|| {
+                        tracing::warn!(%error, "starting a request thread failed; raise the limit of processes");
+                    });
+                    return;
+                }
+            }
+        }
+    }
+}
