@@ -191,6 +191,12 @@ impl Admission {
         self.provisions_namespaces
     }
 
+    /// Whether the stored policies, bindings and webhook configurations have been read once. Before that, writes fail
+    /// if one of them is damaged.
+    pub fn has_synced(&self) -> bool {
+        self.mutating.has_synced() && self.validating.has_synced()
+    }
+
     /// States of all webhooks that requests have used since their configuration last changed.
     pub fn webhook_states(&self) -> Vec<WebhookState> {
         [&self.mutating, &self.validating].into_iter().flat_map(DynamicAdmission::webhook_states).collect()

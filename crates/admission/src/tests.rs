@@ -154,6 +154,20 @@ async fn policy_is_not_skipped_while_the_crd_of_its_parameters_may_be_loading() 
 }
 
 #[tokio::test(start_paused = true)]
+async fn is_synced_once_all_configurations_were_readable() {
+    const KEY: &str = "validatingwebhookconfigurations/a";
+    const READABLE: &str = r#"{"kind":"ValidatingWebhookConfiguration","apiVersion":"admissionregistration.k8s.io/v1",
+        "metadata":{"name":"a"}}"#;
+
+    let cluster = Cluster::start().await;
+    for (stored, is_synced) in [("damaged", false), (READABLE, true), ("damaged", true)] {
+        cluster.put(KEY, stored).await;
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(cluster.admission.has_synced(), is_synced, "{stored}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn webhook_for_all_resources_keeps_only_the_served_ones() {
     let cluster = Cluster::start().await;
     let configuration = r#"{"kind":"MutatingWebhookConfiguration","apiVersion":"admissionregistration.k8s.io/v1",

@@ -39,12 +39,13 @@ async fn running_server_keeps_the_last_readable_version() {
     // No request compiles this version before it is damaged.
     *policy.entry_at(&["spec", "validations"]).unwrap() = to_meta(&json!([{"expression": "false"}]));
     put(&storage, "validatingadmissionpolicies/p", &json_text(&policy)).await;
-    for key in [
+    let keys = [
         "validatingadmissionpolicies/p",
         "validatingadmissionpolicybindings/b",
         "mutatingwebhookconfigurations/w",
         "validatingwebhookconfigurations/never-readable",
-    ] {
+    ];
+    for key in keys {
         damage(&storage, &cluster, key).await;
     }
 
@@ -53,8 +54,12 @@ async fn running_server_keeps_the_last_readable_version() {
     let templates = "/api/v1/namespaces/default/podtemplates";
     assert!(cluster.error(500, "POST", templates, &named("a")).await.contains("failed calling webhook"));
 
-    let late = Apiserver::ready(&[&storage.etcd_servers()]).await;
-    assert_eq!(late.post(SECRETS, named("b")).await.status, 500);
+    // A server that starts now can't admit any write, so a rollout has to stop at it.
+    let late = Apiserver::start(&[&storage.etcd_servers()]);
+    late.until("/readyz?exclude=informer-sync", 200).await;
+    eventually!(late.post(SECRETS, named("b")).await.status == 500).await;
+    eventually!(late.get("/readyz/informer-sync").await.text().contains("webhook configuration")).await;
+    assert_eq!(cluster.status("GET", "/readyz/informer-sync", "").await, 200);
 
     storage
         .storage()
@@ -62,4 +67,9 @@ async fn running_server_keeps_the_last_readable_version() {
         .await
         .unwrap();
     eventually!(cluster.status("POST", SECRETS, &named("a")).await == 201).await;
+
+    for key in keys {
+        storage.storage().txn(Txn::new().then(Op::delete(format!("/registry/{key}")))).await.unwrap();
+    }
+    late.until("/readyz", 200).await;
 }

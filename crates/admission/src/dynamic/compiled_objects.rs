@@ -115,7 +115,7 @@ impl<T> CompiledObjects<T> {
             tracing::warn!(
                 resource = %resource.resource().names.plural, name = unreadable.name(), %status,
                 "admission configuration can't be read; keeping its last readable version, if any; after a restart, \
-                 writes fail until it is repaired or deleted"
+                 the server is not ready until it is repaired or deleted"
             );
         }
         Ok(last_readable)

@@ -252,6 +252,10 @@ impl DynamicAdmission {
         self.source.of_manifests().forget_replaced(served);
     }
 
+    pub(super) fn has_synced(&self) -> bool {
+        self.source.has_synced()
+    }
+
     pub(super) fn webhook_states(&self) -> Vec<WebhookState> {
         self.source.last().webhooks.iter().map(|webhook| webhook.state()).collect()
     }

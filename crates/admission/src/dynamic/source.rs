@@ -9,6 +9,7 @@ use super::policy::{Binding, Policy};
 use super::webhook::{Clients, Webhook};
 use super::{GROUP, MUTATING, PhaseNames, VALIDATING};
 use crate::metrics::AdmissionPhase;
+use futures_util::FutureExt;
 use metrics::gauge;
 use parking_lot::{Mutex, RwLock};
 use pintle_catalog::admission_expressions::Compiler;
@@ -111,6 +112,13 @@ impl Source {
             Some(current) => Ok(current),
             None => Box::pin(self.rebuild()).await,
         }
+    }
+
+    /// Whether the stored configurations have been read once. Until then it tries to read them, because a server that
+    /// is not ready may get no request that does.
+    pub(super) fn has_synced(&self) -> bool {
+        let has_read = self.current.read().inputs.is_some();
+        has_read || self.current().now_or_never().is_some_and(|current| current.is_ok())
     }
 
     /// The configurations that the last request used.

@@ -57,6 +57,7 @@ fn is_ready(server: &Server) -> bool {
         && server.storage.health(ClusterIndex::MAIN).readiness.is_ok()
         && server.storage.cache.is_ready()
         && server.storage.key_checks.readiness().is_ok()
+        && server.access.admission.has_synced()
 }
 
 /// Waits until the server [is ready](is_ready). Returns false if a shutdown begins before.

@@ -133,6 +133,13 @@ fn informer_sync(server: &Server) -> Check {
     if let Err(reason) = server.storage.key_checks.readiness() {
         return Check::new(NAME, false, &reason);
     }
+    if !server.access.admission.has_synced() {
+        return Check::new(
+            NAME,
+            false,
+            "an admission policy, binding or webhook configuration can't be read",
+        );
+    }
 
     // Without progress notifications, a quiet watch may look like one that is behind.
     let is_fresh =
