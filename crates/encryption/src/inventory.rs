@@ -6,7 +6,7 @@
 use crate::encryption::Encryption;
 use crate::key_name::KeyName;
 use crate::keyring::Keyring;
-use crate::scan::Scan;
+use crate::scan::{PAGE_SIZE, Scan};
 use crate::transformer::Decrypted;
 use bytes::Bytes;
 use futures_util::future::{join_all, try_join_all};
@@ -199,32 +199,36 @@ impl Encryption {
         if let Some(token) = token {
             scan = scan.resume(token).ok_or(InventoryError::InvalidToken)?;
         }
-        scan = scan.with_full_page();
-        let Some(page) = scan.next_page().await? else { return Ok(InventoryPage::default()) };
 
         // The key may have been rotated just before the command, and the last probe can be a minute old.
         let max_age = if token.is_none() { Duration::ZERO } else { KEY_ID_MAX_AGE };
         let probes: Vec<_> = keyring.plugins.iter().map(|kms| kms.refresh(max_age)).collect();
         join_all(probes).await;
 
-        let mut inventory = Inventory { warnings: plugin_warnings(&keyring), ..Inventory::default() };
-        let stale = classify(&keyring, &page.kvs, &mut inventory).await;
-        let next = scan.token();
-        if action == ScanAction::Rewrite {
-            self.rewrite_all(&*page.storage, &stale, &mut inventory).await?;
-            if next.is_none() {
-                self.counts_outdated.notify_one();
+        let inventory = Inventory { warnings: plugin_warnings(&keyring), ..Inventory::default() };
+        let mut page =
+            InventoryPage { config_hash: keyring.hash.clone(), inventory, ..InventoryPage::default() };
+
+        // In batches, because the values of a whole page may not fit into memory.
+        while let Some(batch) = scan.next_page().await? {
+            let stale = classify(&keyring, &batch.kvs, &mut page.inventory).await;
+            if action == ScanAction::Rewrite {
+                self.rewrite_all(&*batch.storage, &stale, &mut page.inventory).await?;
             }
+
+            page.read += batch.kvs.len() as u64;
+            page.remaining = batch.remaining;
+            if page.read >= PAGE_SIZE || page.remaining == 0 {
+                break;
+            }
+            scan.limit_next_page(PAGE_SIZE - page.read);
         }
 
-        let config_hash = keyring.hash.clone();
-        Ok(InventoryPage {
-            config_hash,
-            inventory,
-            read: page.kvs.len() as u64,
-            remaining: page.remaining,
-            next,
-        })
+        page.next = scan.token();
+        if action == ScanAction::Rewrite && page.next.is_none() {
+            self.counts_outdated.notify_one();
+        }
+        Ok(page)
     }
 
     async fn rewrite_all(

@@ -2,6 +2,7 @@
 //! so that no compaction ends a long scan.
 
 use crate::encryption::Encryption;
+use crate::keyring::is_custom_group;
 use bytes::Bytes;
 use data_encoding::BASE64URL_NOPAD;
 use pintle_storage::key::prefix_end;
@@ -10,10 +11,11 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// Most keys in a page.
-const PAGE_SIZE: u64 = 500;
+pub(crate) const PAGE_SIZE: u64 = 500;
 
 pub(crate) struct Scan {
     parts: VecDeque<Part>,
+    storage_prefix: String,
 }
 
 /// Keys of one storage cluster that are left to read.
@@ -54,7 +56,7 @@ impl Scan {
                 });
             }
         }
-        Scan { parts }
+        Scan { parts, storage_prefix: encryption.keyring().storage_prefix.clone() }
     }
 
     /// Skips all other clusters.
@@ -63,12 +65,11 @@ impl Scan {
         self
     }
 
-    /// Begins with the most keys that a page can have, for a caller that reads only one.
-    pub(crate) fn with_full_page(mut self) -> Scan {
+    /// Lets the next page have at most this many keys, which must not be zero.
+    pub(crate) fn limit_next_page(&mut self, keys: u64) {
         if let Some(part) = self.parts.front_mut() {
-            part.limit = PAGE_SIZE;
+            part.limit = part.limit.min(keys);
         }
-        self
     }
 
     /// Position of the next page; `None` at the end.
@@ -94,6 +95,15 @@ impl Scan {
     pub(crate) async fn next_page(&mut self) -> Result<Option<Page>> {
         let Some(part) = self.parts.front_mut() else { return Ok(None) };
         let storage = Arc::clone(&part.storage);
+
+        // The size of the last values says nothing about those of the next resource.
+        if part.limit > FIRST_PAGE_KEYS
+            && let Some(rest) = rest_of_resource(&self.storage_prefix, &part.start)
+        {
+            let keys_left = storage.range(RangeRequest::new(rest).count_only()).await?.count;
+            part.limit = if keys_left == 0 { FIRST_PAGE_KEYS } else { part.limit.min(keys_left) };
+        }
+
         let range = KeyRange::between(part.start.clone(), part.end.clone());
         let response = storage.range(RangeRequest::new(range.clone()).limit(part.limit)).await?;
 
@@ -107,4 +117,16 @@ impl Scan {
         let remaining = response.count.saturating_sub(response.kvs.len() as u64);
         Ok(Some(Page { storage, kvs: response.kvs, remaining }))
     }
+}
+
+/// The keys from `start` to the end of its resource; `None` if it is no key of an object.
+fn rest_of_resource(storage_prefix: &str, start: &Bytes) -> Option<KeyRange> {
+    let path = std::str::from_utf8(start).ok()?.strip_prefix(storage_prefix)?;
+    let (first, rest) = path.split_once('/')?;
+
+    let prefix = match rest.split_once('/') {
+        Some((plural, _)) if is_custom_group(first) => format!("{storage_prefix}{first}/{plural}/"),
+        _ => format!("{storage_prefix}{first}/"),
+    };
+    Some(KeyRange::between(start.clone(), prefix_end(prefix.as_bytes())?))
 }

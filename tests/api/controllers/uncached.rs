@@ -44,6 +44,9 @@ async fn no_reader_loads_all_objects() {
     cluster.until(&format!("{quotas}/q"), is_counted).await;
     assert_small(&cluster, "quota");
 
+    cluster.ok("GET", "/debug/encryption", "").await;
+    assert_small(&cluster, "inventory of encryption keys");
+
     let policy = json!({
         "paramKind": {"apiVersion": "example.com/v1", "kind": "Foo"},
         "matchConstraints": {"resourceRules": [core_rule("CREATE", "secrets")]},

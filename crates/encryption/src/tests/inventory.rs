@@ -1,6 +1,7 @@
 //! Counts and rewrites.
 
 use super::*;
+use crate::scan::Scan;
 use crate::{Inventory, ScanAction};
 use pintle_storage::TxnResponse;
 use pintle_storage::memory::TxnHook;
@@ -48,6 +49,26 @@ async fn interrupted_rewrite_goes_on_with_what_is_left() {
     assert_eq!(rows(&after), ["pods lost unreadable 1", "secrets new current 600"]);
     assert!(after.read_failures[0].contains("/registry/pods/default/lost"));
     assert_eq!(server.is_stale(&format!("{SECRET}599")).await, Ok(false));
+}
+
+#[tokio::test]
+async fn small_values_do_not_enlarge_the_pages_of_the_next_resource() {
+    let server = Server::new(&for_secrets(&[IDENTITY])).await;
+    let large = Bytes::from(vec![b'x'; 1 << 20]);
+    for number in 0..60 {
+        put(&*server.raw, &format!("/registry/example.com/bars/{number}"), VALUE).await;
+        put(&*server.raw, &format!("/registry/example.com/foos/{number}"), large.clone()).await;
+    }
+
+    let mut scan = Scan::new(&server.encryption, vec!["/registry/".to_owned()]);
+    let mut read = 0;
+    while let Some(page) = scan.next_page().await.unwrap() {
+        let large_values =
+            page.kvs.iter().filter(|kv| kv.key.starts_with(b"/registry/example.com/foos/")).count();
+        assert!(large_values <= 8, "{large_values}");
+        read += page.kvs.len();
+    }
+    assert_eq!(read, 120);
 }
 
 #[tokio::test]
