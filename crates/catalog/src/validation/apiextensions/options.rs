@@ -64,6 +64,11 @@ impl<'a> Options<'a> {
         }
     }
 
+    /// Whether the CRD that an update replaces prunes unknown fields. Only then did its schemas have to be structural.
+    pub(super) fn was_pruned(&self) -> bool {
+        self.old_spec.is_some_and(|old| old["preserveUnknownFields"].as_bool() == Some(false))
+    }
+
     /// Whether an update does not change the schema of a version, which is in the CustomResourceValidation `schema`.
     ///
     /// See upstream: apiextensions.findVersionsWithUnchangedSchemas

@@ -427,6 +427,21 @@ fn update_keeps_errors_of_old_schema() {
 }
 
 #[test]
+fn update_keeps_a_schema_that_only_an_earlier_release_accepted() {
+    for property in
+        [r#"{"type":"string","$ref":""}"#, r#"{"type":"string","format":"uri","default":"http://a:1:2/"}"#]
+    {
+        let old = schema(&json_text!({"type": "object", "properties": {"a": property}}));
+        let with_short_name = old.replace(r#""kind":"Tab""#, r#""kind":"Tab","shortNames":["t"]"#);
+        assert_ne!(with_short_name, old);
+        check_update(KIND, "", &old, &with_short_name, &[]);
+
+        let changed = schema(&json_text!({"type": "object", "properties": {"b": property}}));
+        assert_eq!(update_errors(KIND, &old, &changed).len(), 1);
+    }
+}
+
+#[test]
 fn established_crd_keeps_scope_and_kind() {
     let old = schema(r#"{"type":"object"}"#);
     let changed = |from: &str, to: &str| schema(r#"{"type":"object"}"#).replace(from, to);

@@ -43,6 +43,11 @@ pub(super) fn validate_schema(
     let kubernetes = options.compatibility.version();
     let compiled =
         Structural::compile_for_validation(schema.value(), kubernetes, options.requires_known_types);
+    // It has passed all checks below, but perhaps in an earlier release, in which they were less strict.
+    if options.was_pruned() && options.keeps_schema(version, holder.value()) {
+        return compiled.ok();
+    }
+
     if options.requires_structural_schemas
         && let Ok(compiled) = &compiled
     {
