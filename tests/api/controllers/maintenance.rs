@@ -4,7 +4,8 @@ use super::{NO_FINALIZERS, create, managers, start};
 use crate::fixtures::{PODS, QUOTAS, SECRETS, core_rule, named, pod_spec, with};
 use futures_util::future::join_all;
 use pintle_meta::{Object, Value, base64};
-use pintle_tests::Protocol;
+use pintle_storage::{Op, Storage, Txn};
+use pintle_tests::{Cluster, Directory, Protocol, member};
 use serde_json::{Value as Json, json};
 
 #[tokio::test]
@@ -61,6 +62,20 @@ async fn only_a_change_that_can_alter_its_usage_counts_a_quota_again() {
 
     cluster.ok("PATCH", &format!("{PODS}/a"), r#"{"spec":{"activeDeadlineSeconds":99}}"#).await;
     cluster.until(&pods, is_used("pods", "0")).await;
+}
+
+#[tokio::test]
+async fn damaged_device_class_does_not_stop_the_count_of_other_resources() {
+    let directory = Directory::new();
+    let (storage, _member) = member::start_single(&directory).await;
+    storage.storage().txn(Txn::new().then(Op::put("/registry/deviceclasses/a", "damaged"))).await.unwrap();
+    let mut cluster = Cluster::start_with(&["--controllers", &storage.etcd_servers()]).await;
+
+    cluster.ok("POST", SECRETS, &named("a")).await;
+    create(&mut cluster, QUOTAS, json!({"name": "q"}), json!({"hard": {"secrets": "9"}})).await;
+    cluster
+        .until(&format!("{QUOTAS}/q"), |quota: &Value| quota.text_at(&["status", "used", "secrets"]) == "1")
+        .await;
 }
 
 #[tokio::test]

@@ -202,12 +202,14 @@ impl QuotaController<'_> {
             Plan { sources: Vec::new(), used: ResourceList::new(), enforced: quota["spec"]["hard"].clone() };
         let mut first_counts = 0;
         let gates = self.client.server.config.feature_gates;
+        // Other quotas must be counted even if a DeviceClass can't be read.
+        let limits_extended = hard.keys().any(|name| name.starts_with("requests.") && name.contains('/'));
 
         for lister in Lister::namespaced(self.client.server) {
             let resource = lister.endpoint.group_resource();
             let Some(mut evaluator) = Evaluator::of(&resource, gates) else { continue };
 
-            if let Some(extended) = evaluator.extended_resources() {
+            if limits_extended && let Some(extended) = evaluator.extended_resources() {
                 self.add_device_classes(extended, revision).await?;
             }
 
@@ -287,7 +289,7 @@ impl QuotaController<'_> {
             return Ok(());
         };
 
-        // Every count reads them, so it does not wait for their cluster if that is another one.
+        // The count of all resources of the quota depends on them, so it does not wait for another cluster.
         let freshness = match revision.in_cluster(classes.view.cluster()) {
             Some(revision) => Freshness::NotOlderThan(revision),
             None => Freshness::Any,
