@@ -327,7 +327,11 @@ pub(crate) async fn list_all(view: &ResourceView, freshness: Freshness) -> Snaps
 
 /// Waits until the cache has every write.
 pub(crate) async fn settle(view: &ResourceView) {
-    list_all(view, Freshness::Latest).await;
+    if view.is_cached() {
+        list_all(view, Freshness::Latest).await;
+    } else {
+        view.wait_for_revision(view.current_revision().await.unwrap()).await.unwrap();
+    }
 }
 
 pub(crate) fn names(snapshot: &Snapshot) -> Vec<String> {
