@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use futures_util::StreamExt;
 use pintle_storage::{
     ClusterIndex, Error, Event, KeyRange, RangeRequest, Result, Revision, WatchRequest, WatchStream,
@@ -14,9 +15,11 @@ use pintle_storage::{
 };
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use super::initial_list::copy_out_of_page;
 use super::{Reflector, custom_prefix};
 use crate::budget::step;
 use crate::context::CacheContext;
+use crate::entry::ValueBuffers;
 use crate::resource::LoadedHistory;
 
 /// Changes in a reflector's range up to the revision of an initial list.
@@ -119,7 +122,7 @@ impl Backfill {
                     // A newer segment, or the reflector's own watch, has the events after the end.
                     let events = events.into_iter().take_while(|event| event.revision() <= end);
                     for event in events.filter(|event| reflector.range.contains(event.key())) {
-                        self.add(event);
+                        self.add(event, context.buffers);
                     }
                     self.shrink_to(context.budget.ring_limit());
                 }
@@ -131,7 +134,8 @@ impl Backfill {
         }
     }
 
-    fn add(&mut self, event: Event) {
+    fn add(&mut self, event: Event, buffers: ValueBuffers) {
+        let event = copy_out_of_response(event, buffers);
         let key = event.key().clone();
         let prefix = custom_prefix(&key, self.base).unwrap_or_else(|| self.registered_prefix(&key));
         let new_history = || LoadedHistory::new(prefix.len(), Arc::default());
@@ -160,6 +164,17 @@ impl Backfill {
             self.bytes -= largest.bytes();
             largest.shrink(step(limit));
             self.bytes += largest.bytes();
+        }
+    }
+}
+
+/// Without a copy, one small change of a quiet resource would keep all that a busy one has in the same response.
+fn copy_out_of_response(event: Event, buffers: ValueBuffers) -> Event {
+    let copy = |kv| copy_out_of_page(kv, buffers);
+    match event {
+        Event::Put { kv, prev } => Event::Put { kv: copy(kv), prev: prev.map(copy) },
+        Event::Delete { key, revision, prev } => {
+            Event::Delete { key: Bytes::copy_from_slice(&key), revision, prev: prev.map(copy) }
         }
     }
 }
@@ -229,4 +244,38 @@ async fn open_watch(reflector: &Reflector, context: &CacheContext, from: Revisio
     let stream = watch(reflector.storage_range()).await?;
     reflector.write_progress_marker(&*context.storage).await?;
     Ok(stream)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_storage::{KeyValue, Payload};
+
+    #[test]
+    fn kept_change_does_not_keep_the_response_in_memory() {
+        let response = Bytes::from(b"/registry/pods/ns/p{}".to_vec());
+        let revision = Revision::FIRST;
+        let version = |payload| KeyValue {
+            key: response.slice(..19),
+            payload,
+            stale: false,
+            create_revision: revision,
+            mod_revision: revision,
+            version: 1,
+            lease: None,
+        };
+        let readable = || version(Payload::Bytes(response.slice(19..)));
+        let undecryptable = version(Payload::Undecryptable("no key".into()));
+
+        let mut backfill =
+            Backfill { base: 10, histories: BTreeMap::new(), bytes: 0, floor: revision, loaded: revision };
+        for event in [
+            Event::Put { kv: undecryptable, prev: Some(readable()) },
+            Event::Delete { key: response.slice(..19), revision: revision.next(), prev: Some(readable()) },
+        ] {
+            backfill.add(event, ValueBuffers::Copied);
+        }
+
+        assert!(backfill.bytes > 0 && response.is_unique());
+    }
 }

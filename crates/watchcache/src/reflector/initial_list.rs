@@ -107,12 +107,14 @@ async fn read_page(context: &CacheContext, page: RangeRequest) -> Result<RangeRe
 }
 
 /// Copies a key and value out of the page's buffer, so that a single value does not keep the whole page in memory.
-fn copy_out_of_page(kv: KeyValue, buffers: ValueBuffers) -> KeyValue {
-    match kv.payload {
-        Payload::Bytes(bytes) if buffers == ValueBuffers::Copied => {
-            let payload = Payload::Bytes(Bytes::copy_from_slice(&bytes));
-            KeyValue { key: Bytes::copy_from_slice(&kv.key), payload, ..kv }
-        }
-        payload => KeyValue { payload, ..kv },
+pub(super) fn copy_out_of_page(kv: KeyValue, buffers: ValueBuffers) -> KeyValue {
+    if buffers == ValueBuffers::Shared {
+        return kv;
     }
+
+    let payload = match kv.payload {
+        Payload::Bytes(bytes) => Payload::Bytes(Bytes::copy_from_slice(&bytes)),
+        undecryptable @ Payload::Undecryptable(_) => undecryptable,
+    };
+    KeyValue { key: Bytes::copy_from_slice(&kv.key), payload, ..kv }
 }

@@ -98,7 +98,7 @@ impl ResourceCache {
                     .or_else(|| loaded.get(&kv.key).filter(is_same_version));
                 let entry = existing.cloned().unwrap_or_else(|| {
                     let key = loaded.get(&kv.key).map(|existing| Arc::clone(existing.shared_key()));
-                    Entry::cached(kv.clone(), key, self.prefix.len(), self.retention.buffers)
+                    Entry::cached(kv.clone(), key, self.prefix.len(), ValueBuffers::Shared)
                 });
                 last.insert(kv.key, Arc::clone(&entry));
                 entry
