@@ -19,10 +19,7 @@ pub(super) async fn run(server: Arc<Server>) {
 
 async fn check_watches(server: &Server) {
     loop {
-        // Without progress notifications, a quiet watch looks like one that is behind.
-        if server.storage.clusters.for_prefix("roles").reports_progress() {
-            server.access.rbac.check_freshness().await;
-        }
+        server.access.rbac.check_freshness().await;
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
 }

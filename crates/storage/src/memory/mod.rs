@@ -72,6 +72,7 @@ impl Default for Options {
 pub struct Memory {
     shared: Arc<Shared>,
     lease_expiry: LeaseExpiry,
+    reports_progress: bool,
 }
 
 impl Memory {
@@ -83,7 +84,15 @@ impl Memory {
     /// Creates an empty member.
     pub fn with_options(options: Options) -> Memory {
         let state = State::new(options.history_bytes);
-        Memory { shared: Arc::new(Shared::new(state, options.limits)), lease_expiry: LeaseExpiry::default() }
+        let shared = Arc::new(Shared::new(state, options.limits));
+        Memory { shared, lease_expiry: LeaseExpiry::default(), reports_progress: true }
+    }
+
+    /// Creates an empty member that ignores progress requests, to test clients of an old etcd.
+    pub fn without_progress() -> Memory {
+        let mut memory = Memory::new();
+        memory.reports_progress = false;
+        memory
     }
 
     /// Ends all open watches with [`LeaderLost`](crate::Error::LeaderLost), to test clients that must resume them.
@@ -154,9 +163,15 @@ impl Storage for Memory {
 
     fn request_progress(&self) -> StorageFuture<'_, ()> {
         Box::pin(async move {
-            self.shared.signal.send_modify(|signal| signal.progress += 1);
+            if self.reports_progress {
+                self.shared.signal.send_modify(|signal| signal.progress += 1);
+            }
             Ok(())
         })
+    }
+
+    fn reports_progress(&self) -> bool {
+        self.reports_progress
     }
 
     fn revision(&self) -> StorageFuture<'_, Revision> {

@@ -169,8 +169,9 @@ impl WatchLoop<'_> {
             };
 
             let is_behind = match revision {
+                Ok(revision) if stream.reports_progress => revision > *reached,
                 // Without progress notifications only events show how far the watch is, and there may be none.
-                Ok(revision) => revision > *reached && stream.reports_progress,
+                Ok(_) => self.reflector.awaits_progress_marker(),
                 Err(error) if up_to_date.elapsed() > self.context.timing.stall_timeout => {
                     return Err(error.into());
                 }

@@ -47,6 +47,8 @@ pub(crate) struct Reflector {
     pub(crate) cached: bool,
     pub(crate) synced: SyncedRevision,
     sees_all_revisions: AtomicBool,
+    /// Revision of the last progress marker that was written for this reflector.
+    last_marker: AtomicU64,
     status: watch::Sender<ReflectorStatus>,
     loaded: Latch,
     /// Locked, shared, while events are published, so that resources are registered between two updates.
@@ -79,6 +81,7 @@ impl Reflector {
             cached: unregistered.retention.cached,
             synced: SyncedRevision::new(waiter_added),
             sees_all_revisions: AtomicBool::new(true),
+            last_marker: AtomicU64::new(0),
             status: watch::Sender::new(ReflectorStatus::Loading),
             loaded: Latch::default(),
             resources: RwLock::new(ResourcesByPrefix::new(base, unregistered, budget)),
@@ -111,9 +114,16 @@ impl Reflector {
     /// Writes and deletes a key, whose events bring all watches of the storage prefix to the current revision.
     pub(crate) async fn write_progress_marker(&self, storage: &dyn Storage) -> Result<()> {
         let key = Bytes::from([&self.storage_range().start()[..], PROGRESS_MARKER].concat());
-        storage.txn(Txn::new().then(Op::put(key.clone(), ""))).await?;
+        let written = storage.txn(Txn::new().then(Op::put(key.clone(), ""))).await?;
+        self.last_marker.fetch_max(written.revision.get(), Ordering::Relaxed);
+
         storage.txn(Txn::new().then(Op::delete(key))).await?;
         Ok(())
+    }
+
+    /// Whether a progress marker was written that the watch has not delivered yet.
+    fn awaits_progress_marker(&self) -> bool {
+        self.last_marker.load(Ordering::Relaxed) > self.synced.get().get()
     }
 
     /// Locks the resources. No event is published while the lock is held.

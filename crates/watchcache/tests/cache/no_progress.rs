@@ -153,6 +153,23 @@ async fn tenant_reaches_the_revision_of_a_neighbour() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn tenant_reopens_only_a_watch_that_has_missed_a_marker() {
+    let (fixture, written) = tenant().await;
+    let opened = || fixture.storage.watches.lock().len();
+    let at_start = opened();
+
+    fixture.pods().wait_for_revision(written).await.unwrap();
+    let written = fixture.put("/neighbour/key", "").await;
+    sleep(Duration::from_secs(120)).await;
+    assert_eq!(opened(), at_start);
+
+    fixture.storage.deliver(false);
+    fixture.pods().wait_for_revision(written).await.unwrap_err();
+    sleep(Duration::from_secs(60)).await;
+    assert!(opened() > at_start);
+}
+
+#[tokio::test(start_paused = true)]
 async fn tenant_starts_with_history() {
     let (storage, first) = silent().await;
     storage.denies_all_keys.store(true, Ordering::SeqCst);

@@ -101,6 +101,8 @@ fn apply(index: &mut Index, resource: &CachedResource, event: &WatchEvent) {
 const MAX_AGE: Duration = Duration::from_secs(20);
 /// Number of times that a check waits for the watch cache, for a few seconds each.
 const WAITS: usize = 5;
+/// Time in which a write of the cluster may advance a watch that gets no progress notifications.
+const WRITE_DELAY: Duration = Duration::from_secs(4);
 
 impl Rbac {
     /// Waits until the index has caught up with storage, and notes the time. A failure changes nothing.
@@ -108,6 +110,13 @@ impl Rbac {
         let begun = Instant::now();
         let view = self.0.resources[0].view();
         let Ok(Ok(revision)) = timeout(CATCH_UP_TIMEOUT, view.current_revision()).await else { return };
+
+        // A tenant of a shared etcd has to write a marker if it waits for the revision of another tenant. While there is
+        // time, any write of its own saves that, such as the renewal of a Lease.
+        let has_time = self.0.complete_at.lock().elapsed() < MAX_AGE / 2;
+        if has_time && !view.storage().reports_progress() {
+            tokio::time::sleep(WRITE_DELAY).await;
+        }
 
         // The watch cache comes first. Informers that wait for it in vain build the index again, on a server
         // that is overloaded already.

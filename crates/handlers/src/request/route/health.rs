@@ -141,10 +141,7 @@ fn informer_sync(server: &Server) -> Check {
         );
     }
 
-    // Without progress notifications, a quiet watch may look like one that is behind.
-    let is_fresh =
-        server.access.rbac.is_fresh() || !server.storage.clusters.for_prefix("roles").reports_progress();
-    Check::new(NAME, is_fresh, "roles and role bindings are behind the storage")
+    Check::new(NAME, server.access.rbac.is_fresh(), "roles and role bindings are behind the storage")
 }
 
 /// Responds to `path`, which is one of [`PATHS`], or to a single check below it.
@@ -258,8 +255,13 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn server_is_not_ready_while_roles_and_bindings_are_behind() {
+        check_readiness_follows_roles(Memory::new()).await;
+        check_readiness_follows_roles(Memory::without_progress()).await;
+    }
+
+    async fn check_readiness_follows_roles(storage: Memory) {
         let tasks = TaskTracker::new();
-        let server = test_server(Arc::new(Memory::new()), &tasks, CancellationToken::new());
+        let server = test_server(Arc::new(storage), &tasks, CancellationToken::new());
         let is_synced = || {
             run(&server, "readyz").iter().any(|check| check.name == "informer-sync" && check.outcome.is_ok())
         };
