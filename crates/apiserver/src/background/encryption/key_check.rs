@@ -39,10 +39,13 @@ pub(super) fn start(server: Arc<Server>) -> impl Future<Output = ()> + Send {
 }
 
 async fn run(server: &Server, cluster: ClusterIndex) {
+    // The copy of a cluster that is replaced never becomes ready, and its revisions mean nothing afterwards.
+    let checking = server.storage.cache.restart_on_reload(|| check_until_passed(server, cluster));
+
     tokio::select! {
         biased;
         () = server.storage.clusters.abandoned(cluster) => {}
-        () = check_until_passed(server, cluster) => {}
+        () = checking => {}
         never = postpone_during_outage(server, cluster), if cluster != ClusterIndex::MAIN => match never {},
     }
     server.storage.key_checks.set(cluster, KeyCheck::Passed);
@@ -159,4 +162,30 @@ async fn is_needed(server: &Server, cluster: ClusterIndex, resource: &GroupResou
 
     let overridden = server.storage.clusters.index_of(&format!("{}/{}", resource.group, resource.resource));
     [ClusterIndex::MAIN, overridden].contains(&cluster) && !has_no_crd
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures_util::FutureExt;
+    use pintle_handlers::test_server;
+    use pintle_storage::StorageClusters;
+    use pintle_storage::memory::Memory;
+    use tokio_util::sync::CancellationToken;
+    use tokio_util::task::TaskTracker;
+
+    #[tokio::test(start_paused = true)]
+    async fn check_passes_if_a_cluster_is_replaced_before_it_is_loaded() {
+        let clusters = StorageClusters::from(Arc::new(Memory::new()));
+        let clusters = clusters.with_override(Arc::new(Memory::new()), &["events"]);
+        let second = clusters.index_of("events");
+        let server = test_server(clusters, &TaskTracker::new(), CancellationToken::new());
+
+        let mut checks = Box::pin(start(Arc::clone(&server)));
+        assert!(checks.as_mut().now_or_never().is_none());
+        server.storage.cache.reload(second);
+
+        tokio::time::timeout(Duration::from_secs(60), checks).await.unwrap();
+        assert!(server.storage.key_checks.get(second).has_passed());
+    }
 }
