@@ -58,6 +58,11 @@ impl GroupKey {
         GroupKey::new(Index::Label, key)
     }
 
+    /// Objects without any label.
+    pub(super) fn unlabeled() -> GroupKey {
+        GroupKey::new(Index::Label, ())
+    }
+
     fn new(index: Index, value: impl Hash) -> GroupKey {
         GroupKey { index, hash: FixedState::default().hash_one(value) }
     }

@@ -16,6 +16,8 @@ use std::collections::HashMap;
 const VALUES_MAX: usize = 1750;
 /// The same for indexed fields, whose table must have room for the nodes of a large cluster.
 const FIELD_VALUES_MAX: usize = 7000;
+/// The bits of a hash that select the bucket in which a forgotten value leaves its horizon.
+const BUCKET_MASK: u64 = 0xff;
 
 /// How far back the ring buffer has every change of some objects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -50,7 +52,9 @@ pub(crate) struct Horizons {
 struct Table {
     newer: HashMap<u64, Horizon, FixedState>,
     older: HashMap<u64, Horizon, FixedState>,
-    /// Applies to all values, also to the forgotten ones.
+    /// By bucket. It applies to all values of that bucket.
+    forgotten: HashMap<u64, Horizon, FixedState>,
+    /// Applies to all values.
     common: Horizon,
 }
 
@@ -84,8 +88,11 @@ impl Horizons {
                 self.tables[Index::Label as usize].note_all(horizon);
             }
 
+            if entry.labels().is_empty() {
+                self.note(GroupKey::unlabeled(), horizon);
+            }
             for (key, value) in entry.labels().iter() {
-                self.note(GroupKey::label(b"", key, value), horizon);
+                self.note(label_value(key, value), horizon);
                 self.note(GroupKey::any_value_of_label(key), horizon);
             }
         }
@@ -95,22 +102,22 @@ impl Horizons {
     pub(crate) fn get(&self, key: GroupKey) -> Horizon {
         let table = &self.tables[key.index as usize];
         let noted = [&table.newer, &table.older].into_iter().filter_map(|values| values.get(&key.hash));
-        noted.copied().fold(table.common, Horizon::union)
+        let forgotten = table.forgotten.get(&(key.hash & BUCKET_MASK));
+        noted.chain(forgotten).copied().fold(table.common, Horizon::union)
     }
 
     /// Horizon of the objects with the labels of `hint`.
     pub(crate) fn with_labels(&self, hint: &LabelHint) -> Horizon {
         let all = self.get(GroupKey::ALL);
-        if hint.includes_unlabeled {
-            return all;
-        }
-        hint.required.iter().map(|label| self.with_label(label)).fold(all, Horizon::intersection)
+        let labeled =
+            hint.required.iter().map(|label| self.with_label(label)).fold(all, Horizon::intersection);
+        if hint.includes_unlabeled { labeled.union(self.get(GroupKey::unlabeled())) } else { labeled }
     }
 
     fn with_label(&self, label: &RequiredLabel) -> Horizon {
         let Some(values) = &label.values else { return self.get(GroupKey::any_value_of_label(&label.key)) };
 
-        let by_value = values.iter().map(|value| self.get(GroupKey::label(b"", &label.key, value)));
+        let by_value = values.iter().map(|value| self.get(label_value(&label.key, value)));
         by_value.fold(self.tables[Index::Label as usize].common, Horizon::union)
     }
 
@@ -119,8 +126,7 @@ impl Horizons {
         let values_max = if key.index == Index::Field { FIELD_VALUES_MAX } else { VALUES_MAX };
 
         if table.newer.len() == values_max {
-            table.common = table.older.values().copied().fold(table.common, Horizon::union);
-            table.older = std::mem::take(&mut table.newer);
+            table.forget_older();
         }
 
         let noted = table.newer.entry(key.hash).or_default();
@@ -128,7 +134,28 @@ impl Horizons {
     }
 }
 
+/// Key of a label with one value. All values of a label are in one bucket. So a label whose values never repeat, such as
+/// the name of a Job, does not expire the watches of other labels when it fills the table.
+fn label_value(key: &str, value: &str) -> GroupKey {
+    let group = GroupKey::label(b"", key, value);
+    let bucket = GroupKey::any_value_of_label(key).hash & BUCKET_MASK;
+    GroupKey { hash: (group.hash & !BUCKET_MASK) | bucket, ..group }
+}
+
 impl Table {
+    /// Begins a new generation, and forgets the values that only the older one has.
+    fn forget_older(&mut self) {
+        for (hash, horizon) in std::mem::take(&mut self.older) {
+            let kept = match self.newer.get_mut(&hash) {
+                Some(newer) => newer,
+                None => self.forgotten.entry(hash & BUCKET_MASK).or_default(),
+            };
+            *kept = kept.union(horizon);
+        }
+
+        self.older = std::mem::take(&mut self.newer);
+    }
+
     fn note_all(&mut self, horizon: Horizon) {
         self.common = self.common.union(horizon);
     }

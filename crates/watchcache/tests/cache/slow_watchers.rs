@@ -1,7 +1,8 @@
 //! Slow watchers expire without affecting others. Watchers without undelivered events never expire.
 
 use pintle_watchcache::{
-    Config, Delivery, EndReason, Error, EventKind, Freshness, Start, WatchRequest, WatchScope,
+    Config, Delivery, EndReason, Entry, Error, EventKind, Filter, Freshness, LabelHint, Start, WatchRequest,
+    WatchScope,
 };
 
 use crate::fixture::{Fixture, LabelFilter, app_is, config, live, next_event, pod, settle};
@@ -134,6 +135,49 @@ async fn many_noisy_namespaces_and_nodes_expire_no_other_one() {
         {
             pods.watch(WatchRequest::new(Start::After(listed)).scope(scope)).await.unwrap();
         }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn label_with_many_values_expires_no_watch_of_another_label() {
+    let fixture = fixture_with_small_ring().await;
+    let listed = fixture.put("/registry/pods/quiet/q", pod("a", "n")).await;
+    for number in 0..6000 {
+        let noisy = format!(r#"{{"metadata":{{"labels":{{"app":"noisy","round":"{number}"}}}}}}"#);
+        fixture.put("/registry/pods/busy/p", noisy).await;
+    }
+    settle(&fixture.pods()).await;
+
+    for (selector, is_expired) in [("app=a", false), ("tier", false), ("app=noisy", true), ("round=0", true)]
+    {
+        let request = WatchRequest::new(Start::After(listed)).filter(LabelFilter(selector));
+        assert_eq!(fixture.pods().watch(request).await.is_err(), is_expired, "{selector}");
+    }
+}
+
+/// A Deployment or a Job that is stored without labels may get those of its template.
+#[tokio::test(start_paused = true)]
+async fn watch_that_may_select_unlabeled_objects_expires_only_for_those() {
+    struct OrUnlabeled(LabelFilter);
+
+    impl Filter for OrUnlabeled {
+        fn matches(&self, entry: &Entry) -> bool {
+            entry.labels().is_empty() || self.0.matches(entry)
+        }
+
+        fn label_hint(&self) -> Option<LabelHint> {
+            self.0.label_hint().map(LabelHint::or_unlabeled)
+        }
+    }
+
+    let fixture = fixture_with_small_ring().await;
+    let before = fixture.put("/registry/pods/quiet/q", pod("a", "n")).await;
+    let after = fixture.put("/registry/pods/quiet/unlabeled", "{}").await;
+    churn(&fixture, 1000).await;
+
+    for (listed, is_expired) in [(before, true), (after, false)] {
+        let request = WatchRequest::new(Start::After(listed)).filter(OrUnlabeled(LabelFilter("app=x")));
+        assert_eq!(fixture.pods().watch(request).await.is_err(), is_expired);
     }
 }
 
