@@ -1,10 +1,11 @@
-//! Single watches, event by event: over a WebSocket, and from a resource version that is too large.
+//! Single watches, event by event: over a WebSocket, and from a resource version that is too large or old.
 
 use crate::fixtures::{CONFIG_MAPS, PROTOBUF, named};
 use futures_util::{SinkExt, StreamExt};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
-use pintle_tests::{Identity, Protocol, Server};
+use pintle_tests::{Cluster, Identity, Protocol, Server};
+use serde_json::json;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{WebSocketStream, client_async};
@@ -101,4 +102,26 @@ async fn watch_from_too_large_resource_version_returns_an_error_event() {
     assert_eq!(event(&mut socket).await.text_at(&["type"]), "ERROR");
     assert!(matches!(socket.next().await, Some(Ok(Message::Close(_)))));
     server.stop().await;
+}
+
+#[tokio::test]
+async fn noisy_namespace_expires_no_watch_whose_field_selector_names_another() {
+    let mut cluster = Cluster::in_memory(&["--watch-history-bytes=1000000"]).await;
+    let listed = cluster.ok("POST", CONFIG_MAPS, &named("noisy")).await;
+    let listed = listed.text_at(&["metadata", "resourceVersion"]);
+    for round in 0..20 {
+        let noisy =
+            json!({"metadata": {"name": "noisy"}, "data": {"text": format!("{round} ").repeat(100_000)}});
+        cluster.ok("PUT", &format!("{CONFIG_MAPS}/noisy"), &noisy).await;
+    }
+    cluster.ok("POST", "/api/v1/namespaces/kube-public/configmaps", &named("quiet")).await;
+    // The watch cache has all changes afterwards.
+    cluster.names(CONFIG_MAPS).await;
+
+    for (namespace, expected) in [("default", r#""code":410"#), ("kube-public", r#""name":"quiet""#)] {
+        let query = format!("resourceVersion={listed}&fieldSelector=metadata.namespace={namespace}");
+        let events =
+            cluster.send("GET", &format!("/api/v1/configmaps?watch=1&timeoutSeconds=2&{query}"), "").await;
+        assert!(events.text().contains(expected), "{namespace}: {}", events.text());
+    }
 }

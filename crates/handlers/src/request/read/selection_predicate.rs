@@ -108,7 +108,9 @@ impl SelectionPredicate {
     /// The part of the selectors that the watch cache has an index for.
     pub(crate) fn scope(&self, namespace: &str) -> WatchScope {
         let name = self.fields.exact("metadata.name").map(Str::from);
-        let namespace = if namespace.is_empty() { None } else { Some(Str::from(namespace)) };
+        let namespace =
+            if namespace.is_empty() { self.fields.exact("metadata.namespace") } else { Some(namespace) };
+        let namespace = namespace.filter(|namespace| !namespace.is_empty()).map(Str::from);
         WatchScope { namespace, name, field: self.indexed() }
     }
 
