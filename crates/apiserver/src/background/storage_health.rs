@@ -36,6 +36,9 @@ async fn check_reads(server: &Server, cluster: ClusterIndex) {
         server.storage.set_health(cluster, StorageHealth { health, readiness });
 
         match outage.record(&outcome) {
+            Some(OutageChange::Began(error)) if !server.storage.clusters.has_built_in_resources(cluster) => {
+                tracing::warn!(%cluster, %error, "storage health check failed; only custom resources are affected");
+            }
             Some(OutageChange::Began(error)) => {
                 tracing::warn!(
                     %cluster,

@@ -21,6 +21,9 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 /// Prefixes of resources of which authentication, authorization and admission keep no views or revisions.
+///
+/// Custom resources are not among them. Their placements rest on fences that the new storage may lack, so a reloaded
+/// copy would respond with 404 for lost objects until the fences are read again. A start reads those first.
 const RELOADABLE_PREFIXES: [&str; 2] = ["events", "leases"];
 
 /// Time for open requests before a restart. It is short, because the port is closed meanwhile.
