@@ -10,6 +10,8 @@ use super::index::Index;
 use super::{CATCH_UP_TIMEOUT, Rbac, Shared};
 use futures_util::FutureExt;
 use futures_util::future::select_all;
+use pintle_meta::Value;
+use pintle_meta::value::parse;
 use pintle_resources::CachedResource;
 use pintle_storage::Revision;
 use pintle_watchcache::{EventKind, Informer, InformerError, WatchEvent};
@@ -20,6 +22,18 @@ use tokio::time::{Instant, timeout};
 
 /// Wait after a failure of a watch.
 const RETRY: Duration = Duration::from_millis(200);
+
+/// Name of the default ClusterRole and ClusterRoleBinding that allow the anonymous probes of kubelets.
+const PUBLIC_INFO_VIEWER: &str = "system:public-info-viewer";
+/// Name of the role in [`PROBES_BINDING`]. No stored role or binding can name it, because it has a slash.
+const PROBES: &str = "system:public-info-viewer/probes";
+const PROBES_ROLE: &str =
+    r#"{"rules":[{"verbs":["get"],"nonResourceURLs":["/healthz","/livez","/readyz"]}]}"#;
+const PROBES_BINDING: &str = r#"{
+    "metadata":{"name":"system:public-info-viewer"},
+    "roleRef":{"kind":"ClusterRole","name":"system:public-info-viewer/probes"},
+    "subjects":[{"kind":"Group","name":"system:authenticated"},{"kind":"Group","name":"system:unauthenticated"}]
+}"#;
 
 impl Rbac {
     /// Watches the changes of roles and bindings until it is dropped. While a watch is lost, the last index
@@ -82,6 +96,11 @@ fn apply(index: &mut Index, resource: &CachedResource, event: &WatchEvent) {
         EventKind::Deleted => None,
         EventKind::Added | EventKind::Modified => match resource.decode(&event.entry) {
             Ok(object) => Some(object),
+            Err(error) if namespace.is_empty() && name == PUBLIC_INFO_VIEWER => {
+                tracing::error!(resource = %plural, name, %error, "stored object is invalid; it grants only health checks");
+                allow_probes(index, plural);
+                return;
+            }
             Err(error) => {
                 tracing::error!(resource = %plural, namespace, name, %error, "stored object is invalid; it grants nothing");
                 None
@@ -93,6 +112,22 @@ fn apply(index: &mut Index, resource: &CachedResource, event: &WatchEvent) {
         index.set_role(namespace, name, object.as_ref());
     } else {
         index.set_binding(namespace, name, object.as_ref());
+    }
+}
+
+/// Replaces the unreadable role or binding [`PUBLIC_INFO_VIEWER`]. If probes got 403, kubelets would kill all API
+/// servers again and again, and nobody could repair the object through the API.
+///
+/// The last readable version would not do: a restart loses it, and the unreadable write may be a revocation. Nor would
+/// the default binding, because an administrator may have removed anonymous users from it and added rules to its role.
+fn allow_probes(index: &mut Index, plural: &str) {
+    let object = |json: &str| -> Value { parse(json.as_bytes()).expect("the constant is JSON") };
+
+    if plural == "clusterroles" {
+        index.set_role("", PUBLIC_INFO_VIEWER, Some(&object(PROBES_ROLE)));
+    } else {
+        index.set_role("", PROBES, Some(&object(PROBES_ROLE)));
+        index.set_binding("", PUBLIC_INFO_VIEWER, Some(&object(PROBES_BINDING)));
     }
 }
 

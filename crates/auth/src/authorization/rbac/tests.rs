@@ -75,6 +75,49 @@ async fn index_syncs_changes_for_which_nobody_waits() {
     }
 }
 
+#[tokio::test]
+async fn unreadable_public_info_viewer_grants_only_health_checks() {
+    const ROLE: &str = r#"{"kind":"ClusterRole","apiVersion":"rbac.authorization.k8s.io/v1",
+        "rules":[{"verbs":["get"],"nonResourceURLs":["/livez","/metrics"]}]}"#;
+    const BINDING: &str = r#"{"kind":"ClusterRoleBinding","apiVersion":"rbac.authorization.k8s.io/v1",
+        "roleRef":{"kind":"ClusterRole","name":"system:public-info-viewer"},
+        "subjects":[{"kind":"Group","name":"system:unauthenticated"}]}"#;
+
+    let storage = Arc::new(Memory::new());
+    let tasks = TaskTracker::new();
+    let stop = CancellationToken::new();
+    let cache = WatchCache::start(Arc::<Memory>::clone(&storage), Config::default(), &tasks, stop);
+    cache.wait_ready().await;
+    let rbac = Rbac::new(&cache);
+    let mut informers = JoinSet::new();
+    informers.spawn(rbac.clone().run_informers());
+
+    let anonymous = User { groups: vec!["system:unauthenticated".to_owned()], ..User::default() };
+    let allowed_after = async |op: Op| {
+        let revision = storage.txn(Txn::new().then(op)).await.unwrap().revision;
+        let index = rbac.reach(revision).await.unwrap();
+
+        let mut paths = vec!["/livez", "/readyz", "/metrics"];
+        paths.retain(|&path| {
+            let request = Attributes::of_resource(&anonymous, "get", "", "");
+            index.authorize(&Attributes { is_resource: false, path, ..request }).decision == Decision::Allow
+        });
+        paths
+    };
+
+    let role = "/registry/clusterroles/system:public-info-viewer";
+    let binding = "/registry/clusterrolebindings/system:public-info-viewer";
+    assert!(allowed_after(Op::put("/registry/clusterrolebindings/other", "damaged")).await.is_empty());
+    assert!(allowed_after(Op::put(role, ROLE)).await.is_empty());
+    assert_eq!(allowed_after(Op::put(binding, BINDING)).await, ["/livez", "/metrics"]);
+
+    for (key, readable) in [(role, ROLE), (binding, BINDING)] {
+        assert_eq!(allowed_after(Op::put(key, "damaged")).await, ["/livez", "/readyz"], "{key}");
+        assert!(allowed_after(Op::delete(key)).await.is_empty(), "{key}");
+        assert_eq!(allowed_after(Op::put(key, readable)).await, ["/livez", "/metrics"], "{key}");
+    }
+}
+
 /// A server has its own copies of the resources in the catalog.
 #[tokio::test]
 async fn only_writes_of_roles_and_bindings_wait_for_the_index() {
