@@ -232,11 +232,29 @@ fn key(headers: &HeaderMap, info: &RequestInfo) -> Key {
     }
 
     let dot = if info.group.is_empty() { "" } else { "." };
-    let slash = if info.subresource.is_empty() { "" } else { "/" };
-    Key::new(agent, &info.verb, &[&info.resource, dot, &info.group, slash, &info.subresource])
+    // In `secrets//NAME` and `//secrets/NAME`, the subresource is the name of an object.
+    let is_shifted = info.parts.iter().take(2).any(|part| part.is_empty());
+    let subresource = if is_shifted { "" } else { info.subresource.as_str() };
+    let slash = if subresource.is_empty() { "" } else { "/" };
+    Key::new(agent, &info.verb, &[&info.resource, dot, &info.group, slash, subresource])
 }
 
 fn header<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Cow<'a, str> {
     let bytes = headers.get(name).map(|value| value.as_bytes()).unwrap_or_default();
     header_text(&bytes[..bytes.len().min(HEADER_MAX)])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_context::Query;
+
+    #[test]
+    fn key_has_no_name_behind_an_empty_segment() {
+        let key_of = |path: &str| {
+            key(&HeaderMap::new(), &RequestInfo::of(&http::Method::GET, path, &Query::default()).unwrap())
+        };
+        assert_eq!(key_of("/api/v1/nodes//a"), key_of("/api/v1/nodes"));
+        assert_ne!(key_of("/api/v1/nodes/a/status"), key_of("/api/v1/nodes/a"));
+    }
 }

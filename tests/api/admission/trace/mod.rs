@@ -405,9 +405,17 @@ async fn viewer_sees_only_names_of_what_they_may_read(fixture: &mut Fixture) {
         assert_lacks(seen.text(), &["takeover"]);
     }
 
-    for name in ["takeover", "known"] {
-        fixture.get_as("jane", &format!("{SECRETS}/{name}")).await;
+    // For the server, `secrets//takeover` is a subresource without a name.
+    for name in ["/takeover", "takeover", "known"] {
+        assert_eq!(fixture.get_as("jane", &format!("{SECRETS}/{name}")).await.status, 403);
     }
+    let list = fixture.cluster.ok("GET", "/debug/trace", "").await;
+    let is_mistyped = |trace: &&Value| trace.text_at(&["path"]).ends_with("//takeover");
+    let id = list.items_at(&["traces"]).iter().find(is_mistyped).unwrap()["id"].as_int().unwrap();
+    let seen = fixture.get_as("onlooker", &format!("/debug/trace?id={id}")).await;
+    assert_in_order(seen.text(), &["secrets//(hidden)"]);
+    assert_lacks(seen.text(), &["takeover"]);
+
     for page in ["/debug/trace", "/ui/state"] {
         let seen = fixture.get_as("onlooker", page).await;
         assert_in_order(seen.text(), &["default/secrets/known", "default/secrets/(hidden)"]);

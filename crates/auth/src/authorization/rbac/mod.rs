@@ -260,6 +260,10 @@ fn commands(attributes: &Attributes<'_>) -> Option<[String; 2]> {
     if user.name == ANONYMOUS || ![verb, namespace, &user.name, &target].into_iter().all(is_plain) {
         return None;
     }
+    // In `secrets//NAME`, the name counts as a subresource. No role helps, and that of the command would show the name.
+    if attributes.path.contains("//") {
+        return None;
+    }
     // The name of the role begins with the verb, and must not look like a flag.
     if !verb.starts_with(|c: char| c.is_ascii_alphabetic()) {
         return None;

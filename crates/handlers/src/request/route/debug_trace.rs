@@ -6,11 +6,11 @@
 use super::{hidden_names, only_get};
 use crate::server::Server;
 use pintle_auth::{Attributes, Authorization, Authorized, Decision};
-use pintle_context::{Change, FinishedTrace, ObjectRef, RecordedStep, Sensitivity, Trace};
+use pintle_context::{Change, FinishedTrace, ObjectRef, RecordedStep, Sensitivity};
 use pintle_history::diff;
 use pintle_identity::User;
 use pintle_meta::value::to_json;
-use pintle_meta::{Map, Reason, Status, Value};
+use pintle_meta::{Map, Reason, Status, Str, Value};
 use pintle_transport::{Response, response};
 use std::sync::Arc;
 use std::time::Duration;
@@ -63,7 +63,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
 
     let text = "this API server has no such trace; it keeps only the last ones of its own requests";
     let finished = found.ok_or_else(|| Status::failure(404, Reason::NotFound, text))?;
-    let viewer = Viewer::new(&server.access.authorization, &request.user, &finished.trace).await;
+    let viewer = Viewer::new(&server.access.authorization, &request.user, &finished).await;
 
     let mut document = summary(&server, &request.user, &finished).await;
     document.insert("truncated", finished.trace.is_truncated);
@@ -178,12 +178,13 @@ const QUOTING_STAGES: [&str; 4] = ["impersonation", "authorization", "second aut
 struct Viewer<'a> {
     sources: &'a [ObjectRef],
     readable: Vec<&'a ObjectRef>,
-    /// Name in the URL, if the viewer may not see it.
-    hidden_name: Option<&'a str>,
+    /// Names in the URL that the viewer may not see.
+    hidden_names: Vec<Str>,
 }
 
 impl<'a> Viewer<'a> {
-    async fn new(authorization: &Authorization, user: &User, trace: &'a Trace) -> Viewer<'a> {
+    async fn new(authorization: &Authorization, user: &User, finished: &'a FinishedTrace) -> Viewer<'a> {
+        let trace = &finished.trace;
         let mut objects: Vec<&ObjectRef> = trace.sources.iter().collect();
         for note in trace.steps.iter().flat_map(|step| &step.notes) {
             if let Sensitivity::Object(object) = &note.sensitivity
@@ -200,22 +201,27 @@ impl<'a> Viewer<'a> {
             }
         }
 
-        let mut hidden_name = None;
-        if let Some(target) = &trace.target
-            && (trace.user != user.name || user.is_constrained())
-            && !hidden_names::may_see(authorization, user, target).await
-        {
-            hidden_name = Some(target.name.as_str());
+        let mut hidden = Vec::new();
+        if trace.user != user.name || user.is_constrained() {
+            let in_path = hidden_names::named_in(&finished.path).into_iter().map(|(_, object)| object);
+            let mut targets: Vec<ObjectRef> = trace.target.iter().cloned().chain(in_path).collect();
+            targets.dedup();
+
+            for target in targets {
+                if !hidden_names::may_see(authorization, user, &target).await {
+                    hidden.push(target.name);
+                }
+            }
         }
-        Viewer { sources: &trace.sources, readable, hidden_name }
+        Viewer { sources: &trace.sources, readable, hidden_names: hidden }
     }
 
     /// The name or a note of a step in this stage, as the viewer may see it.
     fn text(&self, stage: &str, text: &str) -> String {
-        match self.hidden_name {
-            Some(name) if QUOTING_STAGES.contains(&stage) => hidden_names::in_text(text, name),
-            _ => text.to_owned(),
+        if !QUOTING_STAGES.contains(&stage) {
+            return text.to_owned();
         }
+        self.hidden_names.iter().fold(text.to_owned(), |text, name| hidden_names::in_text(&text, name))
     }
 
     /// Text that replaces something of this sensitivity; `None` if the viewer may see it.

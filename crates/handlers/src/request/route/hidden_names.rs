@@ -20,21 +20,37 @@ pub(super) async fn may_see(authorization: &Authorization, viewer: &User, object
 
 /// The path of a request, as `viewer` may see it.
 pub(super) async fn in_path(authorization: &Authorization, viewer: &User, path: &str) -> String {
-    // The path is percent-decoded already.
-    let info =
-        RequestInfo::of(&Method::GET, &path.replace('%', "%25"), &Query::default()).unwrap_or_default();
-    let Some(object) = ObjectRef::named_by(&info) else { return path.to_owned() };
-    if may_see(authorization, viewer, &object).await {
-        return path.to_owned();
-    }
-
-    // `parts` are the last segments, and the name is the second of them.
-    let mut segments: Vec<&str> = path.trim_end_matches('/').split('/').collect();
-    let position = (segments.len() + 1).saturating_sub(info.parts.len());
-    if let Some(name) = segments.get_mut(position) {
-        *name = HIDDEN;
+    let mut segments: Vec<&str> = path.split('/').collect();
+    for (position, object) in named_in(path) {
+        if !may_see(authorization, viewer, &object).await {
+            segments[position] = HIDDEN;
+        }
     }
     segments.join("/")
+}
+
+/// The objects that a percent-decoded path may name, each with the position of its name among the segments.
+///
+/// A path with an empty segment is read with and without it. For the server, `secrets//NAME` has no name, but its
+/// client has meant a Secret. In `namespaces//secrets/NAME`, the empty segment stands for a namespace.
+pub(super) fn named_in(path: &str) -> Vec<(usize, ObjectRef)> {
+    let all: Vec<(usize, &str)> = path.trim_end_matches('/').split('/').enumerate().collect();
+    let non_empty = all.iter().copied().filter(|(_, segment)| !segment.is_empty()).collect();
+
+    let read = |segments: Vec<(usize, &str)>| {
+        let texts: Vec<&str> = segments.iter().map(|(_, segment)| *segment).collect();
+        let encoded = texts.join("/").replace('%', "%25");
+        let info = RequestInfo::of(&Method::GET, &encoded, &Query::default()).ok()?;
+        let object = ObjectRef::named_by(&info)?;
+
+        // `parts` are the last segments, and the name is the second of them.
+        let (position, _) = segments[segments.len() - info.parts.len() + 1];
+        Some((position, object))
+    };
+
+    let mut objects: Vec<_> = [all, non_empty].into_iter().filter_map(read).collect();
+    objects.dedup();
+    objects
 }
 
 /// `text` without `name`, except as a part of a longer word.
@@ -52,4 +68,28 @@ pub(super) fn in_text(text: &str, name: &str) -> String {
         }
     }
     shown + &text[copied..]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn empty_segment_conceals_no_name() {
+        for path in [
+            "/api/v1/namespaces/a/secrets/NAME/",
+            "/api/v1/namespaces/a/secrets//NAME",
+            "/api/v1/namespaces/a//secrets/NAME",
+            "/api/v1/namespaces//secrets/NAME",
+            "/api/v1//namespaces/a/secrets/NAME",
+            "/apis//v1/namespaces/a/secrets/NAME",
+            "/api/v1/watch/namespaces/a/secrets///NAME//status",
+        ] {
+            let position = path.split('/').position(|segment| segment == "NAME").unwrap();
+            let is_secret =
+                |object: &ObjectRef| object.resource.resource == "secrets" && object.name == "NAME";
+            assert!(named_in(path).iter().any(|(at, object)| *at == position && is_secret(object)), "{path}");
+        }
+        assert_eq!(named_in("/api/v1/namespaces/a/secrets//"), []);
+    }
 }
