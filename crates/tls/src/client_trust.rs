@@ -140,7 +140,10 @@ impl ClientTrust {
             let was_revoked = client.was_revoked.swap(is_revoked, Ordering::Relaxed);
             if is_revoked && !was_revoked {
                 let common_name = &client.chain[0].subject().common_name;
-                tracing::info!(?common_name, "connection closed: the client certificate was revoked");
+                tracing::info!(
+                    ?common_name,
+                    "connection closed: the certificate of the other side was revoked"
+                );
                 client.close();
             }
         }

@@ -42,7 +42,7 @@ impl Client {
         if self.is_closed.load(Ordering::Acquire) {
             return Err(io::Error::new(
                 io::ErrorKind::ConnectionAborted,
-                "the client certificate is revoked",
+                "the certificate of the other side is revoked",
             ));
         }
         Ok(())

@@ -186,7 +186,8 @@ impl ServerTls {
         }
     }
 
-    /// Registers a connection with the certificates of its handshake, so that their revocation closes it.
+    /// Registers a connection with the certificates of its handshake, so that their revocation closes it. It may be
+    /// one that this process has opened, with the chain of the other server.
     pub fn track(&self, chain: &[CertificateDer<'_>]) -> TrackedClient {
         self.0.trust.track(chain, self.0.options.client_auth)
     }

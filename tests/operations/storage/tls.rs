@@ -1,6 +1,6 @@
 //! TLS files with http URLs, TLS on Unix sockets, and revocation lists.
 
-use crate::support::start_members;
+use crate::support::{get, start_members};
 use http_body_util::BodyExt;
 use pintle_testkit::eventually;
 use pintle_tests::member::{Plan, ctl};
@@ -124,4 +124,41 @@ async fn revoked_certificate_loses_its_streams_and_both_ports() {
 
     let revoked = format!("pintle_crl_revoked_certificates{{file=\"{}/crl.pem\"}} 1", pki.display());
     eventually!(bob.get("/metrics", &[]).await.text().contains(&revoked)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn member_with_a_revoked_certificate_gets_no_entries() {
+    let directory = Directory::new();
+    let pki = directory.path();
+    issue(pki, &["member-0", "member-1", "member-2"]);
+    revoke(pki, "ca", &[]).await.assert_success();
+
+    let mut plan = Plan::new(3, "revoked-member");
+    plan.peers = plan.peers.iter().map(|url| url.replace("http:", "https:")).collect();
+    let start = |index: usize| {
+        let name = Plan::name(index);
+        let flags = [
+            format!("--initial-cluster={}", plan.initial_cluster()),
+            directory.flag("--peer-cert-file", &format!("{name}.crt")),
+            directory.flag("--peer-key-file", &format!("{name}.key")),
+            directory.flag("--peer-trusted-ca-file", "ca.crt"),
+            directory.flag("--peer-crl-file", "crl.pem"),
+        ];
+        plan.start_with(index, &pki.join(name), &flags.each_ref().map(String::as_str))
+    };
+    let _members = [0, 1, 2].map(start);
+    plan.healthy().await;
+
+    revoke(pki, "ca", &["member-2"]).await.assert_success();
+    let revoked = format!("pintle_crl_revoked_certificates{{file=\"{}/crl.pem\"}} 1", pki.display());
+    for url in &plan.clients[..2] {
+        eventually!(get(url, "/metrics").await.text().contains(&revoked)).await;
+    }
+
+    let run = async |index: usize, words: &[&str]| {
+        ctl(&[&["--endpoints", &plan.clients[index]], words].concat()).await
+    };
+    eventually!(run(0, &["put", "key", "confidential"]).await.code == Some(0)).await;
+    eventually!(run(1, &["get", "key"]).await.stdout.contains("confidential")).await;
+    assert_eq!(run(2, &["get", "key", "--consistency=s"]).await.assert_success(), "");
 }

@@ -149,7 +149,7 @@ pub(crate) struct StorageArgs {
     /// CA bundle that verifies certificates of peers; peers without one are rejected
     #[arg(long, value_name = "FILE")]
     pub(super) peer_trusted_ca_file: Option<PathBuf>,
-    /// Revocation lists for the client certificates of peers (PEM or DER)
+    /// Revocation lists for the client and server certificates of peers (PEM or DER)
     #[arg(long, value_name = "FILE", requires = "peer_cert_file")]
     pub(super) peer_crl_file: Option<PathBuf>,
     /// Enable client certificate authentication of peers

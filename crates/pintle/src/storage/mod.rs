@@ -88,7 +88,7 @@ pub(crate) fn check(args: &StorageArgs) -> Result<(), Failure> {
     args.tracing.options()?;
     args.options()?;
     args.retention()?;
-    args.peers()?;
+    args.peers(None)?;
     for url in &args.listen_metrics_urls {
         metrics::address(url)?;
     }
@@ -127,10 +127,10 @@ impl Member {
         etcd_data_dir::reject(&args.data_dir)?;
         let options = args.options()?;
         let retention = args.retention()?;
-        let peer_transport = args.peers()?;
         let protocol = args.tls_protocol()?;
         let client_tls = args.client_tls(&protocol)?;
         let peer_tls = args.peer_tls(&protocol)?;
+        let peer_transport = args.peers(peer_tls.clone())?;
 
         let clients = bind_for_clients(args, &args.listen_client_urls, client_tls.as_ref()).await?;
         let http_clients = bind_for_clients(args, &args.listen_client_http_urls, client_tls.as_ref()).await?;

@@ -88,13 +88,13 @@ impl StorageArgs {
         Ok(TlsProtocol { versions, cipher_suites, ..TlsProtocol::default() })
     }
 
-    /// TLS client of connections to peers.
-    pub(super) fn peers(&self) -> Result<GrpcTransport, Failure> {
+    /// TLS client of connections to peers, with the revocation lists of the peer URLs.
+    pub(super) fn peers(&self, listener: Option<ServerTls>) -> Result<GrpcTransport, Failure> {
         let certificate = self.peer_client_cert_file.as_ref().or(self.peer_cert_file.as_ref());
         let key = self.peer_client_key_file.as_ref().or(self.peer_key_file.as_ref());
         let [ca, certificate, key] =
             [self.peer_trusted_ca_file.as_ref(), certificate, key].map(|path| path.cloned().map(Into::into));
-        GrpcTransport::new(PeerTls { ca, certificate, key }).map_err(failed)
+        GrpcTransport::with_revocations(PeerTls { ca, certificate, key }, listener).map_err(failed)
     }
 }
 

@@ -15,6 +15,7 @@ use futures_util::stream::{self, BoxStream};
 use futures_util::{Stream, StreamExt};
 use parking_lot::Mutex;
 use pintle_storage::dial::{Endpoint, MemberTls, Transport};
+use pintle_tls::ServerTls;
 use pintle_wire::pintle::peer as wire;
 use pintle_wire::pintle::peer::peer_client::PeerClient;
 use std::collections::HashMap;
@@ -39,12 +40,22 @@ impl GrpcTransport {
     /// # Errors
     /// If the certificate files can't be used.
     pub fn new(tls: PeerTls) -> Result<GrpcTransport, ConfigError> {
+        GrpcTransport::with_revocations(tls, None)
+    }
+
+    /// Like [`new`](Self::new). It sends nothing to a member whose certificate is on the revocation lists of
+    /// `listener`, which serves the peer URLs. The leader opens the connections on which it sends entries, so the
+    /// listener alone would keep no data from that member.
+    ///
+    /// # Errors
+    /// If the certificate files can't be used.
+    pub fn with_revocations(tls: PeerTls, listener: Option<ServerTls>) -> Result<GrpcTransport, ConfigError> {
         let advice = TlsAdvice::new(&tls);
         if tls == PeerTls::default() {
             return Ok(GrpcTransport { tls: None, advice });
         }
 
-        let tls = Arc::new(MemberTls::load(tls)?);
+        let tls = Arc::new(MemberTls::load(tls)?.with_revocations(listener));
         Ok(GrpcTransport { tls: Some(tls), advice })
     }
 }

@@ -90,8 +90,9 @@ pub(super) fn incoming(
     let socket = socket.listen()?;
 
     let (ready, mut connections) = mpsc::channel(WAITING_MAX);
-    let tls = if uses_tls { tls } else { None };
+    // Also for a URL without TLS, because the lists of the peer URLs apply to outgoing connections, too.
     let revoking = tls.clone().filter(ServerTls::has_crl);
+    let tls = if uses_tls { tls } else { None };
     let rejections = Arc::default();
     let accepting =
         Accepting { socket, url: url.into(), tls, ready, handshakes: TaskTracker::new(), rejections, memory };

@@ -6,13 +6,13 @@ use super::transport::Transport;
 use futures_util::future::BoxFuture;
 use hyper::client::conn::http2::Builder;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use pintle_tls::{ClientFiles, ClientTls, Stream};
+use pintle_tls::{ClientFiles, ClientTls, ServerTls};
 use std::fmt::Debug;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpStream, UnixStream};
 
 /// HTTP/2 receive windows. They are large, so that a long list needs few round trips. Everything that arrives is read
@@ -74,7 +74,11 @@ pub(crate) async fn http2_handshake(
 
 /// TLS configuration for connections to members. Changed files apply to new connections.
 #[derive(Debug)]
-pub struct MemberTls(ClientTls);
+pub struct MemberTls {
+    client: ClientTls,
+    /// Listener whose revocation lists also apply to the certificates of the members.
+    listener: Option<ServerTls>,
+}
 
 impl MemberTls {
     /// Loads the files, which must be valid. Without a CA bundle it trusts the operating system's.
@@ -82,15 +86,29 @@ impl MemberTls {
     /// # Errors
     /// [`ConfigError::Tls`].
     pub fn load(files: ClientFiles) -> Result<MemberTls, ConfigError> {
-        Ok(MemberTls(ClientTls::load_for_storage(files)?))
+        Ok(MemberTls { client: ClientTls::load_for_storage(files)?, listener: None })
     }
 
-    pub(super) async fn connect<S: AsyncRead + AsyncWrite + Unpin>(
+    /// Rejects the members whose certificates are on the revocation lists of `listener`. Open connections to them are
+    /// closed when the listener reloads its lists.
+    #[must_use]
+    pub fn with_revocations(self, listener: Option<ServerTls>) -> MemberTls {
+        MemberTls { listener, ..self }
+    }
+
+    pub(super) async fn connect(
         &self,
         host: &str,
-        socket: S,
-    ) -> io::Result<Stream<S>> {
-        self.0.connect(host, socket).await
+        socket: impl Socket + 'static,
+    ) -> io::Result<Box<dyn Socket>> {
+        let stream = self.client.connect(host, socket).await?;
+        let Some(listener) = &self.listener else { return Ok(Box::new(stream)) };
+
+        let tracked = listener.track(stream.get_ref().1.peer_certificates().unwrap_or_default());
+        let mut stream = tracked.guard(stream);
+        // Fails if the certificate is revoked already. The error of HTTP/2 would not name the cause.
+        stream.flush().await?;
+        Ok(Box::new(stream))
     }
 }
 
