@@ -215,6 +215,23 @@ async fn peer_that_publishes_no_resources_is_asked_for_them() {
 }
 
 #[tokio::test]
+async fn object_that_an_unknown_peer_may_have_gets_503() {
+    let installation = Installation::start().await;
+    let older = installation.server(&[OLDER]).await;
+    let job = format!("{JOBS}/a");
+    assert_eq!(older.server.get(&job).await.status, 404);
+
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    installation.publish_foreign(silent.local_addr().unwrap()).await;
+    older.server.until(&job, 503).await;
+
+    for path in [JOBS, "/apis/batch/v1", "/apis/batch/v1/others/a", "/api/v1/nodes/a/other"] {
+        assert_eq!(older.server.get(path).await.status, 404, "{path}");
+    }
+    older.server.stop().await;
+}
+
+#[tokio::test]
 async fn peer_that_never_responds_delays_no_other() {
     let installation = Installation::start().await;
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();

@@ -72,6 +72,8 @@ struct Peer {
     publishes_resources: bool,
     /// What it serves and this server does not.
     extra: Names,
+    /// Whether its discovery was fetched since it has this address.
+    was_discovered: bool,
     custom_overrides: Option<String>,
     discovery: Discovery,
     /// Since when its key is gone.
@@ -140,6 +142,19 @@ impl Peers {
             return ServedBy::Unknown;
         }
         ServedBy::Nobody
+    }
+
+    /// Whether this is a built-in resource that this server lacks, while the resources of some peer are unknown: it
+    /// publishes none, and the proxy is off or has never fetched its discovery. That can last as long as the peer runs.
+    pub fn may_be_served_by_unknown_peer(&self, group: &str, version: &str, resource: &str) -> bool {
+        let is_unknown = |peer: &Peer| !peer.publishes_resources && !peer.was_discovered;
+        if !self.known.borrow().iter().flat_map(BTreeMap::values).any(is_unknown) {
+            return false;
+        }
+
+        let built_in = pintle_catalog::catalog().resource(group, resource);
+        let is_built_in = built_in.is_some_and(|built_in| built_in.version(version).is_some());
+        is_built_in && !self.own.contains(&format!("{group}/{version}/{resource}"))
     }
 
     /// Whether every peer has an override for the custom resource with this prefix. One that is shutting down only
@@ -223,6 +238,7 @@ impl Peers {
                 && !peer.publishes_resources
             {
                 peer.extra = &names::of_discovery(groups) - &self.own;
+                peer.was_discovered = true;
             }
             peer.discovery = discovery;
             true
@@ -258,6 +274,11 @@ impl Peer {
         };
         if key.address != self.address || extra != self.extra {
             self.discovery = Discovery::Pending;
+        }
+
+        // It may have started again with other resources.
+        if key.address != self.address {
+            self.was_discovered = false;
         }
 
         self.address = key.address;

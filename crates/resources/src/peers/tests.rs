@@ -104,6 +104,37 @@ async fn other_peers_are_known_only_from_their_discovery() {
     assert_eq!(added_groups(&peers), 0);
 }
 
+#[tokio::test]
+async fn peer_that_was_never_discovered_may_serve_any_built_in_resource() {
+    let may_serve_jobs = |peers: &Peers| peers.may_be_served_by_unknown_peer("batch", "v1", "jobs");
+
+    let without_proxy = peers(false);
+    without_proxy.sync(key(Some("")));
+    assert!(!may_serve_jobs(&without_proxy));
+    without_proxy.sync(key(None));
+    assert!(may_serve_jobs(&without_proxy));
+    assert!(without_proxy.may_be_served_by_unknown_peer("resource.k8s.io", "v1", "devicetaintrules"));
+    for (group, version, resource) in
+        [("", "v1", "pods"), ("batch", "v2", "jobs"), ("example.com", "v1", "jobs")]
+    {
+        assert!(!without_proxy.may_be_served_by_unknown_peer(group, version, resource), "{group}/{version}");
+    }
+
+    let peers = peers(true);
+    peers.sync(key(None));
+    peers.set_discovery("peer", address(), None);
+    assert!(may_serve_jobs(&peers));
+
+    peers.set_discovery("peer", address(), Some(Vec::new()));
+    peers.set_discovery("peer", address(), None);
+    peers.sync(BTreeMap::new());
+    assert!(!may_serve_jobs(&peers));
+
+    // It has started again.
+    peers.sync(key(None));
+    assert!(may_serve_jobs(&peers));
+}
+
 #[tokio::test(start_paused = true)]
 async fn resources_of_a_peer_that_is_gone_count_for_the_grace_period() {
     let peers = peers(true);

@@ -26,9 +26,19 @@ const RETRY_AFTER: u32 = 1;
 
 /// Like [`of`], for the resource or subresource of the request.
 pub(super) fn of_resource(server: &Server, request: &Authorized) -> Result<Option<PeerClient>, Status> {
-    let RequestInfo { group, version, resource, subresource, .. } = &request.received.info;
+    let RequestInfo { group, version, resource, subresource, parts, .. } = &request.received.info;
     let slash = if subresource.is_empty() { "" } else { "/" };
-    of(server, request, || format!("{group}/{version}/{resource}{slash}{subresource}"))
+    let peer = of(server, request, || format!("{group}/{version}/{resource}{slash}{subresource}"))?;
+
+    // A 404 for one object says that it is gone. Lists and discovery keep theirs, by which clients probe for an API.
+    let names_object = parts.len() > 1;
+    if peer.is_none()
+        && names_object
+        && server.apis.peers.may_be_served_by_unknown_peer(group, version, resource)
+    {
+        return Err(try_again("the resource is not served here, but another API server may serve it"));
+    }
+    Ok(peer)
 }
 
 /// A random one of the peers that serve the group, version or resource with this name; `None` if none does.
