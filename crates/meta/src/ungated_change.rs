@@ -49,6 +49,8 @@ ungated_changes! {
     InitContainerPolicyForbidsRestart: 35..;
     /// An init container with `restartPolicyRules` needs a `restartPolicy`.
     InitContainerRulesNeedPolicy: 35..;
+    /// A quota counts the requests of Pods for `deviceclass.resource.kubernetes.io/NAME`.
+    QuotaCountsImplicitDeviceResources: 35..;
     /// A ResourceSlice gets a warning about upper case in the name of its driver.
     WarningOfUpperCaseDriver: 35..;
 

@@ -88,7 +88,7 @@ impl Evaluator {
         }
 
         match self.kind {
-            EvaluatorKind::Pods => pods::measures(name),
+            EvaluatorKind::Pods => pods::measures(name, self.gates),
             EvaluatorKind::Services => SERVICE_RESOURCE_NAMES.contains(&name),
             EvaluatorKind::VolumeClaims => measures_volumes(name),
             EvaluatorKind::DeviceClaims => self.extended.measures(name),

@@ -21,9 +21,11 @@ const REQUIRED: [&str; 6] =
 /// Statuses of the containers of a pod, by name.
 type Statuses<'a> = HashMap<&'a str, &'a Value>;
 
-pub(super) fn measures(name: &str) -> bool {
+pub(super) fn measures(name: &str, gates: FeatureGates) -> bool {
     match (name.strip_prefix("requests."), name.strip_prefix("limits.")) {
-        (Some(requested), _) => is_standard(requested) || is_extended_resource_name_for_quota(requested),
+        (Some(requested), _) => {
+            is_standard(requested) || is_extended_resource_name_for_quota(requested, gates)
+        }
         (_, Some(limited)) => COMPUTE.contains(&limited),
         _ => name == "pods" || is_standard(name),
     }
@@ -33,8 +35,11 @@ fn is_standard(name: &str) -> bool {
     COMPUTE.contains(&name) || name.starts_with("hugepages-")
 }
 
-fn is_extended_resource_name_for_quota(name: &str) -> bool {
-    name.starts_with(IMPLICIT_PREFIX) || (name.contains('/') && !name.contains("kubernetes.io/"))
+fn is_extended_resource_name_for_quota(name: &str, gates: FeatureGates) -> bool {
+    if name.starts_with(IMPLICIT_PREFIX) {
+        return UngatedChange::QuotaCountsImplicitDeviceResources.applies(gates);
+    }
+    name.contains('/') && !name.contains("kubernetes.io/")
 }
 
 /// Upstream: core.PodUsageFunc
@@ -52,7 +57,7 @@ pub(super) fn usage(pod: &Value, now_unix_seconds: i64, gates: FeatureGates) -> 
     overhead.retain(|name, _| limits.get(name).is_some_and(|limit| !limit.is_zero()));
     add_resource_list(&mut limits, &overhead);
 
-    let mut usage = pod_compute_usage(requests, limits);
+    let mut usage = pod_compute_usage(requests, limits, gates);
     usage.insert("pods".into(), count(1));
     usage
 }
@@ -158,10 +163,10 @@ fn total_of_highest(
 }
 
 /// Upstream: core.podComputeUsageHelper
-fn pod_compute_usage(requests: ResourceList, limits: ResourceList) -> ResourceList {
+fn pod_compute_usage(requests: ResourceList, limits: ResourceList, gates: FeatureGates) -> ResourceList {
     let mut usage = ResourceList::new();
     for (name, quantity) in requests {
-        if is_standard(&name) || is_extended_resource_name_for_quota(&name) {
+        if is_standard(&name) || is_extended_resource_name_for_quota(&name, gates) {
             usage.insert(format!("requests.{name}").into(), quantity.clone());
         }
         if is_standard(&name) {

@@ -154,6 +154,10 @@ fn pods_pay_for_the_implicit_resource_of_a_device_class() {
     let pod = r#"{"spec":{"containers":[{"resources":{"requests":{"deviceclass.resource.kubernetes.io/a":"2"}}}]}}"#;
     let name = "requests.deviceclass.resource.kubernetes.io/a";
     assert_eq!(charged(&change("", "pods", pod, None), "{}", name, "3", "1"), "3");
+
+    let gates = default_gates(EffectiveVersion::of(KubernetesVersion::new(34)));
+    let evaluator = Evaluator::of(&GroupResource::new("", "pods"), gates).unwrap();
+    assert_eq!(charged(&Change { evaluator, ..change("", "pods", pod, None) }, "{}", name, "1", "1"), "free");
 }
 
 /// Claim of the pod `p` for three devices of the class `a`, whose extended resource is `a.io/gpu`.
