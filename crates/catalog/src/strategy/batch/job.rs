@@ -140,20 +140,28 @@ fn default_labels(object: &mut Value) {
         return;
     }
 
-    if let Some(labels) = object.at(&LABELS).filter(|labels| !labels.is_empty()).cloned() {
-        set_at(ty(), object, &["metadata", "labels"], labels);
-    }
+    let Some(labels) = object.at(&LABELS).and_then(Value::as_map).filter(|labels| !labels.is_empty()) else {
+        return;
+    };
+
+    // kube-apiserver copies an object whose name it generates, and that separates the two maps.
+    let gets_generated_name = object.name().is_empty() && !object.generate_name().is_empty();
+    let labels = if gets_generated_name {
+        labels.iter().map(|(key, value)| (key.clone(), value.clone())).collect()
+    } else {
+        labels.clone()
+    };
+    set_at(ty(), object, &["metadata", "labels"], Value::Map(labels));
 }
 
-/// Whether [`default_labels`] set the labels. In kube-apiserver both are one map then, so that labels which are added
-/// to one are in the other. An object with `generateName` is copied before, so its maps are separate.
+/// Whether [`default_labels`] made the labels one map with those of the template, as in kube-apiserver. Then labels that
+/// are added to one are in the other.
 fn shares_labels(object: &Value) -> bool {
     let template_labels = object.at(&LABELS).and_then(Value::as_map);
-    object.generate_name().is_empty()
-        && object
-            .labels()
-            .zip(template_labels)
-            .is_some_and(|(labels, template_labels)| labels.shares(template_labels))
+    object
+        .labels()
+        .zip(template_labels)
+        .is_some_and(|(labels, template_labels)| labels.shares(template_labels))
 }
 
 /// Adds the generated labels to the pod template, and the selector for them. Wrong values of the client stay, and
@@ -273,7 +281,7 @@ mod tests {
         let count = |metadata: &str| {
             let mut job = parse(
                 json_text!({
-                    "metadata": {"name": "j", "uid": "u", ..metadata},
+                    "metadata": {"uid": "u", ..metadata},
                     "spec": {"template": {"metadata": {"labels": {"a": "b"}}}}
                 })
                 .as_bytes(),
@@ -284,8 +292,9 @@ mod tests {
             job.labels().map_or(0, |labels| labels.len())
         };
 
-        assert_eq!(count(""), 5);
-        assert_eq!(count(r#","labels":{"a":"b"}"#), 1);
+        assert_eq!(count(r#","name":"j""#), 5);
+        assert_eq!(count(r#","name":"j","labels":{"a":"b"}"#), 1);
+        assert_eq!(count(r#","name":"j","generateName":"j""#), 5);
         assert_eq!(count(r#","generateName":"j""#), 1);
     }
 
