@@ -59,9 +59,12 @@ impl VersionChange {
         let Ok(mut old_object) = decode_object(old, bytes) else { return Vec::new() };
         let Ok(mut new_object) = decode_object(new, bytes) else { return Vec::new() };
 
-        // Controllers write the status; nobody creates an object with it.
-        old_object.take_at(&["status"]);
-        new_object.take_at(&["status"]);
+        // The status of a built-in object has its own rules, and no create has it. That of a custom object must fit the
+        // same schema as the rest, whoever writes it.
+        if !resource.is_custom() {
+            old_object.take_at(&["status"]);
+            new_object.take_at(&["status"]);
+        }
 
         let mut after = unaccepted_fields(new, self.new.gates, &new_object);
         add_dropped(&old_object, &new_object, "", &mut after);
@@ -219,9 +222,12 @@ fn without_keys(path: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use pintle_catalog::custom::{self, CrdSource};
     use pintle_config::default_gates;
+    use pintle_meta::value::parse;
     use pintle_meta::{EffectiveVersion, KubernetesVersion};
     use serde_json::json;
+    use std::sync::Arc;
 
     fn gates(minor: u8) -> FeatureGates {
         default_gates(EffectiveVersion::of(KubernetesVersion::new(minor)))
@@ -274,6 +280,27 @@ mod tests {
 
         let expected = "spec.devices[].nodeAllocatableResourceMappings".to_owned();
         assert!(remarks_on(&change, &slice).contains(&ValueRemark::NoLongerAccepted(expected)));
+    }
+
+    #[test]
+    fn status_of_a_custom_object_counts() {
+        let status =
+            json!({"type": "object", "properties": {"bytes": {"type": "integer", "format": "int32"}}});
+        let schema = json!({"openAPIV3Schema": {"type": "object", "properties": {"status": status}}});
+        let version = json!({"name": "v1", "served": true, "storage": true, "schema": schema, "subresources": {"status": {}}});
+        let names = json!({"plural": "disks", "singular": "disk", "kind": "Disk", "listKind": "DiskList"});
+        let crd = json!({
+            "spec": {"group": "example.com", "scope": "Cluster", "names": names, "versions": [version]},
+            "status": {"acceptedNames": names, "conditions": [{"type": "Established", "status": "True"}]},
+        });
+        let crd = parse(crd.to_string().as_bytes()).unwrap();
+        let disks = custom::resource(&crd.clone(), 1, &(Arc::new(move || crd.clone()) as CrdSource)).unwrap();
+
+        let disk = json!({
+            "apiVersion": "example.com/v1", "kind": "Disk", "metadata": {"name": "a"}, "status": {"bytes": 1_u64 << 32},
+        });
+        assert!(!change(35, 36).remarks(&disks, disk.to_string().as_bytes()).is_empty());
+        assert_eq!(change(34, 35).remarks(&disks, disk.to_string().as_bytes()), []);
     }
 
     #[test]
