@@ -1,5 +1,6 @@
 //! Requests that need a further permission in one Kubernetes version, and the roles that lack it.
 
+use pintle_catalog::BootstrapObject;
 use pintle_config::{FeatureGates, Gate};
 use pintle_meta::{Object, Value};
 
@@ -8,9 +9,9 @@ use pintle_meta::{Object, Value};
 pub(super) struct FurtherPermission {
     gate: Gate,
     group: &'static str,
-    /// Roles that name one of these subresources, with one of `verbs`, make such requests.
+    /// Roles that name one of these subresources, with `verb`, make such requests.
     subresources: &'static [&'static str],
-    verbs: &'static [&'static str],
+    verb: &'static str,
     /// Pairs of a subresource and a verb, any of which lets a role go on. `None` is the subresource of the request.
     sufficient: &'static [(Option<&'static str>, &'static str)],
     /// The requests, and what they need.
@@ -20,12 +21,12 @@ pub(super) struct FurtherPermission {
 const BINDING: Option<&str> = Some("resourceclaims/binding");
 const DRIVER: Option<&str> = Some("resourceclaims/driver");
 
-static FURTHER_PERMISSIONS: [FurtherPermission; 2] = [
+static FURTHER_PERMISSIONS: [FurtherPermission; 3] = [
     FurtherPermission {
         gate: Gate::AuthorizePodWebsocketUpgradeCreatePermission,
         group: "",
         subresources: &["pods/attach", "pods/exec", "pods/portforward"],
-        verbs: &["get"],
+        verb: "get",
         sufficient: &[(None, "create")],
         description: "WebSocket requests for pods/attach, pods/exec and pods/portforward also need the verb create",
     },
@@ -33,17 +34,27 @@ static FURTHER_PERMISSIONS: [FurtherPermission; 2] = [
         gate: Gate::DRAResourceClaimGranularStatusAuthorization,
         group: "resource.k8s.io",
         subresources: &["resourceclaims/status"],
-        verbs: &["patch", "update"],
+        verb: "patch",
         sufficient: &[
             (BINDING, "patch"),
-            (BINDING, "update"),
             (DRIVER, "arbitrary-node:patch"),
-            (DRIVER, "arbitrary-node:update"),
             (DRIVER, "associated-node:patch"),
+        ],
+        description: "patches of resourceclaims/status also need patch on resourceclaims/binding for allocations, and \
+                      associated-node:patch or arbitrary-node:patch on resourceclaims/driver for the status of devices",
+    },
+    FurtherPermission {
+        gate: Gate::DRAResourceClaimGranularStatusAuthorization,
+        group: "resource.k8s.io",
+        subresources: &["resourceclaims/status"],
+        verb: "update",
+        sufficient: &[
+            (BINDING, "update"),
+            (DRIVER, "arbitrary-node:update"),
             (DRIVER, "associated-node:update"),
         ],
-        description: "writes to resourceclaims/status also need resourceclaims/binding for allocations, and \
-                      resourceclaims/driver with verbs such as associated-node:patch for the status of devices",
+        description: "updates of resourceclaims/status also need update on resourceclaims/binding for allocations, and \
+                      associated-node:update or arbitrary-node:update on resourceclaims/driver for the status of devices",
     },
 ];
 
@@ -63,33 +74,44 @@ pub(super) fn constrains_impersonation(role: &Value) -> bool {
     verbs.any(|verb| verb.as_str().is_some_and(|verb| verb.starts_with("impersonate:")))
 }
 
-/// Whether the cluster writes the rules of a role itself: those of a default role, or aggregated ones.
-pub(super) fn is_maintained(role: &Value) -> bool {
-    let is_default = role.labels().is_some_and(|labels| labels.contains_key("kubernetes.io/bootstrapping"));
+/// Rules that a role has once a server with these default objects has started, because it adds those of the default
+/// role with the same name. Labels don't tell that, because copies of default roles have them too.
+pub(super) fn reconciled_rules<'a>(role: &'a Value, defaults: &'a [BootstrapObject]) -> Vec<&'a Value> {
     let updates = role.text_at(&["metadata", "annotations", "rbac.authorization.kubernetes.io/autoupdate"]);
-    (is_default && updates != "false") || !role["aggregationRule"].is_null()
+    let is_added = |default: &&Value| {
+        updates != "false" && default.name() == role.name() && default.namespace() == role.namespace()
+    };
+
+    let added = defaults.iter().map(|default| &default.object).filter(is_added);
+    added.chain([role]).flat_map(|role| role.items_at(&["rules"])).collect()
 }
 
 impl FurtherPermission {
-    /// Whether a role is made for these requests, but does not have the permission. A role for all resources, such as
-    /// one that reads everything, is not made for them.
-    pub(super) fn is_missing_in(&self, role: &Value) -> bool {
-        let has_verb =
-            |rule: &Value, verb: &str| matches(rule, "apiGroups", self.group) && matches(rule, "verbs", verb);
-        let rules = role.items_at(&["rules"]);
+    /// Whether the rules of a role are made for these requests, but lack the permission. A rule for all resources, such
+    /// as one that reads everything, is not made for them.
+    pub(super) fn is_missing_in(&self, rules: &[&Value]) -> bool {
+        self.subresources.iter().any(|subresource| {
+            let mut requests = rules
+                .iter()
+                .filter(|rule| names_subresource(rule, subresource) && self.has_verb(rule, self.verb));
+            requests.any(|request| !rules.iter().any(|rule| self.suffices(rule, subresource, request)))
+        })
+    }
 
-        let makes_requests = |subresource: &str| {
-            let mut naming = rules.iter().filter(|rule| names_subresource(rule, subresource));
-            naming.any(|rule| self.verbs.iter().any(|verb| has_verb(rule, verb)))
-        };
-        let allows = |subresource: &str, verb: &str| {
-            let covers = |rule: &Value| lists(rule, "resources", "*") || names_subresource(rule, subresource);
-            rules.iter().any(|rule| covers(rule) && has_verb(rule, verb))
-        };
+    /// Whether `rule` has the permission for what the rule `request` allows with the subresource `own`.
+    fn suffices(&self, rule: &Value, own: &str, request: &Value) -> bool {
+        // The names in a rule for another subresource can be those of drivers.
+        let names = rule.items_at(&["resourceNames"]);
+        let covers_names = names.is_empty() || names == request.items_at(&["resourceNames"]);
 
-        let mut requested =
-            self.subresources.iter().copied().filter(|subresource| makes_requests(subresource));
-        requested.any(|own| !self.sufficient.iter().any(|(other, verb)| allows(other.unwrap_or(own), verb)))
+        self.sufficient.iter().any(|(other, verb)| {
+            let covers = lists(rule, "resources", "*") || names_subresource(rule, other.unwrap_or(own));
+            covers && self.has_verb(rule, verb) && (other.is_some() || covers_names)
+        })
+    }
+
+    fn has_verb(&self, rule: &Value, verb: &str) -> bool {
+        matches(rule, "apiGroups", self.group) && matches(rule, "verbs", verb)
     }
 }
 

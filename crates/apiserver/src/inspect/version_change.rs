@@ -4,8 +4,9 @@
 //! There is no list of such fields. The server's own strategies and validation judge each object as both versions.
 
 use super::{ValueRemark, decode_object, permissions, storage_of};
+use pintle_catalog::feature_gates::bootstrap;
 use pintle_catalog::validation::excluded_resources_named_by_rule;
-use pintle_catalog::{catalog, server_resource};
+use pintle_catalog::{BootstrapObject, catalog, server_resource};
 use pintle_config::{FeatureGates, Gate, RuntimeConfig};
 use pintle_meta::Value;
 use pintle_schema::Resource;
@@ -18,6 +19,8 @@ use std::collections::{BTreeSet, HashMap};
 pub struct VersionChange {
     old: VersionApis,
     new: VersionApis,
+    /// Default roles and other bootstrap objects of the new version.
+    defaults: Vec<BootstrapObject>,
 }
 
 /// Built-in APIs of one version.
@@ -36,6 +39,7 @@ impl VersionChange {
         VersionChange {
             old: VersionApis::new(runtime_config, old),
             new: VersionApis::new(runtime_config, new),
+            defaults: bootstrap(new),
         }
     }
 
@@ -85,12 +89,16 @@ impl VersionChange {
 
     /// Reasons why a role allows requests only in the old version.
     fn insufficient_rules(&self, resource: &Resource, object: &Value) -> Vec<&'static str> {
-        if resource.group != "rbac.authorization.k8s.io" || permissions::is_maintained(object) {
+        // The roles from which an aggregated one gets its rules are judged instead.
+        let is_role =
+            resource.group == "rbac.authorization.k8s.io" && resource.names.plural.ends_with("roles");
+        if !is_role || !object["aggregationRule"].is_null() {
             return Vec::new();
         }
 
+        let rules = permissions::reconciled_rules(object, &self.defaults);
         let missing = permissions::added(self.old.gates, self.new.gates)
-            .filter(|further| further.is_missing_in(object));
+            .filter(|further| further.is_missing_in(&rules));
         let mut reasons = Vec::from_iter(missing.map(|further| further.description));
 
         let gate = Gate::ConstrainedImpersonation;
@@ -355,6 +363,9 @@ mod tests {
     fn role_counts_if_its_requests_need_a_further_permission() {
         let rule = |group: &str, resource: &str, verb: &str| json!({"apiGroups": [group], "resources": [resource], "verbs": [verb]});
         let exec = |verb| rule("", "pods/exec", verb);
+        let mut named = exec("create");
+        named["resourceNames"] = json!(["a"]);
+        let update = rule("resource.k8s.io", "resourceclaims/status", "update");
         let status = rule("resource.k8s.io", "resourceclaims/status", "patch");
         let driver = rule("resource.k8s.io", "resourceclaims/driver", "associated-node:patch");
 
@@ -362,22 +373,37 @@ mod tests {
             (34, 35, json!([exec("get")]), 1),
             (34, 35, json!([exec("get"), rule("", "pods/attach", "create")]), 1),
             (34, 35, json!([exec("get"), rule("*", "*", "create")]), 0),
+            (34, 35, json!([exec("get"), named]), 1),
             (34, 35, json!([exec("*")]), 0),
             (34, 35, json!([rule("*", "*", "get")]), 0),
             (35, 36, json!([exec("get")]), 0),
             (35, 36, json!([status]), 1),
             (35, 36, json!([status, driver]), 0),
+            (35, 36, json!([update, driver]), 1),
             (36, 35, json!([status]), 0),
             (36, 35, json!([rule("authentication.k8s.io", "users", "impersonate:user-info")]), 1),
         ] {
-            let mut role = json!({
-                "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": "a"}, "rules": rules,
+            // A copy of a default role has its label.
+            let metadata = json!({"name": "a", "labels": {"kubernetes.io/bootstrapping": "rbac-defaults"}});
+            let role = json!({
+                "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": metadata, "rules": rules,
             });
-            let change = change(old, new);
-            assert_eq!(remarks_on(&change, &role).len(), expected, "{rules} from 1.{old} to 1.{new}");
+            assert_eq!(
+                remarks_on(&change(old, new), &role).len(),
+                expected,
+                "{rules} from 1.{old} to 1.{new}"
+            );
+        }
+    }
 
-            role["metadata"]["labels"] = json!({"kubernetes.io/bootstrapping": "rbac-defaults"});
-            assert_eq!(remarks_on(&change, &role), []);
+    #[test]
+    fn default_roles_get_the_permissions_of_the_new_version() {
+        let roles = catalog().resource("rbac.authorization.k8s.io", "clusterroles").unwrap();
+        for old in [34, 35, 36] {
+            let change = change(old, old + 1);
+            for role in bootstrap(gates(old)).iter().filter(|default| default.resource == "clusterroles") {
+                assert_eq!(change.insufficient_rules(roles, &role.object), [""; 0], "{:?}", role.object);
+            }
         }
     }
 }
