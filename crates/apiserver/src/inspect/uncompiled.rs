@@ -9,8 +9,9 @@ use pintle_schema::structural::{AdditionalProperties, Structural};
 use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext};
 use pintle_schema::validation_rules::ValidationRules;
 
-/// Resources of the group resource.k8s.io that have device selectors.
-const WITH_SELECTORS: [&str; 3] = ["deviceclasses", "resourceclaims", "resourceclaimtemplates"];
+/// Resources of the group resource.k8s.io that have device selectors. Those of DeviceTaintRules exist only in 1.34.
+const WITH_SELECTORS: [&str; 4] =
+    ["deviceclasses", "devicetaintrules", "resourceclaims", "resourceclaimtemplates"];
 
 /// Fields of a decoded object that do not compile.
 pub(super) fn fields(resource: &Resource, object: &Value) -> Vec<String> {
@@ -93,8 +94,10 @@ fn of_selectors(resource: &Resource, object: &Value) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pintle_catalog::catalog;
+    use pintle_catalog::{catalog, server_resource};
+    use pintle_config::default_gates;
     use pintle_meta::value::parse;
+    use pintle_meta::{EffectiveVersion, KubernetesVersion};
     use serde_json::json;
 
     #[test]
@@ -105,5 +108,16 @@ mod tests {
 
         let classes = catalog().resource("resource.k8s.io", "deviceclasses").unwrap();
         assert_eq!(of_selectors(classes, &class), ["spec.selectors[1].cel.expression"]);
+    }
+
+    #[test]
+    fn selectors_of_a_taint_rule_are_compiled() {
+        let rule = parse(br#"{"spec":{"deviceSelector":{"selectors":[{"cel":{"expression":"device."}}]}}}"#)
+            .unwrap();
+        let gates = default_gates(EffectiveVersion::of(KubernetesVersion::new(34)));
+        let rules =
+            server_resource(catalog().resource("resource.k8s.io", "devicetaintrules").unwrap(), gates);
+
+        assert_eq!(fields(&rules, &rule), ["spec.deviceSelector.selectors[0].cel.expression"]);
     }
 }
