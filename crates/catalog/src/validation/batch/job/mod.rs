@@ -35,7 +35,7 @@ impl Validation for Job {
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         // kube-apiserver copies the generated labels to the job after validation, so it reports no errors in them here.
         let has_generated_labels = has_only_generated_labels(object);
-        let mut metadata_errors = ErrorList::new();
+        let mut metadata_errors = ErrorList::in_version(errors.version());
         validate_object_meta(object, ctx, &mut metadata_errors);
         let is_reported = |error: &FieldError| !(has_generated_labels && error.path == "metadata.labels");
         errors.extend(metadata_errors.into_iter().filter(is_reported));

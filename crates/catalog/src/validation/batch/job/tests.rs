@@ -1,6 +1,8 @@
 //! Tests of the validation of jobs.
 
-use crate::validation::testing::{check_create, check_update, check_update_with, context_as, update_errors};
+use crate::validation::testing::{
+    check_create, check_create_with, check_update, check_update_with, context_as, update_errors,
+};
 use pintle_testkit::json_text;
 
 const KIND: &str = "batch/v1/Job";
@@ -19,6 +21,18 @@ fn job(more: &str) -> String {
 #[track_caller]
 fn check(more: &str, wanted: &[&str]) {
     check_create(KIND, &job(more), wanted);
+}
+
+#[test]
+fn errors_of_metadata_are_those_of_the_version() {
+    let owners = r#""uid":"u","ownerReferences":[{"apiVersion":"v1","kind":"Pod","name":"p"}]"#;
+    let owned = job("").replacen(r#""uid":"u""#, owners, 1);
+    check_create_with(
+        context_as(37),
+        KIND,
+        &owned,
+        &["metadata.ownerReferences[0].uid: Required value: must not be empty"],
+    );
 }
 
 #[test]
