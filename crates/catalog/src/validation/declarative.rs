@@ -14,6 +14,7 @@ use kinds::{KindRules, rules_of};
 use pintle_meta::{FieldError, UngatedChange, Value};
 use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext};
 use std::collections::{HashMap, HashSet};
+use std::hash::Hash;
 
 /// Exactly one of `members` is set. An empty list is not.
 pub(super) fn validate_union(union: &FieldValue<'_>, members: &[&str], errors: &mut ErrorList) {
@@ -125,7 +126,7 @@ struct WithBetaRules {
 }
 
 impl WithBetaRules {
-    /// Each new error replaces the first handwritten one with its type and path.
+    /// Each new error replaces a handwritten one with its type and path: the one with the same text, or else the first.
     ///
     /// See upstream: rest.ValidateDeclarativelyWithMigrationChecks, validate.FilterCoveredHandwrittenErrors
     fn enforce(
@@ -143,21 +144,34 @@ impl WithBetaRules {
         let mut declarative = ErrorList::new();
         validate_rules(object, old, self.kind.rules, &mut declarative);
 
-        let handwritten = errors.to_vec();
-        let mut replacements: HashMap<(&str, &str), usize> = HashMap::new();
-        for error in declarative.iter() {
-            *replacements.entry((error.kind.reason(), error.path.as_str())).or_default() += 1;
-        }
+        // One field can break several rules, and only the error of the same rule is replaced.
+        let mut handwritten: Vec<&FieldError> = errors.iter().collect();
+        let mut replacements: Vec<&FieldError> = declarative.iter().collect();
+        remove_pairs(&mut handwritten, &mut replacements, |error| {
+            (error.kind.reason(), &error.path, &error.detail)
+        });
+        remove_pairs(&mut handwritten, &mut replacements, |error| (error.kind.reason(), &error.path));
 
+        let kept: Vec<FieldError> = handwritten.into_iter().cloned().collect();
         errors.truncate(0);
-        for error in &handwritten {
-            match replacements.get_mut(&(error.kind.reason(), error.path.as_str())) {
-                Some(count) if *count > 0 => *count -= 1,
-                _ => errors.push(error.clone()),
-            }
-        }
+        errors.extend(kept);
         errors.extend(declarative.iter().cloned());
     }
+}
+
+/// Removes each error of `first` for which `second` still has one with the same key, together with that one.
+fn remove_pairs<'a, K: Eq + Hash>(
+    first: &mut Vec<&'a FieldError>,
+    second: &mut Vec<&'a FieldError>,
+    key: impl Fn(&'a FieldError) -> K,
+) {
+    let mut unpaired: HashMap<K, Vec<&FieldError>> = HashMap::new();
+    for error in second.drain(..) {
+        unpaired.entry(key(error)).or_default().push(error);
+    }
+
+    first.retain(|error| unpaired.get_mut(&key(error)).and_then(Vec::pop).is_none());
+    second.extend(unpaired.into_values().flatten());
 }
 
 impl Validation for WithBetaRules {

@@ -68,6 +68,20 @@ fn other_errors_of_the_same_field_stay() {
 }
 
 #[test]
+fn error_replaces_that_of_the_same_rule() {
+    check_update_with(
+        context_as(37),
+        "node.k8s.io/v1/RuntimeClass",
+        r#"{"handler":"a"}"#,
+        r#"{"handler":"a.b"}"#,
+        &[
+            "handler: Invalid value: \"a.b\": must not contain dots",
+            "handler: Invalid value: null: field is immutable",
+        ],
+    );
+}
+
+#[test]
 fn only_changed_fields_are_immutable() {
     check_update_with(
         context_as(37),
