@@ -485,6 +485,40 @@ pub(crate) fn is_unprinted(field: &Field, value: &Value) -> bool {
     field.omit == Omit::Nil && value.is_empty()
 }
 
+/// `object` without the empty members that Go omits. The canonical form keeps a few empty lists and maps because
+/// validation tells them from missing ones; policies and webhooks never see those.
+pub fn printed(schema: &Struct, object: &Value) -> Value {
+    let changed = object.as_map().and_then(|members| without_unprinted(schema, members));
+    changed.map_or_else(|| object.clone(), Value::Map)
+}
+
+/// `None` if nothing changes.
+fn without_unprinted(ty: &Struct, members: &Map) -> Option<Map> {
+    let is_omitted = |name: &str, value: &Value| {
+        value.is_empty() && ty.field(name).is_some_and(|(_, field)| is_unprinted(field, value))
+    };
+
+    let mut changed = members.replaced(|name, value| {
+        let (_, field) = ty.field(name)?;
+        without_unprinted_below(&field.ty, value)
+    });
+    if members.iter().any(|(name, value)| is_omitted(name, value)) {
+        let changed = changed.get_or_insert_with(|| members.clone());
+        changed.retain(|name, value| !is_omitted(name, value));
+    }
+    changed
+}
+
+fn without_unprinted_below(ty: &Type, value: &Value) -> Option<Value> {
+    match (ty, value) {
+        (Type::Struct(ty), Value::Map(members)) => without_unprinted(ty, members).map(Value::Map),
+        (Type::List(list), Value::List(items)) => {
+            items.replaced(|item| without_unprinted_below(&list.item, item)).map(Value::List)
+        }
+        _ => None,
+    }
+}
+
 fn without_empty_below(ty: &Type, value: &Value) -> Option<Value> {
     if !can_have_empty(ty) {
         return None;

@@ -9,9 +9,8 @@ use pintle_meta::{GroupResource, LabelSelector, Map, Object, ObjectMut, Status, 
 use pintle_resources::ResourceEndpoint;
 use pintle_schema::decode::{self, DecodeError};
 use pintle_schema::resource::View;
-use pintle_schema::types::Omit;
 use pintle_schema::validation::FieldValue;
-use pintle_schema::{Struct, Type, defaults, form, object_meta};
+use pintle_schema::{Struct, defaults, form, object_meta};
 use pintle_watchcache::Freshness;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -74,7 +73,7 @@ impl<'a> AdmissionContext<'a> {
             read_namespace(cluster, &namespace).await.map(Some)
         };
 
-        let object = printed(attributes.schema, object);
+        let object = form::printed(attributes.schema, object);
         let old = attributes.old().cloned().unwrap_or_default();
         AdmissionContext {
             request,
@@ -191,10 +190,10 @@ impl<'a> AdmissionContext<'a> {
         let converted =
             Box::pin(convert(self.request, &before.endpoint, &requested.endpoint, object.clone())).await?;
 
-        let converted = printed(requested.schema(), self.patched.insert(converted));
+        let converted = form::printed(requested.schema(), self.patched.insert(converted));
         self.versions = vec![VersionedAttributes::new(&requested.endpoint, converted, requested.old.clone())];
         if before.endpoint.version().kind != requested.endpoint.version().kind {
-            let object = printed(before.schema(), &object);
+            let object = form::printed(before.schema(), &object);
             self.versions.push(VersionedAttributes::new(&before.endpoint, object, before.old.clone()));
         }
         Ok(())
@@ -377,39 +376,5 @@ async fn convert(
             Ok(served)
         }
         _ => request.conversions.convert(&from.resource, from.version(), to.version(), object).await,
-    }
-}
-
-/// `object` without the empty members that Go omits. The canonical form keeps a few empty lists and maps because
-/// validation tells them from missing ones; policies and webhooks never see those.
-fn printed(schema: &Struct, object: &Value) -> Value {
-    let changed = object.as_map().and_then(|members| of_struct(schema, members));
-    changed.map_or_else(|| object.clone(), Value::Map)
-}
-
-/// `None` if nothing changes.
-fn of_struct(ty: &Struct, members: &Map) -> Option<Map> {
-    let is_omitted = |name: &str, value: &Value| {
-        value.is_empty() && ty.field(name).is_some_and(|(_, field)| field.omit == Omit::Nil)
-    };
-
-    let mut changed = members.replaced(|name, value| {
-        let (_, field) = ty.field(name)?;
-        of_value(&field.ty, value)
-    });
-    if members.iter().any(|(name, value)| is_omitted(name, value)) {
-        let changed = changed.get_or_insert_with(|| members.clone());
-        changed.retain(|name, value| !is_omitted(name, value));
-    }
-    changed
-}
-
-fn of_value(ty: &Type, value: &Value) -> Option<Value> {
-    match (ty, value) {
-        (Type::Struct(ty), Value::Map(members)) => of_struct(ty, members).map(Value::Map),
-        (Type::List(list), Value::List(items)) => {
-            items.replaced(|item| of_value(&list.item, item)).map(Value::List)
-        }
-        _ => None,
     }
 }
