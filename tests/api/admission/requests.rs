@@ -149,8 +149,8 @@ async fn validating_admission_sees_no_defaults_of_what_the_server_has_changed() 
 #[tokio::test]
 async fn objects_have_no_members_that_go_omits() {
     let (mut cluster, backend) = observe(&["configmaps", "deployments/scale"]).await;
-    cluster.ok("POST", CONFIG_MAPS, r#"{"metadata":{"name":"c"},"data":{}}"#).await;
-    assert_eq!(only_request(&backend)["object"].get("data"), None);
+    cluster.ok("POST", CONFIG_MAPS, r#"{"metadata":{"name":"c"},"binaryData":{}}"#).await;
+    assert_eq!(only_request(&backend)["object"].get("binaryData"), None);
 
     cluster.ok("POST", DEPLOYMENTS, &deployment("d", &json!({}))).await;
     cluster.ok("PATCH", &format!("{DEPLOYMENTS}/d/scale"), r#"{"spec":{"replicas":2}}"#).await;

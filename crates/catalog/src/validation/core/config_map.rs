@@ -99,16 +99,14 @@ mod tests {
             ],
         );
 
-        // For Go's reflect.DeepEqual an empty map differs from nil, and stored maps are never empty.
+        // For Go's reflect.DeepEqual an empty map differs from nil, and stored maps are never empty. But
+        // SetDefaults_ConfigMap makes a missing `data` empty, in the stored object too.
         check_update(
             KIND,
             "",
             r#"{"immutable":true}"#,
             r#"{"immutable":true,"data":{},"binaryData":{}}"#,
-            &[
-                "data: Forbidden: field is immutable when `immutable` is set",
-                "binaryData: Forbidden: field is immutable when `immutable` is set",
-            ],
+            &["binaryData: Forbidden: field is immutable when `immutable` is set"],
         );
         check_update(KIND, "", r#"{"immutable":true}"#, r#"{"immutable":true,"data":null}"#, &[]);
     }
