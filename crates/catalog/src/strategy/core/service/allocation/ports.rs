@@ -75,15 +75,18 @@ impl NodePortAllocation<'_> {
     }
 
     /// Upstream: portallocator.PortAllocationOperation.AllocateNext
-    fn allocate_next(&mut self) -> Result<i64, AllocationError> {
+    fn allocate_next(&mut self) -> Result<i64, NodePortError> {
         if let Some(taken) = &mut self.dry_run {
             let port = taken.last().map_or(FIRST_DUMMY_PORT, |highest| (highest + 1).max(1));
             taken.insert(port);
             return Ok(port);
         }
 
-        let node_port = self.ports.allocate_next(self.random);
-        node_port
+        self.ports.allocate_next(self.random)
+    }
+
+    fn allocate_next_for_port(&mut self) -> Result<i64, AllocationError> {
+        self.allocate_next()
             .map_err(|error| AllocationError::Internal(format!("failed to allocate a nodePort: {error}")))
     }
 
@@ -127,7 +130,7 @@ fn init_node_ports(
                     allocation.allocate_for_port(index, *first_requested)?;
                     *first_requested
                 }
-                None => allocation.allocate_next()?,
+                None => allocation.allocate_next_for_port()?,
             },
         };
 
@@ -155,7 +158,7 @@ fn update_node_ports(
 
         let mut node_port = requested;
         if requested == 0 {
-            node_port = allocation.allocate_next()?;
+            node_port = allocation.allocate_next_for_port()?;
             set_node_port(service, index, node_port);
         } else if !old_node_ports.contains(&requested) && !allocated.contains(&requested) {
             allocation.allocate_for_port(index, requested)?;
@@ -186,7 +189,7 @@ fn alloc_health_check_node_port(
         });
     }
 
-    let node_port = allocation.ports.allocate_next(allocation.random).map_err(|error| {
+    let node_port = allocation.allocate_next().map_err(|error| {
         AllocationError::Internal(format!("failed to allocate a HealthCheck NodePort 0: {error}"))
     })?;
     set_at(ty(), service, &HEALTH_CHECK, node_port);

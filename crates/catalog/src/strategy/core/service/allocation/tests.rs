@@ -286,6 +286,17 @@ fn dry_run_makes_up_node_ports_outside_of_the_range() {
 }
 
 #[test]
+fn dry_run_makes_up_the_health_check_node_port() {
+    let dry_run = |ports: &str| {
+        let spec = json_text!({"type": "LoadBalancer", "externalTrafficPolicy": "Local", "ports": ports});
+        node_ports(None, &spec, true)
+    };
+
+    assert_eq!(dry_run(r#"[{"port":80}]"#), "[32769] 32770 -[]");
+    assert_eq!(dry_run(r#"[{"port":80,"nodePort":1}]"#), "[1] 2 -[]");
+}
+
+#[test]
 fn updates_keep_allocated_node_ports() {
     let old = r#"{"type":"LoadBalancer","externalTrafficPolicy":"Local","healthCheckNodePort":30009,
         "ports":[{"name":"a","port":80,"nodePort":30001},{"name":"b","port":81,"nodePort":30002}]}"#;
