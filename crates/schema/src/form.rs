@@ -486,7 +486,7 @@ pub(crate) fn is_unprinted(field: &Field, value: &Value) -> bool {
 }
 
 /// `object` without the empty members that Go omits. The canonical form keeps a few empty lists and maps because
-/// validation tells them from missing ones; policies and webhooks never see those.
+/// validation tells them from missing ones; policies, webhooks and managed fields never see those.
 pub fn printed(schema: &Struct, object: &Value) -> Value {
     let changed = object.as_map().and_then(|members| without_unprinted(schema, members));
     changed.map_or_else(|| object.clone(), Value::Map)
@@ -509,11 +509,19 @@ fn without_unprinted(ty: &Struct, members: &Map) -> Option<Map> {
     changed
 }
 
-fn without_unprinted_below(ty: &Type, value: &Value) -> Option<Value> {
+/// [`printed`] for a value of any type. `None` if nothing changes.
+pub(crate) fn without_unprinted_below(ty: &Type, value: &Value) -> Option<Value> {
+    if !can_have_empty(ty) {
+        return None;
+    }
+
     match (ty, value) {
         (Type::Struct(ty), Value::Map(members)) => without_unprinted(ty, members).map(Value::Map),
         (Type::List(list), Value::List(items)) => {
             items.replaced(|item| without_unprinted_below(&list.item, item)).map(Value::List)
+        }
+        (Type::Map(map), Value::Map(members)) => {
+            members.replaced(|_, member| without_unprinted_below(&map.value, member)).map(Value::Map)
         }
         _ => None,
     }

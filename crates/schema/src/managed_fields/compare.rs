@@ -139,7 +139,7 @@ impl Level {
         let mut children =
             Level { depth: self.depth + 1, new_document: self.new_document, ..Level::default() };
         let has_parts = !field_type.is_atomic() && children.parts(field_type.shape(), old, new)?;
-        if !has_parts && !same(old, new) {
+        if !has_parts && !self.is_same_whole(field_type, old, new) {
             self.mark(element.clone(), ChangeKind::Modified);
         }
 
@@ -148,6 +148,17 @@ impl Level {
         push_parent(&mut self.modified, &element, children.modified);
         push_parent(&mut self.added, &element, children.added);
         Ok(())
+    }
+
+    /// Compares values as a whole. Inside of them too, a decoded document lacks the empty members that Go omits.
+    fn is_same_whole(&self, field_type: FieldType<'_>, old: &Value, new: &Value) -> bool {
+        if same(old, new) {
+            return true;
+        }
+
+        // The old value comes from storage, which has dropped those members.
+        self.new_document == NewDocument::Decoded
+            && field_type.without_unprinted(new).is_some_and(|printed| same(old, &printed))
     }
 
     /// Compares members or items. False if there are none, or if one of the values cannot have any.

@@ -3,7 +3,7 @@
 
 use super::PathElement;
 use super::element::canonical;
-use crate::form::is_unprinted;
+use crate::form::{is_unprinted, without_unprinted_below};
 use crate::types::{Field, ListMarker, ListType, MapMarker, Special, Struct, Type};
 use pintle_meta::field::go_quote;
 use pintle_meta::{Map, Value};
@@ -75,6 +75,11 @@ impl<'a> FieldType<'a> {
             Type::Map(map) => Shape::Map(&map.value),
             Type::List(list) => Shape::List(list),
         }
+    }
+
+    /// The value without the empty members that Go omits, at any depth. `None` if it has none.
+    pub(super) fn without_unprinted(self, value: &Value) -> Option<Value> {
+        without_unprinted_below(self.ty, value)
     }
 
     /// Whether the list or map is atomic. The marker of the field has priority over that of the type.

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::decode;
-use crate::types::{Field, IntType, ListMarker, ListType, MapType, Struct, Type};
+use crate::types::{Field, IntType, ListMarker, ListType, MapType, Omit, Struct, Type};
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{KubernetesVersion, Object, ObjectMut, Value};
 use pintle_testkit::{json_text, quoted};
@@ -115,6 +115,28 @@ fn atomic_list_has_one_owner() {
     let managed = scenario.write("b", "2", r#"{"metadata":{"name":"x"},"spec":{"whole":["p","q"]}}"#);
     assert_eq!(managed.matches("f:whole").count(), 1);
     assert!(managed.starts_with(r#"[{"manager":"b""#), "{managed}");
+}
+
+#[test]
+fn omitted_empty_member_does_not_change_an_atomic_value() {
+    let values = Field { omit: Omit::Nil, ..field("values", list(Type::String, ListMarker::Atomic)) };
+    let rule = Type::Struct(structure("Rule", vec![values]));
+    let rules_by_name = Type::Map(Arc::new(MapType { value: rule.clone() }));
+
+    for (item, old, new) in
+        [(rule, "{}", r#"{"values":[]}"#), (rules_by_name, r#"{"a":{}}"#, r#"{"a":{"values":[]}}"#)]
+    {
+        let kind = structure("Kind", vec![field("whole", list(item, ListMarker::Atomic))]);
+        let document = |item: &str| parse(json_text!({"whole": [item]}).as_bytes()).unwrap();
+        let is_modified = |origin| {
+            let comparison = Comparison::with(&kind, &document(old), &document(new), origin).unwrap();
+            !comparison.modified.is_empty()
+        };
+
+        assert!(!is_modified(compare::NewDocument::Decoded), "{new}");
+        // An applied configuration is compared before it is decoded.
+        assert!(is_modified(compare::NewDocument::Merged), "{new}");
+    }
 }
 
 #[test]
