@@ -5,9 +5,11 @@
 //! kube-apiserver, an object has the defaults of the version in which it is stored, and no others.
 
 use crate::decode::{self, DecodeError, set_field};
+use crate::object_meta::set_meta;
 use crate::protobuf::wire::ReverseWriter;
 use crate::protobuf::{self, Envelope, EnvelopeError, MAGIC, ProtobufError, TooDeep};
 use crate::resource::{RemovedVersion, Resource, Storage, Version};
+use crate::table::INITIAL_EVENTS_END;
 use crate::types::{Checks, Field, Omit, Struct, Type};
 use crate::{defaults, unknown_members};
 use bytes::Bytes;
@@ -310,6 +312,19 @@ pub fn stamp(version: &Version, object: &mut Value, revision: u64) {
     set_field(&version.schema, map, "kind", Value::String(version.kind.kind.clone()));
     set_field(&version.schema, map, "apiVersion", Value::String(version.kind.api_version()));
     set_revision(&version.schema, object, revision);
+}
+
+/// Object of a watch's bookmark at `revision`: an empty one, without defaults.
+pub fn bookmark(resource: &Resource, version: &Version, revision: u64, ends_initial_events: bool) -> Value {
+    let mut object = decode::zero(&version.schema);
+    stamp(version, &mut object, revision);
+    if ends_initial_events {
+        let annotations = Value::from([(INITIAL_EVENTS_END, "true".into())]);
+        set_meta(&version.schema, &mut object, "annotations", annotations);
+    }
+
+    resource.strategy.complete_empty_object(&mut object);
+    object
 }
 
 /// Sets metadata.resourceVersion, or removes it for revision 0.

@@ -47,6 +47,10 @@ pub trait Strategy: Debug + Send + Sync {
         &[]
     }
 
+    /// Sets the fields that an empty object gets in kube-apiserver's conversion from the internal version, in which
+    /// they are not optional. The bookmarks of watches are such objects.
+    fn complete_empty_object(&self, _object: &mut Value) {}
+
     /// Sets the defaults that depend on other fields. `object` is in `version` and has the defaults of its types. Runs
     /// on each decode, also on reads from storage, so it must be idempotent and fast if no default is missing.
     fn set_defaults(&self, _version: &str, _object: &mut Value) {}

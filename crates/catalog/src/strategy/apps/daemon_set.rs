@@ -43,6 +43,10 @@ impl Strategy for DaemonSet {
         &[GENERATION[2]]
     }
 
+    fn complete_empty_object(&self, object: &mut Value) {
+        set_at(ty(), object, &GENERATION, "0");
+    }
+
     fn label_default(&self) -> Option<LabelDefault> {
         Some(LabelDefault::TemplateInRemovedVersions)
     }

@@ -46,6 +46,10 @@ impl Strategy for Deployment {
         }
     }
 
+    fn complete_empty_object(&self, object: &mut Value) {
+        set_at(definition("io.k8s.api.apps.v1.Deployment"), object, &["spec", "replicas"], 0);
+    }
+
     fn label_default(&self) -> Option<LabelDefault> {
         Some(LabelDefault::TemplateInRemovedVersions)
     }

@@ -1,6 +1,7 @@
 //! ReplicaSet.
 
 use crate::feature_gates::{FeatureGates, Gate};
+use crate::fields::{definition, set_at};
 use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
@@ -23,6 +24,10 @@ pub(in crate::strategy) struct ReplicaSet {
 impl Strategy for ReplicaSet {
     fn set_defaults(&self, _version: &str, object: &mut Value) {
         default_template(object, &["spec", "template"], self.gates);
+    }
+
+    fn complete_empty_object(&self, object: &mut Value) {
+        set_at(definition("io.k8s.api.apps.v1.ReplicaSet"), object, &["spec", "replicas"], 0);
     }
 
     fn label_default(&self) -> Option<LabelDefault> {

@@ -33,6 +33,10 @@ impl Strategy for StatefulSet {
         default_claims(object);
     }
 
+    fn complete_empty_object(&self, object: &mut Value) {
+        set_at(definition("io.k8s.api.apps.v1.StatefulSet"), object, &["spec", "replicas"], 0);
+    }
+
     fn label_default(&self) -> Option<LabelDefault> {
         Some(LabelDefault::TemplateInRemovedVersions)
     }

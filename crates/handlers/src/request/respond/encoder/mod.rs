@@ -282,12 +282,7 @@ impl ResponseEncoder {
         first: bool,
     ) -> Result<Bytes, Status> {
         let version = self.endpoint.version();
-        let mut object = pintle_schema::decode::zero(&version.schema);
-        form::stamp(version, &mut object, revision.get());
-        if initial_events_end {
-            let annotations = Value::from([(table::INITIAL_EVENTS_END, "true".into())]);
-            pintle_schema::object_meta::set_meta(&version.schema, &mut object, "annotations", annotations);
-        }
+        let object = form::bookmark(&self.endpoint.resource, version, revision.get(), initial_events_end);
 
         let form = self.event_form();
         let document = form.encode(&self.event_document(&object, first), self.release())?;
