@@ -160,6 +160,8 @@ ungated_changes! {
     ServiceProxyUsesOnlySlices: 37..;
     /// Each changed immutable field of a StatefulSet has its own error.
     StatefulSetNamesImmutableFields: 37..;
+    /// Metrics measure the lists from storage, and the initialization of the watch cache.
+    StorageListsAreMeasured: 37..;
     /// An update can keep CAP_SYS_ADMIN beside `allowPrivilegeEscalation: false`.
     SysAdminWithoutEscalationIsRatcheted: 37..;
     /// An image volume needs its `reference` also in a new pod template.

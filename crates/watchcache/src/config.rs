@@ -1,10 +1,12 @@
 //! Configuration of the watch cache: resources, memory limits, timeouts. The defaults suit an API server.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use pintle_retry::Backoff;
 
 use crate::entry::IndexedField;
+use crate::observer::StorageObserver;
 
 /// Configuration of a watch cache.
 #[derive(Clone, Debug)]
@@ -47,6 +49,8 @@ pub struct Config {
     /// Most lists that are read from storage at a time because the cache was not fresh enough within
     /// [`Timing::read_timeout`].
     pub storage_lists: usize,
+    /// Receives a report of each list from storage.
+    pub observer: Option<Arc<dyn StorageObserver>>,
 }
 
 /// A prefix that has a storage watch of its own.
@@ -115,6 +119,7 @@ impl Default for Config {
             values_own_their_buffers: false,
             timing: Timing::default(),
             storage_lists: 4,
+            observer: None,
         }
     }
 }

@@ -3,6 +3,7 @@
 use crate::budget::Budget;
 use crate::config::{Config, Timing};
 use crate::entry::ValueBuffers;
+use crate::observer::{StorageList, StorageObserver};
 use crate::outage::Outage;
 use pintle_storage::{
     ClusterIndex, Error as StorageError, KeyRange, Reason, Result, Revision, Storage, StorageClusters,
@@ -31,6 +32,7 @@ pub(crate) struct CacheContext {
     pub(crate) buffers: ValueBuffers,
     /// Revision up to which storage is known to be compacted.
     compacted: AtomicU64,
+    observer: Option<Arc<dyn StorageObserver>>,
 }
 
 impl CacheContext {
@@ -59,12 +61,20 @@ impl CacheContext {
             storage_was_replaced,
             buffers,
             compacted: AtomicU64::new(0),
+            observer: config.observer.clone(),
         }
     }
 
     /// The context of storage that has replaced another one while the cache was running.
     pub(crate) fn after_replacement(self) -> CacheContext {
         CacheContext { storage_was_replaced: true, backfill_revisions: 0, ..self }
+    }
+
+    /// Reports a list of the resource with this key prefix.
+    pub(crate) fn observe(&self, prefix: &[u8], list: StorageList) {
+        if let Some(observer) = &self.observer {
+            observer.observe(prefix, list);
+        }
     }
 
     pub(crate) fn set_compacted(&self, revision: Revision) {

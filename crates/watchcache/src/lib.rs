@@ -49,6 +49,7 @@ mod filter;
 mod freshness;
 mod informer;
 mod latch;
+mod observer;
 mod outage;
 mod progress;
 mod read;
@@ -68,6 +69,7 @@ pub use event::{Delivery, EndReason, EventFormat, EventKind, WatchEvent};
 pub use filter::{Filter, LabelHint};
 pub use freshness::Freshness;
 pub use informer::{Informer, InformerError};
+pub use observer::{StorageList, StorageObserver};
 pub use read::{
     CachedView, Converter, Count, GetResponse, ListReader, ListRequest, NextPage, Page, ResourceView,
 };

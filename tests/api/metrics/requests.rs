@@ -3,6 +3,7 @@
 use super::scrape::{Sample, Scrape};
 use crate::fixtures::{CONFIG_MAPS, named};
 use http_body_util::BodyExt;
+use pintle_testkit::eventually;
 use pintle_tests::{Apiserver, Protocol, TOKEN, request};
 use rand::distr::{Alphanumeric, SampleString};
 use rand::rngs::StdRng;
@@ -152,6 +153,23 @@ async fn metrics_of_watches_are_those_of_the_version() {
         assert_eq!(text.contains("apiserver_watch_events_dispatch_duration_seconds_count"), is_revised);
 
         drop((events, client));
+        server.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn lists_from_storage_are_measured_since_1_37() {
+    for (version, is_measured) in [("1.36", false), ("1.37", true)] {
+        let server = Apiserver::in_memory(&[&format!("--emulated-version={version}")]).await;
+        server.get("/api/v1/events").await;
+
+        for (name, resource) in [
+            ("apiserver_storage_list_duration_seconds_count", "events"),
+            ("apiserver_watch_cache_initialization_duration_seconds_count", "nodes"),
+        ] {
+            let labels = [("group", ""), ("resource", resource)];
+            eventually!((Scrape::of(&server).await.sum(name, &labels) > 0.0) == is_measured, "{name}").await;
+        }
         server.stop().await;
     }
 }

@@ -5,6 +5,7 @@ mod authorization;
 mod cache_budget;
 mod connection_source;
 mod left_behind;
+mod list_metrics;
 mod restart;
 mod scrape;
 mod server_tls;
@@ -20,6 +21,7 @@ use authorization::ConfiguredAuthorizers;
 use connection_source::{BoundSource, ConnectionSource};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, LocalBoxFuture};
+use list_metrics::ListMetrics;
 use pintle_admission::{Admission, AdmissionConfigError};
 use pintle_audit::{Audit, AuditError};
 use pintle_auth::{
@@ -338,6 +340,9 @@ fn cache_config(config: &Config) -> CacheConfig {
     let mut defaults = CacheConfig::default();
     for prefix in &config.uncached_prefixes {
         defaults.separate_prefixes.push(SeparatePrefix { prefix: prefix.clone(), cached: false });
+    }
+    if UngatedChange::StorageListsAreMeasured.applies(config.feature_gates) {
+        defaults.observer = Some(Arc::new(ListMetrics { storage_prefix: config.storage_prefix.clone() }));
     }
 
     CacheConfig {

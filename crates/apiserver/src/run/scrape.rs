@@ -117,7 +117,7 @@ fn set_object_metrics(server: &Server) {
     }
 }
 
-/// `PLURAL.GROUP` of a series that [`set_object_metrics`] sets; `None` for all others.
+/// `PLURAL.GROUP` of a series about the watch cache's copy of a resource; `None` for all others.
 fn resource_of(key: &Key) -> Option<String> {
     let label = |name: &str| key.labels().find(|label| label.key() == name).map_or("", Label::value);
     match key.name() {
@@ -125,7 +125,10 @@ fn resource_of(key: &Key) -> Option<String> {
         "apiserver_resource_objects"
         | "apiserver_resource_size_estimate_bytes"
         | "apiserver_storage_events_received_total"
+        | "apiserver_storage_list_duration_seconds"
         | "apiserver_watch_cache_events_received_total"
+        | "apiserver_watch_cache_initialization_duration_seconds"
+        | "apiserver_watch_cache_initialization_errors_total"
         | "apiserver_watch_cache_resource_version" => Some(
             GroupResource { group: label("group").into(), resource: label("resource").into() }.to_string(),
         ),

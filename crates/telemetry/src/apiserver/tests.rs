@@ -6,10 +6,13 @@ use std::collections::BTreeSet;
 
 /// Metrics that the table lacks, although kube-apiserver serves them with a `staticManifestsDir`, with the
 /// feature gate `ShardedListAndWatch`, or since 1.37.
-const MISSING_IN_TABLE: [&str; 6] = [
+const MISSING_IN_TABLE: [&str; 9] = [
     "apiserver_manifest_admission_config_controller_automatic_reload_last_timestamp_seconds",
     "apiserver_manifest_admission_config_controller_automatic_reloads_total",
     "apiserver_manifest_admission_config_controller_last_config_info",
+    "apiserver_storage_list_duration_seconds",
+    "apiserver_watch_cache_initialization_duration_seconds",
+    "apiserver_watch_cache_initialization_errors_total",
     "apiserver_watch_events_dispatch_duration_seconds",
     "apiserver_watch_filtered_events_total",
     "apiserver_watch_shards_total",

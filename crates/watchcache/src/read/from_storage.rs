@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use futures_util::StreamExt;
 use pintle_storage::{Error as StorageError, KeyRange, KeyValue, RangeRequest, RangeResponse, Revision};
+use tokio::time::Instant;
 
 use super::get::GetResponse;
 use super::list::{CachedView, ListRequest};
@@ -12,6 +13,7 @@ use super::view::ResourceView;
 use crate::entry::Entry;
 use crate::error::{Error, Result};
 use crate::freshness::Freshness;
+use crate::observer::StorageList;
 use crate::resource::Snapshot;
 
 impl ResourceView {
@@ -37,6 +39,11 @@ impl ResourceView {
             Ok(response) => Err(Error::TooLargeRevision { requested, current: response.revision }),
             Err(error) => Err(self.convert_storage_error(error, requested)),
         }
+    }
+
+    /// Reports a reader's list from storage that has just ended.
+    pub(super) fn observe_list(&self, started: Instant) {
+        self.context.observe(&self.resource.prefix, StorageList::Read(started.elapsed()));
     }
 
     fn convert_storage_error(&self, error: StorageError, requested: Revision) -> Error {

@@ -10,7 +10,7 @@ use pintle_storage::{KeyRange, RangeRequest, Revision};
 use std::ops::Deref;
 use std::sync::atomic::Ordering;
 use tokio::sync::SemaphorePermit;
-use tokio::time::timeout_at;
+use tokio::time::{Instant, timeout_at};
 
 /// Request to list objects.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,7 +93,10 @@ impl CachedView {
         }
 
         let _permit = self.storage_permit().await?;
-        self.list_from_storage(request).await
+        let started = Instant::now();
+        let listed = self.list_from_storage(request).await;
+        self.observe_list(started);
+        listed
     }
 }
 

@@ -15,6 +15,7 @@ use futures_util::stream::{self, BoxStream};
 use pintle_storage::{FIRST_PAGE_KEYS, KeyRange, RangeRequest, Revision, key};
 use tokio::task::coop::{consume_budget, has_budget_remaining};
 use tokio::task::yield_now;
+use tokio::time::Instant;
 
 use super::list::ListRequest;
 use super::view::ResourceView;
@@ -400,7 +401,11 @@ impl ListReader {
     async fn fill_from_storage(&mut self, limit: u64, freshness: Freshness) -> Result<()> {
         let Some(rest) = &self.rest else { return Ok(()) };
         let request = RangeRequest::new(rest.clone()).limit(limit);
-        let response = self.view.read(request, freshness).await?;
+        let started = Instant::now();
+        let response = self.view.read(request, freshness).await;
+        self.view.observe_list(started);
+
+        let response = response?;
         self.revision = freshness.revision_of_read(response.revision);
         self.rest = response.rest_of(rest);
 

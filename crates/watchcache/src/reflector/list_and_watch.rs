@@ -15,6 +15,7 @@ use super::backfill::Backfill;
 use super::{Reflector, ReflectorStatus, initial_list};
 use crate::context::CacheContext;
 use crate::event::EndReason;
+use crate::observer::StorageList;
 
 /// Keeps the reflector's resources up to date until the future is dropped.
 pub(crate) async fn run(reflector: Arc<Reflector>, context: Arc<CacheContext>) {
@@ -26,6 +27,7 @@ pub(crate) async fn run(reflector: Arc<Reflector>, context: Arc<CacheContext>) {
     };
     let mut may_backfill = true;
     loop {
+        let started = Instant::now();
         match initial_list::read(&reflector, &context).await {
             Ok((revision, entries)) => {
                 let mut backfill = Backfill::new(&reflector, revision);
@@ -35,13 +37,17 @@ pub(crate) async fn run(reflector: Arc<Reflector>, context: Arc<CacheContext>) {
                 }
 
                 reflector.replace(entries, revision, backfill);
+                watch_loop.observe(StorageList::Loaded(started.elapsed()));
                 context.budget.enforce();
                 watch_loop.mark_connected();
                 may_backfill = watch_loop.watch_changes(revision).await;
             }
             // Compacted while pages were read. List again at once, at a newer revision.
             Err(Error::Compacted { .. }) => {}
-            Err(error) => watch_loop.back_off(error).await,
+            Err(error) => {
+                watch_loop.observe(StorageList::LoadFailed);
+                watch_loop.back_off(error).await;
+            }
         }
     }
 }
@@ -207,6 +213,15 @@ impl WatchLoop<'_> {
     async fn revision_at(&self, moment: Instant) -> Result<Revision, Error> {
         sleep_until(moment).await;
         self.context.storage.revision().await
+    }
+
+    /// Reports an initial list for each resource whose objects it loads.
+    fn observe(&self, list: StorageList) {
+        if self.reflector.cached {
+            for resource in self.reflector.resources.read().each() {
+                self.context.observe(&resource.prefix, list);
+            }
+        }
     }
 
     fn mark_connected(&mut self) {

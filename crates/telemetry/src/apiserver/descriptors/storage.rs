@@ -1,8 +1,14 @@
 //! Metrics of stored objects and the watch cache.
 
-use super::MetricType::{Counter, Gauge};
+use super::MetricType::{Counter, Gauge, Histogram};
 use super::Stability::{Alpha, Beta, Stable};
 use super::{Descriptor, new};
+
+const LIST_SECONDS: &[f64] = &[
+    0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.25, 1.5, 2.0, 3.0, 4.0, 5.0, 6.0, 8.0, 10.0, 15.0,
+    20.0, 30.0, 45.0, 60.0,
+];
+const INITIALIZATION_SECONDS: &[f64] = &[0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 60.0, 180.0, 600.0];
 
 pub(super) const DESCRIPTORS: &[Descriptor] = &[
     new("apiserver_resource_objects", Gauge, Alpha, "Stored objects, by group and resource.")
@@ -21,6 +27,13 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
         "Changes of objects that the watch cache received from storage.",
     )
     .with_labels(&["group", "resource"]),
+    new(
+        "apiserver_storage_list_duration_seconds",
+        Histogram(LIST_SECONDS),
+        Alpha,
+        "Duration of a list that is read from storage, or of one batch of it. Only as Kubernetes 1.37.",
+    )
+    .with_labels(&["group", "resource", "streamed"]),
     new("apiserver_storage_objects", Gauge, Stable, "Stored objects, by resource.")
         .with_labels(&["resource"]),
     new("apiserver_storage_size_bytes", Gauge, Stable, "Size of the storage database, in bytes.")
@@ -30,6 +43,20 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
         Counter,
         Alpha,
         "Changes of objects that the watch cache received from storage.",
+    )
+    .with_labels(&["group", "resource"]),
+    new(
+        "apiserver_watch_cache_initialization_duration_seconds",
+        Histogram(INITIALIZATION_SECONDS),
+        Alpha,
+        "Time in which the watch cache loaded a resource. Only as Kubernetes 1.37.",
+    )
+    .with_labels(&["group", "resource"]),
+    new(
+        "apiserver_watch_cache_initialization_errors_total",
+        Counter,
+        Alpha,
+        "Failed attempts of the watch cache to load a resource. Only as Kubernetes 1.37.",
     )
     .with_labels(&["group", "resource"]),
     new(
