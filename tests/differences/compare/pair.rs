@@ -61,7 +61,13 @@ impl Pair<'_> {
             run.requests += 1;
             run.accepted += usize::from(upstream.is_success());
 
-            let Some(difference) = self.compare(step, &upstream, &pintle, effort).await else { continue };
+            let Some(difference) = self.compare(step, &upstream, &pintle, effort).await else {
+                if is_eviction_with_invalid_options(step, &upstream) {
+                    run.has_known_difference = true;
+                    break;
+                }
+                continue;
+            };
             if !difference.is_known {
                 run.difference = Some(difference);
                 break;
@@ -107,4 +113,13 @@ impl Pair<'_> {
         }
         Some(difference)
     }
+}
+
+/// Whether the servers have different objects after equal responses. By a bug, kube-apiserver marks the Pod and counts a
+/// disruption before it rejects the delete options of an eviction. A row of known.txt for the later responses would
+/// also hide a mark that is missing after a valid eviction.
+fn is_eviction_with_invalid_options(step: &Step, upstream: &Reply) -> bool {
+    upstream.status == 422
+        && step.path.contains("/eviction")
+        && upstream.document().text_at(&["details", "kind"]) == "DeleteOptions"
 }
