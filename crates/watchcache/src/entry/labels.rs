@@ -3,6 +3,7 @@
 use super::{json, protobuf};
 use foldhash::fast::FixedState;
 use parking_lot::Mutex;
+use std::cmp::Ordering;
 use std::hash::BuildHasher;
 use std::sync::{Arc, Weak};
 
@@ -14,7 +15,7 @@ const LABELS: u32 = 11;
 const KEY: u32 = 1;
 const VALUE: u32 = 2;
 
-/// Labels of an object, in stored order, which is sorted by key.
+/// Labels of an object, sorted by key.
 #[derive(Clone, Copy, Debug)]
 pub struct Labels<'a>(pub(super) Option<&'a LabelSet>);
 
@@ -43,7 +44,7 @@ impl<'a> Labels<'a> {
 /// Finds the labels. `None` if there are none.
 pub(super) fn scan(bytes: &[u8]) -> Option<Arc<LabelSet>> {
     let labels = if bytes.starts_with(protobuf::MAGIC) { in_protobuf(bytes)? } else { in_json(bytes)? };
-    if labels.len() == 0 { None } else { Some(labels.shared()) }
+    if labels.len() == 0 { None } else { Some(labels.sorted().shared()) }
 }
 
 fn in_json(bytes: &[u8]) -> Option<LabelSet> {
@@ -121,13 +122,34 @@ impl LabelSet {
         set
     }
 
+    /// API servers store labels in this order, but other writers to storage may not.
+    fn sorted(self) -> LabelSet {
+        if self.iter().is_sorted_by_key(|(key, _)| key) {
+            return self;
+        }
+
+        let mut labels: Vec<_> = self.iter().collect();
+        labels.sort_by_key(|(key, _)| *key);
+        let mut sorted = LabelSet::default();
+        for (key, value) in labels {
+            sorted.push(key, value);
+        }
+        sorted
+    }
+
+    /// A binary search, because an object may have tens of thousands of labels, and a selector as many keys.
     pub(super) fn get(&self, key: &str) -> Option<&str> {
-        let mut start = 0;
-        for ends in &self.ends {
-            if self.text.as_bytes()[start..ends.key] == *key.as_bytes() {
-                return Some(&self.text[ends.key..ends.value]);
+        let mut candidates = 0..self.ends.len();
+        while !candidates.is_empty() {
+            let middle = candidates.start.midpoint(candidates.end);
+            let start = middle.checked_sub(1).map_or(0, |previous| self.ends[previous].value);
+            let ends = self.ends[middle];
+
+            match self.text.as_bytes()[start..ends.key].cmp(key.as_bytes()) {
+                Ordering::Less => candidates.start = middle + 1,
+                Ordering::Greater => candidates.end = middle,
+                Ordering::Equal => return Some(&self.text[ends.key..ends.value]),
             }
-            start = ends.value;
         }
         None
     }
@@ -164,6 +186,15 @@ mod tests {
 
     fn owned(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
         pairs.iter().map(|(key, value)| (key.to_string(), value.to_string())).collect()
+    }
+
+    #[test]
+    fn each_label_is_found_whatever_the_stored_order() {
+        let found = scan(br#"{"metadata":{"labels":{"d":"4","b":"2","":"0","c":"","a":"1"}}}"#);
+        let labels = Labels(found.as_deref());
+
+        let values = ["", "a", "aa", "b", "c", "d", "e"].map(|key| labels.get(key));
+        assert_eq!(values, [Some("0"), Some("1"), None, Some("2"), Some(""), Some("4"), None]);
     }
 
     #[test]
