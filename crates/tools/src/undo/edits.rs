@@ -279,7 +279,7 @@ mod tests {
         let expected =
             "{'replicas':2,'containers':[{'name':'a','image':'1','tty':true},{'name':'b'},{'name':'c'}]}";
         assert_eq!(result, object(expected));
-        assert!(conflict.unwrap().ends_with("since: replicas"));
+        assert!(conflict.unwrap().starts_with("replicas stays, because somebody else"));
     }
 
     #[test]
