@@ -60,6 +60,8 @@ async fn restores_equal_storage_after_archivers_leaders_and_the_bucket_were_kill
 
     // S3 refuses the requests of a machine whose clock is more than 15 minutes off.
     archivers[1].kill();
+    // Only the archiver that has written the last segment records a jump of its clock.
+    archive.until(advance(&storage).await).await;
     for (jumps, offset) in [(1, "+10m\n"), (2, "-10m\n"), (3, "+0\n")] {
         replace_file(&clock, offset);
         archive.until_status_has("the clock of the archiver jumped", jumps).await;
