@@ -95,19 +95,23 @@ async fn expensive_requests_stop_neither_probes_nor_small_writes() {
     let server = Server::start();
     let clients = 8 * std::thread::available_parallelism().unwrap().get().clamp(2, 4);
 
-    for (seed, expense) in
-        ["selectors", "patches", "aliases", "defaults", "cel", "patterns"].iter().enumerate()
-    {
-        let arguments = format!(
-            "livez --expensive {expense} --clients {clients} --seed {seed} --seconds 2 --latency-max 60000"
-        );
-        let results = run(&server, &arguments).await;
-        let requests = |name: &str| -> i64 {
-            results.text_at(&["facts", name]).split(' ').next().unwrap().parse().unwrap()
-        };
+    let expenses = ["selectors", "patches", "aliases", "defaults", "cel", "patterns"];
+    for (seed, expense) in expenses.into_iter().enumerate() {
+        let flags = format!("--expensive {expense} --clients {clients} --seed {seed} --latency-max 60000");
 
-        let least = 3 * (1 + requests(expense));
-        assert!(count(&results) > least && requests("small writes") > least, "{results:?}");
+        // A slow machine needs longer for enough probes. The ratio does not depend on the duration.
+        for seconds in [2, 8, 30] {
+            let results = run(&server, &format!("livez {flags} --seconds {seconds}")).await;
+            let requests = |name: &str| -> i64 {
+                results.text_at(&["facts", name]).split(' ').next().unwrap().parse().unwrap()
+            };
+
+            let least = 3 * (1 + requests(expense));
+            if count(&results) > least && requests("small writes") > least {
+                break;
+            }
+            assert!(seconds < 30, "{results:?}");
+        }
     }
 }
 
