@@ -200,7 +200,9 @@ impl Page {
         last: u64,
     ) -> Result<Page, Status> {
         let mut own_keys = BTreeSet::new();
-        if let Some(namespace) = scope.namespace.filter(|_| scope.resource.is_none()) {
+        if let Some(namespace) = scope.namespace
+            && scope.resource.is_none()
+        {
             own_keys.insert(format!("{}{NAMESPACES}/{namespace}", request.objects.storage_prefix).into());
         }
         let is_wanted =

@@ -151,7 +151,9 @@ impl HistoryRequest<'_> {
         if location.is_secret() && !self.query.flag("secrets") {
             mask_secret(&mut object, "(hidden)");
         }
-        if let Some(endpoint) = location.endpoint.filter(|_| location.is_custom()) {
+        if let Some(endpoint) = location.endpoint
+            && location.is_custom()
+        {
             object = self.host.in_served_version(endpoint, object).await;
         }
         String::from_utf8_lossy(&to_json(&object)).into_owned()

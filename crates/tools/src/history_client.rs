@@ -144,7 +144,8 @@ impl HistoryClient {
         if let Some(api) = &self.api {
             let reported = get(api, "/version").await.map_err(with_help)?.unwrap_or_default();
             let minor = reported.text_at(&["minor"]).trim_end_matches('+').parse::<u8>();
-            let (oldest, newest) = (KubernetesVersion::OLDEST.minor(), KubernetesVersion::NEWEST.minor());
+            let oldest = KubernetesVersion::OLDEST.minor();
+            let newest = KubernetesVersion::NEWEST.minor();
             version = minor.map_or(version, |minor| KubernetesVersion::new(minor.clamp(oldest, newest)));
             self.is_pintle = reported.text_at(&["gitVersion"]).ends_with("+pintle");
         }

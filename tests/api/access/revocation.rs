@@ -129,7 +129,8 @@ async fn older_file_readmits_nobody_after_a_restart_but_an_undo_does() {
     let older = read_to_string(&path).unwrap();
     let user = json!({"client-certificate-data": base64::encode(&std::fs::read(pki.path().join("alice.crt")).unwrap())});
     let leaked = pki.write("leaked.conf", &json!({"users": [{"name": "a", "user": user}]}).to_string());
-    let (crl, issuer) = (pki.flag("--crl", "crl.pem"), pki.flag("--issuer", "ca.crt"));
+    let crl = pki.flag("--crl", "crl.pem");
+    let issuer = pki.flag("--issuer", "ca.crt");
     let output = ctl(&["revoke", &crl, &issuer, leaked.to_str().unwrap()]).await.assert_success();
     assert!(output.contains(r#"Revoked: "alice" in the groups ["system:masters"]"#), "{output}");
     let newer = read_to_string(&path).unwrap();

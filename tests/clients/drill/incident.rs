@@ -48,7 +48,9 @@ impl Incident {
         let command = match rng.below(10) {
             0..5 => {
                 delete(api, &path, "Background").await;
-                if let Some(volume) = application.volumes.first().filter(|_| rng.one_in(6)) {
+                if let Some(volume) = application.volumes.first()
+                    && rng.one_in(6)
+                {
                     delete(api, &format!("{VOLUMES}/{volume}"), "Background").await;
                     is_lossy = true;
                 }

@@ -58,7 +58,8 @@ async fn drill(plane: &Plane, program: &Path, seeds: Range<u64>, settling_max: D
     };
 
     let mut wrong = Vec::new();
-    let (mut equal, mut named) = (0, 0);
+    let mut equal = 0;
+    let mut named = 0;
     for verdict in verdicts {
         match verdict {
             Verdict::Equal => equal += 1,

@@ -91,7 +91,8 @@ async fn wrong_clock_deletes_nothing_and_makes_only_its_own_times_ambiguous() {
     archive.until_status_has("the clock of the archiver jumped", 2).await;
     more_snapshots().await;
     archive.until(storage.txn(put("a", "wanted")).await.unwrap().revision.get()).await;
-    let (after, held) = (now(), all_keys(&storage).await);
+    let after = now();
+    let held = all_keys(&storage).await;
     tokio::time::sleep(Duration::from_millis(10)).await;
     let spans = archive.until(storage.txn(put("a", "later")).await.unwrap().revision.get()).await;
 

@@ -54,7 +54,7 @@ impl Case {
     }
 }
 
-/// A case for each place of an expression. The requests of each are told apart by a label that begins with `name`.
+/// A case for each place of an expression. The requests of each have a label that begins with `name`.
 fn cases(name: &str, expression: &str) -> Vec<Case> {
     let rules = json!([{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["configmaps"]}]);
     let labels = |place: &str| json!({"case": format!("{name}-{place}")});

@@ -64,7 +64,7 @@ impl VersionChange {
         let Ok(mut new_object) = decode_object(new, bytes) else { return Vec::new() };
 
         // The status of a built-in object has its own rules, and no create has it. That of a custom object must fit the
-        // same schema as the rest, whoever writes it.
+        // same schema as the rest, no matter who writes it.
         if !resource.is_custom() {
             old_object.take_at(&["status"]);
             new_object.take_at(&["status"]);

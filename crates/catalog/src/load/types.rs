@@ -104,7 +104,8 @@ fn split(text: &str, release: KubernetesVersion) -> Vec<Lines<'_>> {
     let mut package = "";
     let mut struct_lines: Vec<Lines<'_>> = Vec::new();
     // Index of the current struct, and that of its next member.
-    let (mut current, mut position) = (0, 0);
+    let mut current = 0;
+    let mut position = 0;
 
     for whole in text.lines() {
         let Some(line) = release.select_line(whole) else {

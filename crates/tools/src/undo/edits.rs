@@ -314,7 +314,8 @@ mod tests {
 
     #[test]
     fn values_are_shown_only_on_request() {
-        let (from, to) = (object("{'data':{'key':'old'}}"), object("{'data':{'key':'new'}}"));
+        let from = object("{'data':{'key':'old'}}");
+        let to = object("{'data':{'key':'new'}}");
         assert_eq!(changed_fields(&from, &to, true), r#"data.key: "old" -> "new""#);
         assert_eq!(changed_fields(&from, &to, false), "data.key");
     }

@@ -216,7 +216,9 @@ async fn plan_creation(
 
     if matches!(step.action, Action::Compare) {
         // With --apply, the objects are compared at the end. Without it, the values of Secrets may be hidden.
-        if let Some(live) = step.live.as_ref().filter(|_| !target.args.apply) {
+        if let Some(live) = &step.live
+            && !target.args.apply
+        {
             if step.is_unfinished() && !live.meta_list("managedFields").is_empty() {
                 step.remarks.push("an earlier run has not finished it".to_owned());
             } else if !step.former.is("Secret") {

@@ -36,7 +36,7 @@ use tokio::time::{Instant, timeout_at};
 /// Key below the storage prefix that is written in place of a progress request.
 const PROGRESS_MARKER: &[u8] = b"pintle-progress";
 
-/// Most removed resources whose last changes are told apart.
+/// Most removed resources whose last changes are kept separately.
 const REMOVED_BUCKETS: u64 = 4096;
 
 /// Copies one key range of storage into the cache.

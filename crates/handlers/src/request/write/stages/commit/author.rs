@@ -79,7 +79,9 @@ struct Running<'a> {
 
 impl Drop for Running<'_> {
     fn drop(&mut self) {
-        if let Some(write) = self.write.take().filter(|_| !std::thread::panicking()) {
+        if let Some(write) = self.write.take()
+            && !std::thread::panicking()
+        {
             self.tasks.spawn(timeout(LATE_RESPONSE_MAX, write));
         }
     }
