@@ -23,9 +23,9 @@ pub const EXAMPLES: &str = "\
 Examples:
   pintle history -n shop
   pintle history -A --since 2h --no-controllers
-  pintle history -A --since 03:00 --user system:serviceaccount:ci:deploy
+  pintle history -A --since 6h --user system:serviceaccount:ci:deploy
   pintle history deploy/web -n shop
-  pintle history deploy/web -n shop --at 03:00 -o yaml
+  pintle history deploy/web -n shop --at 2h -o yaml
   pintle history -A --archive s3://backups/prod
 
 Without an object, it lists the changes in the namespace, except those of Leases

@@ -21,9 +21,9 @@ use tokio::runtime::Builder;
 pub const EXAMPLES: &str = "\
 Examples:
   pintle revert deploy/web -n shop --since 20m
-  pintle revert namespace/shop --since 03:00 --apply
+  pintle revert namespace/shop --since 2h --apply
   pintle revert --user system:serviceaccount:ci:deploy --since 1h --apply
-  pintle revert -A --since 03:00 --all-users --archive s3://backups/prod
+  pintle revert -A --since 2h --all-users --archive s3://backups/prod
 
 Without --apply, it only prints a plan. It never overwrites a later change by
 somebody else, and it deletes nothing without --delete-created. It succeeds only
