@@ -55,6 +55,7 @@ async fn delete(dev: &mut Dev, path: &str) {
     until_gone(dev, path).await;
 }
 
+/// The address must be among the first 16 of the range, which the server does not give to other Services at random.
 fn service(address: &str) -> Json {
     json!({"metadata": {"name": "web"}, "spec": {"clusterIP": address, "ports": [{"port": 80}]}})
 }
@@ -98,7 +99,7 @@ async fn fill_namespace(dev: &mut Dev) {
 
     let pod = json!({"spec": {"restartPolicy": "Never", "containers": [{"name": "a", "image": "a"}]}});
     dev.ok("POST", JOBS, &json!({"metadata": {"name": "import"}, "spec": {"template": pod}})).await;
-    dev.ok("POST", &format!("{SHOP}/services"), &service("10.0.0.77")).await;
+    dev.ok("POST", &format!("{SHOP}/services"), &service("10.0.0.7")).await;
 
     let size = json!({"storage": "1Gi"});
     let spec =
@@ -139,7 +140,7 @@ async fn mistyped_names_are_errors(dev: &Dev) {
 async fn namespace_comes_back(dev: &mut Dev) {
     run_as(dev, "kubeconfig", "undelete namespace/shop").await.assert_failure("from before a deletion");
     delete(dev, SHOP).await;
-    dev.ok("POST", "/api/v1/namespaces/default/services", &service("10.0.0.77")).await;
+    dev.ok("POST", "/api/v1/namespaces/default/services", &service("10.0.0.7")).await;
     assert_has(&run(dev, "history job/import -n shop").await, &["jobs.batch/import deleted", "- kind: Job"]);
     assert_has(&run(dev, "undelete job/import -n shop").await, &["its namespace is deleted"]);
 
@@ -280,14 +281,14 @@ async fn revert_destroys_nothing_that_is_older(dev: &mut Dev) {
         ["configmaps", "services"].map(|plural| format!("/api/v1/namespaces/lab/{plural}"));
     let [older, web] = [format!("{maps}/older"), format!("{services}/web")];
     dev.ok("POST", &maps, &json!({"metadata": {"name": "older"}})).await;
-    let since = dev.ok("POST", &services, &service("10.0.0.71")).await.resource_version().to_owned();
+    let since = dev.ok("POST", &services, &service("10.0.0.8")).await.resource_version().to_owned();
 
     send_as(dev, "ci", "POST", &maps, &json!({"metadata": {"name": "owner"}})).await;
     let uid = dev.ok("GET", &format!("{maps}/owner"), "").await.uid().to_owned();
     let owner = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": uid});
     send_as(dev, "ci", "PATCH", &older, &json!({"metadata": {"ownerReferences": [owner]}})).await;
 
-    let mut replacement = service("10.0.0.72");
+    let mut replacement = service("10.0.0.9");
     replacement["spec"]["ports"] = json!([{"port": 81}]);
     send_as(dev, "ci", "DELETE", &web, &json!({})).await;
     send_as(dev, "ci", "POST", &services, &replacement).await;
