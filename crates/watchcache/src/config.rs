@@ -79,7 +79,7 @@ pub struct Timing {
     /// Timeout of a consistent get that waits for the cache. After it the key is read from storage.
     pub get_timeout: Duration,
     /// Delay before storage is asked for a progress notification for a waiting reader, as the watch mostly catches up
-    /// within it.
+    /// within it. A consistent read also asks once without this delay.
     pub progress_delay: Duration,
     /// Interval of progress requests while readers wait.
     pub progress_interval: Duration,

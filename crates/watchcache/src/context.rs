@@ -32,6 +32,8 @@ pub(crate) struct CacheContext {
     pub(crate) buffers: ValueBuffers,
     /// Revision up to which storage is known to be compacted.
     compacted: AtomicU64,
+    /// Highest revision for which a consistent read has requested progress.
+    progress_requested: AtomicU64,
     observer: Option<Arc<dyn StorageObserver>>,
 }
 
@@ -61,6 +63,7 @@ impl CacheContext {
             storage_was_replaced,
             buffers,
             compacted: AtomicU64::new(0),
+            progress_requested: AtomicU64::new(0),
             observer: config.observer.clone(),
         }
     }
@@ -74,6 +77,19 @@ impl CacheContext {
     pub(crate) fn observe(&self, prefix: &[u8], list: StorageList) {
         if let Some(observer) = &self.observer {
             observer.observe(prefix, list);
+        }
+    }
+
+    /// Asks storage how far its watches are, once for all readers that wait for `revision`. That revision may belong to
+    /// a key outside of a reader's range, such as an Event or the key of another tenant, so no event may ever bring it.
+    pub(crate) async fn request_progress_to(&self, revision: Revision) {
+        let requested = self.progress_requested.fetch_max(revision.get(), Ordering::Relaxed);
+        if requested >= revision.get() {
+            return;
+        }
+
+        if let Err(error) = self.storage.request_progress().await {
+            tracing::debug!(%error, "storage progress request failed; it is sent again while readers wait");
         }
     }
 

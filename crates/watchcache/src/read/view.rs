@@ -223,6 +223,10 @@ impl ResourceView {
 
         let deadline = Instant::now() + timeout;
         let reached = async {
+            if timeout_at(deadline, self.context.request_progress_to(revision)).await.is_err() {
+                return false;
+            }
+
             self.reflector.synced.wait_for(revision, deadline).await
                 && self.wait_until_loaded(deadline).await.is_ok()
         };

@@ -79,8 +79,25 @@ async fn revision_outside_the_range_is_reached_by_progress_requests() {
         let written = fixture.put("/registry/events/ns/e", number.to_string()).await;
         let start = Instant::now();
         assert_eq!(list_all(&fixture.pods(), Freshness::Latest).await.revision(), written);
-        assert!(start.elapsed() <= Duration::from_millis(10), "{:?}", start.elapsed());
+        assert_eq!(start.elapsed(), Duration::ZERO);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn gets_after_a_write_of_another_tenant_share_a_progress_request_and_do_not_sleep() {
+    let fixture = Fixture::new().await;
+    let written = fixture.put("/tenant/pods/ns/p", pod("a", "n")).await;
+    let pods = fixture.pods();
+
+    let start = Instant::now();
+    let before = fixture.storage.progress.load(Ordering::SeqCst);
+    let reads = (0..500).map(|_| pods.get(b"/registry/pods/ns/p", Freshness::Latest));
+    for response in join_all(reads).await {
+        assert_eq!(response.unwrap().revision, written);
+    }
+
+    assert_eq!(start.elapsed(), Duration::ZERO);
+    assert_eq!(fixture.storage.progress.load(Ordering::SeqCst) - before, 1);
 }
 
 #[tokio::test(start_paused = true)]
