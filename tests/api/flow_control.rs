@@ -1,6 +1,7 @@
 //! API Priority and Fairness as clients and operators see it. The administrator impersonates the other users.
 
 use crate::fixtures::{CONFIG_MAPS, WEBHOOKS, ca_bundle, find_condition, webhook_configuration, webhook_for};
+use futures_util::future::join_all;
 use pintle_meta::{Object, Value};
 use pintle_testkit::eventually;
 use pintle_tests::{
@@ -8,6 +9,7 @@ use pintle_tests::{
     member, request,
 };
 use serde_json::{Value as Json, json};
+use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::task::JoinSet;
 
@@ -265,4 +267,41 @@ async fn server_without_storage_has_the_mandatory_levels() {
     let levels = server.get(&format!("{DUMPS}/dump_priority_levels")).await;
     let names: Vec<&str> = levels.text().lines().filter_map(|line| line.split(',').next()).collect();
     assert_eq!(names, ["PriorityLevelName", "catch-all", "exempt"]);
+}
+
+/// Lets each connection write a Lease of its own, after a pause as between two heartbeats. Returns whether the server
+/// has ever held a heartbeat.
+async fn renew_leases(server: &Apiserver, connections: &mut [Connection], namespace: &str) -> bool {
+    tokio::time::sleep(Duration::from_secs(1)).await;
+
+    let renewals = connections.iter_mut().enumerate().map(async |(node, connection)| {
+        let name = format!("node-{node}");
+        let path = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{name}");
+        let written = connection.send_as_admin("PUT", &path, &json!({"metadata": {"name": name}})).await;
+        assert_eq!(written.status, 201, "{}", written.text());
+        assert_eq!(connection.send_as_admin("DELETE", &path, "").await.status, 200);
+    });
+    join_all(renewals).await;
+
+    let metrics = server.get("/metrics").await;
+    !metrics.text().contains("\npintle_held_node_heartbeats_total 0\n")
+}
+
+#[tokio::test]
+async fn only_the_leases_of_nodes_are_held_unless_that_is_turned_off() {
+    for is_on in [true, false] {
+        let server = Apiserver::in_memory(&[&format!("--batch-node-heartbeats={is_on}")]).await;
+        let unheld = if is_on { "kube-system" } else { "kube-node-lease" };
+        for namespace in ["kube-system", "kube-node-lease"] {
+            server.until(&format!("/api/v1/namespaces/{namespace}"), 200).await;
+        }
+        let mut kubelets = join_all((0..20).map(|_| server.connect(Protocol::H2))).await;
+
+        for _ in 0..2 {
+            assert!(!renew_leases(&server, &mut kubelets, unheld).await);
+        }
+        if is_on {
+            eventually!(renew_leases(&server, &mut kubelets, "kube-node-lease").await).await;
+        }
+    }
 }

@@ -7,6 +7,7 @@ mod usage;
 
 pub mod accounts;
 pub mod cpu;
+pub mod heartbeats;
 pub mod memory;
 pub mod priority;
 pub mod slowest_webhook;

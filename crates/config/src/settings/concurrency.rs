@@ -9,10 +9,17 @@ pub struct ConcurrencyConfig {
     pub reads: u32,
     /// Limit of mutating requests; 0 for none.
     pub writes: u32,
+    /// Whether the heartbeats of nodes wait for each other. kube-apiserver has no such setting.
+    pub batch_node_heartbeats: bool,
 }
 
 impl Default for ConcurrencyConfig {
     fn default() -> ConcurrencyConfig {
-        ConcurrencyConfig { priority_and_fairness: true, reads: 400, writes: 200 }
+        ConcurrencyConfig {
+            priority_and_fairness: true,
+            reads: 400,
+            writes: 200,
+            batch_node_heartbeats: true,
+        }
     }
 }

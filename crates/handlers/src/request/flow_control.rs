@@ -15,7 +15,7 @@ use pintle_identity::User;
 use pintle_transport::{LongRunning, Response, response};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 
 const SCHEMA_UID: HeaderName = HeaderName::from_static("x-kubernetes-pf-flowschema-uid");
 const LEVEL_UID: HeaderName = HeaderName::from_static("x-kubernetes-pf-prioritylevel-uid");
@@ -48,8 +48,29 @@ pub(super) async fn admit(server: &Server, received: &Received, user: &User) -> 
     // Before it queues, where it takes memory, too.
     receive::reserve_memory(received).map_err(|_| Rejection::Memory)?;
 
+    if let Some(end) = join_heartbeat_round(server, received) {
+        metrics::counter!("pintle_held_node_heartbeats_total").increment(1);
+        // Boxed, because this future is a part of every request.
+        Box::pin(sleep_until(end)).await;
+    }
+
     let is_busy = || server.flows.is_contended() || server.flows.memory.is_tight();
     classified.admit(wait_deadline(server, received), is_busy).await
+}
+
+/// The time until which a request is held, if it renews the Lease of a node. Leases of leader elections are in other
+/// namespaces, and are never held.
+fn join_heartbeat_round(server: &Server, received: &Received) -> Option<Instant> {
+    let info = &received.info;
+    let is_node_lease = info.namespace == "kube-node-lease"
+        && info.resource == "leases"
+        && info.group == "coordination.k8s.io";
+    if !is_node_lease || info.verb != "update" {
+        return None;
+    }
+
+    let rounds = server.flows.heartbeats.as_ref()?;
+    rounds.join(&received.client.last_heartbeat, Instant::now(), received.deadline?)
 }
 
 /// End of the wait for a seat.

@@ -19,6 +19,7 @@ use pintle_config::{ConcurrencyConfig, Config};
 use pintle_flowcontrol::Flow;
 use pintle_flowcontrol::accounts::Accounts;
 use pintle_flowcontrol::cpu::{CpuScheduler, RequestThreads};
+use pintle_flowcontrol::heartbeats::HeartbeatRounds;
 use pintle_flowcontrol::memory::MemoryBudget;
 use pintle_flowcontrol::priority::{FlowControl, Mode};
 use pintle_meta::value::STACK_SIZE;
@@ -189,6 +190,8 @@ pub struct Flows {
     pub memory: Arc<MemoryBudget>,
     /// What clients have cost in the last minutes.
     pub accounts: Accounts,
+    /// `None` if the heartbeats of nodes are never held.
+    pub heartbeats: Option<HeartbeatRounds>,
 }
 
 impl Flows {
@@ -206,6 +209,7 @@ impl Flows {
             threads: RequestThreads::for_current_runtime(STACK_SIZE),
             memory: Arc::default(),
             accounts: Accounts::default(),
+            heartbeats: limits.batch_node_heartbeats.then(HeartbeatRounds::default),
         }
     }
 

@@ -118,6 +118,10 @@ pub(super) const IMPLEMENTED: &[(&str, &str)] = &[
          behind a load balancer gets its share",
     ),
     (
+        "batch-node-heartbeats",
+        "In a large cluster, hold the Lease renewals of kubelets for up to 100 ms, so that storage writes them together",
+    ),
+    (
         "connection-max-age",
         "Maximum age of a client connection, after which it is closed gracefully, to spread clients over API servers; \
          0 disables it",

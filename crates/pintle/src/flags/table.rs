@@ -13,10 +13,11 @@ const HIDDEN: [(&str, &str, &str); 4] = [
 ];
 
 /// Flags that kube-apiserver does not have: group, name, type, default.
-const OWN: [(&str, &str, &str, &str); 22] = [
+const OWN: [(&str, &str, &str, &str); 23] = [
     ("Generic", "controllers", "bool", "false"),
     ("Generic", "root-ca-file", "string", ""),
     ("Generic", "balance-connections", "bool", "false"),
+    ("Generic", "batch-node-heartbeats", "bool", "true"),
     ("Generic", "connection-max-age", "duration", "0s"),
     ("Generic", "memory-limit-bytes", "int", "0"),
     ("Generic", "plain-git-version", "bool", "false"),

@@ -15,6 +15,7 @@ pub(super) fn read(
         priority_and_fairness: flags.bool("enable-priority-and-fairness"),
         reads: errors.take(count(flags, "max-requests-inflight")),
         writes: errors.take(count(flags, "max-mutating-requests-inflight")),
+        batch_node_heartbeats: flags.bool("batch-node-heartbeats"),
     };
 
     // kube-apiserver does not start, but earlier releases did.
@@ -24,7 +25,8 @@ pub(super) fn read(
              their defaults. For no limit, add --enable-priority-and-fairness=false"
                 .to_owned(),
         );
-        return ConcurrencyConfig::default();
+        let ConcurrencyConfig { reads, writes, .. } = ConcurrencyConfig::default();
+        return ConcurrencyConfig { reads, writes, ..config };
     }
     config
 }

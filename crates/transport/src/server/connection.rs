@@ -6,6 +6,7 @@ use super::request_target::{self, HEAD_MAX, HEAD_SLACK, TooLarge};
 use super::{Handover, Incoming, Response, ServeOptions, UnsentChanges, http1, http2, response};
 use http::{HeaderValue, header};
 use http_body::Body;
+use pintle_flowcontrol::heartbeats::LastHeartbeat;
 use pintle_flowcontrol::memory::{ConnectionMemory, RequestMemory};
 use pintle_identity::{ClientCertificate, LastToken};
 use std::net::SocketAddr;
@@ -42,6 +43,8 @@ pub struct ClientConnection {
     pub last_request: CancellationToken,
     /// Changes in watch events that are not written yet.
     pub unsent_changes: Arc<UnsentChanges>,
+    /// When the client last renewed the Lease of a node.
+    pub last_heartbeat: Arc<LastHeartbeat>,
 }
 
 /// Responds to the requests of all connections.
@@ -95,6 +98,7 @@ pub async fn serve_connection(
         handover: Default::default(),
         last_request: Default::default(),
         unsent_changes: Arc::default(),
+        last_heartbeat: Arc::default(),
     };
 
     if h2 {

@@ -148,6 +148,11 @@ pub(super) const DESCRIPTORS: &[Descriptor] = &[
         "Connections that got GOAWAY because other API servers had fewer.",
     ),
     ours(
+        "pintle_held_node_heartbeats_total",
+        CounterFromStart,
+        "Renewals of node Leases that waited for others because of --batch-node-heartbeats.",
+    ),
+    ours(
         "pintle_movable_connections",
         Gauge,
         "HTTP/2 connections of authenticated clients, which --balance-connections compares and hands over.",

@@ -1,0 +1,123 @@
+//! Holds the heartbeats of nodes for a moment, so that several of them share a round of consensus.
+//!
+//! Most writes of a large cluster renew the Lease of a node. They arrive one by one, so each would pay for its own
+//! messages, syncs and wake-ups. A kubelet renews its Lease every 10 s, and nothing waits for the response. So the first
+//! heartbeat opens a round, later ones join it, and all go on together when it ends. They are held before they have a
+//! seat, and before anything is stored or acknowledged.
+
+use parking_lot::Mutex;
+use std::collections::VecDeque;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Time from the first heartbeat of a round until all of them go on.
+const ROUND: Duration = Duration::from_millis(100);
+/// Most heartbeats of a round. More would gain little, and would queue for seats when they go on together.
+const ROUND_SIZE_MAX: usize = 32;
+/// Heartbeats are held only if this many have arrived in the last [`RATE_WINDOW`]. At a lower rate, most rounds would
+/// have only one.
+const ARRIVALS_MIN: usize = 10;
+const RATE_WINDOW: Duration = Duration::from_secs(1);
+/// A connection with heartbeats at shorter intervals is not that of one kubelet. For example, a simulator renews the
+/// Leases of thousands of nodes one after the other, and would fall behind if each renewal were held.
+const CONNECTION_INTERVAL_MIN: Duration = Duration::from_secs(1);
+/// A request with less time until its deadline is not held.
+const TIME_LEFT_MIN: Duration = Duration::from_secs(1);
+
+/// Arrival of the last heartbeat on one connection.
+#[derive(Debug, Default)]
+pub struct LastHeartbeat(Mutex<Option<Instant>>);
+
+/// The rounds of one server.
+#[derive(Debug, Default)]
+pub struct HeartbeatRounds(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    /// The last [`ARRIVALS_MIN`] arrivals, oldest first.
+    arrivals: VecDeque<Instant>,
+    round: Option<Round>,
+}
+
+#[derive(Debug)]
+struct Round {
+    end: Instant,
+    size: usize,
+}
+
+impl HeartbeatRounds {
+    /// Adds a heartbeat that arrives `now` to a round, and returns the end of that round. Returns `None` if the
+    /// heartbeat should go on at once, as the first one of each connection does.
+    pub fn join(&self, connection: &LastHeartbeat, now: Instant, deadline: Instant) -> Option<Instant> {
+        let previous = connection.0.lock().replace(now)?;
+        if now < previous + CONNECTION_INTERVAL_MIN || deadline < now + TIME_LEFT_MIN {
+            return None;
+        }
+
+        let mut state = self.0.lock();
+        state.arrivals.push_back(now);
+        if state.arrivals.len() <= ARRIVALS_MIN {
+            return None;
+        }
+        let oldest = state.arrivals.pop_front()?;
+        if oldest + RATE_WINDOW < now {
+            return None;
+        }
+
+        state.round.take_if(|round| round.end <= now || round.size == ROUND_SIZE_MAX);
+        let round = state.round.get_or_insert(Round { end: now + ROUND, size: 0 });
+        round.size += 1;
+        Some(round.end)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeMap;
+
+    const INTERVAL: Duration = Duration::from_secs(10);
+
+    /// Lets each node renew its Lease twice, and returns the size of each round.
+    fn round_sizes(nodes: u32, connections: usize, timeout: Duration) -> Vec<usize> {
+        let rounds = HeartbeatRounds::default();
+        let connections: Vec<_> = (0..connections).map(|_| LastHeartbeat::default()).collect();
+        let start = Instant::now();
+
+        let mut sizes = BTreeMap::new();
+        for (number, connection) in (0..2 * nodes).zip(connections.iter().cycle()) {
+            let now = start + INTERVAL * number / nodes;
+            if let Some(end) = rounds.join(connection, now, now + timeout) {
+                assert!(now < end && end <= now + ROUND);
+                *sizes.entry(end).or_default() += 1;
+            }
+        }
+        sizes.into_values().collect()
+    }
+
+    #[test]
+    fn heartbeats_of_a_large_cluster_share_rounds() {
+        assert_eq!(round_sizes(1000, 1000, INTERVAL), [10; 99]);
+    }
+
+    #[test]
+    fn rounds_have_a_limited_size() {
+        assert_eq!(round_sizes(10_000, 10_000, INTERVAL).into_iter().max(), Some(ROUND_SIZE_MAX));
+    }
+
+    #[test]
+    fn small_cluster_is_not_held() {
+        assert!(round_sizes(90, 90, INTERVAL).is_empty());
+    }
+
+    #[test]
+    fn simulator_with_few_connections_or_with_a_new_one_each_time_is_not_held() {
+        assert!(round_sizes(1000, 4, INTERVAL).is_empty());
+        assert!(round_sizes(1000, 2000, INTERVAL).is_empty());
+    }
+
+    #[test]
+    fn request_with_a_short_timeout_is_not_held() {
+        assert!(round_sizes(1000, 1000, Duration::from_millis(500)).is_empty());
+    }
+}
