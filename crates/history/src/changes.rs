@@ -7,7 +7,8 @@ use crate::source::{Ambiguity, Source};
 use crate::viewer::{Listed, NO_SECRETS};
 use bytes::Bytes;
 use pintle_archive::{Record, ScanEnd, Selection, is_at_limit};
-use pintle_meta::Status;
+use pintle_meta::value::parse;
+use pintle_meta::{Object, Status};
 use pintle_reports::history::{ChangeAction, ChangesReport, ObjectChange};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -156,6 +157,18 @@ fn is_derived_from_status(change: &ObjectChange) -> bool {
     is_derived && change.is_by_controller && change.action == ChangeAction::Changed
 }
 
+/// Whether a controller has updated an object without giving it other owners. An undo must know what controllers have
+/// created or adopted, because those objects come and go with their owners.
+fn is_routine_update(change: &ObjectChange) -> bool {
+    let owners = |json: &Option<String>| {
+        let object = parse(json.as_ref()?.as_bytes()).ok()?;
+        Some(object.owner_references().to_vec())
+    };
+    change.is_by_controller
+        && change.action == ChangeAction::Changed
+        && owners(&change.before) == owners(&change.after)
+}
+
 /// Adds the users, and applies what depends on them.
 async fn attribute(
     request: &HistoryRequest<'_>,
@@ -165,7 +178,7 @@ async fn attribute(
     source.add_authors(&mut report.changes).await?;
 
     // Nobody undoes these, and in a busy cluster they are most of the objects.
-    for change in report.changes.iter_mut().filter(|change| change.is_by_controller && !change.is_removal()) {
+    for change in report.changes.iter_mut().filter(|change| is_routine_update(change)) {
         change.before = None;
         change.after = None;
     }

@@ -52,6 +52,7 @@ pub(crate) async fn describe(
     let mut change = ObjectChange {
         revision: record.revision,
         time: record.time,
+        earliest: record.earliest,
         just_before: source.just_before(record),
         is_time_exact: record.time.since(record.earliest) <= EXACT_WITHIN,
         namespace: location.namespace.to_owned(),

@@ -45,6 +45,8 @@ pub struct ObjectChange {
     pub revision: u64,
     /// It was committed at or before this time.
     pub time: Timestamp,
+    /// It was committed at or after this time. 0 if that is unknown.
+    pub earliest: Timestamp,
     /// The state at this time does not have it yet, if `is_time_exact` is set.
     pub just_before: Timestamp,
     /// Whether it was committed at most a few seconds before `time`.

@@ -2,7 +2,7 @@
 
 use pintle_meta::{Object, Value};
 use pintle_tests::program::{self, ProgramOutput};
-use pintle_tests::{Cluster, Directory, Server, pintle, request};
+use pintle_tests::{Cluster, Directory, Identity, Protocol, Server, pintle, request};
 use serde_json::{Value as Json, json};
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,12 +13,19 @@ const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
 const VOLUMES: &str = "/api/v1/persistentvolumes";
 const SHOP: &str = "/api/v1/namespaces/shop";
+const APPS: &str = "/apis/apps/v1/namespaces/default";
+const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const JOBS: &str = "/apis/batch/v1/namespaces/shop/jobs";
 const WIDGETS: &str = "/apis/example.com/v1/namespaces/shop/widgets";
 /// `hunter2`
 const PASSWORD: &str = "aHVudGVyMg==";
 
 type Dev = Cluster<Server>;
+
+async fn start(directory: Arc<Directory>, flags: &[&str]) -> Dev {
+    let (server, client) = Server::start_with(directory, flags).with_admin().await;
+    Cluster { server, client }
+}
 
 async fn run_as(dev: &Dev, kubeconfig: &str, line: &str) -> ProgramOutput {
     let mut command = Command::new(pintle());
@@ -63,8 +70,7 @@ fn service(address: &str) -> Json {
 /// One test, because the start of the server costs more than its steps.
 #[tokio::test]
 async fn changes_are_shown_and_deletions_are_undone() {
-    let (server, client) = Server::start_with(Arc::new(Directory::new()), &[]).with_admin().await;
-    let mut dev = Cluster { server, client };
+    let mut dev = start(Arc::new(Directory::new()), &[]).await;
 
     fill_namespace(&mut dev).await;
     last_changes_are_shown_without_noise_and_secrets(&mut dev).await;
@@ -75,7 +81,6 @@ async fn changes_are_shown_and_deletions_are_undone() {
     recreated_namespace_is_filled_only_with_consent(&mut dev).await;
     changes_of_one_user_are_reverted(&mut dev).await;
     revert_destroys_nothing_that_is_older(&mut dev).await;
-    undone_template_gets_no_replica_set(&mut dev).await;
     both_commands_have_only_the_rights_of_the_caller(&mut dev).await;
 }
 
@@ -198,13 +203,16 @@ async fn recreated_namespace_is_filled_only_with_consent(dev: &mut Dev) {
     const LAB: &str = "/api/v1/namespaces/lab";
     let namespace = json!({"metadata": {"name": "lab"}});
     dev.ok("POST", "/api/v1/namespaces", &namespace).await;
-    dev.ok("POST", &format!("{LAB}/secrets"), &json!({"metadata": {"name": "db"}})).await;
+    let secret = dev.ok("POST", &format!("{LAB}/secrets"), &json!({"metadata": {"name": "db"}})).await;
     delete(dev, LAB).await;
     dev.ok("POST", "/api/v1/namespaces", &namespace).await;
 
-    let refused = run_as(dev, "kubeconfig", "undelete namespace/lab --apply").await;
-    refused.assert_failure("pass --into-recreated-namespace");
-    assert_eq!(dev.status("GET", &format!("{LAB}/secrets/db"), "").await, 404);
+    let revert = format!("revert --all-users --since revision={}", secret.resource_version());
+    for command in ["undelete", &revert] {
+        let refused = run_as(dev, "kubeconfig", &format!("{command} namespace/lab --apply")).await;
+        refused.assert_failure("pass --into-recreated-namespace");
+        assert_eq!(dev.status("GET", &format!("{LAB}/secrets/db"), "").await, 404);
+    }
 
     let filled = run(dev, "undelete namespace/lab --apply --into-recreated-namespace").await;
     assert_has(&filled, &["exists Namespace lab", "created Secret lab/db"]);
@@ -305,29 +313,6 @@ async fn revert_destroys_nothing_that_is_older(dev: &mut Dev) {
     assert_eq!(service.items_at(&["spec", "ports"])[0]["port"].as_int(), Some(80));
 }
 
-async fn undone_template_gets_no_replica_set(dev: &mut Dev) {
-    const APPS: &str = "/apis/apps/v1/namespaces/lab";
-    let workload = |name: &str, image: &str| {
-        let pod = json!({"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "a", "image": image}]}});
-        json!({"metadata": {"name": name}, "spec": {"selector": {"matchLabels": {"a": "b"}}, "template": pod}})
-    };
-    let created = dev.ok("POST", &format!("{APPS}/deployments"), &workload("api", "good")).await;
-    let deployment = format!("{APPS}/deployments/api");
-
-    send_as(dev, "intruder", "PATCH", &deployment, &workload("api", "bad")).await;
-    let mut set = workload("api-bad", "bad");
-    set["metadata"]["ownerReferences"] = json!([
-        {"apiVersion": "apps/v1", "kind": "Deployment", "name": "api", "uid": created.uid(), "controller": true}
-    ]);
-    let controller = "system:serviceaccount:kube-system:deployment-controller";
-    send_as(dev, controller, "POST", &format!("{APPS}/replicasets"), &set).await;
-    send_as(dev, "intruder", "DELETE", &deployment, &json!({})).await;
-    until_gone(dev, &format!("{APPS}/replicasets/api-bad")).await;
-
-    let line = format!("revert --user intruder --since revision={} --apply", created.resource_version());
-    assert_has(&run(dev, &line).await, &["created Deployment lab/api", "skip ReplicaSet lab/api-bad"]);
-}
-
 async fn both_commands_have_only_the_rights_of_the_caller(dev: &mut Dev) {
     const VIEWER: &str = "viewer.kubeconfig";
     delete(dev, &format!("{SHOP}/services/web")).await;
@@ -349,4 +334,88 @@ async fn both_commands_have_only_the_rights_of_the_caller(dev: &mut Dev) {
     let refused = run_as(dev, VIEWER, "undelete svc/web -n shop --apply").await;
     refused.assert_failure("can't be brought back");
     assert_has(&refused.stdout, &["cannot create resource"]);
+}
+
+fn workload(name: &str, image: &str) -> Json {
+    let pod =
+        json!({"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "a", "image": image}]}});
+    json!({"metadata": {"name": name}, "spec": {"selector": {"matchLabels": {"a": "b"}}, "template": pod}})
+}
+
+/// Writes a ReplicaSet of a Deployment with a token of the controller. History would not take an impersonated
+/// controller for one.
+async fn write_as_controller(dev: &mut Dev, method: &str, path: &str, mut set: Json, owner: &Value) {
+    const ACCOUNTS: &str = "/api/v1/namespaces/kube-system/serviceaccounts";
+    dev.ok("POST", ACCOUNTS, &json!({"metadata": {"name": "deployment-controller"}})).await;
+    let issued = dev.ok("POST", &format!("{ACCOUNTS}/deployment-controller/token"), "{}").await;
+    let token = format!("Bearer {}", issued.text_at(&["status", "token"]));
+
+    set["metadata"]["ownerReferences"] = json!([
+        {"apiVersion": "apps/v1", "kind": "Deployment", "name": owner.name(), "uid": owner.uid(), "controller": true}
+    ]);
+    let headers = [("content-type", "application/json"), ("authorization", &token)];
+    let mut controller = dev.server.connect(Identity::Anonymous, Protocol::H2).await;
+    let reply = controller.send(request(method, path, &headers, set.to_string())).await.unwrap();
+    assert!(reply.status < 300, "{}", reply.text());
+}
+
+#[tokio::test]
+async fn undone_template_gets_no_replica_set() {
+    let dev = &mut start(Arc::new(Directory::new()), &[]).await;
+    let created = dev.ok("POST", &format!("{APPS}/deployments"), &workload("api", "good")).await;
+    let deployment = format!("{APPS}/deployments/api");
+
+    send_as(dev, "intruder", "PATCH", &deployment, &workload("api", "bad")).await;
+    write_as_controller(dev, "POST", &format!("{APPS}/replicasets"), workload("api-bad", "bad"), &created)
+        .await;
+    send_as(dev, "intruder", "DELETE", &deployment, &json!({})).await;
+    until_gone(dev, &format!("{APPS}/replicasets/api-bad")).await;
+
+    let line = format!("revert --user intruder --since revision={} --apply", created.resource_version());
+    assert_has(
+        &run(dev, &line).await,
+        &["created Deployment default/api", "skip ReplicaSet default/api-bad"],
+    );
+}
+
+#[tokio::test]
+async fn new_deployment_stays_if_it_has_adopted_an_older_replica_set() {
+    let dev = &mut start(Arc::new(Directory::new()), &[]).await;
+    let older = dev.ok("POST", &format!("{APPS}/replicasets"), &workload("older", "a")).await;
+    send_as(dev, "ci", "POST", &format!("{APPS}/deployments"), &workload("new", "a")).await;
+    let new = dev.ok("GET", &format!("{APPS}/deployments/new"), "").await;
+    write_as_controller(dev, "PUT", &format!("{APPS}/replicasets/older"), workload("older", "a"), &new).await;
+
+    let line =
+        format!("revert --user ci --since revision={} --apply --delete-created", older.resource_version());
+    assert_has(&run_with_difference(dev, &line).await, &["data or older objects may go with it"]);
+    dev.ok("GET", &format!("{APPS}/deployments/new"), "").await;
+}
+
+#[tokio::test]
+async fn revert_keeps_a_later_deletion_by_somebody_else() {
+    let dev = &mut start(Arc::new(Directory::new()), &[]).await;
+    let object = json!({"metadata": {"name": "a"}, "data": {"a": "1"}});
+    let path = format!("{CONFIG_MAPS}/a");
+    let created = dev.ok("POST", CONFIG_MAPS, &object).await;
+
+    send_as(dev, "deploy", "DELETE", &path, &json!({})).await;
+    send_as(dev, "alice", "POST", CONFIG_MAPS, &object).await;
+    send_as(dev, "alice", "DELETE", &path, &json!({})).await;
+
+    let line = format!("revert --user deploy --since revision={} --apply", created.resource_version());
+    assert_has(&run_with_difference(dev, &line).await, &["somebody else has deleted it since"]);
+    assert_eq!(dev.status("GET", &path, "").await, 404);
+}
+
+/// Without an archive, a server does not know the times of the changes before its start.
+#[tokio::test]
+async fn revert_refuses_changes_that_may_be_older_than_its_time() {
+    let mut dev = start(Arc::new(Directory::new()), &["--no-archive"]).await;
+    dev.ok("POST", CONFIG_MAPS, &json!({"metadata": {"name": "older"}, "data": {"a": "1"}})).await;
+    let mut dev = start(dev.server.kill(), &["--no-archive"]).await;
+
+    let line = "revert cm/older --since 20m --apply --delete-created";
+    run_as(&dev, "kubeconfig", line).await.assert_failure("may be older than --since");
+    dev.ok("GET", &format!("{CONFIG_MAPS}/older"), "").await;
 }

@@ -187,9 +187,10 @@ pub(super) async fn read_changes(
         }
 
         notes.add(page.notes, page.is_incomplete);
-        // The updates of controllers come without their objects, and are most of the changes.
-        let is_useless =
-            |change: &ObjectChange| change.is_by_controller && change.action == ChangeAction::Changed;
+        // The routine updates of controllers come without their objects, and are most of the changes.
+        let is_useless = |change: &ObjectChange| {
+            change.is_by_controller && change.action == ChangeAction::Changed && change.after.is_none()
+        };
         changes.extend(page.changes.into_iter().filter(|change| !is_useless(change)));
         next = page.next;
         if next.is_none() || changes.last().is_some_and(&is_late) {

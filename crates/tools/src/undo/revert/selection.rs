@@ -118,13 +118,23 @@ impl Selection<'_> {
             Vec::from_iter(with_role.filter_map(|(change, _)| flag_for(change)).collect::<BTreeSet<_>>())
         };
 
-        if !roles.contains(&Role::Selected) {
+        let Some(first) = roles.iter().position(|role| *role == Role::Selected) else {
             let others = flags_for(Role::Foreign);
             let mut help = "check the names and --since with `pintle history`".to_owned();
             if !others.is_empty() {
                 help += &format!("; that time has changes of {}", others.join(", "));
             }
             return Some(Failure::with_help("history has no such change", &help));
+        };
+
+        // History begins too early rather than too late, for example with all changes before a server's start.
+        let first = &changes[first];
+        if !first.is_time_exact && matches!(self.args.since, When::Time(since) if first.earliest < since) {
+            let help = format!(
+                "choose a revision with `pintle history`; --since revision={} undoes all of these changes",
+                first.revision - 1
+            );
+            return Some(Failure::with_help("the first of these changes may be older than --since", &help));
         }
 
         let flags = flags_for(Role::Selected);

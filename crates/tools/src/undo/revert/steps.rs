@@ -52,11 +52,14 @@ pub(super) fn make(
     }
 
     let is_caused = caused_by(&removals, roots);
-    for ((removal, index), _) in
-        removals.into_iter().zip(indexes).zip(is_caused).filter(|(_, is_caused)| *is_caused)
-    {
+    let mut deleted_by_others = HashSet::new();
+    for ((removal, index), is_caused) in removals.into_iter().zip(indexes).zip(is_caused) {
         let change = &changes[index];
-        by_object.entry(change.key()).or_default().push((change, Event::Removed(removal.former)));
+        if is_caused {
+            by_object.entry(change.key()).or_default().push((change, Event::Removed(removal.former)));
+        } else if roles[index] == Role::Foreign && removal.replaced_at == u64::MAX {
+            deleted_by_others.insert(change.key());
+        }
     }
 
     let last_foreign: HashMap<_, _> = with_role(Role::Foreign).map(|change| (change.key(), change)).collect();
@@ -72,6 +75,10 @@ pub(super) fn make(
         step.is_named = matches!(scope, Scope::Object(_)) && scope.contains(first);
         if matches!(step.action, Action::Create) && !step.is_named && of_undone_edits.contains(step.uid()) {
             step.skip("it was made for an edit that is undone");
+        }
+        if matches!(step.action, Action::Create) && deleted_by_others.contains(&key) {
+            step.action = Action::Skip;
+            step.differences.push("it came back, and somebody else has deleted it since".to_owned());
         }
         if matches!(step.action, Action::Keep) {
             // For a single cluster-scoped object, the changes of its dependents were not read.
