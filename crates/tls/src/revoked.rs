@@ -141,6 +141,15 @@ fn newest_version(lists: &[Signed<'_>], ca: &Certificate) -> Option<i64> {
     lists.iter().filter(|signed| is_same_ca(signed.issuer, ca)).map(|signed| signed.list.version()).max()
 }
 
+/// Whether a list has the highest number of its CA, or was signed last. Those are two lists if the CA has lost its file,
+/// and has begun to count again.
+fn is_newest(signed: &Signed<'_>, all: &[Signed<'_>]) -> bool {
+    let by_time = |signed: &Signed<'_>| (signed.list.this_update, signed.list.version());
+    let signed_last = all.iter().filter(|other| is_same_ca(other.issuer, signed.issuer)).map(by_time).max();
+
+    newest_version(all, signed.issuer) == Some(signed.list.version()) || signed_last == Some(by_time(signed))
+}
+
 /// The lists of a file that a trusted CA has signed.
 fn signed_lists<'a>(file: &'a RevocationFile, trusted: &'a [Certificate]) -> Vec<Signed<'a>> {
     let mut lists = Vec::new();
@@ -169,10 +178,8 @@ impl Memory {
     fn load(&mut self, file: &RevocationFile, trusted: &[Certificate]) -> Revoked {
         self.add_lists(file);
         let all = signed_lists(&self.lists, trusted);
-        let is_newest =
-            |signed: &Signed<'_>| Some(signed.list.version()) == newest_version(&all, signed.issuer);
         let mut newest = signed_lists(&self.lists, trusted);
-        newest.retain(is_newest);
+        newest.retain(|signed| is_newest(signed, &all));
 
         let mut next = self.revoked.with(&newest).with(&signed_lists(file, trusted));
         self.revoked.by_issuer.clone_from(&next.by_issuer);

@@ -157,6 +157,42 @@ async fn older_file_readmits_nobody_after_a_restart_but_an_undo_does() {
     assert_eq!(status(&start().await, &pki, "alice").await, 200);
 }
 
+/// A file that is created again, because the first one was lost, starts with a lower number.
+#[tokio::test]
+async fn later_list_with_a_lower_number_outlasts_a_restart() {
+    let pki = clients().await;
+    let path = pki.path().join("crl.pem");
+    revoke(pki.path(), "ca", &["alice"]).await.assert_success();
+    let lost = read_to_string(&path).unwrap();
+
+    let (plan, _member) = start_single(&pki).await;
+    let flags = [
+        plan.etcd_servers(),
+        pki.flag("--client-ca-file", "ca.crt"),
+        pki.flag("--client-crl-file", "crl.pem"),
+    ];
+    let start = async || Apiserver::ready(&flags.each_ref().map(String::as_str)).await;
+    let stored_version = async || {
+        let request = RangeRequest::new(KeyRange::prefix("/registry/pintle-revocations/"));
+        plan.storage().range(request).await.unwrap().kvs.first().map(|stored| stored.mod_revision)
+    };
+    let server = start().await;
+    let first_version = eventually!(stored_version().await).await;
+    server.kill();
+
+    // The time of a list has whole seconds.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    std::fs::remove_file(&path).unwrap();
+    revoke(pki.path(), "ca", &["bob"]).await.assert_success();
+    let server = start().await;
+    eventually!(within = TIMEOUT, stored_version().await > Some(first_version)).await;
+    server.kill();
+
+    replace_file(&path, &lost);
+    let server = start().await;
+    assert_eq!([status(&server, &pki, "alice").await, status(&server, &pki, "bob").await], [401, 401]);
+}
+
 /// cfssl encodes the name of the CA again, and Windows puts a byte order mark in front.
 #[tokio::test]
 async fn list_with_another_encoding_of_the_issuer_is_in_force() {
