@@ -223,7 +223,12 @@ impl Builder<'_> {
 
     async fn services(&mut self) {
         let kind = self.rng.choose(&["ClusterIP", "NodePort"]);
-        let spec = json!({"type": kind, "selector": {"app": "web"}, "ports": [{"port": 80}]});
+        let mut spec = json!({"type": kind, "selector": {"app": "web"}, "ports": [{"port": 80}]});
+        if spec["type"] == "NodePort" {
+            // A random port could be that of another seed, whose Service is deleted at this moment.
+            let seed: u64 = self.application.namespace.trim_start_matches("seed-").parse().unwrap();
+            spec["ports"][0]["nodePort"] = json!(30_000 + seed % 2_000);
+        }
         self.create_root("/api/v1", "services", &json!({"metadata": {"name": "web"}, "spec": spec}), false)
             .await;
         self.api.until(&self.path("/api/v1", "endpoints/web"), |found| found.kind() == "Endpoints").await;

@@ -80,6 +80,10 @@ async fn run_seed(plane: &Plane, program: &Path, seed: u64, settling_max: Durati
     let incident = Incident::cause(&mut api, &mut rng, &application, program == pintle()).await;
     let undo = incident.undo(plane, program, &mut rng).await;
     let named: Vec<&str> = undo.stdout.lines().filter(|row| names_difference(row)).collect();
+    // On kube-apiserver, a slow operator may run a Task again after the command has read it back. Its row warns of that.
+    let warns = |row: &str| row.contains(" Task ") && row.contains("stores its status only after the create");
+    let announced: Vec<&str> =
+        undo.stdout.lines().filter(|row| names_difference(row) || warns(row)).collect();
 
     let deadline = Instant::now() + settling_max;
     let mut right_looks = 0;
@@ -88,7 +92,7 @@ async fn run_seed(plane: &Plane, program: &Path, seed: u64, settling_max: Durati
         sleep(LOOK_INTERVAL).await;
         differences = before.differences(&State::read(&mut api, &application.namespace).await);
         let unnamed: Vec<_> =
-            differences.iter().filter(|difference| !difference.is_named_in(&named)).collect();
+            differences.iter().filter(|difference| !difference.is_named_in(&announced)).collect();
 
         right_looks = if unnamed.is_empty() { right_looks + 1 } else { 0 };
         if !unnamed.is_empty() && Instant::now() > deadline {

@@ -120,8 +120,10 @@ async fn new_key_alone_restores_once_the_status_says_so() {
     replace_file(&archive.key_file, &format!("{NEW_KEY}{KEY}"));
     archiver.stop().await;
 
-    let _archiver = archive.start(&plan.clients, &["--snapshot-interval=1s", "--retention=1s"], log);
+    let archiver = archive.start(&plan.clients, &["--snapshot-interval=1s", "--retention=1s"], log);
     archive.until_status_has("Key 2 is not needed by any file", 1).await;
+    // With this retention, it would delete the snapshot of a slow restore.
+    archiver.stop().await;
     replace_file(&archive.key_file, NEW_KEY);
     assert_eq!(archive.restored_keys(&[]).await, all_keys(&storage).await);
 }
