@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use tokio::net::{TcpListener, TcpSocket, UnixListener, UnixStream};
+use tokio::net::{TcpListener, TcpSocket, UnixListener, UnixSocket, UnixStream};
 
 /// Connections that may wait to be accepted. The kernel lowers it to its maximum, `net.core.somaxconn`.
 const BACKLOG: u32 = i32::MAX as u32;
@@ -171,10 +171,12 @@ async fn bind_unix(path: &Path) -> io::Result<Socket> {
         Err(error) => return Err(error),
     }
 
-    let listener = UnixListener::bind(path)?;
+    // Nobody can connect before it listens, so the umask does not matter.
+    let socket = UnixSocket::new_stream()?;
+    socket.bind(path)?;
     let file = SocketFile { path: path.to_owned(), inode: inode(path)? };
     std::fs::set_permissions(path, std::os::unix::fs::PermissionsExt::from_mode(0o600))?;
-    Ok(Socket::Unix(file, listener))
+    Ok(Socket::Unix(file, socket.listen(BACKLOG)?))
 }
 
 /// Removes a socket file that is not in use.
