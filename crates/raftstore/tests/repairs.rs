@@ -189,7 +189,12 @@ async fn members_that_all_have_an_incomplete_last_record_elect_a_leader() {
     cluster.node(0).put(put("torn", [PRECIOUS, &[b'x'; 2000]].concat())).await.unwrap();
     for index in 0..3 {
         cluster.node(index).linearize().await.unwrap();
-        eventually!(!cluster.disks[index].log.has_unsynced_bytes()).await;
+
+        // A member can apply an entry before its own log has it.
+        let log = &cluster.disks[index].log;
+        let has_write =
+            |name: &String| log.bytes(name).windows(PRECIOUS.len()).any(|bytes| bytes == PRECIOUS);
+        eventually!(log.list().unwrap().iter().any(has_write) && !log.has_unsynced_bytes()).await;
     }
 
     for index in 0..3 {
@@ -218,6 +223,22 @@ async fn members_that_all_have_an_incomplete_last_record_elect_a_leader() {
     }
     eventually!(cluster.node(0).put(put("later", "1")).await.is_ok()).await;
     assert_eq!(count_keys(cluster.node(0), get("early")).await, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_running_member_replaces_a_deleted_directory_of_snapshots() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut options = in_process_options(directory.path(), 0, 1);
+    options.resource_limits.scrub_rest = std::time::Duration::from_millis(100);
+    let snapshots = directory.path().join("snapshots");
+    let node = Node::start(options, &InProcessTransport::default()).await.unwrap();
+    eventually!(node.put(put("early", "1")).await.is_ok()).await;
+    snapshot(&node).await;
+
+    std::fs::rename(&snapshots, directory.path().join("deleted")).unwrap();
+    eventually!(node.repairs(Part::Snapshot) > 0).await;
+    eventually!(std::fs::read_dir(&snapshots).unwrap().count() > 0).await;
+    node.stop().await;
 }
 
 /// A follower that is cut off, the vote of its leader, and the parts of a later snapshot of that leader.

@@ -248,10 +248,15 @@ impl File for SystemFile {
 
     #[cfg(target_os = "linux")]
     fn read_uncached_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
+        // Linux keeps each page that the range covers only in part, and most values are smaller than a page.
+        const PAGE: u64 = 4096;
+        let start = offset - offset % PAGE;
+        let end = (offset + buffer.len() as u64).next_multiple_of(PAGE);
+        let length = std::num::NonZero::new(end - start);
+
         // Only advice: where the file system rejects it, the bytes come from the cache.
-        let length = std::num::NonZero::new(buffer.len() as u64);
         let evict = || {
-            let _ = rustix::fs::fadvise(&self.0, offset, length, rustix::fs::Advice::DontNeed);
+            let _ = rustix::fs::fadvise(&self.0, start, length, rustix::fs::Advice::DontNeed);
         };
 
         evict();

@@ -65,7 +65,9 @@ pub(super) async fn identify(
             Ok((identity, true))
         }
         // The data may be that of any member, unless the cluster knows this one.
-        _ if is_used && options.members.len() == 1 => Err(member_file.unreadable().into()),
+        _ if is_used && options.members.len() == 1 => {
+            Err(StartError::NoIdentityOrPeers(member_file.unreadable()))
+        }
         _ if is_used => Err(StartError::NoIdentity(member_file.unreadable())),
         Ok((identity, false)) => {
             // Before the log exists: a directory with a log and without an identity is damaged.

@@ -135,6 +135,12 @@ impl Storage {
             return Ok(Opened::NeedsTerm);
         }
 
+        // The log is dropped below if it ends before the state, and the state database alone is not durable.
+        let is_state_ahead = store.applied().is_some_and(|applied| applied.index > found.end().synced);
+        if is_sole && is_state_ahead && !found.end().is_intact() {
+            store.verified_snapshot().map_err(store::OpenError::Snapshot)?;
+        }
+
         let mut log = self.open_log(found, &salvage, &store, is_sole, compression)?;
         if let Some(applied) = store.applied() {
             raft::drop_conflicting_entries(&mut log, applied).map_err(inconsistent)?;

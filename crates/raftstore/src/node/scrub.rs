@@ -125,7 +125,17 @@ impl Pass {
     }
 
     async fn snapshots(&mut self) -> Result<(), Interruption> {
-        for name in self.on_disk(|inner| inner.store.snapshot_names().map_err(io::Error::other)).await? {
+        let list = |inner: &Inner| {
+            if let Ok(names) = inner.store.snapshot_names() {
+                return Ok(names);
+            }
+
+            // This creates the directory if it was deleted. Without it, no further snapshot could be written.
+            inner.data_dir.snapshot_files().map_err(io::Error::other)?;
+            inner.store.snapshot_names().map_err(io::Error::other)
+        };
+
+        for name in self.on_disk(list).await? {
             let mut offset = 0;
             loop {
                 let name = name.clone();

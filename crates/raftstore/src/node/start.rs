@@ -131,6 +131,9 @@ pub enum StartError {
         "{0}; this member gets its identity back when another member of --initial-cluster runs and knows it"
     )]
     NoIdentity(DataDirError),
+    /// The member has data but no identity, and its flags name nobody whom it could ask.
+    #[error("{0}; add the other members to --initial-cluster, or restore a backup if there are none")]
+    NoIdentityOrPeers(DataDirError),
     /// The member has lost its vote, and not all other voters say in which terms it may have voted.
     #[error(
         "member {member:x} has lost its log or its data directory, and must hear from all other voters before it can \
@@ -238,6 +241,7 @@ impl StartError {
             | StartError::LostEntries { .. }
             | StartError::NoTerm { .. }
             | StartError::NoIdentity(_)
+            | StartError::NoIdentityOrPeers(_)
             | StartError::NotAdded(_)
             | StartError::NoResponse(_)
             | StartError::NoSnapshot { .. }
