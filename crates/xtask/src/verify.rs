@@ -56,8 +56,16 @@ fn verify(stages: &mut Stages) -> Outcome {
         let short = ["--minutes", "0.25", "--threads", "2"];
 
         program::run(Command::new(&simulation).args(short))?;
-        // Four times each kind of damage in each kind of file.
-        program::run(Command::new(&simulation).args(["--damage", "196", "--threads", "2"]))?;
+        // Four times each kind of damage in each kind of file. The seed is fixed, so that a fault that these cases find
+        // is found each time.
+        program::run(Command::new(&simulation).args([
+            "--damage",
+            "196",
+            "--seed",
+            "3000",
+            "--threads",
+            "2",
+        ]))?;
         let with_apiservers = ["--api-servers", "2", "--fault-seconds", "4"];
         program::run(Command::new(&simulation).args(short).args(with_apiservers))
     })?;

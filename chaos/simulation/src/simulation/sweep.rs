@@ -18,7 +18,7 @@ use pintle_raftstore::files::Files;
 use pintle_raftstore::log::{self, FoundLog, WitnessLocation};
 use pintle_raftstore::node::{MemberFile, Part, accept_loss_in};
 use pintle_wire::etcdserverpb::{PutRequest, RangeRequest};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -63,7 +63,7 @@ pub enum Verdict {
     Harmless,
     /// Writes may be lost, and the members have stopped and said so.
     Stopped,
-    /// The last writes are lost on all members that had them, in a way that a power loss before their acknowledgement
+    /// The last write is lost on all members that had it, in a way that a power loss before its acknowledgement
     /// also explains. The cluster has started.
     Undecidable,
     /// Anything else.
@@ -120,6 +120,7 @@ pub fn sweep_case(seed: u64, prints_trace: bool) -> Case {
 impl Sweep {
     fn run(&mut self, target: Target, kind: Damage) -> Result<Verdict, String> {
         self.prepare(target)?;
+        let keys_of_all_members: BTreeSet<Bytes> = self.acknowledged.lock().keys().cloned().collect();
         let moment = self.simulation.random.choose(&[
             Moment::Running,
             Moment::Stopped,
@@ -132,17 +133,18 @@ impl Sweep {
             self.run_for(SCRUB_TIME);
         }
         if self.await_recovery().is_err() {
-            return self.judge_stop();
+            return self.judge_stop(target, &keys_of_all_members);
         }
         self.write()?;
 
-        if let Some(key) = self.first_lost_key()? {
+        let lost = self.lost_keys()?;
+        if !lost.is_empty() {
             // Only these can leave the zeros that an interrupted write leaves, and only a crash interrupts one.
             let looks_interrupted = matches!(target, Target::LogEnd | Target::Log)
                 && matches!(kind, Damage::ZeroedBlock | Damage::LostWrite | Damage::MisplacedWrite)
                 && matches!(moment, Moment::Killed | Moment::PowerLoss);
-            if self.layout == Layout::OneOfThree || !looks_interrupted {
-                return Err(format!("the acknowledged write of {key:?} is lost"));
+            if self.layout == Layout::OneOfThree || !looks_interrupted || lost.len() > 1 {
+                return Err(format!("the acknowledged writes of {lost:?} are lost"));
             }
             return Ok(Verdict::Undecidable);
         }
@@ -289,9 +291,16 @@ impl Sweep {
     }
 
     /// A cluster that does not recover must name its choices, and go on when an operator accepts the loss.
-    fn judge_stop(&mut self) -> Result<Verdict, String> {
+    fn judge_stop(
+        &mut self,
+        target: Target,
+        keys_of_all_members: &BTreeSet<Bytes>,
+    ) -> Result<Verdict, String> {
         if self.layout == Layout::OneOfThree {
             return Err("the cluster has not repaired itself".to_owned());
+        }
+        if !matches!(target, Target::Log | Target::LogEnd) {
+            return Err("the cluster has stopped although its logs are intact".to_owned());
         }
 
         let doubts = self.simulation.nodes().filter_map(|node| node.doubt());
@@ -311,12 +320,19 @@ impl Sweep {
         }
         self.await_recovery().map_err(|_| "the cluster does not go on after its loss was accepted")?;
         self.write()?;
+
+        let lost = self.lost_keys()?;
+        if self.layout == Layout::TwoOfThree && !lost.is_disjoint(keys_of_all_members) {
+            return Err(format!(
+                "the writes of {lost:?} are lost, although the intact member had some of them"
+            ));
+        }
         self.simulation.check_members();
         Ok(Verdict::Stopped)
     }
 
-    /// The first acknowledged write that a member lacks. A member that returns something else is an error.
-    fn first_lost_key(&mut self) -> Result<Option<Bytes>, String> {
+    /// The acknowledged writes that any member lacks. A member that returns something else is an error.
+    fn lost_keys(&mut self) -> Result<BTreeSet<Bytes>, String> {
         // A read may be the first to find the damage, which is then repaired.
         if let Ok(lost) = self.compare_with_acknowledged() {
             return Ok(lost);
@@ -326,8 +342,8 @@ impl Sweep {
         self.compare_with_acknowledged()
     }
 
-    fn compare_with_acknowledged(&self) -> Result<Option<Bytes>, String> {
-        let mut lost = None;
+    fn compare_with_acknowledged(&self) -> Result<BTreeSet<Bytes>, String> {
+        let mut lost = BTreeSet::new();
         for node in self.simulation.nodes() {
             for (key, value) in &*self.acknowledged.lock() {
                 let request = RangeRequest { key: key.clone(), ..RangeRequest::default() };
@@ -337,7 +353,9 @@ impl Sweep {
                     .map_err(|error| format!("{key:?} can't be read: {error}"))?;
                 match found.kvs.first() {
                     Some(found) => assert_eq!(found.value, value, "{key:?} has another value"),
-                    None => lost = lost.or_else(|| Some(key.clone())),
+                    None => {
+                        lost.insert(key.clone());
+                    }
                 }
             }
         }
