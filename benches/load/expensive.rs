@@ -14,6 +14,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use std::ops::Range;
 
+pub(crate) const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io";
 /// Number of objects that a selector is matched against.
 const OBJECTS: usize = 200;
 
@@ -32,6 +33,8 @@ pub(crate) enum Expense {
     Defaults,
     /// A list with thousands of requirements in its label selector
     Selectors,
+    /// A watch of a table, each of whose columns searches a long list
+    Columns,
 }
 
 /// Makes the requests for one namespace.
@@ -49,6 +52,7 @@ impl Expense {
             Expense::Aliases => "aliases",
             Expense::Defaults => "defaults",
             Expense::Selectors => "selectors",
+            Expense::Columns => "columns",
         }
     }
 }
@@ -61,7 +65,8 @@ impl Generator {
         seed: u64,
     ) -> Result<Generator, Failure> {
         let text = include_str!("manifests/expensive-crd.json").replace(r#""$zeros""#, &repeated("0", 200));
-        let mut crd = manifest(&text);
+        let column = r#"{"name":"Found","type":"string","jsonPath":".free[?(@.a=='x')].a"}"#;
+        let mut crd = manifest(&text.replace(r#""$columns""#, &repeated(column, 300)));
         set(&mut crd, &["metadata", "labels"], labels());
         client.ensure(&Call::create(crds::PATH, &String::from_utf8_lossy(&to_json(&crd)))).await?;
 
@@ -71,6 +76,9 @@ impl Generator {
             // The CRD may not be established yet.
             retry(async || client.ensure(&create).await).await?;
         }
+
+        let list = format!(r#""free":[{}]"#, repeated(r#"{"a":"y"}"#, 5_000));
+        client.ensure(&Call::create(&collection, &object("long", &list))).await?;
         Ok(Generator { collection, random: StdRng::seed_from_u64(seed) })
     }
 
@@ -104,6 +112,10 @@ impl Generator {
                 let absent_keys = (0..self.size(7_000..9_000)).map(|number| format!("!k{number}"));
                 let selector = absent_keys.collect::<Vec<_>>().join(",");
                 Call::get(format!("{}?labelSelector={selector}", self.collection))
+            }
+            Expense::Columns => {
+                let query = "watch=true&timeoutSeconds=1&fieldSelector=metadata.name%3Dlong";
+                Call::get(format!("{}?{query}", self.collection)).accept(TABLE)
             }
         }
     }

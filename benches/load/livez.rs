@@ -3,7 +3,7 @@
 
 use crate::args::positive;
 use crate::client::Client;
-use crate::expensive::{Expense, Generator};
+use crate::expensive::{Expense, Generator, TABLE};
 use crate::failure::Failure;
 use crate::measure::{Measured, Meter, measure};
 use crate::namespaces::make_namespaces;
@@ -28,7 +28,6 @@ const JSON_PATCH_KEYS: usize = 40_000;
 /// Maximum number of operations that kube-apiserver accepts in a JSON patch.
 const OPERATIONS: usize = 10_000;
 
-const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io";
 /// Name in the report, and content type. Each has a client and a ConfigMap of its own.
 const PATCHES: [(&str, &str); 4] = [
     ("apply", APPLY),

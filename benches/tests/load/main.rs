@@ -95,7 +95,7 @@ async fn expensive_requests_stop_neither_probes_nor_small_writes() {
     let server = Server::start();
     let clients = 8 * std::thread::available_parallelism().unwrap().get().clamp(2, 4);
 
-    let expenses = ["selectors", "patches", "aliases", "defaults", "cel", "patterns"];
+    let expenses = ["selectors", "patches", "aliases", "defaults", "cel", "patterns", "columns"];
     for (seed, expense) in expenses.into_iter().enumerate() {
         let flags = format!("--expensive {expense} --clients {clients} --seed {seed} --latency-max 60000");
 
@@ -106,7 +106,8 @@ async fn expensive_requests_stop_neither_probes_nor_small_writes() {
                 results.text_at(&["facts", name]).split(' ').next().unwrap().parse().unwrap()
             };
 
-            let least = 3 * (1 + requests(expense));
+            // There are at most 100 probes a second, however many requests a fast machine completes.
+            let least = (3 * (1 + requests(expense))).min(40 * seconds);
             if count(&results) > least && requests("small writes") > least {
                 break;
             }

@@ -251,6 +251,8 @@ async fn handle(
     warnings: Arc<Warnings>,
     _permit: Permit,
 ) -> Result<Response, Status> {
+    // Such a poll also keeps its objects, so they stay in the memory budget.
+    let _memory = acting.received.body.memory().cloned();
     let head = Arc::clone(&acting.received.head);
     let stages = Arc::clone(&acting.received.stages);
 

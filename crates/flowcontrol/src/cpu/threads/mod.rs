@@ -19,6 +19,7 @@ use parking_lot::Mutex;
 use request::{Job, Request};
 use runner::Runner;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
@@ -36,6 +37,8 @@ struct Shared {
     active_max: usize,
     stack_size: usize,
     summary: QueueSummary,
+    /// Number of threads that have been replaced, and are still in their long polls.
+    long_polls: AtomicUsize,
     state: Mutex<State>,
 }
 
@@ -48,8 +51,6 @@ struct State {
     idle: Vec<Arc<Runner>>,
     /// Whether a thread has been woken, and has not looked at the queue yet.
     is_waking: bool,
-    /// Number of threads that have been replaced, and are still in their long polls.
-    long_polls: usize,
     has_monitor: bool,
 }
 
@@ -69,10 +70,10 @@ impl RequestThreads {
             active: Vec::new(),
             idle: Vec::new(),
             is_waking: false,
-            long_polls: 0,
             has_monitor: false,
         });
-        RequestThreads(Arc::new(Shared { runtime, active_max, stack_size, summary, state }))
+        let long_polls = AtomicUsize::new(0);
+        RequestThreads(Arc::new(Shared { runtime, active_max, stack_size, summary, long_polls, state }))
     }
 
     /// Whether the runtime allows request threads. One with a single thread does not: a simulation uses it so that a seed
@@ -95,9 +96,13 @@ impl RequestThreads {
         Request::new(self, flow, usage).spawn(work)
     }
 
-    /// Whether requests have waited for a thread for 10 ms without a break. Takes no lock.
+    /// Whether requests have waited for a thread for 10 ms without a break, or long polls use all processors. Takes no lock.
     pub fn is_contended(&self) -> bool {
-        self.0.summary.is_contended()
+        self.0.summary.is_contended() || self.long_polls_use_all_processors()
+    }
+
+    fn long_polls_use_all_processors(&self) -> bool {
+        self.0.long_polls.load(Ordering::Relaxed) >= self.0.active_max
     }
 
     /// Whether the flow has used no more time than the waiting flows, and none of its requests waits. Takes no lock.

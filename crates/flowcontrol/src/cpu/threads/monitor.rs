@@ -5,6 +5,7 @@ use super::runner::Runner;
 use super::{RequestThreads, State};
 use crate::cpu::LONG_POLL;
 use std::sync::Once;
+use std::sync::atomic::Ordering;
 use tokio::time::sleep;
 
 impl RequestThreads {
@@ -41,13 +42,13 @@ impl RequestThreads {
     fn replace_long_polls(&self, state: &mut State) {
         for runner in std::mem::take(&mut state.active) {
             // As long as there is a processor for each long poll, it need not be slower than other work.
-            let lowers_priority = state.long_polls >= self.0.active_max;
+            let lowers_priority = self.long_polls_use_all_processors();
             let Some(waiters) = runner.give_way(lowers_priority) else {
                 state.active.push(runner);
                 continue;
             };
 
-            state.long_polls += 1;
+            self.0.long_polls.fetch_add(1, Ordering::Relaxed);
             for job in waiters {
                 self.insert(state, job);
             }

@@ -7,6 +7,7 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -80,7 +81,7 @@ impl Runner {
         loop {
             let replacement = self.run_batches(threads, &mut state);
             if let Some(Replacement { has_low_priority }) = replacement {
-                state.long_polls -= 1;
+                threads.0.long_polls.fetch_sub(1, Ordering::Relaxed);
 
                 // A process needs a privilege to raise a priority again.
                 if has_low_priority {

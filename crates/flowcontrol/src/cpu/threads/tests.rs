@@ -65,6 +65,7 @@ async fn long_polls_of_many_flows_stop_neither_timers_nor_other_requests() {
 
     request(&threads, &flow("other"), async { sleep(SLICE).await }).await;
     request(&threads, &flows[0], async {}).await;
+    assert!(threads.is_contended(), "flow control must not take this server for idle");
 
     for poll in polls {
         end(poll).await;

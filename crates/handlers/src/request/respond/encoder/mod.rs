@@ -28,6 +28,7 @@ use pintle_transport::{Response, response};
 use pintle_watchcache::{Entry, EventFormat, EventKind, ListReader};
 use shared::{SharedForm, event_type};
 use std::sync::Arc;
+use tokio::task::block_in_place;
 
 /// Encodes the objects of one resource as negotiated with the client.
 #[derive(Clone, Debug)]
@@ -341,6 +342,15 @@ impl ResponseEncoder {
     }
 
     fn row(&self, object: &Value) -> Value {
+        // A CRD can have thousands of columns, each of which searches the whole object. The body of a list or a watch
+        // runs on a worker, whose sockets and timers must not wait for that.
+        if self.endpoint.resource.is_custom() && self.server.flows.threads.are_available() {
+            return block_in_place(|| self.compute_row(object));
+        }
+        self.compute_row(object)
+    }
+
+    fn compute_row(&self, object: &Value) -> Value {
         let now = self.server.sources.unix_seconds();
         let version = match &self.negotiated.shape {
             As::Table(version) => version,
