@@ -53,6 +53,13 @@ impl<T> CompiledObjects<T> {
             Err(_) => resource.list_with_unreadable(Freshness::Latest).await?,
         };
 
+        // Each readiness probe repeats a first update that has failed. So it fails before it compiles anything.
+        if self.listed_at.is_none() {
+            for entry in listed.iter() {
+                resource.decode(entry)?;
+            }
+        }
+
         let compile = |entry: &Entry| match self.by_name.get(entry.name()) {
             Some(unchanged) if unchanged.revision == entry.mod_revision() => Ok(unchanged.clone()),
             _ => {
