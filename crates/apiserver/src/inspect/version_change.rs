@@ -127,10 +127,21 @@ impl VersionChange {
         if states(Gate::ExcludeAdmissionWebhookVirtualResources) == (false, true) {
             let rules =
                 object.items_at(&["webhooks"]).iter().flat_map(|webhook| webhook.items_at(&["rules"]));
+            skipped.extend(rules.clone().flat_map(groups_of_reviews));
             skipped.extend(rules.flat_map(excluded_resources_named_by_rule).map(|named| named.to_string()));
         }
         skipped
     }
+}
+
+/// The API groups of reviews that a rule of a webhook names with all their resources, such as `*.authorization.k8s.io`.
+fn groups_of_reviews(rule: &Value) -> Vec<String> {
+    if !rule.texts_at(&["resources"]).any(|resource| matches!(resource, "*" | "*/*")) {
+        return Vec::new();
+    }
+
+    let has_reviews = |group: &&str| matches!(*group, "authentication.k8s.io" | "authorization.k8s.io");
+    rule.texts_at(&["apiGroups"]).filter(has_reviews).map(|group| format!("*.{group}")).collect()
 }
 
 impl VersionApis {
@@ -313,16 +324,21 @@ mod tests {
 
     #[test]
     fn webhook_counts_if_only_the_new_version_skips_it_for_a_review() {
-        let rule = json!({"apiGroups": ["authentication.k8s.io"], "resources": ["tokenreviews"]});
+        let rules = json!([
+            {"apiGroups": ["authentication.k8s.io"], "resources": ["tokenreviews"]},
+            {"apiGroups": ["authorization.k8s.io"], "resources": ["*"]},
+        ]);
         let configuration = json!({
             "apiVersion": "admissionregistration.k8s.io/v1",
             "kind": "ValidatingWebhookConfiguration",
-            "webhooks": [{"name": "a.example.com", "rules": [rule]}],
+            "webhooks": [{"name": "a.example.com", "rules": rules}],
         });
 
-        let expected = ValueRemark::NoLongerApplied("tokenreviews.authentication.k8s.io".to_owned());
-        assert!(remarks_on(&change(36, 37), &configuration).contains(&expected));
-        assert!(!remarks_on(&change(37, 36), &configuration).contains(&expected));
+        for requests in ["*.authorization.k8s.io", "tokenreviews.authentication.k8s.io"] {
+            let expected = ValueRemark::NoLongerApplied(requests.to_owned());
+            assert!(remarks_on(&change(36, 37), &configuration).contains(&expected));
+            assert!(!remarks_on(&change(37, 36), &configuration).contains(&expected));
+        }
     }
 
     #[test]
