@@ -287,6 +287,20 @@ groups:
           description: >-
             Writes of {{ $labels.resource }} fail on {{ $labels.instance }}, because it can't encrypt them.
 
+      - alert: PintleEncryptionUnverified
+        expr: |
+          pintle_encryption_unmatched_resources{job="apiserver"} > 0
+          or pintle_encryption_stored_values{job="apiserver", state="unknown"} > 0
+          or time() - pintle_encryption_last_count_timestamp_seconds{job="apiserver"} > 86400
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: Objects may not be encrypted as configured.
+          runbook_url: docs/operations/troubleshooting.md#encryption-fails
+          description: >-
+            The encryption configuration of {{ $labels.instance }} names a resource that does not exist, or the server
+            can't tell which keys the stored values have. Run `pintle encryption status`.
+
       - alert: PintleEncryptionReloadFails
         expr: rate(apiserver_encryption_config_controller_automatic_reloads_total{job="apiserver", status="failure"}[5m]) > 0
         for: 10m

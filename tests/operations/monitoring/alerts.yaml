@@ -123,6 +123,7 @@ tests:
       - {series: 'pintle_memory_limit_bytes{job="apiserver", instance="a"}', values: 100x30}
       - {series: 'process_resident_memory_bytes{job="apiserver", instance="a"}', values: 95x30}
       - {series: 'pintle_encryption_stored_values{job="apiserver", instance="a", resource="secrets", state="unreadable"}', values: 1x30}
+      - {series: 'pintle_encryption_unmatched_resources{job="apiserver", instance="a", resource="secret"}', values: 1x30}
       - {series: 'apiserver_storage_transformation_operations_total{job="apiserver", transformation_type="to_storage", status="Unavailable"}', values: 0+60x30}
       - {series: 'apiserver_encryption_config_controller_automatic_reloads_total{job="apiserver", instance="a", status="failure"}', values: 0+15x30}
       - {series: 'pintle_memory_rejected_requests_total{job="etcd", instance="m"}', values: 0x30}
@@ -160,6 +161,7 @@ tests:
           - {labels: '{alertname="PintleRevocationListExpired"}', value: 1}
           - {labels: '{alertname="PintleEncryptedValuesUnreadable"}', value: 1}
           - {labels: '{alertname="PintleEncryptionFails"}', value: 1}
+          - {labels: '{alertname="PintleEncryptionUnverified"}', value: 1}
           - {labels: '{alertname="PintleEncryptionReloadFails"}', value: 1}
           - {labels: '{alertname="PintleStorageMemberDown"}', value: 1}
           - {labels: '{alertname="PintleNoStorage"}', value: 1}
