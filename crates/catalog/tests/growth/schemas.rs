@@ -1,7 +1,7 @@
 //! Measured operations on CRDs, custom objects and policies. Each input grows in two dimensions at once.
 
 use crate::cases::{Case, Work, document, each, resource};
-use pintle_cel::Environment;
+use pintle_cel::{Compatibility, Environment};
 use pintle_meta::{Object, Value, regexp};
 use pintle_schema::structural::{self, Structural};
 use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext};
@@ -139,7 +139,8 @@ fn rules_below_long_key(size: usize) -> Work {
     let schema = json_text!({
         "type": "object", "additionalProperties": {"type": "array", "items": {"type": "object", ..TRUE_RULE}}
     });
-    let rules = ValidationRules::of_value(&Structural::compile(&document(&schema)).unwrap(), false).unwrap();
+    let structural = Structural::compile(&document(&schema)).unwrap();
+    let rules = ValidationRules::of_value(&structural, false, &Compatibility::stored()).unwrap();
     let object = Value::from([("k".repeat(500 * size).as_str(), empty_objects(size))]);
     Box::new(move || {
         let mut errors = ErrorList::new();

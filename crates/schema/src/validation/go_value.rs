@@ -80,6 +80,8 @@ fn go_struct(ty: &Struct, members: &Map) -> Value {
     let metadata = embedded.filter_map(|field| members.get(&field.name)?.as_map());
     let mut shown: Map =
         metadata.flat_map(|map| map.iter().map(|(key, value)| (key.clone(), value.clone()))).collect();
+    // Those tags omit an empty list, such as `ownerReferences`.
+    shown.retain(|_, value| !matches!(value, Value::List(items) if items.is_empty()));
 
     let is_own = |field: &&Field| !field.go_name.starts_with("TypeMeta.") && !is_embedded(field);
     let Some(printed) = ty.printed_as() else {

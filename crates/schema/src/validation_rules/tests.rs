@@ -238,7 +238,12 @@ fn duplicate_hides_an_item_before_1_37() {
     ] {
         list["type"] = json!("array");
         list["x-kubernetes-validations"] = json!([{"rule": format!("self == {other}")}]);
-        let rules = ValidationRules::of_value(&schema(&list.to_string()), false).unwrap();
+        let rules = ValidationRules::of_value(
+            &schema(&list.to_string()),
+            false,
+            &pintle_cel::Compatibility::stored(),
+        )
+        .unwrap();
         let [new, old] = [new, old].map(|text| parse(text.as_bytes()).unwrap());
 
         for (minor, is_equal) in [(36, true), (37, false)] {

@@ -65,16 +65,20 @@ impl ValidationRules {
     ///
     /// Upstream: schema/cel.NewValidator
     pub fn compile(schema: &Arc<Structural>) -> Option<ValidationRules> {
-        ValidationRules::of_value(schema, true)
+        ValidationRules::of_value(schema, true, &Compatibility::stored())
     }
 
     /// Compiles the rules of a schema in a version of a custom resource. `is_resource` is whether its values have
     /// metadata. `None` if there are no rules.
-    pub fn of_value(schema: &Arc<Structural>, is_resource: bool) -> Option<ValidationRules> {
+    pub fn of_value(
+        schema: &Arc<Structural>,
+        is_resource: bool,
+        compatibility: &Compatibility,
+    ) -> Option<ValidationRules> {
         if !schema.has_rules {
             return None;
         }
-        compile_node(schema, schema, declared_type(schema, is_resource).as_ref())
+        compile_node(schema, schema, declared_type(schema, is_resource).as_ref(), compatibility)
     }
 
     /// Errors of the rules that an object breaks. With `old`, the object that an update replaces, rules about values
@@ -156,13 +160,14 @@ fn compile_node(
     validation: &Structural,
     schema: &Arc<Structural>,
     ty: Option<&DeclaredType>,
+    compatibility: &Compatibility,
 ) -> Option<ValidationRules> {
     if !validation.has_rules {
         return None;
     }
 
     let rules: Vec<CompiledRule> = ty
-        .map(|ty| compile(schema, &validation.rules, ty, Compatibility::stored()).collect())
+        .map(|ty| compile(schema, &validation.rules, ty, compatibility.clone()).collect())
         .unwrap_or_default();
     let element = match ty.map(|ty| &ty.kind) {
         Some(DeclaredKind::List(element, _) | DeclaredKind::Map(element)) => Some(&**element),
@@ -170,7 +175,7 @@ fn compile_node(
     };
 
     let compile_element = |validation: Option<&Arc<Structural>>, schema: Option<&Arc<Structural>>| {
-        compile_node(validation?, schema?, element).map(Box::new)
+        compile_node(validation?, schema?, element, compatibility).map(Box::new)
     };
 
     let property = |(name, validation): &(Str, Arc<Structural>)| {
@@ -178,12 +183,13 @@ fn compile_node(
         // The rules in a field without a type are never evaluated.
         let rules = match (escape(name), ty.map(|ty| &ty.kind)) {
             (Some(escaped), Some(DeclaredKind::Object(object))) => {
-                compile_node(validation, schema, Some(&object.field(&escaped)?.ty))
+                compile_node(validation, schema, Some(&object.field(&escaped)?.ty), compatibility)
             }
             (Some(_), _) => None,
             // Other rules cannot name the field, but its own rules know its type.
             (None, _) => {
-                compile_node(validation, schema, Some(&declared_type(schema, schema.embedded_resource)?))
+                let ty = declared_type(schema, schema.embedded_resource)?;
+                compile_node(validation, schema, Some(&ty), compatibility)
             }
         };
         rules.map(|rules| (name.clone(), rules))
@@ -198,7 +204,10 @@ fn compile_node(
         items: compile_element(validation.items.as_ref(), schema.items.as_ref()),
         values: compile_element(validation.values(), schema.values()),
         properties: validation.properties.iter().filter_map(property).collect(),
-        all_of: all_of.iter().filter_map(|validation| compile_node(validation, schema, ty)).collect(),
+        all_of: all_of
+            .iter()
+            .filter_map(|validation| compile_node(validation, schema, ty, compatibility))
+            .collect(),
     };
 
     let is_empty = validation.rules.is_empty()

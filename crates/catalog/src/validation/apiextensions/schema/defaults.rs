@@ -60,8 +60,11 @@ impl Walker<'_> {
             return;
         }
         let has_default = !schema.default.is_null();
-        let own_rules =
-            if has_default && rules.is_none() { ValidationRules::of_value(schema, is_object) } else { None };
+        let own_rules = if has_default && rules.is_none() {
+            ValidationRules::of_value(schema, is_object, self.options.compatibility)
+        } else {
+            None
+        };
         let rules = rules.or(own_rules.as_ref());
 
         let outer_steps = if is_object { std::mem::take(&mut self.steps) } else { Vec::new() };

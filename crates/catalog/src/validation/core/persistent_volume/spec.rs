@@ -43,7 +43,7 @@ pub(super) fn validate_persistent_volume_spec(
     validate_attributes_class(spec, errors);
 }
 
-/// Spec of an inline volume.
+/// Spec of an inline volume. As upstream, its `volumeAttributesClassName` is not validated.
 ///
 /// Upstream: core.ValidatePersistentVolumeSpec
 pub(in crate::validation) fn validate_inline_volume_spec(spec: &FieldValue<'_>, errors: &mut ErrorList) {
@@ -82,8 +82,6 @@ pub(in crate::validation) fn validate_inline_volume_spec(spec: &FieldValue<'_>, 
         let detail = "may not specify volumeMode other than Filesystem in the context of inline volumes";
         errors.push(volume_mode.forbidden(detail));
     }
-
-    validate_attributes_class(spec, errors);
 }
 
 fn validate_required_access_modes(spec: &FieldValue<'_>, errors: &mut ErrorList) {

@@ -305,7 +305,11 @@ pub(crate) fn no_conversion(found: &GroupVersionKind, wanted: &GroupVersionKind)
 
     let kind = &found.kind;
     let group_version = found.group_version();
-    let scheme = "pkg/api/legacyscheme/scheme.go:30";
+    let scheme = match wanted.group.as_str() {
+        "apiextensions.k8s.io" => "pkg/apiserver/apiserver.go:55",
+        "apiregistration.k8s.io" => "pkg/apiserver/scheme/scheme.go:28",
+        _ => "pkg/api/legacyscheme/scheme.go:30",
+    };
     format!("no kind \"{kind}\" is registered for version \"{group_version}\" in scheme \"{scheme}\"")
 }
 
