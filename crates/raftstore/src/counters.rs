@@ -35,4 +35,6 @@ pub struct Counters {
     pub disks_set_aside: AtomicU64,
     /// State databases that a start has not found, or could not read.
     pub disks_missing: AtomicU64,
+    /// Starts that have found state databases, but no usable one. A crash can cause that without any damage.
+    pub disks_unusable: AtomicU64,
 }

@@ -135,6 +135,11 @@ impl FoundLog {
         self.witness.is_none() && self.location.as_ref().is_some_and(|location| location.is_expected)
     }
 
+    /// Whether the member has closed the log, and has not crashed.
+    pub fn was_closed(&self) -> bool {
+        self.witness.as_ref().is_some_and(|witness| witness.is_closed)
+    }
+
     /// All copies of the vote that are left.
     pub fn votes(&self) -> Vec<Bytes> {
         let witnessed = self.witness.as_ref().and_then(|witness| witness.vote.clone());

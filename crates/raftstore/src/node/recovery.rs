@@ -196,7 +196,9 @@ impl Storage {
         // A member that has recorded its peers has had a state database. A restored one has only a snapshot.
         let was_lost =
             counters.disks_missing.load(Ordering::Relaxed) > 0 && contents.peers.is_some() && contents.log;
-        if counters.disks_set_aside.load(Ordering::Relaxed) > 0 {
+        // sled takes a damaged file for an incomplete one. A member that stops leaves a complete one.
+        let was_emptied = counters.disks_unusable.load(Ordering::Relaxed) > 0 && found.was_closed();
+        if counters.disks_set_aside.load(Ordering::Relaxed) > 0 || was_emptied {
             self.member_file.note_repair(Part::State, "the state database is damaged");
         } else if was_lost || contents.repairing == Some(Part::State) {
             self.member_file.note_repair(Part::State, "the state database is missing or can't be read");

@@ -86,8 +86,9 @@ fn from_disk(
     let mut is_first = true;
     loop {
         let opened = options.volume.open();
-        if is_first && matches!(opened, Ok(None)) {
-            counters.disks_missing.fetch_add(1, Ordering::Relaxed);
+        if matches!(opened, Ok(None)) {
+            let counter = if is_first { &counters.disks_missing } else { &counters.disks_unusable };
+            counter.fetch_add(1, Ordering::Relaxed);
         }
         is_first = false;
 
