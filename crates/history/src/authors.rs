@@ -25,7 +25,13 @@ const AUDIT_ID_BYTES: usize = 64;
 /// Users and field managers of the control plane and of kubelets.
 const SYSTEM_USERS: [&str; 3] =
     ["system:apiserver", "system:kube-controller-manager", "system:kube-scheduler"];
-const SYSTEM_MANAGERS: [&str; 4] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet"];
+const SYSTEM_MANAGERS: [&str; 5] = [
+    "clusterrole-aggregation-controller",
+    "kube-apiserver",
+    "kube-controller-manager",
+    "kube-scheduler",
+    "kubelet",
+];
 
 /// The ServiceAccounts of the controllers in kube-controller-manager.
 static CONTROLLER_ACCOUNTS: LazyLock<HashSet<String>> = LazyLock::new(|| {

@@ -408,6 +408,31 @@ async fn revert_keeps_a_later_deletion_by_somebody_else() {
     assert_eq!(dev.status("GET", &path, "").await, 404);
 }
 
+#[tokio::test]
+async fn revert_keeps_a_deletion_through_an_owner_and_goes_on_beside_a_recreated_namespace() {
+    const LAB: &str = "/api/v1/namespaces/lab";
+    let dev = &mut start(Arc::new(Directory::new()), &[]).await;
+    let named = |name: &str| json!({"metadata": {"name": name}});
+    let path = format!("{CONFIG_MAPS}/dependent");
+    dev.ok("POST", "/api/v1/namespaces", &named("lab")).await;
+    dev.ok("POST", CONFIG_MAPS, &named("dependent")).await;
+    let owner = dev.ok("POST", CONFIG_MAPS, &named("owner")).await;
+
+    send_as(dev, "ci", "PATCH", LAB, &json!({"metadata": {"labels": {"a": "1"}}})).await;
+    send_as(dev, "ci", "DELETE", &path, &json!({})).await;
+
+    delete(dev, LAB).await;
+    dev.ok("POST", "/api/v1/namespaces", &named("lab")).await;
+    let owners = json!([{"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": owner.uid()}]);
+    dev.ok("POST", CONFIG_MAPS, &json!({"metadata": {"name": "dependent", "ownerReferences": owners}})).await;
+    delete(dev, &format!("{CONFIG_MAPS}/owner")).await;
+    until_gone(dev, &path).await;
+
+    let line = format!("revert --user ci --since revision={} --apply", owner.resource_version());
+    assert_has(&run_with_difference(dev, &line).await, &["somebody else has deleted it since"]);
+    assert_eq!(dev.status("GET", &path, "").await, 404);
+}
+
 /// Without an archive, a server does not know the times of the changes before its start.
 #[tokio::test]
 async fn revert_refuses_changes_that_may_be_older_than_its_time() {

@@ -174,8 +174,9 @@ async fn plan_step(
                 let reason = "somebody else has deleted it since; undelete it, and run this command again";
                 return Err(StepError::Refused(reason.to_owned()));
             };
-            // The deletion of a namespace and the creation of another one with its name are undone like an edit.
-            check_tenant(target, step, live)?;
+            if step.was_replaced {
+                check_tenant(target, step, live)?;
+            }
 
             let undone = edits::undo(undone_edits, live);
             if undone_edits.iter().any(|edit| edit.changes_owners) {

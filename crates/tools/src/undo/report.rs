@@ -71,7 +71,7 @@ pub(super) fn print(work: Work, args: &UndoArgs, is_applied: bool) -> Result<(),
         )),
         None if is_applied && work.notes.is_incomplete => Err(Failure::with_help(
             "the listed objects are as they were, but history may lack others",
-            "the notes say what it lacks",
+            "the notes say what it lacks; if none of that belongs to the incident, nothing is left to do",
         )),
         None => Ok(()),
     }

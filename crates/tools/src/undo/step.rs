@@ -74,6 +74,8 @@ pub(super) struct Step {
     pub(super) former: Former,
     /// Whether the user has named it. Then it is wanted even if a controller would create it.
     pub(super) is_named: bool,
+    /// Whether the undone changes have deleted it, and have created another object with its name.
+    pub(super) was_replaced: bool,
     pub(super) action: Action,
     pub(super) progress: Progress,
     /// The object to create, without its owner references.
@@ -97,6 +99,7 @@ impl Step {
             phase: rules::phase(&former),
             former,
             is_named: false,
+            was_replaced: false,
             action,
             progress: Progress::Planned,
             wanted: Value::Null,

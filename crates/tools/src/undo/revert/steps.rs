@@ -52,12 +52,15 @@ pub(super) fn make(
     }
 
     let is_caused = caused_by(&removals, roots);
+    let foreign_roots = (0..removals.len()).filter(|position| roles[indexes[*position]] == Role::Foreign);
+    let is_caused_by_others = caused_by(&removals, foreign_roots.collect());
+
     let mut deleted_by_others = HashSet::new();
-    for ((removal, index), is_caused) in removals.into_iter().zip(indexes).zip(is_caused) {
-        let change = &changes[index];
-        if is_caused {
+    for (position, removal) in removals.into_iter().enumerate() {
+        let change = &changes[indexes[position]];
+        if is_caused[position] {
             by_object.entry(change.key()).or_default().push((change, Event::Removed(removal.former)));
-        } else if roles[index] == Role::Foreign && removal.replaced_at == u64::MAX {
+        } else if is_caused_by_others[position] && removal.replaced_at == u64::MAX {
             deleted_by_others.insert(change.key());
         }
     }
@@ -268,6 +271,7 @@ fn follow(step: Option<Step>, event: Event, is_changed_by_others: bool) -> Optio
 
 /// A deletion and a creation, as by `kubectl replace --force`, are undone like an edit.
 fn undo_replacement(step: &mut Step, created: &Former) {
+    step.was_replaced = true;
     let mut before = step.former.object.clone();
     step.differences.extend(rules::lasting_difference(&step.former));
     if step.former.is_custom && !before["status"].is_empty() {
