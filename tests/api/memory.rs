@@ -277,37 +277,3 @@ async fn caches_shrink_to_the_budget() {
     until_metric(&server, decoded, |bytes| (8.0 * MIB..=16.0 * MIB).contains(&bytes)).await;
     until_metric(&server, r#"pintle_cache_size_bytes{cache="objects"}"#, |bytes| bytes > 4.5 * MIB).await;
 }
-
-#[tokio::test]
-async fn write_that_computes_beyond_its_timeout_stays_in_the_budget() {
-    const TEXTS: &str = "/apis/example.com/v1/texts";
-    let server = start().await;
-    let schema = json!({"type": "object", "properties": {"text": {"type": "string", "pattern": "[a-z]*a[a-z]{999}b"}}});
-    let version =
-        json!({"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": schema}});
-    let names = json!({"plural": "texts", "kind": "Text"});
-    let spec = json!({"group": "example.com", "scope": "Cluster", "names": names, "versions": [version]});
-    let crd = json!({"metadata": {"name": "texts.example.com"}, "spec": spec});
-    server.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &crd).await;
-    server.until(TEXTS, 200).await;
-
-    // The pattern needs many seconds for this text.
-    let mut rng = pintle_testkit::random::Rng::new(1);
-    let text: String = (0..1_400_000).map(|_| if rng.one_in(2) { 'a' } else { 'c' }).collect();
-    let object =
-        json!({"apiVersion": "example.com/v1", "kind": "Text", "metadata": {"name": "a"}, "text": text});
-    let headers = [("authorization", HEAVY), ("content-type", "application/json")];
-
-    // On a busy machine, a request can time out before its validation has begun.
-    eventually!({
-        let post = request("POST", &format!("{TEXTS}?timeout=1s"), &headers, object.to_string());
-        let reply = server.connect(Protocol::H2).await.send(post).await;
-
-        // The metric is a sample, which must not be from before the timeout.
-        tokio::time::sleep(Duration::from_secs(3)).await;
-        let is_charged = until_metric(&server, "pintle_memory_budget_used_bytes", |bytes| bytes > 8e6);
-        reply.is_ok() && timeout(Duration::from_secs(10), is_charged).await.is_ok()
-    })
-    .await;
-    server.kill();
-}

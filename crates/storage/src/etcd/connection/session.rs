@@ -176,7 +176,7 @@ pub(in crate::etcd) async fn leader_replaced(pool: &Pool, session: &Session) {
 async fn has_unnoticed_successor(pool: &Pool, session: &Session) -> bool {
     let others = TriedMembers::default().with(session.member);
     let Some(other) = pool.connected(Purpose::Call, others) else { return false };
-    let Some(leader) = reported_leader(&other).await else { return false };
+    let LeaderReport::Known(leader) = reported_leader(&other).await else { return false };
     if Some(leader) == session.id {
         return false;
     }
@@ -184,14 +184,26 @@ async fn has_unnoticed_successor(pool: &Pool, session: &Session) -> bool {
 
     // A former leader that learns of its successor also learns the outcome of its writes, and responds.
     sleep(CHECK_INTERVAL).await;
-    reported_leader(session).await != Some(leader)
+    match reported_leader(session).await {
+        LeaderReport::Known(reported) => reported != leader,
+        LeaderReport::Unknown => true,
+        // A member that shuts down refuses new calls, but completes its writes. A broken connection ends them anyway.
+        LeaderReport::Refused => false,
+    }
 }
 
-/// `None` if the member knows no leader, or does not respond.
-async fn reported_leader(session: &Session) -> Option<u64> {
+enum LeaderReport {
+    Known(u64),
+    /// The member knows no leader, or does not respond in time.
+    Unknown,
+    Refused,
+}
+
+async fn reported_leader(session: &Session) -> LeaderReport {
     let mut maintenance = session.maintenance.clone();
     match timeout(CHECK_INTERVAL, maintenance.status(StatusRequest {})).await {
-        Ok(Ok(status)) if status.get_ref().leader != 0 => Some(status.get_ref().leader),
-        Ok(_) | Err(_) => None,
+        Ok(Ok(status)) if status.get_ref().leader != 0 => LeaderReport::Known(status.get_ref().leader),
+        Ok(Err(_)) => LeaderReport::Refused,
+        Ok(Ok(_)) | Err(_) => LeaderReport::Unknown,
     }
 }
