@@ -27,4 +27,4 @@ mod tests;
 pub use budget::{MemoryAccount, MemoryBudget, NoMemory};
 pub use connection::{Buffers, ConnectionMemory, OpenConnection};
 pub use monitor::MemoryMonitor;
-pub use request::{Part, RequestMemory};
+pub use request::{HandlerTask, Part, RequestMemory};

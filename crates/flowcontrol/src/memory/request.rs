@@ -5,6 +5,7 @@ use super::connection::ConnectionMemory;
 use crate::{Flow, Rejection, RequestUsage};
 use bytes::Bytes;
 use parking_lot::Mutex;
+use std::sync::atomic::AtomicU8;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 
@@ -36,6 +37,8 @@ pub enum Part {
 pub struct RequestMemory {
     connection: Arc<ConnectionMemory>,
     usage: OnceLock<Arc<RequestUsage>>,
+    /// The handler until it has returned, and each of its [`HandlerTask`]s.
+    handlers: AtomicU8,
     state: Mutex<State>,
 }
 
@@ -107,6 +110,7 @@ impl ConnectionMemory {
         Ok(Arc::new(RequestMemory {
             connection: Arc::clone(self),
             usage: OnceLock::new(),
+            handlers: AtomicU8::new(1),
             state: Mutex::new(State { charge, needs }),
         }))
     }
@@ -187,9 +191,18 @@ impl RequestMemory {
         self.change(|needs| *needs.part(part) = bytes);
     }
 
-    /// Releases what only the handler has needed.
+    /// Releases what only the handler has needed, as soon as its tasks have ended too. Call it once.
     pub fn handler_returned(&self) {
-        self.change(|needs| *needs = Needs { handler: 0, body: 0, objects: 0, ..*needs });
+        let running = self.handlers.fetch_sub(1, Relaxed);
+        if running == 1 {
+            self.change(|needs| *needs = Needs { handler: 0, body: 0, objects: 0, ..*needs });
+        }
+    }
+
+    /// Registers work of the handler that may go on after it has returned, such as a long poll after a timeout.
+    pub fn begin_task(self: &Arc<Self>) -> HandlerTask {
+        self.handlers.fetch_add(1, Relaxed);
+        HandlerTask(Arc::clone(self))
     }
 
     /// Returns the same piece of the response, which counts until it is dropped. Data that `is_shared`, such as
@@ -248,6 +261,16 @@ impl Drop for RequestMemory {
         replace(&self.connection.held, charge.bytes(), 0);
         charge.set(&self.connection.budget, 0);
         self.connection.activity.request_ends();
+    }
+}
+
+/// Keeps the body and the objects of a request in the budget until it is dropped.
+#[derive(Debug)]
+pub struct HandlerTask(Arc<RequestMemory>);
+
+impl Drop for HandlerTask {
+    fn drop(&mut self) {
+        self.0.handler_returned();
     }
 }
 

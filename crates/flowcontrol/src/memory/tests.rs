@@ -56,6 +56,20 @@ fn inspect_twice(budget: &MemoryBudget) {
 }
 
 #[test]
+fn body_stays_charged_until_the_handler_and_its_task_have_ended() {
+    let budget = budget();
+    let client = Client::admitted(&budget, &flow("slow"), 0).unwrap();
+    client.request.try_reserve(Part::Body, 10 * MIB).unwrap();
+
+    let task = client.request.begin_task();
+    client.request.handler_returned();
+    assert!(budget.used() > 10 * MIB);
+
+    drop(task);
+    assert!(budget.used() < MIB);
+}
+
+#[test]
 fn one_flow_gets_eight_ninths_and_others_go_on() {
     let budget = budget();
     let heavy = flow("heavy");

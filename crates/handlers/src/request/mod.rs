@@ -38,6 +38,7 @@ use pintle_audit::NotStored;
 use pintle_auth::{Acting, Authenticated, Unauthenticated, Unauthorized, authorize, impersonate};
 use pintle_context::{Received, Warnings, handler_span};
 use pintle_flowcontrol::cpu::CpuScheduler;
+use pintle_flowcontrol::memory::RequestMemory;
 use pintle_flowcontrol::priority::Permit;
 use pintle_meta::Status;
 use pintle_transport::{ClientConnection, Handler, Incoming, Response, response};
@@ -252,7 +253,7 @@ async fn handle(
     _permit: Permit,
 ) -> Result<Response, Status> {
     // Such a poll also keeps its objects, so they stay in the memory budget.
-    let _memory = acting.received.body.memory().cloned();
+    let _memory = acting.received.body.memory().map(RequestMemory::begin_task);
     let head = Arc::clone(&acting.received.head);
     let stages = Arc::clone(&acting.received.stages);
 
