@@ -66,7 +66,7 @@ impl Generator {
     ) -> Result<Generator, Failure> {
         let text = include_str!("manifests/expensive-crd.json").replace(r#""$zeros""#, &repeated("0", 200));
         let column = r#"{"name":"Found","type":"string","jsonPath":".free[?(@.a=='x')].a"}"#;
-        let mut crd = manifest(&text.replace(r#""$columns""#, &repeated(column, 300)));
+        let mut crd = manifest(&text.replace(r#""$columns""#, &repeated(column, 2_000)));
         set(&mut crd, &["metadata", "labels"], labels());
         client.ensure(&Call::create(crds::PATH, &String::from_utf8_lossy(&to_json(&crd)))).await?;
 

@@ -124,6 +124,9 @@ async fn empty_list_has_null_items_where_go_encodes_nil() {
         let empty = list(&reply);
         assert_eq!(empty[member] == Value::Null, is_null, "{path} {shape}: {}", reply.text());
         assert!(empty[member].as_list().is_none_or(|items| items.is_empty()));
+
+        // The server's own writes may raise the revision between the two lists.
+        let path = format!("{path}&resourceVersion={}&resourceVersionMatch=Exact", empty.resource_version());
         let in_yaml = get(&mut connection, &path, &format!("application/yaml{shape}")).await;
         assert_eq!(String::from_utf8(in_yaml), String::from_utf8(yaml::emit(&empty)));
     }
