@@ -3,6 +3,7 @@
 use super::super::options::Options;
 use super::as_schema;
 use crate::fields;
+use pintle_cel::Compatibility;
 use pintle_meta::field::aggregate;
 use pintle_meta::{FieldError, KubernetesVersion, Value};
 use pintle_schema::structural::{
@@ -59,9 +60,13 @@ impl Walker<'_> {
         if self.errors.is_full() {
             return;
         }
+
+        // As upstream, these rules may use all libraries. Those of an update may be of a release with fewer checks.
+        let is_update = self.options.old_spec.is_some();
+        let compatibility = if is_update { Compatibility::stored() } else { Compatibility::default() };
         let has_default = !schema.default.is_null();
         let own_rules = if has_default && rules.is_none() {
-            ValidationRules::of_value(schema, is_object, self.options.compatibility)
+            ValidationRules::of_value(schema, is_object, &compatibility)
         } else {
             None
         };
