@@ -444,3 +444,23 @@ async fn revert_refuses_changes_that_may_be_older_than_its_time() {
     run_as(&dev, "kubeconfig", line).await.assert_failure("may be older than --since");
     dev.ok("GET", &format!("{CONFIG_MAPS}/older"), "").await;
 }
+
+#[tokio::test]
+async fn revert_needs_consent_for_a_namespace_that_somebody_else_has_recreated() {
+    let dev = &mut start(Arc::new(Directory::new()), &[]).await;
+    let namespace = json!({"metadata": {"name": "shop"}});
+    let path = format!("{SHOP}/secrets/db");
+    dev.ok("POST", "/api/v1/namespaces", &namespace).await;
+    let secret = dev.ok("POST", &format!("{SHOP}/secrets"), &json!({"metadata": {"name": "db"}})).await;
+
+    send_as(dev, "ci", "DELETE", &path, &json!({})).await;
+    delete(dev, SHOP).await;
+    dev.ok("POST", "/api/v1/namespaces", &namespace).await;
+
+    let line = format!("revert --user ci --since revision={} --apply", secret.resource_version());
+    assert_has(&run_with_difference(dev, &line).await, &["its namespace was created again"]);
+    assert_eq!(dev.status("GET", &path, "").await, 404);
+
+    run(dev, &format!("{line} --into-recreated-namespace")).await;
+    dev.ok("GET", &path, "").await;
+}

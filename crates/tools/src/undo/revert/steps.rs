@@ -56,12 +56,15 @@ pub(super) fn make(
     let is_caused_by_others = caused_by(&removals, foreign_roots.collect());
 
     let mut deleted_by_others = HashSet::new();
+    let mut recreated_namespaces = HashMap::new();
     for (position, removal) in removals.into_iter().enumerate() {
         let change = &changes[indexes[position]];
         if is_caused[position] {
             by_object.entry(change.key()).or_default().push((change, Event::Removed(removal.former)));
         } else if is_caused_by_others[position] && removal.replaced_at == u64::MAX {
             deleted_by_others.insert(change.key());
+        } else if removal.former.is("Namespace") && removal.replaced_at != u64::MAX {
+            recreated_namespaces.insert(removal.former.object.name().to_owned(), removal.replaced_at);
         }
     }
 
@@ -83,6 +86,20 @@ pub(super) fn make(
             step.action = Action::Skip;
             step.differences.push("it came back, and somebody else has deleted it since".to_owned());
         }
+
+        // Such a namespace has no step of its own, so the plan would not notice that it may have another tenant.
+        let recreated_at = recreated_namespaces.get(&first.namespace);
+        let is_from_former_namespace = recreated_at.is_some_and(|revision| first.revision < *revision);
+        let has_consent = args.undo.into_recreated_namespace || matches!(scope, Scope::Object(_));
+        if matches!(step.action, Action::Create | Action::Update(_))
+            && is_from_former_namespace
+            && !has_consent
+        {
+            step.action = Action::Skip;
+            let reason = "its namespace was created again; --into-recreated-namespace puts it there";
+            step.differences.push(reason.to_owned());
+        }
+
         if matches!(step.action, Action::Keep) {
             // For a single cluster-scoped object, the changes of its dependents were not read.
             let has_unknown_dependents = step.is_named && first.namespace.is_empty();
