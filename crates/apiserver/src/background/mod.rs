@@ -33,6 +33,7 @@ pub(crate) mod work_queue;
 use controllers::{cluster_role_aggregation, service_accounts};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use pintle_flowcontrol::Flow;
 use pintle_handlers::Server;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
@@ -60,7 +61,7 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     spawn(history::run(shared()).boxed());
     spawn(cleanup::drop_unused_values(shared()).boxed());
     spawn(cleanup::forget_replaced_resources(shared()).boxed());
-    spawn(crds::run(shared()).boxed());
+    spawn(on_request_threads(server, crds::run(shared()).boxed()));
     spawn(api_services::run(shared()).boxed());
     spawn(legacy_tokens::run(shared()).boxed());
     spawn(membership::expired_leases::run(shared()).boxed());
@@ -75,12 +76,24 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
         spawn(controller.run().boxed());
     }
     if server.config.controllers.is_some() {
-        spawn(controllers::run(shared()).boxed());
+        spawn(on_request_threads(server, controllers::run(shared()).boxed()));
     }
     if server.config.aggregated_cluster_roles {
-        spawn(cluster_role_aggregation::run(shared()).boxed());
+        spawn(on_request_threads(server, cluster_role_aggregation::run(shared()).boxed()));
     }
     if server.config.default_service_accounts {
         spawn(service_accounts::run(shared()).boxed());
     }
+}
+
+/// Moves a loop to the request threads, because it validates objects that clients have written. For example, the garbage
+/// collector removes a finalizer of a custom object, and the patterns of its CRD compute for seconds.
+fn on_request_threads(server: &Server, work: BoxFuture<'static, ()>) -> BoxFuture<'static, ()> {
+    let threads = &server.flows.threads;
+    if !threads.are_available() {
+        return work;
+    }
+
+    let flow = Arc::new(Flow::new("controllers", "", "", true, 0));
+    threads.spawn(&flow, &Arc::default(), work).boxed()
 }

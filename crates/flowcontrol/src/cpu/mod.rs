@@ -13,7 +13,8 @@
 //! A handler may compute for as long as it needs, and announces nothing. It is cheaper and fairer if it cooperates:
 //!
 //! - A loop over many objects calls [`check_slice`], then tokio's `consume_budget().await`, for each. A response
-//!   body must do that, because it runs on a worker.
+//!   body must do that, because it runs on a worker. A single step there that a client can make long needs
+//!   [`run_long_step`].
 //! - A write awaits [`yield_to_cohort`] between its stages.
 //! - Work for another thread goes through [`spawn_blocking`], so that the request pays for it.
 //!
@@ -33,7 +34,7 @@ pub use account::CpuAccount;
 pub use body::BodyCpu;
 pub use request::RequestCpu;
 pub use scheduler::CpuScheduler;
-pub use slice::{check_slice, count_sent, spawn_blocking, yield_to_cohort, yield_while_busy};
+pub use slice::{check_slice, count_sent, run_long_step, spawn_blocking, yield_to_cohort, yield_while_busy};
 pub use threads::RequestThreads;
 
 use std::time::Duration;

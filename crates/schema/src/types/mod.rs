@@ -338,7 +338,7 @@ impl Struct {
     }
 
     /// Whether the struct or a type below it has defaults.
-    pub(crate) fn has_defaults(&self) -> bool {
+    pub fn has_defaults(&self) -> bool {
         *self.has_defaults.get_or_init(|| self.finds_default(&mut Vec::new()))
     }
 

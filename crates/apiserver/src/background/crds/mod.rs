@@ -342,7 +342,8 @@ impl CrdController {
             let deletion = current.unwrap_or_else(|| {
                 let mut task = JoinSet::new();
                 let target = deletion::DeletedCrd { name: name.clone(), uid: state.uid.clone() };
-                task.spawn(deletion::run(Arc::clone(server), target, state.resource.clone()));
+                let deleting = deletion::run(Arc::clone(server), target, state.resource.clone());
+                task.spawn(super::on_request_threads(server, Box::pin(deleting)));
                 Deletion { generation, _task: task }
             });
 

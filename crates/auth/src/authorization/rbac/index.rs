@@ -9,6 +9,7 @@ use foldhash::fast::RandomState;
 use imbl::GenericHashMap;
 use imbl::shared_ptr::DefaultSharedPtr;
 use pintle_context::ObjectRef;
+use pintle_flowcontrol::cpu::run_long_step;
 use pintle_identity::{User, service_account};
 use pintle_meta::field::{aggregate, go_quote};
 use pintle_meta::{GroupResource, Object, Str, Value};
@@ -17,6 +18,12 @@ use std::sync::{Arc, OnceLock};
 
 /// Maximum size of the rules that a rules review repeats for further bindings to the same role, in bytes.
 const REPEATED_SIZE_MAX: usize = 1024 * 1024;
+
+/// Size in bytes of the bindings and roles that a decision may visit before it counts as long. A plain get is authorized
+/// on a worker, and whoever administers a namespace can bind any number of large roles.
+const SHORT_DECISION_BYTES: usize = 256 * 1024;
+/// What a binding counts for, besides its role.
+const BINDING_BYTES: usize = 256;
 
 type HashMap<K, V> = GenericHashMap<K, V, RandomState, DefaultSharedPtr>;
 
@@ -266,15 +273,25 @@ impl Index {
         let requested = Requested::new(attributes);
         let mut errors: Vec<String> = Vec::new();
         let mut seen_roles = HashSet::default();
-
-        for BoundRole { binding, role } in self.bindings(attributes.user, attributes.namespace) {
+        let mut allows = |BoundRole { binding, role }: &BoundRole<'_>| {
             let Some(role) = role else {
                 errors.push(missing_role(binding));
-                continue;
+                return false;
+            };
+            seen_roles.insert(Arc::as_ptr(role)) && role.allows(&requested)
+        };
+
+        let mut bindings = self.bindings(attributes.user, attributes.namespace).fuse();
+        let mut visited_bytes = 0;
+        while let Some(bound) = bindings.next() {
+            visited_bytes += BINDING_BYTES + bound.role.map_or(0, |role| role.size);
+            let allowing = if visited_bytes <= SHORT_DECISION_BYTES {
+                Some(bound).filter(&mut allows)
+            } else {
+                run_long_step(|| std::iter::once(bound).chain(&mut bindings).find(&mut allows))
             };
 
-            let is_new = seen_roles.insert(Arc::as_ptr(role));
-            if is_new && role.allows(&requested) {
+            if let Some(BoundRole { binding, .. }) = allowing {
                 let reason = ["RBAC: allowed by ", binding.description(attributes.user)].concat();
                 return Evaluation { is_allowed_by_rbac: true, ..Evaluation::allow(reason) };
             }
@@ -340,7 +357,7 @@ impl<'a> Grants<'a> {
                 if repeated_size > REPEATED_SIZE_MAX {
                     continue;
                 }
-                repeated_size += role.rules().iter().map(PolicyRule::size).sum::<usize>();
+                repeated_size += role.size;
             }
             rules.extend_from_slice(role.rules());
         }

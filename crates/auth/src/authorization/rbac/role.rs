@@ -17,6 +17,8 @@ pub struct Role {
     by_resource: HashMap<Str, Vec<usize>>,
     /// Positions of all other rules.
     others: Vec<usize>,
+    /// Size of all rules in bytes.
+    pub(super) size: usize,
 }
 
 /// Request as roles compare it with their rules.
@@ -36,7 +38,7 @@ impl<'a> Requested<'a> {
 impl Role {
     /// Indexes the rules by resource, if there are many.
     pub fn new(rules: Vec<PolicyRule>) -> Role {
-        let mut role = Role { rules, ..Role::default() };
+        let mut role = Role { size: rules.iter().map(PolicyRule::size).sum(), rules, ..Role::default() };
         for (at, rule) in role.rules.iter().enumerate() {
             let has_wildcard = rule.resources.iter().any(|resource| resource.starts_with('*'));
             if role.rules.len() <= UNINDEXED_RULES_MAX || has_wildcard || !rule.non_resource_urls.is_empty() {

@@ -6,6 +6,7 @@
 
 use super::list_options::ListOptions;
 use super::watch_metrics::resource_labels;
+use crate::request::respond::with_late_defaults;
 use metrics::{Counter, counter};
 use pintle_cel::{ShardField, ShardSelector};
 use pintle_flowcontrol::cpu::check_slice;
@@ -225,10 +226,11 @@ impl SelectionPredicate {
             return Some(Str::new());
         };
 
-        let texts = entry.field_texts(&self.fields_id, || match self.decode(entry) {
+        let extract = || match self.decode(entry) {
             Some(object) => self.members().map(|member| self.text_in(&object, member)).collect(),
             None => Arc::default(),
-        });
+        };
+        let texts = entry.field_texts(&self.fields_id, || with_late_defaults(&self.endpoint, extract));
         texts.get(index).cloned()
     }
 

@@ -18,6 +18,7 @@ use crate::server::Server;
 use bytes::Bytes;
 use objects::Objects;
 use pintle_context::Query;
+use pintle_flowcontrol::cpu::run_long_step;
 use pintle_meta::{KubernetesVersion, List, Map, Object, Status, Str, Value};
 use pintle_resources::{ResourceEndpoint, undecodable_status};
 use pintle_schema::resource::View;
@@ -28,7 +29,6 @@ use pintle_transport::{Response, response};
 use pintle_watchcache::{Entry, EventFormat, EventKind, ListReader};
 use shared::{SharedForm, event_type};
 use std::sync::Arc;
-use tokio::task::block_in_place;
 
 /// Encodes the objects of one resource as negotiated with the client.
 #[derive(Clone, Debug)]
@@ -267,9 +267,11 @@ impl ResponseEncoder {
             return Ok(form.event(event_type(kind), &self.encoded(form, entry, revision)?));
         }
 
-        let value = self.value(entry, revision)?;
-        let document = form.encode(&self.event_document(&value, first), self.release())?;
-        Ok(form.event(event_type(kind), &document))
+        with_late_defaults(&self.endpoint, || {
+            let value = self.value(entry, revision)?;
+            let document = form.encode(&self.event_document(&value, first), self.release())?;
+            Ok(form.event(event_type(kind), &document))
+        })
     }
 
     /// Encodes a bookmark event.
@@ -344,8 +346,8 @@ impl ResponseEncoder {
     fn row(&self, object: &Value) -> Value {
         // A CRD can have thousands of columns, each of which searches the whole object. The body of a list or a watch
         // runs on a worker, whose sockets and timers must not wait for that.
-        if self.endpoint.resource.is_custom() && self.server.flows.threads.are_available() {
-            return block_in_place(|| self.compute_row(object));
+        if self.endpoint.resource.is_custom() {
+            return run_long_step(|| self.compute_row(object));
         }
         self.compute_row(object)
     }
@@ -394,6 +396,15 @@ impl ListMeta {
         }
         Value::Map(map)
     }
+}
+
+/// Runs a step that decodes a stored object in the body of a list or a watch. Its work usually follows from the stored
+/// size. But a CRD may have got defaults since the object was stored, and they can turn a few kilobytes into 32 MiB.
+pub(crate) fn with_late_defaults<T>(endpoint: &ResourceEndpoint, step: impl FnOnce() -> T) -> T {
+    let resource = &endpoint.resource;
+    let may_grow =
+        resource.is_custom() && resource.versions.iter().any(|version| version.schema.has_defaults());
+    if may_grow { run_long_step(step) } else { step() }
 }
 
 /// List of custom objects, with its members sorted by name.

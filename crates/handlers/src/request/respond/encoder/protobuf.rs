@@ -111,10 +111,10 @@ impl ResponseEncoder {
             (Object::Stored(entry), Some(form @ SharedForm::Protobuf)) => {
                 self.encoded(form, &entry, entry.mod_revision())?
             }
-            (object, _) => {
+            (object, _) => super::with_late_defaults(&self.endpoint, || {
                 let object = self.object_value(object)?;
-                respond::enveloped(&self.shaped(object)?, self.release())?
-            }
+                respond::enveloped(&self.shaped(object)?, self.release())
+            })?,
         };
 
         let message = Envelope::read(&envelope).map_err(internal)?.raw;

@@ -1,7 +1,7 @@
 //! Whole objects in compact JSON and in protobuf. Most are copied from their stored bytes. The others are printed
 //! from them or decoded, and their encodings cached for all clients.
 
-use super::{ResponseEncoder, json, protobuf};
+use super::{ResponseEncoder, json, protobuf, with_late_defaults};
 use crate::request::respond::{self, As, Format};
 use bytes::Bytes;
 use pintle_meta::value::to_json;
@@ -183,7 +183,9 @@ impl ResponseEncoder {
         entry: &Entry,
         revision: Revision,
     ) -> Result<Bytes, Status> {
-        let made = form.encode(&self.value(entry, revision)?, self.release())?;
+        let made = with_late_defaults(&self.endpoint, || {
+            form.encode(&self.value(entry, revision)?, self.release())
+        })?;
         let can_be_copied = form == SharedForm::Json
             && self.stored(entry, revision).is_some_and(|stored| stored.compare_with_decoded(&made));
         if !can_be_copied && let Some(key) = self.key(form, entry, revision) {

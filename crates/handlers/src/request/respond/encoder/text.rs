@@ -2,7 +2,7 @@
 
 use super::objects::{Object, Objects};
 use super::streamed_list::{self, Items};
-use super::{ResponseEncoder, SharedForm};
+use super::{ResponseEncoder, SharedForm, with_late_defaults};
 use crate::request::respond::Format;
 use pintle_meta::value::{to_pretty_json, write_json};
 use pintle_meta::{List, Map, Status, Str, Value};
@@ -47,10 +47,10 @@ impl Items for TextItems {
                 self.frame.separate(out);
                 self.encoder.put_json_item(&entry, out)?;
             }
-            (object, _) => {
+            (object, _) => with_late_defaults(&self.encoder.endpoint, || {
                 let object = self.encoder.object_value(object)?;
-                self.frame.item(self.encoder.item(object)?, out);
-            }
+                self.encoder.item(object).map(|item| self.frame.item(item, out))
+            })?,
         }
         Ok(true)
     }
